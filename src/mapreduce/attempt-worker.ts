@@ -3,7 +3,7 @@
  * reduce attempt at a time, and turns whatever goes wrong into an `AttemptFailure`. What it cannot
  * catch (an exit, no memory, an endless loop) its owner sees from outside (attempt-pool.ts).
  */
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import type { MessagePort } from 'node:worker_threads';
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
@@ -17,6 +17,7 @@ import type {
   ResultFile,
 } from '../../machines/mapreduce/job-spec.js';
 import { messageOf } from '../errors.js';
+import { removeFile, removeTree } from '../storage/held-files.js';
 import { type App, type AppTraits, traitsOf } from './app.js';
 import { loadApp } from './app-loader.js';
 import {
@@ -134,8 +135,8 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
     return { type: 'finished', files: result.files, counters };
   } finally {
     progress.close();
-    rmSync(positionPath(job.directory, id), { force: true });
-    rmSync(scratch, { recursive: true, force: true });
+    removeFile(positionPath(job.directory, id));
+    removeTree(scratch);
   }
 }
 

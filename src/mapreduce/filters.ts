@@ -3,11 +3,12 @@
  * bring their own sorting, placing and starting again. The map is an attempt like any other, with
  * its combiner and its spills; its result is written as lines.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AppOptions, JobSpec, MapAttempt } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, messageOf } from '../errors.js';
+import { removeTree } from '../storage/held-files.js';
 import { requireEncoding } from '../text-encoding.js';
 import { type App, traitsOf, valueKind } from './app.js';
 import { findApp, loadApp } from './app-loader.js';
@@ -61,7 +62,7 @@ export async function filterMap(options: FilterOptions, file: string): Promise<v
       options,
     );
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    removeTree(directory);
   }
 }
 

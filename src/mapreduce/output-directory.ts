@@ -6,22 +6,14 @@
  * renames had begun, finishes them first, so that old and new files never stand side by side.
  */
 import { randomBytes } from 'node:crypto';
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmdirSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { ResultFile } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, codeOf, messageOf } from '../errors.js';
 import { writeFileAtomic } from '../storage/atomic-file.js';
+import { removeFile, removeTree, renameFile } from '../storage/held-files.js';
 import { makeDirectories } from '../storage/make-directories.js';
 import { holdDirectory } from '../storage/process-lock.js';
-import { renameFile } from '../storage/rename-file.js';
 
 const PREFIX = '.conclave-';
 /** A job's own directory. Others that begin with the prefix are somebody's data. */
@@ -121,7 +113,7 @@ export class OutputDirectory {
   close(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    rmSync(this.directory, { recursive: true, force: true });
+    removeTree(this.directory);
     this.#leave();
   }
 
@@ -182,7 +174,7 @@ function removeLeftovers(out: string): void {
       throw new ConclaveError('OUTPUT', unfinished(out, directory));
     }
     if (existsSync(join(directory, COMMIT_FILE))) finishCommit(out, directory);
-    rmSync(directory, { recursive: true, force: true });
+    removeTree(directory);
   }
 }
 
@@ -190,7 +182,7 @@ function removeLeftovers(out: string): void {
 function finishCommit(out: string, directory: string): void {
   const path = join(directory, COMMIT_FILE);
   renameAll(out, JSON.parse(readFileSync(path, 'utf8')) as readonly Rename[]);
-  rmSync(path);
+  removeFile(path);
 }
 
 /**
@@ -200,7 +192,7 @@ function finishCommit(out: string, directory: string): void {
 export function renameAll(out: string, renames: readonly Rename[]): void {
   const isNew = new Set(renames.map(({ to }) => to));
   for (const name of readdirSync(out)) {
-    if (OUTPUT_NAME.test(name) && !isNew.has(name)) rmSync(join(out, name), { force: true });
+    if (OUTPUT_NAME.test(name) && !isNew.has(name)) removeFile(join(out, name));
   }
   for (const { from, to } of renames) {
     try {

@@ -3,7 +3,6 @@
  * them as events of the actor. Attempts of a built-in app run in a nested thread of their own,
  * those of a user's module in a process.
  */
-import { rmSync } from 'node:fs';
 import {
   TASKS_PORT,
   type TaskAttempt,
@@ -17,6 +16,7 @@ import type {
   Progress,
 } from '../../machines/mapreduce/job-spec.js';
 import type { PortContext } from '../host/binding.js';
+import { removeFile, removeTree } from '../storage/held-files.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { AttemptPool, type AttemptRunner, type RunningAttempt } from './attempt-pool.js';
 import { makeProgressBuffer, ProgressReader, reportMillis } from './attempt-progress.js';
@@ -126,9 +126,9 @@ export class PiscinaTasks implements TasksPort {
     this.#directories.delete(id);
     const result = resultPath(directory, id);
     for (const path of [result, `${result}.tmp`, positionPath(directory, id)]) {
-      rmSync(path, { force: true });
+      removeFile(path);
     }
-    rmSync(scratchPath(directory, id), { recursive: true, force: true });
+    removeTree(scratchPath(directory, id));
   }
 
   async #stop(): Promise<void> {

@@ -12,15 +12,7 @@
  * no task has two results, however many processes were at it.
  */
 import { randomBytes } from 'node:crypto';
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import type {
   AttemptId,
@@ -34,6 +26,7 @@ import type { SkippedRecord } from '../../machines/mapreduce/messages.js';
 import { ConclaveError, codeOf, messageOf } from '../errors.js';
 import { packageVersion } from '../package-version.js';
 import { writeFileAtomic } from '../storage/atomic-file.js';
+import { removeFile, removeTree, renameDirectory } from '../storage/held-files.js';
 import type { JobPlan } from './job-plan.js';
 import type { MapReduceReport } from './options.js';
 import { jobsIn, PLAN_FILE, removeIfEmpty } from './output-directory.js';
@@ -169,7 +162,7 @@ export class PlannedJob {
     const by = basename(attempt);
     writeFileAtomic(join(attempt, RESULT_FILE), [Buffer.from(JSON.stringify({ ...result, by }))]);
     try {
-      renameSync(attempt, this.#home(kind, index));
+      renameDirectory(attempt, this.#home(kind, index));
       return true;
     } catch (error) {
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(codeOf(error) ?? '')) throw error;
@@ -203,10 +196,10 @@ export class PlannedJob {
       const stored: StoredReport = { request: this.plan.request, report };
       writeFileAtomic(join(this.directory, REPORT_FILE), [Buffer.from(JSON.stringify(stored))]);
     }
-    rmSync(join(this.directory, PLAN_FILE), { force: true });
+    removeFile(join(this.directory, PLAN_FILE));
     for (const name of this.#names()) {
       if (name === REPORT_FILE || name === LOGS) continue;
-      rmSync(join(this.directory, name), { recursive: true, force: true });
+      removeTree(join(this.directory, name));
     }
     if (!this.plan.isAwaited) this.remove();
   }

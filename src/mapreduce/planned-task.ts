@@ -3,7 +3,6 @@
  * at once, and again after a crash: one result counts, and who comes later has nothing to do. The
  * process that makes the last result of all gives the output its final names.
  */
-import { rmSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,6 +14,7 @@ import {
 } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../errors.js';
 import { packageVersion } from '../package-version.js';
+import { removeTree } from '../storage/held-files.js';
 import { type LoneTaskOptions, runLoneTask } from './lone-task.js';
 import type { PlannedJob, TaskResult } from './planned-job.js';
 import { commitIfComplete } from './planned-output.js';
@@ -93,7 +93,7 @@ async function makeResult(
       return undefined;
     throw error;
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    removeTree(directory);
   }
 }
 

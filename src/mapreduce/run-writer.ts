@@ -7,7 +7,7 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { ResultFile } from '../../machines/mapreduce/job-spec.js';
 import { messageOf } from '../errors.js';
-import { renameFile } from '../storage/rename-file.js';
+import { renameFile } from '../storage/held-files.js';
 import { IoError } from './attempt-errors.js';
 import { VARINT_BYTES_MAX, writeVarint } from './record-stream.js';
 

@@ -6,7 +6,7 @@
  * complete log is found, and what the others lack of it is written to theirs. What no disk has is
  * lost; the rest is a state that the group can have been in.
  */
-import { constants, copyFileSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { constants, copyFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { MalformedMessage } from '../../actors/codec/fields.js';
 import { LogCache } from '../../actors/log-cache.js';
@@ -30,9 +30,9 @@ import { actorPath } from '../storage/data-directory.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
 import { isInDoubt, SYNC_MARK, syncMarkOf } from '../storage/disk-mark.js';
 import { mendDiskLog } from '../storage/disk-mending.js';
+import { removeTree, renameFile } from '../storage/held-files.js';
 import { CUT_LOG } from '../storage/log-mending.js';
 import { DamagedLog } from '../storage/log-recovery.js';
-import { renameFile } from '../storage/rename-file.js';
 import type { SegmentedLog } from '../storage/segmented-log.js';
 
 const PIECE_BYTES = 1024 * 1024;
@@ -179,7 +179,7 @@ export function lastInCommon(a: LogMetadata, b: LogMetadata): number | undefined
 /** A crash on the way leaves logs that are in doubt, and a part of a sound one among them. */
 function replaceBy(source: string, directory: string): void {
   for (const name of readdirSync(directory)) {
-    if (name !== SYNC_MARK) rmSync(join(directory, name), { recursive: true });
+    if (name !== SYNC_MARK) removeTree(join(directory, name));
   }
   copyInto(source, directory);
 }
@@ -201,7 +201,7 @@ function copyInto(source: string, directory: string): void {
 /** For who can make more of it than its replica can, which begins anew. */
 function setAside(node: string, directory: string, tell: GroupInDoubt['tell']): void {
   const aside = `${directory}.lost`;
-  rmSync(aside, { recursive: true, force: true });
+  removeTree(aside);
   renameFile(directory, aside);
   mkdirSync(directory);
   syncDirectory(dirname(directory));

@@ -3,11 +3,11 @@
  * directory synced too, without which the rename may be lost.
  */
 import { randomBytes } from 'node:crypto';
-import { close, closeSync, fsync, fsyncSync, open, openSync, rmSync, writeSync } from 'node:fs';
+import { close, closeSync, fsync, fsyncSync, open, openSync, writeSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { codeOf } from '../errors.js';
 import { SYNCS_DIRECTORIES, SYNCS_WRITERS_ONLY } from '../system.js';
-import { renameFile } from './rename-file.js';
+import { removeFile, renameFile } from './held-files.js';
 
 /** The temporary files of `writeFileAtomic` end so; whoever owns the directory may remove them. */
 export const TEMPORARY_SUFFIX = '.atomic.tmp';
@@ -30,7 +30,7 @@ export function writeFileAtomic(path: string, chunks: Iterable<Uint8Array>, mode
     renameFile(temporary, path);
   } catch (error) {
     if (isOpen) closeSync(fd);
-    rmSync(temporary, { force: true });
+    removeFile(temporary);
     throw error;
   }
   syncDirectory(dirname(path));

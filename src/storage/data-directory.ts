@@ -4,11 +4,12 @@
  * paths of their actors.
  */
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Address } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
+import { removeTree } from './held-files.js';
 import { makeDirectories } from './make-directories.js';
 import { holdDirectory, isLockName } from './process-lock.js';
 
@@ -82,7 +83,7 @@ export function actorPath(dataDir: string, name: Address): string {
 
 /** Removes what an actor that will have no other life has in a data directory that is open. */
 export function removeActorDirectory(dataDir: string, name: Address): void {
-  rmSync(actorPath(dataDir, name), { recursive: true, force: true });
+  removeTree(actorPath(dataDir, name));
 }
 
 /**

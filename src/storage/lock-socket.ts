@@ -10,12 +10,12 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, openSync, readdirSync, rmSync } from 'node:fs';
+import { closeSync, openSync, readdirSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { codeOf } from '../errors.js';
 import { HAS_PROC } from '../system.js';
-import { renameFile } from './rename-file.js';
+import { removeFile, renameFile } from './held-files.js';
 
 const SOCKET_NAME = /^lock-(\d+)-[0-9a-f]+\.sock$/;
 /** Linux takes 108 bytes for the path of a socket, macOS 104; Node.js cuts off what is longer. */
@@ -136,7 +136,7 @@ class LockSocket {
   }
 
   close(): void {
-    rmSync(this.#path, { force: true });
+    removeFile(this.#path);
     this.#server.close();
     for (const visitor of this.#visitors) visitor.destroy();
   }
@@ -174,7 +174,7 @@ async function findRival(
     } catch (error) {
       // A full queue, for one, is somebody's.
       if (!NOBODY.has(codeOf(error) ?? '')) throw new HeldError(undefined, name);
-      rmSync(join(directory, name), { force: true });
+      removeFile(join(directory, name));
     }
   }
   return undefined;

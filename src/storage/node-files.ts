@@ -17,7 +17,6 @@ import {
   readdirSync,
   readSync,
   unlink,
-  unlinkSync,
   write,
   writeSync,
 } from 'node:fs';
@@ -26,8 +25,8 @@ import { performance } from 'node:perf_hooks';
 import { isDiskFull } from '../errors.js';
 import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
 import { freeBytesNow } from './disk-room.js';
+import { removeFile, renameFile } from './held-files.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
-import { renameFile } from './rename-file.js';
 import { SyncThread } from './sync-thread.js';
 
 const SEGMENT_NAME = /^\d{8,}\.log$/;
@@ -166,7 +165,7 @@ export class NodeFiles implements LogFiles {
 
   list(): readonly string[] {
     const names = readdirSync(this.path);
-    for (const name of names) if (UNNAMED.test(name)) removeIfThere(join(this.path, name));
+    for (const name of names) if (UNNAMED.test(name)) removeFile(join(this.path, name));
     return names.filter((name) => this.#names.test(name)).sort(byNumber);
   }
 
@@ -197,14 +196,14 @@ export class NodeFiles implements LogFiles {
       return new GrowingFile(path, fd, this.#syncs, sizeBytes);
     } catch (error) {
       closeSync(fd);
-      removeIfThere(path);
+      removeFile(path);
       throw error;
     }
   }
 
   discard(file: SegmentFile): void {
     file.close();
-    removeIfThere(file.path);
+    removeFile(file.path);
   }
 
   publish(file: SegmentFile, name: string): void {
@@ -316,7 +315,7 @@ export class NodeFiles implements LogFiles {
   #abandon(spare: Spare): void {
     const wasReady = spare.state === 'ready';
     spare.state = 'abandoned';
-    removeIfThere(spare.path);
+    removeFile(spare.path);
     if (wasReady) closeSync(spare.fd);
   }
 }
@@ -327,14 +326,6 @@ function writeFully(fd: number, bytes: Uint8Array, offset: number): void {
     const count = writeSync(fd, bytes, done, bytes.length - done, offset + done);
     if (count === 0) throw new Error(`wrote 0 of ${bytes.length - done} bytes`);
     done += count;
-  }
-}
-
-function removeIfThere(path: string): void {
-  try {
-    unlinkSync(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
   }
 }
 

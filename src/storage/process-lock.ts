@@ -18,7 +18,6 @@ import {
   readdirSync,
   readFileSync,
   readlinkSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -26,9 +25,9 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { ConclaveError } from '../errors.js';
 import { EXCLUSIVE_OPEN } from '../system.js';
+import { removeFile, renameFile } from './held-files.js';
 import { EXCLUSIVE_NAME, lockExclusively } from './lock-exclusive.js';
 import { HeldError, isSocketName, lockBySocket } from './lock-socket.js';
-import { renameFile } from './rename-file.js';
 
 interface Owner {
   readonly pid: number;
@@ -60,9 +59,9 @@ export async function holdDirectory(directory: string): Promise<() => void> {
     throw error instanceof HeldError ? lockedError(directory, holderOf(error)) : error;
   });
   try {
-    const removeFile = lockDirectory(directory, closeSocket !== undefined);
+    const withdraw = lockDirectory(directory, closeSocket !== undefined);
     return () => {
-      removeFile();
+      withdraw();
       closeSocket?.();
     };
   } catch (error) {
@@ -76,9 +75,9 @@ function holdExclusively(directory: string, flag: number): () => void {
   const unlock = lockExclusively(directory, flag);
   if (unlock === undefined) throw lockedError(directory, newestHolder(directory));
   try {
-    const removeFile = lockDirectory(directory, true);
+    const withdraw = lockDirectory(directory, true);
     return () => {
-      removeFile();
+      withdraw();
       unlock();
     };
   } catch (error) {
@@ -108,7 +107,7 @@ export function lockDirectory(directory: string, hasSocket = false): () => void 
   const name = `lock-${process.pid}-${randomBytes(8).toString('hex')}`;
   const path = join(directory, name);
   publish(directory, name, { ...ownerOf(process.pid), hasSocket });
-  const release = () => rmSync(path, { force: true });
+  const release = () => removeFile(path);
   try {
     for (const other of readdirSync(directory)) {
       if (!LOCK_NAME.test(other) || other === name) continue;
@@ -117,7 +116,7 @@ export function lockDirectory(directory: string, hasSocket = false): () => void 
       if (!isStale && isAlive(owner) && !isOfCopy(directory, other, owner.pid)) {
         throw lockedError(directory, whoIs(owner.pid, owner.pid === process.pid));
       }
-      rmSync(join(directory, other), { force: true });
+      removeFile(join(directory, other));
     }
   } catch (error) {
     release();

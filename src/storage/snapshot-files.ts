@@ -129,6 +129,16 @@ export class StoredSnapshots implements SnapshotFiles {
     const path = `${this.#files.path}/${name}`;
     if (!this.#names.includes(name)) throw damaged(path, 0, 'the file is missing');
     const file = this.#guard('open', () => this.#files.open(name));
+    try {
+      return this.#sourceOf(file, path, sizeBytes);
+    } catch (error) {
+      // Windows sets aside no directory in which a file is open.
+      file.close();
+      throw error;
+    }
+  }
+
+  #sourceOf(file: SegmentFile, path: string, sizeBytes: number) {
     const header = this.#guard('read', () => file.read(0, HEADER_BYTES));
     const blockBytes = checkHeader(path, header, this.#crc);
     const blocks = Math.ceil(sizeBytes / blockBytes);
@@ -149,7 +159,8 @@ export class StoredSnapshots implements SnapshotFiles {
     };
     return {
       sizeBytes,
-      read: (offset, length) => readBlocks({ read, blockBytes, sizeBytes }, offset, length),
+      read: (offset: number, length: number) =>
+        readBlocks({ read, blockBytes, sizeBytes }, offset, length),
       close: () => file.close(),
     };
   }

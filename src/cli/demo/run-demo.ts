@@ -1,11 +1,12 @@
 /** Tells the stages of the demo one after the other, and prints what happened. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ConclaveError } from '../../errors.js';
 import { DEFAULT_HTTP_PORT, LivePage } from '../../live/live-page.js';
 import { exhibitOf } from '../../live/redis-exhibit.js';
 import { DEFAULT_PORT, type RedisServer } from '../../redis/serve-redis.js';
+import { removeTree } from '../../storage/held-files.js';
 import type { ExitCode, Invocation } from '../command.js';
 import type { Output } from '../output.js';
 import { formatDuration, plural } from '../quantities.js';
@@ -66,7 +67,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     output.close();
     await page?.close();
     await store?.server.close();
-    rmSync(scratch, { recursive: true, force: true, maxRetries: 3 });
+    removeTree(scratch);
   }
 }
 

@@ -1,0 +1,28 @@
+import { test } from 'tap';
+import { codeOf } from '../../src/errors.js';
+import { whenFree } from '../../src/storage/held-files.js';
+
+/** What comes of a change that fails so many times. */
+function outcomeOf(times: number, code: string, isPatient = true) {
+  let [tries, pausedMs] = [0, 0];
+  const change = (): void => {
+    if (++tries <= times) throw Object.assign(new Error(code), { code });
+  };
+  const pause = (ms: number): void => {
+    pausedMs += ms;
+  };
+  try {
+    whenFree(change, { isPatient, pause });
+    return { pausedMs };
+  } catch (error) {
+    return { pausedMs, code: codeOf(error) };
+  }
+}
+
+test('storage: a file that a scanner has open is changed when that has closed it', (t) => {
+  t.same(outcomeOf(2, 'EPERM'), { pausedMs: 15 });
+  t.same(outcomeOf(100, 'EBUSY'), { pausedMs: 5115, code: 'EBUSY' }, 'nobody waits for ever');
+  t.same(outcomeOf(2, 'ENOENT'), { pausedMs: 0, code: 'ENOENT' }, 'nor for what does not pass');
+  t.same(outcomeOf(2, 'EPERM', false), { pausedMs: 0, code: 'EPERM' }, 'nor on other systems');
+  t.end();
+});
