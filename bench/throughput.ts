@@ -7,7 +7,8 @@
  *   with an endpoint and a session of its own.
  * - the Redis port of `conclave serve` as it starts by default, by redis-benchmark, and with
  *   `--against` the same load on a three-member etcd (by h2load) and on Redis alone.
- * Clients of the first three are in the main thread.
+ * Clients of the first three are in the main thread. With `servers` only the port is measured: of
+ * so many processes, beside one process with as many replicas and as many members of etcd.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -29,7 +30,7 @@ import {
   measureLoads,
   REPLICAS_OPTION,
 } from './peers/measure-loads.js';
-import { measurePort, portComparisons } from './peers/measure-port.js';
+import { hasServers, measurePort, portComparisons } from './peers/measure-port.js';
 
 const REPLICA = new URL('./peers/raft-replica.js', import.meta.url);
 /** Long, so that a stall of the machine's disk does not cost an election in the middle. */
@@ -120,6 +121,10 @@ function raftComparisons(context: RunContext): readonly Comparison[] {
   });
 }
 
+function isMeasured(part: 'raft' | 'kv', context: RunContext): boolean {
+  return context.option(part) !== 0 && !hasServers(context);
+}
+
 export const throughput: Benchmark = {
   name: 'throughput',
   description: 'operations that Raft and the store commit on disk, beside a bare pipeline',
@@ -133,6 +138,12 @@ export const throughput: Benchmark = {
     },
     CLIENTS_OPTION,
     REPLICAS_OPTION,
+    {
+      name: 'servers',
+      unit: 'processes',
+      value: 1,
+      description: 'that have the store together; of several only the port is measured',
+    },
     { name: 'size', unit: 'bytes', value: 256, description: 'of an operation, at least 2' },
     FSYNC_OPTION,
     { name: 'reads', unit: '%', value: 0, description: 'share of linearizable reads, of kv' },
@@ -161,18 +172,18 @@ export const throughput: Benchmark = {
   ],
   runs: { full: 5, quick: 2 },
   plots: (context) =>
-    context.option('raft') === 0 && context.option('kv') === 0 ? [] : [COMMITS_PLOT],
+    isMeasured('raft', context) || isMeasured('kv', context) ? [COMMITS_PLOT] : [],
   comparisons: (context) => [
-    ...(context.option('raft') === 0 ? [] : raftComparisons(context)),
+    ...(isMeasured('raft', context) ? raftComparisons(context) : []),
     ...(context.option('port') === 0 ? [] : portComparisons(context)),
   ],
   async run(context) {
     const rows: Row[] = [];
-    if (context.option('raft') !== 0) {
+    if (isMeasured('raft', context)) {
       rows.push(...(await measure('bare', bare, context)));
       rows.push(...(await measure('raft', raft, context)));
     }
-    if (context.option('kv') !== 0) {
+    if (isMeasured('kv', context)) {
       rows.push(...(await measureKv('kv', kvClerks(), context)));
       rows.push(...(await measureKv('kv, endpoints', kvClerks({ ownEndpoint: true }), context)));
     }

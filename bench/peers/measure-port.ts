@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { usage } from '../../src/errors.js';
 import type { Comparison, Row, RunContext } from '../framework/benchmark.js';
 import { checkPort } from './answer-check.js';
 import { etcdLoad, type Figures, type Load, redisLoad } from './port-load.js';
@@ -13,6 +14,7 @@ import {
   startEtcd,
   startRedis,
   startServe,
+  startServers,
 } from './port-systems.js';
 
 /** What is asked by how many clients, with how many requests outstanding each; and its share. */
@@ -33,6 +35,17 @@ const WARM_UP = [
 ] as const;
 
 type PortLoad = Pick<Load, 'isWrite' | 'clients' | 'pipeline'>;
+
+const ONE_PROCESS = 'conclave, one process';
+
+/** The store is on several servers, each a process. */
+export function hasServers(context: RunContext): boolean {
+  return context.option('servers') > 1;
+}
+
+function portLoadsOf(context: RunContext): readonly (typeof LOADS)[number][] {
+  return hasServers(context) ? LOADS.filter(({ pipeline }) => pipeline === 1) : LOADS;
+}
 
 function labelOf({ isWrite, clients, pipeline }: PortLoad): string {
   const who = clients === 1 ? '1 client' : `${clients} clients`;
@@ -67,22 +80,30 @@ export async function measurePort(context: RunContext): Promise<readonly Row[]> 
     context.progress('the port is not measured: redis-benchmark (redis-tools) is not installed');
     return [];
   }
+  const servers = context.option('servers');
+  if (hasServers(context) && context.option('fsync') === 0) {
+    throw usage('several servers always wait for their disks: leave fsync=0 out');
+  }
   const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   const settings: SystemSettings = {
     directory,
     replicas: context.option('replicas'),
     fsync: context.option('fsync') !== 0,
     sizeBytes: context.option('size'),
+    ...(hasServers(context) && { servers, replicas: servers }),
   };
   const systems: System[] = [];
   try {
-    const peers = peersOf(context).map((peer) => START[peer]);
-    for (const start of [startBarePort, startServe, ...peers]) {
-      systems.push(await start(settings));
+    if (hasServers(context)) {
+      systems.push({ ...(await startServe(settings)), name: ONE_PROCESS });
+      systems.push(...(await startServers(settings)));
+    } else {
+      for (const start of [startBarePort, startServe]) systems.push(await start(settings));
     }
+    for (const peer of peersOf(context)) systems.push(await START[peer](settings));
     for (const system of systems) await warmUp(system, directory, context);
     const rows: Row[] = [];
-    for (const load of LOADS) {
+    for (const load of portLoadsOf(context)) {
       for (const system of systems) {
         rows.push(...(await measureLoad(system, load, directory, context)));
       }
@@ -119,7 +140,7 @@ function ask(
  */
 function isChecked({ name }: System, { clients }: PortLoad, context: RunContext): boolean {
   if (context.option('check') === 0 || clients === 1) return false;
-  return name === 'conclave' || name === 'redis alone';
+  return name.startsWith('conclave') || name === 'redis alone';
 }
 
 async function measureLoad(
@@ -150,6 +171,7 @@ async function measureLoad(
 /** What the port must reach beside the other systems of the same run. */
 export function portComparisons(context: RunContext): readonly Comparison[] {
   if (!isInstalled('redis-benchmark')) return [];
+  if (hasServers(context)) return serverComparisons(context);
   const ofNode = LOADS.filter(({ clients }) => clients > 1).map((load): Comparison => {
     return compare(load, 'bare port', shareOfNode(load));
   });
@@ -158,6 +180,19 @@ export function portComparisons(context: RunContext): readonly Comparison[] {
     return LOADS.map((load) => compare(load, 'etcd', boundOf(load)));
   });
   return [...ofNode, ...ofPeers];
+}
+
+/** Twice what etcd answers, as soon as it does to one client, half the writes of one process. */
+function serverComparisons(context: RunContext): readonly Comparison[] {
+  return portLoadsOf(context).flatMap((load) => {
+    const isAlone = load.clients === 1;
+    const ofPeers = peersOf(context).map((peer) => {
+      if (peer === 'redis') return compare(load, 'redis alone', {});
+      return compare(load, 'etcd', isAlone ? { atMost: 1 } : { atLeast: 2 });
+    });
+    const share = load.isWrite && !isAlone ? { atLeast: 0.5 } : {};
+    return [...ofPeers, compare(load, ONE_PROCESS, share)];
+  });
 }
 
 function compare(load: PortLoad, to: string, bound: Partial<Comparison>): Comparison {

@@ -24,12 +24,15 @@ export interface SystemSettings {
   readonly directory: string;
   readonly replicas: number;
   readonly fsync: boolean;
+  /** The processes of a store that has several; default 3. */
+  readonly servers?: number;
   /** How large the values are that it will be asked for. */
   readonly sizeBytes: number;
 }
 
 export type StartSystem = (settings: SystemSettings) => Promise<System>;
 
+const MEMBERS = 3;
 const READY_MS = 30_000;
 const AGAIN_MS = 50;
 
@@ -87,6 +90,33 @@ async function conclave(settings: SystemSettings, layout: readonly string[]): Pr
   return { name: 'conclave', port, close: () => ended([child]) };
 }
 
+/**
+ * A `serve --join` for each server, with a replica each: as it is reached where its leader is,
+ * which is how etcd is asked, and at another server.
+ */
+export async function startServers(settings: SystemSettings): Promise<readonly [System, System]> {
+  const { directory, servers = MEMBERS } = settings;
+  const ports = await Promise.all(Array.from({ length: 2 * servers }, freePort));
+  const peerPorts = ports.splice(servers);
+  const list = peerPorts.map((port) => `127.0.0.1:${port}`).join();
+  const children = ports.map((port, at) => {
+    const who = ['--join', list, '--name', `s${at}`, '--peer-port', String(peerPorts[at])];
+    const where = ['--port', String(port), '--data', join(directory, `s${at}`), '--no-http'];
+    return started(process.execPath, [MAIN, 'serve', ...who, ...where, '--replicas', `${servers}`]);
+  });
+  let leader = Number.NaN;
+  await until(async () => {
+    const [status = ''] = await Promise.all(ports.map((port) => ask(port, ['CONCLAVE.STATUS'])));
+    leader = Number(/"leader":"\w+@s(\d+)"/.exec(status)?.[1]);
+    return !Number.isNaN(leader);
+  }, children);
+  const close = () => ended(children);
+  return [
+    { name: 'conclave', port: ports[leader] as number, close },
+    { name: 'conclave, at a follower', port: ports[(leader + 1) % servers] as number, close },
+  ];
+}
+
 export async function startBarePort({ sizeBytes }: SystemSettings): Promise<System> {
   const port = await freePort();
   const child = started(process.execPath, [BARE_PORT, String(port), String(sizeBytes)]);
@@ -102,18 +132,17 @@ export async function startRedis({ directory, fsync }: SystemSettings): Promise<
   return { name: 'redis alone', port, close: () => ended([child]) };
 }
 
-const MEMBERS = 3;
-
-export async function startEtcd({ directory, fsync }: SystemSettings): Promise<System> {
-  const ports = await Promise.all(Array.from({ length: 2 * MEMBERS }, freePort));
+export async function startEtcd(settings: SystemSettings): Promise<System> {
+  const { directory, fsync, servers = MEMBERS } = settings;
+  const ports = await Promise.all(Array.from({ length: 2 * servers }, freePort));
   const url = (at: number): string => `http://127.0.0.1:${ports[at]}`;
-  const members = Array.from({ length: MEMBERS }, (_, at) => `m${at}`);
-  const cluster = members.map((name, at) => `${name}=${url(MEMBERS + at)}`).join(',');
+  const members = Array.from({ length: servers }, (_, at) => `m${at}`);
+  const cluster = members.map((name, at) => `${name}=${url(servers + at)}`).join(',');
   const children = members.map((name, at) => {
     const own = ['--name', name, '--data-dir', join(directory, name), '--log-level', 'error'];
     const client = ['--listen-client-urls', url(at), '--advertise-client-urls', url(at)];
-    const peer = ['--listen-peer-urls', url(MEMBERS + at)];
-    const advertised = ['--initial-advertise-peer-urls', url(MEMBERS + at)];
+    const peer = ['--listen-peer-urls', url(servers + at)];
+    const advertised = ['--initial-advertise-peer-urls', url(servers + at)];
     const rest = ['--initial-cluster', cluster, ...(fsync ? [] : ['--unsafe-no-fsync'])];
     return started('etcd', [...own, ...client, ...peer, ...advertised, ...rest]);
   });
