@@ -48,6 +48,8 @@ export const MESSAGE_KINDS = [
   'keyEvents',
   'portAddress',
   'portAddressResult',
+  'portLeaders',
+  'portLeadersResult',
 ] as const;
 
 export type MessageKind = (typeof MESSAGE_KINDS)[number];

@@ -1,7 +1,7 @@
 /** Sends what an operator wants to a running server, and shows what it says. */
 import { askServer } from '../redis/admin-client.js';
 import { parseAdminRequest } from '../redis/admin-request.js';
-import type { ServerReport } from '../shards/fleet.js';
+import type { MeasuredServer } from '../shards/server-report.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import type { Output } from './output.js';
@@ -28,6 +28,7 @@ function show<T>(output: Output, document: T, print: (output: Output, document: 
 }
 
 interface Status {
+  readonly servers?: readonly MeasuredServer[];
   readonly disk: { readonly isShort: boolean } | null;
   readonly configuration: number | null;
   readonly groups: readonly {
@@ -45,7 +46,7 @@ interface Status {
   }[];
 }
 
-function showStatus(output: Output, { configuration, groups, disk }: Status): void {
+function showStatus(output: Output, { configuration, groups, disk, servers }: Status): void {
   const rows = groups.flatMap(({ group, shards, replicas }) =>
     replicas.map((it, at) => [
       at === 0 ? String(group) : '',
@@ -67,17 +68,46 @@ function showStatus(output: Output, { configuration, groups, disk }: Status): vo
   if (disk?.isShort === true) {
     output.print('the disk is nearly full: commands that add data are refused');
   }
+  if (servers === undefined) return;
+  output.print('');
+  showServers(output, servers);
+  showLanes(output, servers);
 }
 
-function showServers(output: Output, servers: readonly ServerReport[]): void {
-  const columns = (['server', 'at', 'state', 'replicas'] as const).map((title) => {
-    return { title, align: 'left' } as const;
-  });
-  const rows = servers.map(({ server, place, isConnected, isLeaving, replicas }) => {
+function showServers(output: Output, servers: readonly MeasuredServer[]): void {
+  const columns = [
+    { title: 'server', align: 'left' },
+    { title: 'at', align: 'left' },
+    { title: 'state', align: 'left' },
+    { title: 'round trip', align: 'right' },
+    { title: 'clock ahead', align: 'right' },
+    { title: 'replicas', align: 'left' },
+  ] as const;
+  const ms = (value: number | null) => (value === null ? '' : `${value.toFixed(1)} ms`);
+  const rows = servers.map(({ server, place, isConnected, isLeaving, ...it }) => {
     const state = isConnected ? (isLeaving ? 'leaves' : 'serves') : 'away';
-    return [server, place, state, replicas.join(', ')];
+    return [server, place, state, ms(it.roundTripMs), ms(it.clockAheadMs), it.replicas.join(', ')];
   });
   output.print(renderTable(columns, rows, output.colours));
+  for (const { server, reason, certificateEnd } of servers) {
+    if (reason !== null) output.print(`${server} cannot be reached: ${reason}`);
+    if (certificateEnd === null) continue;
+    output.print(`the certificate of ${server} is good until ${certificateEnd.slice(0, 10)}`);
+  }
+}
+
+function showLanes(output: Output, servers: readonly MeasuredServer[]): void {
+  const columns = [
+    ...['to', 'lane', 'state'].map((title) => ({ title, align: 'left' }) as const),
+    ...['sent', 'dropped', 'bytes waiting'].map((title) => ({ title, align: 'right' }) as const),
+  ];
+  const rows = servers.flatMap(({ server, lanes }) =>
+    Object.entries(lanes ?? {}).map(([lane, it], at) => {
+      const counts = [it.sentCount, it.droppedCount, it.waitingBytes].map(String);
+      return [at === 0 ? server : '', lane, it.isUp ? 'up' : 'down', ...counts];
+    }),
+  );
+  if (rows.length > 0) output.print(`\n${renderTable(columns, rows, output.colours)}`);
 }
 
 interface Configuration {

@@ -18,7 +18,7 @@ export const serveOptions = {
     min: 1,
     max: 64,
     initial: undefined,
-    shown: '1, or 2 with --cluster',
+    shown: '1; with --cluster 2, or one for each server',
   }),
   replicas: integer('--replicas <n>', {
     text: 'replicas of a group, 1 to 9, each on a thread of its own',
@@ -82,13 +82,20 @@ export const serveOptions = {
     shown: 'none',
   }),
   http,
+  healthPort: integer('--health-port <port>', {
+    text: 'a port at --host for /livez and /readyz, and nothing else; 0: any that is free',
+    min: 0,
+    max: PORT_MAX,
+    initial: undefined,
+    shown: 'none',
+  }),
   allowFaults: toggle(
     '--allow-faults',
     'let who has the address of the page kill, cut and change things',
   ),
   cluster: toggle(
     '--cluster',
-    'a port for each group, the next ones after --port, with redirects as in Redis Cluster',
+    'redirects as in Redis Cluster: a port for each group from --port on, or one a server',
   ),
   announce: text('--announce <address>', {
     text: 'where clients are told that the Redis port is, HOST[:PORT]: behind a container or NAT',
@@ -128,6 +135,20 @@ export const serveOptions = {
     text: 'HOST[:PORT] at which the other servers reach this one',
     initial: undefined,
     shown: 'its place in --join, or the name of the machine',
+  }),
+  election: integer('--election <ms>', {
+    text: 'a leader that is silent for between once and twice so long is replaced',
+    min: 50,
+    max: 60_000,
+    initial: undefined,
+    shown: '300, or 750 with --join',
+  }),
+  heartbeat: integer('--heartbeat <ms>', {
+    text: 'how often a leader is heard from',
+    min: 5,
+    max: 20_000,
+    initial: undefined,
+    shown: 'a third of --election, at most 100 with --join',
   }),
   config: text('--config <file>', {
     text: 'a JSON object of these options by their long names, such as {"port": 6381}',

@@ -6,10 +6,16 @@ import { ConclaveError, messageOf, usage } from '../errors.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { assertPortFree, DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
 import { exhibitOf } from '../live/redis-exhibit.js';
-import { hostAndPort } from '../redis/addresses.js';
+import { hostAndPort, plainHost } from '../redis/addresses.js';
 import { PORT_THREAD_NAME } from '../redis/port-thread-link.js';
-import { type RedisServer, type RedisServerOptions, startServer } from '../redis/serve-redis.js';
+import {
+  DEFAULT_HOST,
+  type RedisServer,
+  type RedisServerOptions,
+  startServer,
+} from '../redis/serve-redis.js';
 import type { ExitCode } from './command.js';
+import { type HealthPort, openHealthPort } from './health-port.js';
 import { readInputText } from './input-text.js';
 import { longFlag } from './options.js';
 import type { Output } from './output.js';
@@ -19,6 +25,7 @@ import { serveOptions as options, type ServeInvocation } from './serve-options.j
 type Values = ServeInvocation['values'];
 
 const DATA = './conclave-data';
+const STARTING = 'it is starting, or waits for other servers';
 
 export async function runServer(invocation: ServeInvocation): Promise<ExitCode> {
   const { output, signal } = invocation;
@@ -33,7 +40,13 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
   opening.catch(() => {});
   if (httpSocket !== undefined) await opening;
   let server: RedisServer | undefined;
+  let health: HealthPort | undefined;
   try {
+    if (values.healthPort !== undefined) {
+      const whyNot = async () => (server === undefined ? STARTING : await server.whyNotReady());
+      const host = plainHost(values.host ?? DEFAULT_HOST);
+      health = await openHealthPort(host, values.healthPort, whyNot);
+    }
     server = await startServer({ ...options, signal, onEvent: (event) => watch.hear(event) });
     const page = await opening;
     page?.show(exhibitOf(server, options.password));
@@ -41,6 +54,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
     const addresses = {
       resp: ports.map(({ port }) => hostAndPort(host, port)).join(','),
       ...(page !== undefined && { http: page.address }),
+      ...(health !== undefined && { health: health.address }),
     };
     output.write(readyLine(addresses, output.settings.json));
     await Promise.race([stopped(signal), server.stopped, server.lost, watch.lost]);
@@ -50,7 +64,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
     throw error;
   } finally {
     await opening.then((page) => page?.close()).catch(() => {});
-    await server?.close();
+    await Promise.resolve(server?.close()).finally(() => health?.close());
   }
 }
 
@@ -76,7 +90,7 @@ function readyLine(addresses: Readonly<Record<string, string>>, isJson: boolean)
 function serverOptions(values: Values): RedisServerOptions {
   const { groups, replicas, shards, host, port, memory, data, fsync, cluster } = values;
   const { balance: balanceMs, maxMemory, join, certs, peerPort, name } = values;
-  const { announce, advertise } = values;
+  const { announce, advertise, election, heartbeat } = values;
   const { http, httpPort, httpSocket, allowFaults } = values;
   if (!http && (httpPort !== undefined || httpSocket !== undefined || allowFaults)) {
     const which = '--http-port, --http-socket and --allow-faults';
@@ -86,6 +100,9 @@ function serverOptions(values: Values): RedisServerOptions {
     throw usage('--http-port and --http-socket exclude each other');
   }
   if (memory && data !== undefined) throw usage('--memory and --data exclude each other');
+  if (heartbeat !== undefined && election !== undefined && heartbeat >= election) {
+    throw usage('--heartbeat must be shorter than --election: a third of it, or less');
+  }
   const password = passwordIn(values.passwordFile);
   const dataDir = memory ? undefined : (data ?? DATA);
   return {
@@ -104,6 +121,8 @@ function serverOptions(values: Values): RedisServerOptions {
     ...(name !== undefined && { name }),
     ...(announce !== undefined && { announce }),
     ...(advertise !== undefined && { advertise }),
+    ...(election !== undefined && { electionMs: [election, 2 * election] }),
+    ...(heartbeat !== undefined && { options: { heartbeatMicros: 1000 * heartbeat } }),
     ...(dataDir === undefined ? { memory: true } : { dataDir }),
     fsync: fsync === 'always',
   };

@@ -217,7 +217,8 @@ class Search {
     const { peerPort = PEER_PORT, certs, advertise, name: given } = this.#seeker;
     if (this.#self.place === null) {
       const host = certs === undefined ? '127.0.0.1' : hostname();
-      const place = advertise === undefined ? { host, port: peerPort } : parsePlace(advertise);
+      const place =
+        advertise === undefined ? { host, port: peerPort } : parsePlace(advertise, peerPort);
       this.#find(textOf(place), given ?? nameOf(place));
     }
     const { name, place, disk } = this.#self;

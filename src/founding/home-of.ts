@@ -5,13 +5,13 @@ import type { Home } from '../shards/home.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
 import { readClusterFile } from './cluster-file.js';
 import { foundOrJoin, type JoinOptions, listenPlace } from './found-or-join.js';
+import { checkJoinOptions } from './join-check.js';
 
 /** What is to be on the server. */
 export interface HomeOptions extends JoinOptions {
   readonly dataDir?: string;
   readonly fsync?: boolean;
-  readonly cluster?: boolean;
-  readonly groups?: number;
+  readonly groups?: number | undefined;
   readonly replicas?: number;
   readonly shards?: number;
   readonly signal?: AbortSignal;
@@ -26,13 +26,13 @@ const FIRST = { groups: 1, replicas: 3, shards: 16 };
  * and with what `foundOrJoin` rejects with.
  */
 export async function homeOf(options: HomeOptions): Promise<Home | undefined> {
-  const { join, certs, peerPort, name, dataDir, signal, fsync, cluster } = options;
+  const { join, certs, peerPort, name, dataDir, signal, fsync, advertise } = options;
   if (join === undefined) {
     const known = dataDir === undefined ? undefined : readClusterFile(dataDir);
     if (known !== undefined) {
       throw usage(`${dataDir} is of server '${known.name}' among others: give the same --join`);
     }
-    if (certs === undefined && peerPort === undefined && name === undefined) return undefined;
+    if ([certs, peerPort, name, advertise].every((it) => it === undefined)) return undefined;
     throw usage('certificates, a port and a name for other servers need --join, the list of them');
   }
   if (dataDir === undefined) {
@@ -41,9 +41,7 @@ export async function homeOf(options: HomeOptions): Promise<Home | undefined> {
   if (fsync === false) {
     throw usage('a server among others waits for its disk: fsync must be on');
   }
-  if (cluster === true) {
-    throw usage('--cluster is for one server alone: here the port of each server has every key');
-  }
+  checkJoinOptions(options);
   const { groups, replicas, shards } = options;
   const found = await foundOrJoin({
     ...options,

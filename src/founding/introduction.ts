@@ -65,12 +65,13 @@ export function decide(self: Introduction, heard: ReadonlyMap<string, Heard>): D
     const why = whyApart(self, other);
     if (why !== undefined) reasons.push(`${at}: ${why}`);
   }
-  if (reasons.length > 0) return { type: 'wait', reasons };
   const { name, place, disk } = self;
   if (name === null || place === null) {
     const remedy = 'name it there, the same list on each machine';
-    return wait(`the list ${self.list.join(',')} does not name this server: ${remedy}`);
+    const own = `the list ${self.list.join(',')} does not name this server: ${remedy}`;
+    return { type: 'wait', reasons: [...reasons, own] };
   }
+  if (reasons.length > 0) return { type: 'wait', reasons };
   const founders: Member[] = [{ name, place, disk }];
   for (const [at, other] of others) {
     if (other.name === null) continue;

@@ -84,7 +84,9 @@ export class Certificates {
 function reasonOf(error: unknown): string {
   const { code, path } = error as NodeJS.ErrnoException;
   if (code === 'ENOENT') return `there is no ${path}; a server needs ${FILES.join(', ')}`;
-  if (code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH') return 'server.key does not fit server.crt';
+  if (code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH') {
+    return 'server.key does not fit server.crt: copy the two that were made together';
+  }
   return messageOf(error);
 }
 
@@ -98,5 +100,6 @@ const TROUBLES: Readonly<Record<string, string>> = {
 
 /** Why that certificate is not believed. */
 export function troubleWith(certificate: string, code: string): string {
-  return `${certificate} ${TROUBLES[code] ?? `is of another authority than ca.crt (${code})`}`;
+  const strange = `is of another authority than ca.crt (${code}): make all with the same one`;
+  return `${certificate} ${TROUBLES[code] ?? strange}`;
 }

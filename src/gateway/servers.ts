@@ -276,7 +276,8 @@ export class Servers {
   }
 }
 
-function checkedName(server: string): string {
+/** Throws `USAGE`. */
+export function checkedName(server: string): string {
   if (SERVER_NAME.test(server)) return server;
   const message = `a server's name has 1 … 63 letters, digits, '.', '-' and '_': '${server}'`;
   throw new ConclaveError('USAGE', message);

@@ -49,8 +49,8 @@ const ENDINGS = ['ECONNRESET', 'EPIPE'];
 /** By the codes of Node.js. */
 const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'nobody listens there',
-  ENOTFOUND: 'the name of the host means nothing',
-  EAI_AGAIN: 'the name of the host could not be looked up',
+  ENOTFOUND: 'the name of the host means nothing: correct it, or give it an address in DNS',
+  EAI_AGAIN: 'the name of the host could not be looked up: check it, and the DNS of this machine',
   ETIMEDOUT: 'the host does not answer',
   EHOSTUNREACH: 'there is no way to the host',
   ENETUNREACH: 'there is no way to the host',

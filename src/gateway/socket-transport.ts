@@ -61,7 +61,7 @@ export class SocketTransport implements Transport {
     server.maxConnections = CONNECTIONS_MAX;
     await new Promise<void>((resolve, reject) => {
       server.once('error', (cause) => {
-        const where = `${place.host}:${place.port}`;
+        const where = place.host === '' ? `port ${place.port}` : `${place.host}:${place.port}`;
         const message = `cannot listen for other servers at ${where}: ${whyNot(cause)}`;
         reject(new ConclaveError('LISTEN', message, { cause }));
       });

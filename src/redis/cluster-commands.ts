@@ -24,6 +24,7 @@ interface ClusterNode {
   readonly host: string;
   readonly port: number;
   readonly isMyself: boolean;
+  readonly isAway?: boolean;
   readonly ranges: readonly SlotRange[];
 }
 
@@ -36,7 +37,17 @@ function nodesFor({ client, services }: LocalCall): readonly ClusterNode[] {
     const address = addressFor(client, services);
     return [{ id, ...address, isMyself: true, ranges: [[0, SLOTS - 1]] }];
   }
-  const { groups } = cluster;
+  const { groups, leaders } = cluster;
+  if (leaders !== undefined) {
+    const own = { address: addressFor(client, services), isAway: false };
+    return [[leaders.own, own] as const, ...leaders.others].map(([server, port]) => ({
+      id: clusterNodeId(server),
+      ...port.address,
+      isMyself: port === own,
+      isAway: port.isAway,
+      ranges: cluster.rangesOf(server),
+    }));
+  }
   const isShown = client.gid === undefined || groups.includes(client.gid);
   // A port whose group has left has no slots, and is still the one that was asked.
   const shown = isShown ? groups : [...groups, client.gid as GroupId];
@@ -73,10 +84,11 @@ const info: LocalCommand = async (call) => {
 
 const nodes: LocalCommand = (call) => {
   const epoch = Math.max(1, call.services.cluster?.number ?? 1);
-  const lines = nodesFor(call).map(({ id, host, port, isMyself, ranges }) => {
-    const flags = isMyself ? 'myself,master' : 'master';
+  const lines = nodesFor(call).map(({ id, host, port, isMyself, isAway, ranges }) => {
+    const flags = isMyself ? 'myself,master' : isAway ? 'master,fail' : 'master';
+    const link = isAway ? 'disconnected' : 'connected';
     const slots = ranges.map(([from, to]) => (from === to ? ` ${from}` : ` ${from}-${to}`));
-    return `${id} ${host}:${port}@${port} ${flags} - 0 0 ${epoch} connected${slots.join('')}\n`;
+    return `${id} ${host}:${port}@${port} ${flags} - 0 0 ${epoch} ${link}${slots.join('')}\n`;
   });
   return { verbatim: lines.join('') };
 };
@@ -89,7 +101,7 @@ const slots: LocalCommand = (call) => {
 };
 
 const shards: LocalCommand = (call) => {
-  return nodesFor(call).map(({ id, host, port, ranges }): Reply => {
+  return nodesFor(call).map(({ id, host, port, isAway, ranges }): Reply => {
     const node: Reply = {
       map: [
         [bulk('id'), bulk(id)],
@@ -98,7 +110,7 @@ const shards: LocalCommand = (call) => {
         [bulk('endpoint'), bulk(host)],
         [bulk('role'), bulk('master')],
         [bulk('replication-offset'), 0],
-        [bulk('health'), bulk('online')],
+        [bulk('health'), bulk(isAway ? 'fail' : 'online')],
       ],
     };
     return {
@@ -110,7 +122,8 @@ const shards: LocalCommand = (call) => {
   });
 };
 
-const myId: LocalCommand = ({ client }) => bulk(clusterNodeId(client.gid ?? ONLY_GROUP));
+const myId: LocalCommand = ({ client, services }) =>
+  bulk(clusterNodeId(services.cluster?.leaders?.own ?? client.gid ?? ONLY_GROUP));
 
 const WAIT_AGAIN_MS = 10;
 

@@ -1,7 +1,8 @@
 /**
  * Who has which slot, as the ports of a cluster tell their clients: the controller's newest
  * configuration, and the port of each group. All ports are of one thread and see the same map, so
- * that no two of them ever send a client to each other.
+ * that no two of them ever send a client to each other. Several servers have a port each
+ * instead: see `leader-ports.ts`.
  *
  * Any port can execute any command, because a port is a client of all groups. So a slot is its new
  * group's from the moment that the configuration says so: while the shard is on its way, that
@@ -10,21 +11,29 @@
 import { createHash } from 'node:crypto';
 import { SLOTS, shardOf } from '../../actors/redis/slots.js';
 import type { GroupId, ShardConfiguration } from '../../machines/shards/configuration.js';
+import type { LeaderPorts } from './leader-ports.js';
 
 export type SlotRange = readonly [first: number, last: number];
 
-export function clusterNodeId(gid: GroupId): string {
-  return createHash('sha1').update(`conclave group ${gid}`).digest('hex');
+/** Whose port it is: a group's, or a server's. */
+export type PortOwner = GroupId | string;
+
+export function clusterNodeId(owner: PortOwner): string {
+  const kind = typeof owner === 'string' ? 'server' : 'group';
+  return createHash('sha1').update(`conclave ${kind} ${owner}`).digest('hex');
 }
 
 export class ClusterMap {
   /** By group, also of groups that have left. */
   readonly ports = new Map<GroupId, number>();
+  /** Undefined: the store is on this server alone. */
+  readonly leaders: LeaderPorts | undefined;
   #owners: readonly GroupId[];
   #groups: readonly GroupId[] = [];
   #number = -1;
 
-  constructor(shards: number) {
+  constructor(shards: number, leaders?: LeaderPorts) {
+    this.leaders = leaders;
     this.#owners = Array.from({ length: shards }, () => 0);
   }
 
@@ -44,8 +53,9 @@ export class ClusterMap {
     return this.#owners[shardOf(slot, this.#owners.length)] as GroupId;
   }
 
-  shardsOf(gid: GroupId): readonly number[] {
-    return this.#owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
+  shardsOf(owner: PortOwner): readonly number[] {
+    const gids = this.#groups.filter((gid) => (this.leaders?.serverOf(gid) ?? gid) === owner);
+    return this.#owners.flatMap((gid, shard) => (gids.includes(gid) ? [shard] : []));
   }
 
   /** Those that have joined and have a port, ascending. */
@@ -54,10 +64,10 @@ export class ClusterMap {
   }
 
   /** Ascending, neighbours as one. */
-  rangesOf(gid: GroupId): readonly SlotRange[] {
+  rangesOf(owner: PortOwner): readonly SlotRange[] {
     const count = this.#owners.length;
     const ranges: [number, number][] = [];
-    for (const shard of this.shardsOf(gid)) {
+    for (const shard of this.shardsOf(owner)) {
       const [from, to] = [firstSlot(shard, count), firstSlot(shard + 1, count) - 1];
       const last = ranges.at(-1);
       if (last !== undefined && last[1] === from - 1) last[1] = to;

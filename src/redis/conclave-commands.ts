@@ -9,6 +9,7 @@ async function statusDocument(services: PortServices): Promise<string> {
   const { input, counters, clients, port, startedMs, cluster, space } = services;
   const groups = await groupReports(services);
   const configuration = await services.configuration();
+  const servers = input.server === undefined ? undefined : await services.administer(['servers']);
   return JSON.stringify({
     version: input.about.version,
     pid: input.about.pid,
@@ -21,6 +22,7 @@ async function statusDocument(services: PortServices): Promise<string> {
     disk: space === undefined ? null : { ...space, isShort: isShort(space) },
     clients: clients.size,
     counters,
+    ...(servers !== undefined && 'text' in servers && { servers: JSON.parse(servers.text) }),
     groups: groups.map(({ gid, shards, leader, replicas }) => ({
       group: gid,
       ...(cluster !== undefined && { port: cluster.ports.get(gid) ?? null }),

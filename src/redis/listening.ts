@@ -17,8 +17,13 @@ const WHY: Readonly<Record<string, string>> = {
   ENOTFOUND: 'there is no such host; choose another with --host',
 };
 
-export function listenError(host: string, { port, code, message }: ListenFailure): ConclaveError {
-  const why = WHY[code] ?? message;
+/** `flag`: by which that port is chosen. */
+export function listenError(
+  host: string,
+  { port, code, message }: ListenFailure,
+  flag = '--port',
+): ConclaveError {
+  const why = WHY[code]?.replace('--port', flag) ?? message;
   return new ConclaveError('LISTEN', `${hostAndPort(host, port)} cannot be opened: ${why}`);
 }
 

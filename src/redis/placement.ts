@@ -7,7 +7,7 @@ import type { ErrorReply } from '../../actors/redis/reply.js';
 import type { Argv, Watched } from '../../actors/redis/request.js';
 import { shardOf, slotOf } from '../../actors/redis/slots.js';
 import { isOfAllKeys } from '../../actors/redis/splitting.js';
-import { addressFor } from './announced.js';
+import { addressFor, type PortAddress } from './announced.js';
 import type { ClientState } from './client-state.js';
 import { refusal } from './local-command.js';
 import type { ClientServices } from './port-services.js';
@@ -81,7 +81,8 @@ export class Placement {
   /** The shards that this port answers for when a command is about all keys. */
   shardsOf({ gid }: ClientState): readonly number[] {
     const { shards, cluster } = this.#services;
-    if (cluster !== undefined && gid !== undefined) return cluster.shardsOf(gid);
+    const owner = cluster?.leaders?.own ?? gid;
+    if (cluster !== undefined && owner !== undefined) return cluster.shardsOf(owner);
     return Array.from({ length: shards }, (_, shard) => shard);
   }
 
@@ -93,10 +94,17 @@ export class Placement {
     }
     const { cluster, shards } = this.#services;
     const owner = cluster?.ownerOf(slot) ?? 0;
+    if (cluster?.leaders !== undefined) {
+      const address = cluster.leaders.elsewhere(owner);
+      return address === undefined ? shardOf(slot, shards) : moved(slot, address);
+    }
     if (owner === client.gid) return shardOf(slot, shards);
     const port = cluster?.ports.get(owner);
     if (port === undefined) return NOT_SERVED;
-    const address = addressFor(client, this.#services, port);
-    return refusal(`MOVED ${slot} ${address.host}:${address.port}`);
+    return moved(slot, addressFor(client, this.#services, port));
   }
+}
+
+function moved(slot: number, { host, port }: PortAddress): ErrorReply {
+  return refusal(`MOVED ${slot} ${host}:${port}`);
 }

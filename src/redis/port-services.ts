@@ -70,7 +70,7 @@ export interface ClientServices {
   /** How many there are. */
   readonly shards: number;
   /** Undefined: there is one port, and it has all slots. */
-  readonly cluster: Pick<ClusterMap, 'ownerOf' | 'ports' | 'shardsOf'> | undefined;
+  readonly cluster: Pick<ClusterMap, 'leaders' | 'ownerOf' | 'ports' | 'shardsOf'> | undefined;
   /** See `addressFor`. */
   readonly announced: Announced;
   /** The first that was opened. */

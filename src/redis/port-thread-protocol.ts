@@ -40,7 +40,9 @@ export interface PortThreadInput {
   readonly announced: Announced;
   /** The replicas of the shard controller. */
   readonly controllers: readonly string[];
-  /** A port for each group, with redirects, in the place of one for all. */
+  /** This server among others, `@a`; undefined: it is alone. */
+  readonly server: string | undefined;
+  /** Redirects, between a port for each group or between servers. */
   readonly isCluster: boolean;
   readonly sessionTtlMicros: number;
   /** SHA-256 of the password; undefined: none is asked for. */

@@ -24,6 +24,8 @@ import type { Connection } from './connection.js';
 import { ErrorCounts } from './error-counts.js';
 import { HiddenGrowth } from './hidden-growth.js';
 import { KeyListener } from './key-listener.js';
+import { LeaderNews } from './leader-news.js';
+import { LeaderPorts } from './leader-ports.js';
 import { bulk } from './local-command.js';
 import { Monitors } from './monitors.js';
 import { OtherPorts } from './other-ports.js';
@@ -93,18 +95,20 @@ class PortThread implements PortServices {
   readonly #changes = new Map<number, (outcome: Administered) => void>();
   readonly #keys: KeyListener;
   readonly #others: OtherPorts;
+  readonly #news: LeaderNews | undefined;
   #known: ShardConfiguration | undefined;
   #changeCount = 0;
   #clientCount = 0;
   #follower: NodeJS.Timeout | undefined;
   readonly #weigher = setInterval(() => this.#weigh(), WEIGH_MS);
   #owner: MessagePort | undefined;
+  #isDraining = false;
   #isClosed = false;
 
   constructor(endpoint: Endpoint, context: EndpointContext) {
     this.input = context.input as PortThreadInput;
     this.#endpoint = endpoint;
-    const { controllers, sessionTtlMicros, times, isCluster, about } = this.input;
+    const { controllers, sessionTtlMicros, times, isCluster, about, server } = this.input;
     const isDead = (node: string): boolean => this.#dead.has(node);
     const isMoreNear = (): boolean => this.clients.size > 1;
     const options = { controllers, sessionTtlMicros, isDead, isMoreNear };
@@ -112,13 +116,19 @@ class PortThread implements PortServices {
     const isWhole = !isCluster;
     this.store = new StoreLink({ shards: this.#shards, requestMs: times.requestMs, isWhole });
     this.shards = about.shards;
-    this.cluster = isCluster ? new ClusterMap(about.shards) : undefined;
+    const leaders = isCluster && server !== undefined ? new LeaderPorts(server) : undefined;
+    this.cluster = isCluster ? new ClusterMap(about.shards, leaders) : undefined;
     const { settings, subscriptions } = this;
     const servers = () => context.servers();
-    this.#others = new OtherPorts({
-      ...{ endpoint, servers, subscriptions },
-      address: () => addressFor({ localHost: this.input.host }, this),
-    });
+    const address = () => addressFor({ localHost: this.input.host }, this);
+    this.#others = new OtherPorts({ endpoint, servers, subscriptions, address });
+    this.#news =
+      leaders &&
+      new LeaderNews(leaders, {
+        ...{ endpoint, servers },
+        status: (node) => this.status(node),
+        address: () => (this.port === 0 || this.#isDraining ? undefined : address()),
+      });
     this.#keys = new KeyListener({
       ...{ endpoint, settings, subscriptions, tracking: this.tracking },
       ports: () => this.#others.addresses,
@@ -126,6 +136,7 @@ class PortThread implements PortServices {
       newest: () => this.configuration(),
     });
     endpoint.onMessage = (envelope) => {
+      if (this.#news?.take(envelope) === true) return;
       if (!this.#others.take(envelope)) this.#keys.take(envelope);
     };
   }
@@ -244,9 +255,15 @@ class PortThread implements PortServices {
     }
     if (this.cluster !== undefined) {
       await this.configuration();
-      this.#follower = setInterval(() => void this.configuration(), FOLLOW_MS);
+      await this.#follow();
+      this.#follower = setInterval(() => void this.#follow(), FOLLOW_MS);
     }
     this.#tell({ type: 'ready' });
+  }
+
+  /** Leaders are looked for also while the controller has none. */
+  async #follow(): Promise<void> {
+    await Promise.all([this.configuration(), this.#known && this.#news?.gather(this.#known)]);
   }
 
   #hear(message: ToPortThread): void {
@@ -257,6 +274,7 @@ class PortThread implements PortServices {
       case 'died':
         this.#dead.add(message.node);
         this.#shards.nodeDied(message.node);
+        this.#news?.nodeDied(message.node);
         break;
       case 'controllers':
         this.#shards.readdress(message.nodes);
@@ -291,6 +309,7 @@ class PortThread implements PortServices {
   }
 
   async #drain(): Promise<void> {
+    this.#isDraining = true;
     await Promise.all([...this.#servers.values()].map((server) => server.drain()));
     this.#tell({ type: 'drained' });
   }

@@ -19,6 +19,7 @@ import { type MemoryOptions, memoryAdviceOn, memoryBounds } from '../rsm/memory-
 import { MemoryWatch } from '../rsm/memory-watch.js';
 import { GROUP_OPTIONS } from '../rsm/replica-group.js';
 import { SpaceWatch } from '../rsm/space-watch.js';
+import { whyUnserved } from '../shards/group-standing.js';
 import { replicaCountOf } from '../shards/sharded-layout.js';
 import { type ShardedOptions, ShardedSystem } from '../shards/sharded-system.js';
 import { addressOf } from '../shards/store-layout.js';
@@ -42,8 +43,8 @@ export interface RedisServerOptions
     MemoryOptions,
     JoinOptions {
   /**
-   * How many groups of replicas share the shards; default 1, or 2 with `cluster`, or as in the data
-   * directory.
+   * How many groups of replicas share the shards; default 1, with `cluster` 2 or one for each
+   * server of `join`, or as in the data directory.
    */
   readonly groups?: number;
   /**
@@ -53,7 +54,7 @@ export interface RedisServerOptions
   readonly host?: string;
   /** 0 takes any that is free; default 6380. With `cluster` it is group 1's, and others follow. */
   readonly port?: number;
-  /** A port for each group, with the redirects of Redis Cluster; default false. */
+  /** The redirects of Redis Cluster, between a port for each group or server; default false. */
   readonly cluster?: boolean;
   /**
    * What clients are told of where the port is, `HOST[:PORT]`: behind a container or NAT. Default:
@@ -121,8 +122,10 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   if (password === '') throw usage('a password must not be empty');
   if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
   await assertFree(host, options.port ?? DEFAULT_PORT);
-  const home = await homeOf(options);
-  const groups = options.groups ?? groupsOfNew(dataDir, cluster);
+  const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
+  const home = await homeOf({ ...options, groups: groupsNow() });
+  // Whoever has joined others has their layout by now.
+  const groups = groupsNow();
   const count = replicaCountOf(dataDir, { groups, replicas });
   const servers = home === undefined ? 1 : home.members.length;
   const bounds = memoryBounds(options, Math.ceil(count / servers));
@@ -244,6 +247,11 @@ export class RedisServer {
     return this.#store.leader(gid);
   }
 
+  /** Why clients had better use another server now; undefined: every group serves them here. */
+  async whyNotReady(): Promise<string | undefined> {
+    return this.#closing === undefined ? await whyUnserved(this.#store) : 'it is stopping';
+  }
+
   /** Ends a replica's thread at any instant. `kill(leader())` will do. */
   kill(node: string | PromiseLike<string>): Promise<void> {
     return this.#store.kill(node);
@@ -316,16 +324,20 @@ export class RedisServer {
     for (const { gid } of this.groups) await this.#store.admin.snapshot(gid).catch(() => {});
   }
 
+  get #hasGroupPorts(): boolean {
+    return this.#options.cluster === true && this.#store.fleet === undefined;
+  }
+
   #firstPorts(): readonly PortOfGroup[] {
-    const { cluster = false, port = DEFAULT_PORT } = this.#options;
-    if (!cluster) return [{ gid: null, port }];
+    const { port = DEFAULT_PORT } = this.#options;
+    if (!this.#hasGroupPorts) return [{ gid: null, port }];
     return this.#store.groups.map(({ gid }, at) => ({ gid, port: port === 0 ? 0 : port + at }));
   }
 
   /** A port stays when its group leaves, so that whoever knows only that one finds the others. */
   async #openFor(gid: GroupId): Promise<void> {
     const { ports } = this.#portThread;
-    if (this.#options.cluster !== true || ports.some((it) => it.gid === gid)) return;
+    if (!this.#hasGroupPorts || ports.some((it) => it.gid === gid)) return;
     const { port = DEFAULT_PORT } = this.#options;
     const next = port === 0 ? 0 : Math.max(...ports.map((it) => it.port)) + 1;
     await this.#portThread
@@ -341,6 +353,7 @@ export class RedisServer {
       host: this.host,
       announced: this.#options.announced,
       controllers: this.#store.controllers.map((node) => addressOf(placement.current, node)),
+      server: this.#store.fleet && this.system.servers.address,
       isCluster: this.#options.cluster ?? false,
       sessionTtlMicros: this.#store.sessionTtlMicros,
       passwordDigest: digest === undefined || digest === '' ? undefined : Uint8Array.from(digest),

@@ -33,7 +33,7 @@ export class ServerAdmin {
   async execute(words: readonly string[]): Promise<string> {
     const request = parseAdminRequest(words);
     if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
-    if (request.verb === 'servers') return JSON.stringify(this.#fleet.report());
+    if (request.verb === 'servers') return JSON.stringify(await this.#fleet.measure());
     await this.#change(request);
     return 'OK';
   }

@@ -18,14 +18,15 @@ const CHANGED_BY: Readonly<Record<keyof ServerLayout, string>> = {
 /**
  * How many groups a store is to have that is made now, when nobody says it: one group can change
  * all keys in one step, as Redis does. Undefined: the directory has a store, which keeps its own,
- * or the ports are a cluster, and one port would be none.
+ * or the ports are a cluster, and one port would be none. A cluster of servers has one for each.
  */
 export function groupsOfNew(
   dataDir: string | undefined,
   isCluster: boolean | undefined,
+  servers?: number,
 ): number | undefined {
-  if (isCluster === true) return undefined;
-  return dataDir !== undefined && readStoreLayout(dataDir) !== undefined ? undefined : 1;
+  if (dataDir !== undefined && readStoreLayout(dataDir) !== undefined) return undefined;
+  return isCluster === true ? servers : 1;
 }
 
 /**

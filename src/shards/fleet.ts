@@ -7,10 +7,14 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { hasCode, usage } from '../errors.js';
 import { introductionOf } from '../founding/introduction.js';
+import { certificateEnd } from '../founding/join-check.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { ServerEvent } from '../host/system-options.js';
 import { serverAddress } from '../router/server-address.js';
+import { type Standing, standingsOf } from './group-standing.js';
 import type { Home } from './home.js';
+import { nextTakeover } from './leader-rule.js';
+import { linkReport, type MeasuredServer, type ServerReport } from './server-report.js';
 import type { ShardedSystem } from './sharded-system.js';
 import { nextMove } from './spread-rule.js';
 import {
@@ -20,10 +24,13 @@ import {
   type ReplicaMove,
   type StoreLayout,
   type StoreServer,
+  serverOf,
+  stayingServers,
   withNewNode,
   withoutNode,
 } from './store-layout.js';
 import {
+  assertQuorums,
   knownServer,
   nodesOn,
   withLeaving,
@@ -32,13 +39,7 @@ import {
   withServer,
 } from './store-servers.js';
 
-export interface ServerReport {
-  readonly server: string;
-  readonly place: string;
-  readonly isConnected: boolean;
-  readonly isLeaving: boolean;
-  readonly replicas: readonly string[];
-}
+export type { ServerReport };
 
 /** Has that name on each server. */
 const ENDPOINT = 'fleet';
@@ -55,6 +56,9 @@ export class Fleet {
   readonly #endpoint: Endpoint;
   #known: readonly StoreServer[];
   #timer: NodeJS.Timeout | undefined;
+  #standings: readonly Standing[] = [];
+  #takingOver: Promise<void> | undefined;
+  #isHandingOver = false;
   #isClosed = false;
 
   constructor(store: ShardedSystem, home: Home) {
@@ -86,6 +90,8 @@ export class Fleet {
    * stops then interrupts nobody.
    */
   async handOver(): Promise<void> {
+    this.#isHandingOver = true;
+    await this.#takingOver;
     const { isHere, replicas } = this.#store;
     const handed = allGroups(this.#layout).map(async ({ nodes }) => {
       const others = nodes.filter((node) => !isHere(node) && !replicas.isDead(node));
@@ -131,8 +137,20 @@ export class Fleet {
     }));
   }
 
+  /** The same, with how the connections to each fare. */
+  async measure(): Promise<readonly MeasuredServer[]> {
+    const { name, certs } = this.#home;
+    const { servers } = await this.#store.system.servers.stats();
+    return this.report().map((it) => ({
+      ...it,
+      ...linkReport(servers[it.server]),
+      certificateEnd: it.server === name && certs !== undefined ? certificateEnd(certs) : null,
+    }));
+  }
+
   /** Gives a server's replicas to others; resolves when it has none. Rejects with `USAGE`. */
   async drain(name: string): Promise<void> {
+    assertQuorums(this.#layout, name, (server) => this.#isThere(server));
     await this.#store.placement.change((layout) => withLeaving(layout, name));
     while (nodesOn(this.#layout, name).length > 0 && !this.#isClosed) await pause(AGAIN_MS);
   }
@@ -155,6 +173,7 @@ export class Fleet {
       return;
     }
     if (this.#isThere(old)) throw usage(`'${old}' is running, with its data: stop it first`);
+    assertQuorums(this.#layout, old, (server) => this.#isThere(server));
     await this.#store.placement.change((layout) => withLostDisk(layout, old));
   }
 
@@ -214,10 +233,25 @@ export class Fleet {
     if (this.#isClosed) return;
     try {
       if (await this.#isInCharge()) await this.#moveNext();
+      await this.#takeShare();
     } catch {
       // A server or a majority is away; the layout says where to go on.
     }
     if (!this.#isClosed) this.#timer = setTimeout(() => void this.#spread(), SPREAD_MS);
+  }
+
+  /** Takes over a group from a server that leads too many. */
+  async #takeShare(): Promise<void> {
+    const { name: server } = this.#home;
+    const layout = this.#layout;
+    const isStaying = stayingServers(layout).includes(server);
+    if (this.#store.groups.length < 2 || layout.moving !== undefined || !isStaying) return;
+    const [before, now] = [this.#standings, await standingsOf(this.#store)];
+    this.#standings = now;
+    const next = nextTakeover({ server, before, now, serverOf: (node) => serverOf(layout, node) });
+    if (next === undefined || this.#isHandingOver) return;
+    this.#takingOver = this.#store.replicas.resign(next.from, [next.to]).catch(() => {});
+    await this.#takingOver;
   }
 
   /** The controller's leader is here. */

@@ -1,4 +1,5 @@
 /** The server that a part of a store is on, where the store has several. */
+import { ConclaveError, hasCode, messageOf } from '../errors.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import type { StoreServer } from './store-layout.js';
 
@@ -21,4 +22,11 @@ export function systemOptionsOf(home: Home): ActorSystemOptions {
     ...(listen !== undefined && { listen }),
     ...(certs !== undefined && { certs }),
   };
+}
+
+/** Throws it again. A member cannot just take another port, as a founder can. */
+export function withPortAdvice(cause: unknown): never {
+  if (!hasCode(cause, 'LISTEN')) throw cause;
+  const remedy = 'the others know this server there, so end the program that has it';
+  throw new ConclaveError('LISTEN', `${messageOf(cause)}; ${remedy}`, { cause });
 }

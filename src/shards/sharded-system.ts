@@ -23,7 +23,7 @@ import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { rsmOptions } from '../rsm/rsm-options.js';
 import { Fleet } from './fleet.js';
 import type { ContentSpec } from './group-replica.js';
-import { type Home, systemOptionsOf } from './home.js';
+import { type Home, systemOptionsOf, withPortAdvice } from './home.js';
 import { LocalReplicas } from './local-replicas.js';
 import { Orders } from './orders.js';
 import { Placement } from './placement.js';
@@ -61,6 +61,16 @@ const ELECTION_MS = [300, 600] as const;
 /** Between servers: a network has worse moments than a machine. */
 const ELECTION_BETWEEN_MS = [750, 1_500] as const;
 const HEARTBEAT_BETWEEN_MS = 100;
+
+/** Throws `USAGE`. */
+function timedOptions(given: ShardedOptions): RaftOptions {
+  const { home, options } = given;
+  if (options?.electionMinMicros !== undefined) return raftOptions(given);
+  const { electionMs = home === undefined ? ELECTION_MS : ELECTION_BETWEEN_MS } = given;
+  const isOurs = home !== undefined && options?.heartbeatMicros === undefined;
+  const heartbeatMs = Math.min(HEARTBEAT_BETWEEN_MS, electionMs[0] / 3);
+  return raftOptions({ ...(isOurs && { heartbeatMs }), ...given, electionMs });
+}
 
 export class ShardedSystem {
   readonly system: ActorSystem;
@@ -104,12 +114,7 @@ export class ShardedSystem {
     }
     assertCounts({ groups, replicas, shards });
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
-    const isTimed = given.options?.electionMinMicros !== undefined;
-    const timing =
-      home === undefined
-        ? { electionMs: ELECTION_MS }
-        : { electionMs: ELECTION_BETWEEN_MS, heartbeatMs: HEARTBEAT_BETWEEN_MS };
-    const options = raftOptions(isTimed ? given : { ...timing, ...given });
+    const options = timedOptions(given);
     let made: ShardedSystem | undefined;
     const system = await ActorSystem.start({
       ...(dataDir !== undefined && { dataDir }),
@@ -118,7 +123,7 @@ export class ShardedSystem {
       onEvent: (event) => made?.hear(event),
       onServer: (event) => made?.fleet?.hear(event),
       fsync,
-    });
+    }).catch(withPortAdvice);
     try {
       const asked = {
         ...(groups !== undefined && { groups }),

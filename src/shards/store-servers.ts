@@ -13,7 +13,11 @@ export function withServer(layout: StoreLayout, server: StoreServer): StoreLayou
   if (known === undefined) return { ...layout, servers: [...servers, server] };
   if (known.disk !== null && known.disk !== disk) {
     const order = `conclave admin replace ${name} ${name}`;
-    const remedy = `put that back or, if it is lost for good: ${order}`;
+    const first =
+      known.place === place
+        ? 'put that back or, if it'
+        : `give this one a name of its own (--name) or, if the one at ${known.place}`;
+    const remedy = `${first} is lost for good: ${order}`;
     const message = `server '${name}' is known with another data directory: ${remedy}`;
     throw new ConclaveError('REFUSED', message);
   }
@@ -31,7 +35,7 @@ export function withLeaving(layout: StoreLayout, name: string): StoreLayout {
     const left = nodes.filter((node) => node !== layout.moving?.from);
     const homes = left.map((node) => serverOf(layout, node));
     if (!homes.includes(name) || staying.some((it) => !homes.includes(it.name))) continue;
-    const what = gid === 0 ? 'the controller' : `group ${gid}`;
+    const what = titleOf(gid);
     const remedy = 'start another server with --join first, or remove that replica';
     throw usage(`no other server is free for the replica of ${what} on '${name}': ${remedy}`);
   }
@@ -51,6 +55,31 @@ export function withLostDisk(layout: StoreLayout, name: string): StoreLayout {
   knownServer(layout, name);
   const lost = new Set([...(layout.lost ?? []), ...nodesOn(layout, name)]);
   return { ...withChanged(layout, name, { disk: null }), lost: [...lost] };
+}
+
+/**
+ * Throws `USAGE` unless each group of that server could change its members now: most of its
+ * replicas are in reach. Otherwise the order would wait, and be carried out at the worst moment.
+ */
+export function assertQuorums(
+  layout: StoreLayout,
+  name: string,
+  isThere: (server: string) => boolean,
+): void {
+  for (const { gid, nodes } of allGroups(layout)) {
+    const voters = nodes.filter((node) => node !== layout.moving?.to);
+    if (!voters.some((node) => serverOf(layout, node) === name)) continue;
+    const away = voters.filter((node) => {
+      return layout.lost?.includes(node) === true || !isThere(serverOf(layout, node) ?? '');
+    });
+    if (2 * away.length < voters.length) continue;
+    const remedy = 'start their servers first';
+    throw usage(`${titleOf(gid)} has no majority without ${away.join(', ')}: ${remedy}`);
+  }
+}
+
+function titleOf(gid: number): string {
+  return gid === 0 ? 'the controller' : `group ${gid}`;
 }
 
 export function nodesOn(layout: StoreLayout, server: string): readonly string[] {

@@ -1,0 +1,72 @@
+/**
+ * `/livez` and `/readyz`, for whoever restarts servers or sends clients to them. The port has
+ * nothing else, so it may be open where the page may not. A server that waits for others is alive:
+ * a restart would not help it.
+ */
+import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { codeOf, messageOf } from '../errors.js';
+import { hostAndPort } from '../redis/addresses.js';
+import { listenAt, listenError, portOf } from '../redis/listening.js';
+
+const TIMES = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
+const CONNECTIONS_MAX = 256;
+const HEADERS = {
+  'Content-Type': 'text/plain; charset=utf-8',
+  'Cache-Control': 'no-store',
+  Connection: 'close',
+  Allow: 'GET, HEAD',
+};
+
+/** Resolves with undefined when the server is ready; rejects never. */
+type WhyNotReady = () => Promise<string | undefined>;
+
+export interface HealthPort {
+  readonly address: string;
+  close(): void;
+}
+
+/** Rejects with `LISTEN`. */
+export async function openHealthPort(
+  host: string,
+  port: number,
+  whyNotReady: WhyNotReady,
+): Promise<HealthPort> {
+  // However many ask, the replicas are asked one question at a time.
+  let asking: ReturnType<WhyNotReady> | undefined;
+  const ask: WhyNotReady = () => {
+    asking ??= whyNotReady().finally(() => {
+      asking = undefined;
+    });
+    return asking;
+  };
+  const make = (): Server => {
+    const server = createServer(TIMES, async (request, response) => {
+      const [status, text] = await answerTo(request, ask);
+      response.writeHead(status, HEADERS).end(`${text}\n`);
+    });
+    server.maxConnections = CONNECTIONS_MAX;
+    // Out of descriptors: the next may be accepted again.
+    return server.on('error', () => {});
+  };
+  const servers = (await listenAt(host, port, make).catch((error: unknown) => {
+    const failure = { port, code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) };
+    throw listenError(host, failure, '--health-port');
+  })) as readonly Server[];
+  return {
+    address: hostAndPort(host, portOf(servers[0] as Server)),
+    close: () => {
+      for (const server of servers) server.close().closeAllConnections();
+    },
+  };
+}
+
+async function answerTo(
+  { method, url = '' }: IncomingMessage,
+  whyNotReady: WhyNotReady,
+): Promise<readonly [status: number, text: string]> {
+  const [path] = url.split('?');
+  if (path !== '/livez' && path !== '/readyz') return [404, 'there are /livez and /readyz'];
+  if (method !== 'GET' && method !== 'HEAD') return [405, 'ask with GET'];
+  const why = path === '/livez' ? undefined : await whyNotReady();
+  return why === undefined ? [200, 'ok'] : [503, why];
+}

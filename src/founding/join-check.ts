@@ -1,0 +1,48 @@
+/**
+ * What a server can find wrong with its own options, told before it writes anything or asks
+ * anybody: a cluster that was founded with them would keep them.
+ */
+import { X509Certificate } from 'node:crypto';
+import { join } from 'node:path';
+import { ConclaveError, usage } from '../errors.js';
+import { Certificates } from '../gateway/certificates.js';
+import { parsePlace } from '../gateway/place.js';
+import { checkedName } from '../gateway/servers.js';
+import type { JoinOptions } from './found-or-join.js';
+
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** Throws `USAGE`, and `INPUT` for certificates. */
+export function checkJoinOptions({ join: list = [], name, advertise, certs }: JoinOptions): void {
+  if (name !== undefined) checkedName(name);
+  for (const text of advertise === undefined ? list : [...list, advertise]) {
+    if (!['0.0.0.0', '::'].includes(parsePlace(text.trim()).host)) continue;
+    throw usage(`no other server can dial ${text}: give the name or the address of the machine`);
+  }
+  if (certs === undefined) return;
+  const trouble = troubleIn(certs);
+  if (trouble === undefined) return;
+  throw new ConclaveError('INPUT', `${join(certs, 'server.crt')} ${trouble}`);
+}
+
+/** When the certificate of a folder ends, as ISO 8601; null while its files are being replaced. */
+export function certificateEnd(folder: string): string | null {
+  try {
+    const { validTo } = new X509Certificate(new Certificates(folder).credentials.cert);
+    return new Date(validTo).toISOString();
+  } catch {
+    return null;
+  }
+}
+
+/** Either file may have several: a chain, or an old authority and the next. */
+function troubleIn(folder: string): string | undefined {
+  const { ca, cert } = new Certificates(folder).credentials;
+  const all = (pem: Buffer) => (String(pem).match(PEM) ?? []).map((it) => new X509Certificate(it));
+  const remedy = "make a new one with 'conclave cert server HOST'";
+  if (!all(cert).some((own) => all(ca).some(({ publicKey }) => own.verify(publicKey)))) {
+    return `is of another authority than ca.crt: ${remedy}, and copy its whole folder`;
+  }
+  const { validTo } = new X509Certificate(cert);
+  return Date.parse(validTo) < Date.now() ? `has expired on ${validTo}: ${remedy}` : undefined;
+}

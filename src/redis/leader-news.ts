@@ -1,0 +1,96 @@
+/** Keeps `LeaderPorts` up to date: asks the replicas of this server, and the ports of others. */
+import { ByteReader, ByteWriter } from '../../actors/codec/bytes.js';
+import type { Address, Envelope } from '../../actors/ports.js';
+import type { Status } from '../../actors/raft/clients.js';
+import type { ShardConfiguration } from '../../machines/shards/configuration.js';
+import type { Endpoint } from '../host/endpoint.js';
+import { splitAddress } from '../router/server-address.js';
+import type { PortAddress } from './announced.js';
+import type { Claim, LeaderPorts, PortNews } from './leader-ports.js';
+
+const ANSWER_MS_MAX = 1_000;
+const NOTHING = new Uint8Array();
+
+export interface LeaderNewsOptions {
+  readonly endpoint: Pick<Endpoint, 'name' | 'request' | 'reply'>;
+  /** See `EndpointContext.servers`. */
+  readonly servers: () => readonly Address[];
+  readonly status: (node: string) => Promise<Status | null>;
+  /** Where clients find this port; undefined while it takes none. */
+  readonly address: () => PortAddress | undefined;
+}
+
+export class LeaderNews {
+  readonly #ports: LeaderPorts;
+  readonly #options: LeaderNewsOptions;
+  /** Servers that owe an answer: a time-out must not undo a later answer. */
+  readonly #asked = new Set<Address>();
+
+  constructor(ports: LeaderPorts, options: LeaderNewsOptions) {
+    this.#ports = ports;
+    this.#options = options;
+  }
+
+  /** Asks everybody once; rejects never. */
+  async gather({ groups }: ShardConfiguration): Promise<void> {
+    const { own } = this.#ports;
+    const servers = this.#options.servers();
+    const gids = groups.map(({ gid }) => gid);
+    this.#ports.keep(servers, gids);
+    const looks = groups.flatMap(({ gid, servers: nodes }) => {
+      const here = nodes.filter((node) => (splitAddress(node)?.server ?? own) === own);
+      return here.map(async (node) => {
+        const status = await this.#options.status(node);
+        if (status?.isLeader) this.#ports.claim({ gid, term: status.currentTerm, server: own });
+      });
+    });
+    await Promise.all([...looks, ...servers.map((server) => this.#ask(server, gids))]);
+  }
+
+  /** A replica elsewhere is called dead only when its server is out of reach. */
+  nodeDied(node: Address): void {
+    this.#ports.lose(splitAddress(node)?.server ?? '');
+  }
+
+  /** False: it is not for this. */
+  take(envelope: Envelope): boolean {
+    if (envelope.kind !== 'portLeaders') return false;
+    const address = this.#options.address();
+    const { claims } = this.#ports;
+    const payload = address === undefined ? NOTHING : encodeNews({ address, claims });
+    this.#options.endpoint.reply(envelope, { kind: 'portLeadersResult', payload });
+    return true;
+  }
+
+  async #ask(server: Address, gids: readonly number[]): Promise<void> {
+    if (this.#asked.has(server)) return;
+    this.#asked.add(server);
+    const { endpoint } = this.#options;
+    const request = { to: endpoint.name + server, kind: 'portLeaders', payload: NOTHING } as const;
+    try {
+      const { payload } = await endpoint.request({ ...request, timeoutMs: ANSWER_MS_MAX });
+      const { address, claims } = decodeNews(payload);
+      this.#ports.hear(server, { address, claims: claims.filter(({ gid }) => gids.includes(gid)) });
+    } catch {
+      // No answer, or an empty one.
+      this.#ports.lose(server);
+    }
+    this.#asked.delete(server);
+  }
+}
+
+function encodeNews({ address, claims }: PortNews): Uint8Array {
+  const writer = new ByteWriter().text(address.host).u32(address.port);
+  for (const { gid, term, server } of claims) writer.u32(gid).u32(term).text(server);
+  return writer.finish();
+}
+
+function decodeNews(bytes: Uint8Array): PortNews {
+  const reader = new ByteReader(bytes);
+  const address = { host: reader.text(), port: reader.u32() };
+  const claims: Claim[] = [];
+  while (!reader.isAtEnd) {
+    claims.push({ gid: reader.u32(), term: reader.u32(), server: reader.text() });
+  }
+  return { address, claims };
+}

@@ -1,0 +1,33 @@
+/** How the groups stand as seen from this server: which replicas answer, and who of them leads. */
+import type { Status } from '../../actors/raft/clients.js';
+import type { Replicas } from '../rsm/replicas.js';
+import type { GroupLayout } from './store-layout.js';
+
+export interface Standing extends Pick<GroupLayout, 'gid' | 'nodes'> {
+  readonly answers: readonly Status[];
+  readonly leader: Status | undefined;
+}
+
+export interface AskedStore {
+  readonly groups: readonly GroupLayout[];
+  readonly replicas: Pick<Replicas, 'isDead' | 'status'>;
+}
+
+/** Asks each replica once; rejects never. */
+export function standingsOf({ groups, replicas }: AskedStore): Promise<readonly Standing[]> {
+  const standings = groups.map(async ({ gid, nodes }) => {
+    const alive = nodes.filter((node) => !replicas.isDead(node));
+    const asked = await Promise.allSettled(alive.map((node) => replicas.status(node)));
+    const answers = asked.flatMap((it) => (it.status === 'fulfilled' ? [it.value] : []));
+    const term = Math.max(...answers.map((it) => it.currentTerm));
+    const leader = answers.find((it) => it.isLeader && it.currentTerm === term);
+    return { gid, nodes, answers, leader };
+  });
+  return Promise.all(standings);
+}
+
+/** Undefined: each group has a leader in reach. One that has lost its majority resigns. */
+export async function whyUnserved(store: AskedStore): Promise<string | undefined> {
+  const gids = (await standingsOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
+  return gids.length === 0 ? undefined : `no leader of group ${gids.join(', ')} is in reach`;
+}

@@ -1,0 +1,123 @@
+/** What people get wrong when they start servers: each gets one line that says what to do. */
+import { once } from 'node:events';
+import { copyFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import { Authority, NO_OPENSSL } from '../gateway/certificates.js';
+import { freePorts, ServerProcess } from './fleet.js';
+
+file.setTimeout(0);
+
+const withOpenssl = { skip: NO_OPENSSL };
+/** A resolver that knows no name, so that none is asked. */
+const NO_NAMES = `const dns = require('node:dns');
+const { lookup } = dns;
+dns.lookup = (host, ...rest) => require('node:net').isIP(host) ? lookup(host, ...rest)
+  : setImmediate(rest.at(-1), Object.assign(new Error(host), { code: 'ENOTFOUND' }));`;
+
+/** Two places, and how to start the server of either. */
+async function twoPlaces(t: Test) {
+  const folder = t.testdir();
+  const ports = await freePorts(2);
+  const [first = '', second = ''] = ports.map((port) => `127.0.0.1:${port}`);
+  const start = (at: number, list: string, words: readonly string[] = [], nodeOptions = '') => {
+    const own = ['--data', join(folder, `data-${at}`), '--peer-port', `${ports[at]}`];
+    const all = ['--join', list, ...own, '--port', '0', '--no-http', ...words];
+    const server = new ServerProcess(all, nodeOptions);
+    t.teardown(() => server.end('SIGKILL'));
+    return server;
+  };
+  const certs = (name: string, days = 90) =>
+    new Authority(join(folder, `ca-${name}`)).issue(join(folder, name), { days });
+  return { folder, ports, first, second, both: `${first},${second}`, start, certs };
+}
+
+/** It ends, with nothing but that line. */
+async function refuses(t: Test, server: ServerProcess, line: RegExp): Promise<void> {
+  t.ok(await server.ended, 'its exit code is not 0');
+  const lines = server.stderr.trim().split('\n');
+  t.match(lines[0], line, `${lines[0]}`);
+  t.same(
+    lines.slice(1).filter((it) => !it.includes('--help')),
+    [],
+  );
+}
+
+/** What may mend without this server is waited for. */
+async function waits(t: Test, server: ServerProcess, what: string, remedy: RegExp): Promise<void> {
+  await server.until(() => server.stderr.includes(what));
+  const line = server.stderr.split('\n').find((it) => it.includes(what));
+  t.match(line, remedy, `${line}`);
+  t.equal(server.stdout, '', 'it does not serve');
+}
+
+test('bad input: a name that does not resolve', withOpenssl, async (t) => {
+  const { folder, first, start, certs } = await twoPlaces(t);
+  const resolver = join(folder, 'resolver.cjs');
+  writeFileSync(resolver, NO_NAMES);
+  const preload = `--require ${JSON.stringify(resolver)}`;
+  const server = start(0, `${first},b.invalid`, ['--certs', certs('a')], preload);
+  await waits(t, server, 'b.invalid:6370', /means nothing: correct it, or give it an address/);
+});
+
+test('bad input: a port in use, at the first start and at a later one', async (t) => {
+  const { ports, first, second, start } = await twoPlaces(t);
+  const member = start(0, first, ['--replicas', '1']);
+  await member.ready();
+  await member.end('SIGTERM');
+  for (const port of ports) {
+    const holder = createServer().listen(port, '127.0.0.1');
+    t.teardown(() => holder.close());
+    await once(holder, 'listening');
+  }
+  await refuses(t, start(1, second), /the port is in use; choose another with --peer-port/);
+  await refuses(t, start(0, first), /the port is in use; .*end the program that has it/);
+  const health = start(1, second, ['--health-port', `${ports[0]}`]);
+  await refuses(t, health, /choose another with --health-port/);
+});
+
+test('bad input: a certificate of another authority', withOpenssl, async (t) => {
+  const { both, start, certs } = await twoPlaces(t);
+  const [ours, theirs, mixed] = [certs('a'), certs('b'), certs('c')];
+  copyFileSync(join(ours, 'ca.crt'), join(mixed, 'ca.crt'));
+  await refuses(t, start(0, both, ['--certs', mixed]), /another authority .*conclave cert server/);
+  for (const server of [start(0, both, ['--certs', ours]), start(1, both, ['--certs', theirs])]) {
+    await waits(t, server, 'another authority', /make all with the same one/);
+  }
+});
+
+test('bad input: a certificate that has expired', withOpenssl, async (t) => {
+  const { both, start, certs } = await twoPlaces(t);
+  const server = start(0, both, ['--certs', certs('a', -1)]);
+  await refuses(t, server, /server\.crt has expired on .*conclave cert server/);
+});
+
+test('bad input: a key that does not fit', withOpenssl, async (t) => {
+  const { both, start, certs } = await twoPlaces(t);
+  const own = certs('a');
+  copyFileSync(join(certs('b'), 'server.key'), join(own, 'server.key'));
+  await refuses(t, start(0, both, ['--certs', own]), /does not fit server\.crt: copy the two/);
+});
+
+test('bad input: a list without oneself', async (t) => {
+  const { second, start } = await twoPlaces(t);
+  await waits(t, start(0, second), 'does not name this server', /name it there/);
+});
+
+test('bad input: two servers with one name, as founders and later', async (t) => {
+  const { first, both, start } = await twoPlaces(t);
+  const words = ['--name', 'a', '--replicas', '1'];
+  const founders = [start(0, both, words), start(1, both, words)];
+  for (const it of founders) await waits(t, it, "called 'a' too", /a name of its own \(--name\)/);
+  await Promise.all(founders.map((it) => it.end('SIGTERM')));
+  await start(0, first, words).ready();
+  await waits(t, start(1, first, words), "'a' is known", /a name of its own \(--name\)/);
+});
+
+test('bad input: a name, an address or time-outs that cannot be', async (t) => {
+  const { both, start } = await twoPlaces(t);
+  await refuses(t, start(0, both, ['--name', 'a@b']), /a server's name has/);
+  await refuses(t, start(0, both, ['--advertise', '0.0.0.0']), /give the name or the address/);
+  await refuses(t, start(0, both, ['--election', '99', '--heartbeat', '99']), /must be shorter/);
+});

@@ -1,0 +1,31 @@
+import { test } from 'tap';
+import type { Status } from '../../actors/raft/clients.js';
+import type { Standing } from '../../src/shards/group-standing.js';
+import { nextTakeover } from '../../src/shards/leader-rule.js';
+
+const nodes = ['a', 'b', 'c'];
+
+/** A group for each letter, which says where its leader is. */
+function led(leaders: string, { commitIndex = 5, currentTerm = 1, away = '' } = {}): Standing[] {
+  return [...leaders].map((server, gid) => {
+    const common = { commitIndex, currentTerm, configuration: { voters: nodes } };
+    const there = nodes.filter((id) => id !== away);
+    const answers = there.map((id) => ({ id, ...common }) as unknown as Status);
+    return { gid, nodes, answers, leader: answers.find(({ id }) => id === server) };
+  });
+}
+
+function ofC(now: Standing[], before = now) {
+  return nextTakeover({ server: 'c', serverOf: (node) => node, now, before });
+}
+
+test('leaders: a server takes a group from one that leads two more', async (t) => {
+  t.same(ofC(led('abb')), { from: 'b', to: 'c' });
+  for (const even of ['a', 'ab', 'abc', 'aabbc']) t.equal(ofC(led(even)), undefined, even);
+});
+
+test('leaders: none is taken while it would make clients wait', async (t) => {
+  t.equal(ofC(led('bb', { away: 'a' })), undefined, 'a replica is away');
+  t.equal(ofC(led('bb'), led('bb', { commitIndex: 9 })), undefined, 'its own is behind');
+  t.equal(ofC(led('bb', { currentTerm: 2 }), led('bb')), undefined, 'the leader is new');
+});
