@@ -12,8 +12,8 @@ import {
   type SizeLimits,
 } from './errors.js';
 import { type Integer, parseInteger } from './integers.js';
-import type { Item } from './item.js';
 import { type KeyEvents, UNHEARD } from './key-events.js';
+import type { Item } from './keyspace/item.js';
 import type { ErrorReply, Reply } from './reply.js';
 import { type Argv, DATABASES } from './request.js';
 

@@ -8,11 +8,11 @@ import { UnitReader } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/paced-service.js';
 import { closing } from '../rsm/closing.js';
 import type { MemoryUse } from '../rsm/state-machine.js';
-import { Keyspace, type KeyspaceOptions, PARTS } from './keyspace.js';
+import { Keyspace, type KeyspaceOptions, PARTS } from './keyspace/keyspace.js';
+import type { SessionTable } from './keyspace/session-table.js';
+import { WarmMemory } from './keyspace/warm-memory.js';
 import { type Argv, PARTS_DATABASE } from './request.js';
-import type { SessionTable } from './session-table.js';
 import type { Join } from './splitting.js';
-import { WarmMemory } from './warm-memory.js';
 
 /** The keys of a database, for whoever executes a command on them. */
 export type Space = Pick<

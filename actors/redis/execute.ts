@@ -1,10 +1,7 @@
 /** Executes commands and transactions on a keyspace, at one time and for one request. */
 import { Call, type CallTimes, databaseIn, type Executor, type Executors } from './call.js';
 import { COMMANDS, type CommandSpec, commandOf, hasArity, keysOf } from './commands.js';
-import { COUNTER_COMMANDS } from './counters.js';
-import { DATABASE_COMMANDS } from './database-commands.js';
 import type { Databases } from './databases.js';
-import { DUMP_COMMANDS } from './dumping.js';
 import {
   commandTooLong,
   EXEC_ABORTED,
@@ -20,9 +17,11 @@ import {
   wrongArity,
 } from './errors.js';
 import { executeOnce } from './exactly-once.js';
-import { EXPIRY_COMMANDS } from './expiring.js';
-import { KEY_COMMANDS } from './keys.js';
-import { RANGE_COMMANDS } from './ranges.js';
+import { DATABASE_COMMANDS } from './keys/database-commands.js';
+import { DUMP_COMMANDS } from './keys/dumping.js';
+import { EXPIRY_COMMANDS } from './keys/expiring.js';
+import { KEY_COMMANDS } from './keys/keys.js';
+import { SCAN_COMMANDS } from './keys/scanning.js';
 import {
   bulkBytes,
   type ErrorReply,
@@ -32,10 +31,11 @@ import {
   type Reply,
 } from './reply.js';
 import type { Argv, Request, Transaction } from './request.js';
-import { SCAN_COMMANDS } from './scanning.js';
 import { evaluate, type Scripts } from './scripts/evaluate.js';
-import { STRING_COMMANDS } from './strings.js';
-import { VERSION_COMMANDS } from './versioned.js';
+import { COUNTER_COMMANDS } from './strings/counters.js';
+import { RANGE_COMMANDS } from './strings/ranges.js';
+import { STRING_COMMANDS } from './strings/strings.js';
+import { VERSION_COMMANDS } from './strings/versioned.js';
 
 const BY_NAME: Executors = {
   ...STRING_COMMANDS,

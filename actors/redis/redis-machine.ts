@@ -18,7 +18,7 @@ import {
 } from './errors.js';
 import { RequestExecution } from './execute.js';
 import type { KeyEvents } from './key-events.js';
-import type { Keyspace, KeyspaceOptions } from './keyspace.js';
+import type { Keyspace, KeyspaceOptions } from './keyspace/keyspace.js';
 import { forgetParts, pieceOf, takePart, withoutLong, wordsWith } from './parts.js';
 import { encodeReply, heldReply, type Reply } from './reply.js';
 import { type Argv, DATABASES, decodeRequest, type Parted, type Request } from './request.js';

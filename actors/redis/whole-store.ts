@@ -4,9 +4,9 @@
  */
 import { commandOf, SESSION_WORDS } from './commands.js';
 import type { AloneSplit, Databases, ShardDatabases, Space } from './databases.js';
-import type { Item } from './item.js';
+import type { Item } from './keyspace/item.js';
+import type { SessionTable } from './keyspace/session-table.js';
 import type { Argv } from './request.js';
-import type { SessionTable } from './session-table.js';
 import { shardOf, slotOf } from './slots.js';
 import { isOfAllKeys, splitOverAll, splitOverKeys } from './splitting.js';
 

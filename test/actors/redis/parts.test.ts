@@ -2,15 +2,15 @@ import fc from 'fast-check';
 import { test } from 'tap';
 import { matches } from '../../../actors/redis/glob.js';
 import { addIntegers, INT64_MAX, INT64_MIN, parseInteger } from '../../../actors/redis/integers.js';
-import { NEVER } from '../../../actors/redis/item.js';
-import { hashOf } from '../../../actors/redis/key-hash.js';
-import { Keyspace } from '../../../actors/redis/keyspace.js';
+import { NEVER } from '../../../actors/redis/keyspace/item.js';
+import { hashOf } from '../../../actors/redis/keyspace/key-hash.js';
+import { Keyspace } from '../../../actors/redis/keyspace/keyspace.js';
 import {
   addLongDoubles,
   formatLongDouble,
   type LongDouble,
   parseLongDouble,
-} from '../../../actors/redis/long-double.js';
+} from '../../../actors/redis/strings/long-double.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 

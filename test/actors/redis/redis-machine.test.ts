@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { test } from 'tap';
 import { concatenate } from '../../../actors/raft/snapshot-store.js';
 import { ShardDatabases } from '../../../actors/redis/databases.js';
-import { dumpOf } from '../../../actors/redis/dump-format.js';
+import { dumpOf } from '../../../actors/redis/keys/dump-format.js';
 import { RedisMachine } from '../../../actors/redis/redis-machine.js';
 import { decodeReply, type Reply } from '../../../actors/redis/reply.js';
 import {

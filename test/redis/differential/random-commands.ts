@@ -3,7 +3,7 @@
  * Times of expiry are far away or past, but for those of `pause`, so that two servers that are a
  * few milliseconds apart agree on what is there.
  */
-import { dumpOf } from '../../../actors/redis/dump-format.js';
+import { dumpOf } from '../../../actors/redis/keys/dump-format.js';
 import type { Prng } from '../../../src/random/prng.js';
 
 export type Argv = readonly Uint8Array[];

@@ -1,9 +1,9 @@
 /** Commands of ours: values with versions. */
-import { type Call, type Executors, isRefusal } from './call.js';
-import { NO_KEY, NOT_AN_INTEGER, wrongVersion } from './errors.js';
-import { NEVER } from './item.js';
-import { EVENT } from './key-events.js';
-import type { Reply } from './reply.js';
+import { type Call, type Executors, isRefusal } from '../call.js';
+import { NO_KEY, NOT_AN_INTEGER, wrongVersion } from '../errors.js';
+import { EVENT } from '../key-events.js';
+import { NEVER } from '../keyspace/item.js';
+import type { Reply } from '../reply.js';
 
 function get(call: Call): Reply {
   const item = call.find(1);

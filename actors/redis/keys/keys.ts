@@ -1,9 +1,9 @@
 /** Commands on keys, whatever they hold: all of them hold strings. */
-import type { Call, Executors } from './call.js';
-import { NO_SUCH_KEY } from './errors.js';
-import { type Item, TYPE_NAMES } from './item.js';
-import { EVENT } from './key-events.js';
-import type { Reply } from './reply.js';
+import type { Call, Executors } from '../call.js';
+import { NO_SUCH_KEY } from '../errors.js';
+import { EVENT } from '../key-events.js';
+import { type Item, TYPE_NAMES } from '../keyspace/item.js';
+import type { Reply } from '../reply.js';
 
 function del(call: Call): Reply {
   let count = 0;

@@ -8,7 +8,7 @@
  * walk needs it as it was. However large the table is, no call takes long: nothing in it is moved
  * as a whole.
  */
-import { type ClosingIterator, closing } from '../rsm/closing.js';
+import { type ClosingIterator, closing } from '../../rsm/closing.js';
 import { Item, type ItemState, NEVER, STRING, unitsOf } from './item.js';
 import { Leaves, type Walk } from './item-leaves.js';
 import { type HashSeed, hashOf } from './key-hash.js';

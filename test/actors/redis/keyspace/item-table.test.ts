@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { type Item, NEVER } from '../../../actors/redis/item.js';
-import { ItemTable } from '../../../actors/redis/item-table.js';
-import { KeyIndex, NOWHERE } from '../../../actors/redis/key-index.js';
+import { type Item, NEVER } from '../../../../actors/redis/keyspace/item.js';
+import { ItemTable } from '../../../../actors/redis/keyspace/item-table.js';
+import { KeyIndex, NOWHERE } from '../../../../actors/redis/keyspace/key-index.js';
 
 /** What is known of an item: its value is `length` times the lowest byte of `version`. */
 interface Known {

@@ -1,6 +1,5 @@
 /** Values that leave the store as bytes (`DUMP`), and come back. */
-import { type Call, type Executors, isRefusal } from './call.js';
-import { dumpOf, valueIn } from './dump-format.js';
+import { type Call, type Executors, isRefusal } from '../call.js';
 import {
   BAD_DUMP,
   BUSY_KEY,
@@ -8,10 +7,11 @@ import {
   invalidValue,
   SYNTAX_ERROR,
   valueTooLong,
-} from './errors.js';
-import { NEVER } from './item.js';
-import { EVENT } from './key-events.js';
-import type { ErrorReply, Reply } from './reply.js';
+} from '../errors.js';
+import { EVENT } from '../key-events.js';
+import { NEVER } from '../keyspace/item.js';
+import type { ErrorReply, Reply } from '../reply.js';
+import { dumpOf, valueIn } from './dump-format.js';
 
 function dump(call: Call): Reply {
   const item = call.find(1);

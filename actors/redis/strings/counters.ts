@@ -1,12 +1,12 @@
 /** Commands that take a string for a number. */
-import { stringOf } from '../codec/byte-strings.js';
-import { type Call, type Executors, isRefusal } from './call.js';
-import { NOT_A_FLOAT, NOT_AN_INTEGER, NOT_FINITE, OVERFLOW, UNDERFLOW } from './errors.js';
-import { addIntegers, INT64_MIN, type Integer, parseInteger, smallest } from './integers.js';
-import { type Item, NEVER } from './item.js';
-import { EVENT } from './key-events.js';
+import { stringOf } from '../../codec/byte-strings.js';
+import { type Call, type Executors, isRefusal } from '../call.js';
+import { NOT_A_FLOAT, NOT_AN_INTEGER, NOT_FINITE, OVERFLOW, UNDERFLOW } from '../errors.js';
+import { addIntegers, INT64_MIN, type Integer, parseInteger, smallest } from '../integers.js';
+import { EVENT } from '../key-events.js';
+import { type Item, NEVER } from '../keyspace/item.js';
+import type { Reply } from '../reply.js';
 import { addLongDoubles, formatLongDouble, parseLongDouble } from './long-double.js';
-import type { Reply } from './reply.js';
 
 function add(call: Call, amount: Integer): Reply {
   const item = call.find(1);

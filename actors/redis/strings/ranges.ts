@@ -1,8 +1,8 @@
 /** Commands on parts of a string. */
-import { type Call, type Executors, isRefusal } from './call.js';
-import { OFFSET_OUT_OF_RANGE, stringTooLong } from './errors.js';
-import { EVENT } from './key-events.js';
-import type { Reply } from './reply.js';
+import { type Call, type Executors, isRefusal } from '../call.js';
+import { OFFSET_OUT_OF_RANGE, stringTooLong } from '../errors.js';
+import { EVENT } from '../key-events.js';
+import type { Reply } from '../reply.js';
 
 const EMPTY = new Uint8Array();
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { crc64 } from '../../../actors/redis/crc64.js';
-import { dumpOf, valueIn } from '../../../actors/redis/dump-format.js';
+import { crc64 } from '../../../../actors/redis/keys/crc64.js';
+import { dumpOf, valueIn } from '../../../../actors/redis/keys/dump-format.js';
 
 const latin1 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));
 

@@ -1,7 +1,7 @@
 import { test } from 'tap';
-import { RedisMachine } from '../../../actors/redis/redis-machine.js';
-import { decodeReply, type Reply } from '../../../actors/redis/reply.js';
-import { encodeCommand } from '../../../actors/redis/request.js';
+import { RedisMachine } from '../../../../actors/redis/redis-machine.js';
+import { decodeReply, type Reply } from '../../../../actors/redis/reply.js';
+import { encodeCommand } from '../../../../actors/redis/request.js';
 
 const NOW_MS = 1_700_000_000_000;
 const MAX = 2n ** 63n - 1n;

@@ -10,14 +10,15 @@
  *
  * Each database of a shard is one (`databases.ts`).
  */
-import { type ByteReader, ByteWriter } from '../codec/bytes.js';
-import { MalformedMessage } from '../codec/fields.js';
-import { closing } from '../rsm/closing.js';
-import type { MemoryUse } from '../rsm/state-machine.js';
+import { type ByteReader, ByteWriter } from '../../codec/bytes.js';
+import { MalformedMessage } from '../../codec/fields.js';
+import { closing } from '../../rsm/closing.js';
+import type { MemoryUse } from '../../rsm/state-machine.js';
+import { EVENT, type KeyEvents, UNHEARD } from '../key-events.js';
+import { bucketOf } from '../slots.js';
 import { ExpiryQueue } from './expiry-queue.js';
 import { type Item, type ItemState, NEVER } from './item.js';
 import { ItemTable } from './item-table.js';
-import { EVENT, type KeyEvents, UNHEARD } from './key-events.js';
 import type { HashSeed } from './key-hash.js';
 import {
   type KeptReply,
@@ -25,7 +26,6 @@ import {
   type SessionTableOptions,
   writeSession,
 } from './session-table.js';
-import { bucketOf } from './slots.js';
 import type { WarmMemory } from './warm-memory.js';
 
 export interface KeyspaceOptions extends SessionTableOptions {

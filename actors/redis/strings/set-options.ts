@@ -1,6 +1,6 @@
 /** The options of SET and GETEX, as Redis reads them: which exclude which; the last time wins. */
-import type { Call } from './call.js';
-import { type TimeUnit, UNITS } from './expire-time.js';
+import type { Call } from '../call.js';
+import { type TimeUnit, UNITS } from '../keys/expire-time.js';
 
 export interface SetOptions {
   /** Options without a time: `nx`, `xx`, `get`, `keepttl`, `persist`. */

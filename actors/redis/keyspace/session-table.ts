@@ -7,10 +7,10 @@
  * A client names its session itself. One that was not used for a long time by the log is forgotten,
  * and so is then what was executed in it.
  */
-import { bytesOf, stringOf } from '../codec/byte-strings.js';
-import type { ByteReader, ByteWriter } from '../codec/bytes.js';
-import type { ClosingIterator } from '../rsm/closing.js';
-import { FrozenTable } from '../rsm/frozen-table.js';
+import { bytesOf, stringOf } from '../../codec/byte-strings.js';
+import type { ByteReader, ByteWriter } from '../../codec/bytes.js';
+import type { ClosingIterator } from '../../rsm/closing.js';
+import { FrozenTable } from '../../rsm/frozen-table.js';
 
 export interface SessionTableOptions {
   /** A session that is not used for so long is forgotten; default an hour. */

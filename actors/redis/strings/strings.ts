@@ -1,11 +1,11 @@
 /** Commands that read and write strings as wholes. */
-import { bulk, bulkBefore, type Call, type Executors } from './call.js';
-import { REPLY_BYTES_MAX, REPLY_TOO_LONG, SYNTAX_ERROR, wrongArity } from './errors.js';
-import { futureTime, type TimeUnit, UNITS } from './expire-time.js';
-import { type Item, NEVER } from './item.js';
-import { EVENT } from './key-events.js';
+import { bulk, bulkBefore, type Call, type Executors } from '../call.js';
+import { REPLY_BYTES_MAX, REPLY_TOO_LONG, SYNTAX_ERROR, wrongArity } from '../errors.js';
+import { EVENT } from '../key-events.js';
+import { futureTime, type TimeUnit, UNITS } from '../keys/expire-time.js';
+import { type Item, NEVER } from '../keyspace/item.js';
+import type { Reply } from '../reply.js';
 import { extend } from './ranges.js';
-import type { Reply } from './reply.js';
 import { parseOptions } from './set-options.js';
 
 /** A key that is set to a time that has passed is not there. */

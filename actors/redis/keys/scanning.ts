@@ -1,11 +1,11 @@
 /** Commands that look for keys. */
-import { bytesOf, stringOf } from '../codec/byte-strings.js';
-import { type Call, type Executors, isRefusal } from './call.js';
-import { INVALID_CURSOR, INVALID_SLOT, INVALID_SLOT_OR_COUNT, SYNTAX_ERROR } from './errors.js';
-import { isEverything, matches } from './glob.js';
-import { type Item, TYPE_NAMES } from './item.js';
-import type { ErrorReply, Reply } from './reply.js';
-import { SLOTS, slotOf } from './slots.js';
+import { bytesOf, stringOf } from '../../codec/byte-strings.js';
+import { type Call, type Executors, isRefusal } from '../call.js';
+import { INVALID_CURSOR, INVALID_SLOT, INVALID_SLOT_OR_COUNT, SYNTAX_ERROR } from '../errors.js';
+import { isEverything, matches } from '../glob.js';
+import { type Item, TYPE_NAMES } from '../keyspace/item.js';
+import type { ErrorReply, Reply } from '../reply.js';
+import { SLOTS, slotOf } from '../slots.js';
 
 /** Keys that SCAN looks at without a COUNT, and at most. */
 const SCAN_COUNT = 10;

@@ -1,6 +1,6 @@
 /** Commands on whole databases, and on keys in two of them. */
-import { type Call, databaseIn, type Executors, isRefusal } from './call.js';
-import type { Space } from './databases.js';
+import { type Call, databaseIn, type Executors, isRefusal } from '../call.js';
+import type { Space } from '../databases.js';
 import {
   INT32_OUT_OF_RANGE,
   NO_FIRST_DATABASE,
@@ -8,10 +8,10 @@ import {
   NOT_AN_INTEGER,
   SAME_OBJECT,
   SYNTAX_ERROR,
-} from './errors.js';
-import { EVENT } from './key-events.js';
+} from '../errors.js';
+import { EVENT } from '../key-events.js';
+import type { ErrorReply, Reply } from '../reply.js';
 import { replace } from './keys.js';
-import type { ErrorReply, Reply } from './reply.js';
 
 function flush(clear: (call: Call) => void) {
   return (call: Call): Reply => {

@@ -1,8 +1,8 @@
 /** The times at which keys expire, as commands give them: in seconds or not, from now on or not. */
-import { type Call, isRefusal } from './call.js';
-import { invalidExpireTime } from './errors.js';
-import { addIntegers, INT64_MAX, type Integer, isInt64 } from './integers.js';
-import type { ErrorReply } from './reply.js';
+import { type Call, isRefusal } from '../call.js';
+import { invalidExpireTime } from '../errors.js';
+import { addIntegers, INT64_MAX, type Integer, isInt64 } from '../integers.js';
+import type { ErrorReply } from '../reply.js';
 
 export interface TimeUnit {
   readonly isSeconds: boolean;

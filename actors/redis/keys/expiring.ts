@@ -1,11 +1,11 @@
 /** Commands on the time at which a key expires. */
-import { type Call, type Executors, isRefusal } from './call.js';
-import { GT_AND_LT, invalidExpireTime, NX_AND_OTHERS, unknownOption } from './errors.js';
+import { type Call, type Executors, isRefusal } from '../call.js';
+import { GT_AND_LT, invalidExpireTime, NX_AND_OTHERS, unknownOption } from '../errors.js';
+import { addIntegers, type Integer, smallest } from '../integers.js';
+import { EVENT } from '../key-events.js';
+import { NEVER } from '../keyspace/item.js';
+import type { ErrorReply, Reply } from '../reply.js';
 import { exactTime, type TimeUnit, timeOf, UNITS } from './expire-time.js';
-import { addIntegers, type Integer, smallest } from './integers.js';
-import { NEVER } from './item.js';
-import { EVENT } from './key-events.js';
-import type { ErrorReply, Reply } from './reply.js';
 
 const CONDITIONS: ReadonlySet<string> = new Set(['nx', 'xx', 'gt', 'lt']);
 

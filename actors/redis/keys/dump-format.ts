@@ -2,7 +2,7 @@
  * A value as `DUMP` gives it: as a Redis does, so that values can go from one to the other. Before
  * the string there is its type, behind it a version and a checksum.
  */
-import { stringOf } from '../codec/byte-strings.js';
+import { stringOf } from '../../codec/byte-strings.js';
 import { crc64 } from './crc64.js';
 
 const STRING = 0;
