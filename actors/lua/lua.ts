@@ -17,6 +17,11 @@ const STATIC_START = 1024;
 const SCRATCH_BYTES = 2 * 1024 * 1024;
 /** Names that are used again and again, at the beginning of the scratch. */
 const NAMES_BYTES = 64 * 1024;
+/**
+ * Where a name stands depends on the scripts before. The steps of `strlen` and `memcpy` must not,
+ * and they depend on alignment: replicas would end a script that takes too many at other places.
+ */
+const NAME_ALIGNMENT = 16;
 const LENGTH_BYTES = 16;
 /** The longest error: what a script says may be quoted there. */
 const WORDS_MAX = 200;
@@ -219,10 +224,10 @@ export class Lua {
     const known = this.#names.get(text);
     if (known !== undefined) return known;
     const address = this.#namesEnd;
-    this.#namesEnd += text.length + 1;
+    this.#namesEnd += Math.ceil((text.length + 1) / NAME_ALIGNMENT) * NAME_ALIGNMENT;
     if (this.#namesEnd > this.#scratch) throw new Error('no room for another name');
     this.#bytes.set(bytesOf(text), address);
-    this.#bytes[this.#namesEnd - 1] = 0;
+    this.#bytes[address + text.length] = 0;
     this.#names.set(text, address);
     return address;
   }

@@ -51,6 +51,26 @@ export class ReadOnlyTables {
     return this.#protectGlobals();
   }
 
+  /** The table on top of the stack becomes read-only, and to read what it lacks is an error. */
+  seal(): void {
+    const lua = this.#lua;
+    lua.api.lua_createtable(lua.state, 0, 1);
+    lua.pushFunction(lua.register([refuseMissing]));
+    lua.setField(-2, '__index');
+    this.#hideMetatable();
+    lua.api.lua_setmetatable(lua.state, -2);
+    this.#replace();
+  }
+
+  /** Scripts find their globals in the table that has this number in the registry. */
+  showGlobals(number: number): void {
+    const lua = this.#lua;
+    lua.api.lua_getmetatable(lua.state, GLOBALS);
+    lua.api.lua_rawgeti(lua.state, REGISTRY, number);
+    lua.setField(-2, '__index');
+    lua.pop();
+  }
+
   /** Puts what stands for the table on top of the stack in its place. */
   #replace(): void {
     const lua = this.#lua;
@@ -89,16 +109,10 @@ export class ReadOnlyTables {
   #protectGlobals(): number {
     const lua = this.#lua;
     const { api, state } = lua;
-    const missing = lua.register([refuseMissing]);
     api.lua_pushvalue(state, GLOBALS);
-    api.lua_createtable(state, 0, 1);
-    lua.pushFunction(missing);
-    lua.setField(-2, '__index');
-    this.#hideMetatable();
-    api.lua_setmetatable(state, -2);
     api.lua_pushvalue(state, -1);
     const globals = api.luaL_ref(state, REGISTRY);
-    this.#replace();
+    this.seal();
     api.lua_replace(state, GLOBALS);
     api.lua_rawgeti(state, REGISTRY, globals);
     api.lua_pushvalue(state, GLOBALS);

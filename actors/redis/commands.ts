@@ -87,7 +87,7 @@ function kindOf(group: string, name: string, flags: readonly string[]): CommandK
   if (flags.includes('readonly')) return 'read';
   if (flags.includes('write')) return 'write';
   if (group === 'transactions') return 'transaction';
-  if (group === 'scripting' && name !== 'script') return 'write';
+  if (group === 'scripting' && !CONTAINERS.has(name)) return 'write';
   return group === 'cluster' || name === 'wait' ? 'cluster' : 'connection';
 }
 

@@ -11,7 +11,7 @@ import type { MemoryUse } from '../rsm/state-machine.js';
 import { Keyspace, type KeyspaceOptions, PARTS } from './keyspace/keyspace.js';
 import type { SessionTable } from './keyspace/session-table.js';
 import { WarmMemory } from './keyspace/warm-memory.js';
-import { type Argv, PARTS_DATABASE } from './request.js';
+import { type Argv, DATABASES, LIBRARIES_DATABASE } from './request.js';
 import type { Join } from './splitting.js';
 
 /** The keys of a database, for whoever executes a command on them. */
@@ -49,6 +49,8 @@ export interface Databases {
   readonly size: number;
   readonly sizeBytes: number;
   at(index: number): Space;
+  /** Where each shard has the libraries of functions (`scripts/libraries.ts`). */
+  libraries(): Iterable<Space>;
   /** Deletes all keys of all of them. */
   flush(): void;
   /** Their keys change places. */
@@ -82,8 +84,8 @@ export class ShardDatabases implements Databases {
   at(index: number): Keyspace {
     const known = this.#spaces[index];
     if (known !== undefined) return known;
-    // Nobody is told of parts.
-    const isHidden = index === PARTS_DATABASE;
+    // Nobody is told of parts and of libraries.
+    const isHidden = index >= DATABASES;
     const space = new Keyspace(isHidden ? { ...this.#options, events: undefined } : this.#options);
     space.index = index;
     this.#spaces[index] = space;
@@ -102,6 +104,10 @@ export class ShardDatabases implements Databases {
     return this.at(0).sessions;
   }
 
+  libraries(): Iterable<Space> {
+    return [this.at(LIBRARIES_DATABASE)];
+  }
+
   sessionsOf(): readonly SessionTable[] {
     return [this.sessions];
   }
@@ -111,7 +117,7 @@ export class ShardDatabases implements Databases {
   }
 
   get size(): number {
-    return this.#sum(({ size }) => size);
+    return this.#sum(({ index, size }) => (index === LIBRARIES_DATABASE ? 0 : size));
   }
 
   get sizeBytes(): number {
@@ -136,7 +142,7 @@ export class ShardDatabases implements Databases {
   }
 
   flush(): void {
-    for (const space of this.#used) space.flush();
+    for (const space of this.#used) if (space.index < DATABASES) space.flush();
   }
 
   swap(a: number, b: number, nowMs: number): void {
@@ -212,7 +218,7 @@ export class ShardDatabases implements Databases {
 
 function numberOf(reader: ByteReader): number {
   const index = reader.u8();
-  if (index > PARTS_DATABASE) throw new MalformedMessage(`a database with the number ${index}`);
+  if (index > LIBRARIES_DATABASE) throw new MalformedMessage(`a database with the number ${index}`);
   return index;
 }
 

@@ -143,3 +143,14 @@ function textOf(word: Uint8Array, lengthMax = word.byteLength): string {
   const end = Math.min(zero < 0 ? word.byteLength : zero, lengthMax);
   return stringOf(word.subarray(0, end)).replaceAll(/[\r\n]/g, ' ');
 }
+
+export const NO_FUNCTION: ErrorReply = { error: 'ERR Function not found' };
+export const NOT_BUSY: ErrorReply = { error: 'NOTBUSY No scripts in execution right now.' };
+
+/** By what the store is short of. With `OOM` for a disk, clients would look for the wrong thing. */
+export const NO_ROOM = {
+  memory: { error: "OOM command not allowed when used memory > 'maxmemory'." },
+  disk: {
+    error: 'DISKFULL The disk of the server is nearly full: free space on it, or delete keys',
+  },
+} as const;

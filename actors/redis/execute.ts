@@ -8,6 +8,7 @@ import {
   KEY_BYTES_MAX,
   KEY_TOO_LONG,
   LIMITS,
+  NO_ROOM,
   NOT_OF_KEYS,
   REPLY_BYTES_MAX,
   REPLY_TOO_LONG,
@@ -32,6 +33,7 @@ import {
 } from './reply.js';
 import type { Argv, Request, Transaction } from './request.js';
 import { evaluate, type Scripts } from './scripts/evaluate.js';
+import { effectOnLibraries } from './scripts/function-command.js';
 import { COUNTER_COMMANDS } from './strings/counters.js';
 import { RANGE_COMMANDS } from './strings/ranges.js';
 import { STRING_COMMANDS } from './strings/strings.js';
@@ -59,6 +61,7 @@ export class RequestExecution {
   readonly #databases: Databases;
   readonly #times: CallTimes;
   readonly #random: number;
+  readonly #lack: ErrorReply | undefined;
   readonly #scripts: Scripts | undefined;
   /** The number of the database; `SELECT` in a transaction or a script changes it. */
   #index: number;
@@ -69,12 +72,13 @@ export class RequestExecution {
   constructor(
     databases: Databases,
     times: CallTimes,
-    { random = 0, database = 0 }: Pick<Request, 'random' | 'database'> = {},
+    { random = 0, database = 0, lack }: Pick<Request, 'random' | 'database' | 'lack'> = {},
     scripts?: Scripts,
   ) {
     this.#databases = databases;
     this.#times = times;
     this.#random = random;
+    this.#lack = lack && NO_ROOM[lack];
     this.#index = database;
     this.#scripts = scripts;
   }
@@ -129,10 +133,11 @@ export class RequestExecution {
 
   /** What a script selects is selected until it ends. */
   #evaluate(call: Call, spec: CommandSpec, draw: number): Reply {
-    const { unixMicros } = this.#times;
+    const { unixMicros, isLogged } = this.#times;
+    if (!isLogged && (effectOnLibraries(call.argv, spec) ?? 'reads') !== 'reads') return WRITES;
     const run = (argv: Argv, count: number): Reply => this.run(argv, draw + count);
     const publish = (publication: Publication) => this.#publish(publication);
-    const surroundings = { scripts: this.#scripts, unixMicros, run, publish };
+    const surroundings = { scripts: this.#scripts, lack: this.#lack, unixMicros, run, publish };
     const reply = evaluate(call, spec, surroundings);
     this.#index = call.index;
     return reply;

@@ -9,6 +9,12 @@ import { MalformedMessage } from '../codec/fields.js';
 export const DATABASES = 16;
 /** The number of one more, which has parts of long values until their command comes. */
 export const PARTS_DATABASE = DATABASES;
+/** And another, for libraries of functions. */
+export const LIBRARIES_DATABASE = DATABASES + 1;
+
+/** Their places are their numbers in the log. */
+const LACKS = ['memory', 'disk'] as const;
+export type Lack = (typeof LACKS)[number];
 
 export type Argv = readonly Uint8Array[];
 
@@ -67,6 +73,8 @@ export type Request = (
   readonly random?: number;
   /** The number of the database that the client has selected; default 0. */
   readonly database?: number;
+  /** For scripts: what the port has found the store short of. No replica may judge that alone. */
+  readonly lack?: Lack;
 };
 
 const COMMAND = 0;
@@ -80,6 +88,7 @@ const VERSIONS_IN = 6;
 const PART = 7;
 const WIDE_COMMAND = 8;
 const RANGE = 9;
+const LACKING_COMMAND = 10;
 
 /** A command or a query of one command. */
 export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = false): Uint8Array {
@@ -105,6 +114,14 @@ export function commandBytes(command: Omit<Command, 'random'>): number {
   const { argv, database = 0, isWide = false, parted = [] } = command;
   if (!isWide) return (database === 0 ? 5 : 6) + argvBytes(argv);
   return parted.reduce((sum, [, id]) => sum + 8 + id.byteLength, 10 + argvBytes(argv));
+}
+
+/** A script that is executed although the store has no room. */
+export function encodeLacking({ argv, random, database = 0 }: Command, lack: Lack): Uint8Array {
+  const writer = new ByteWriter(7 + argvBytes(argv)).u8(LACKING_COMMAND).u32(random);
+  writer.u8(database).u8(LACKS.indexOf(lack));
+  for (const word of argv) writer.bytes(word);
+  return writer.finish();
 }
 
 /** A query; null: the value is another by now. */
@@ -176,6 +193,11 @@ export function decodeRequest(bytes: Uint8Array): Request {
     case COMMAND_IN: {
       const database = databaseIn(reader);
       return { argv: wordsOf(reader), random, database };
+    }
+    case LACKING_COMMAND: {
+      const [database, lack] = [databaseIn(reader), LACKS[reader.u8()]];
+      if (lack === undefined) throw new MalformedMessage('a lack of no known kind');
+      return { argv: wordsOf(reader), random, database, lack };
     }
     case VERSIONS_IN: {
       const database = databaseIn(reader);

@@ -34,6 +34,7 @@ const OF_ALL_KEYS: Readonly<Record<string, Join>> = {
   dbsize: sum,
   flushall: ok,
   flushdb: ok,
+  function: ([first = null]) => first,
 };
 
 /** It is about all keys, whatever its words are. */

@@ -154,6 +154,10 @@ export class WholeStore implements Databases {
     for (const shard of this.shards) shard.swap(a, b, nowMs);
   }
 
+  *libraries(): Iterable<Space> {
+    for (const shard of this.shards) yield* shard.libraries();
+  }
+
   sessionsOf(keys: Argv): readonly SessionTable[] {
     const shards = new Set(keys.length === 0 ? [0] : keys.map(this.#shardOf));
     return [...shards].map((shard) => (this.shards[shard] as ShardDatabases).sessions);

@@ -5,18 +5,22 @@
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { type CommandSpec, commandOf, keysOf, SESSION_WORDS } from '../../actors/redis/commands.js';
 import { commandTooLong, LIMITS, WIDE_LIMITS } from '../../actors/redis/errors.js';
+import { tooLong } from '../../actors/redis/execute.js';
 import { isPublishing, type Reply } from '../../actors/redis/reply.js';
 import {
   type Argv,
   type Command,
+  encodeLacking,
   encodeTransaction,
   encodeVersions,
   type Transaction,
   type Watched,
 } from '../../actors/redis/request.js';
+import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
 import { isOfAllKeys, isSplit } from '../../actors/redis/splitting.js';
 import type { EventLoop } from '../event-loop.js';
 import type { ClientState } from './client-state.js';
+import { lackOf } from './lack.js';
 import { ALL_SHARDS, CROSS_SLOT, Placement, SEVERAL } from './placement.js';
 import type { ClientServices } from './port-services.js';
 import { scanShards } from './scan-shards.js';
@@ -32,6 +36,8 @@ const DRAWING = new Set([
   'evalsha',
   'eval_ro',
   'evalsha_ro',
+  'fcall',
+  'fcall_ro',
 ]);
 
 /** What they make may be longer than what comes with them. */
@@ -66,11 +72,14 @@ export class Asking {
     const sizeBytes = plainBytes(argv);
     if (sizeBytes > WIDE_LIMITS.commandBytes) return commandTooLong(WIDE_LIMITS);
     const isWide = WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
-    const request = { argv, random: this.#drawFor(spec), database: client.database, isWide };
+    const command = { argv, random: this.#drawFor(spec), database: client.database, isWide };
+    const mayLack = spec.group === 'scripting' && !isRead && !isLong(argv);
+    const lack = mayLack ? lackOf(this.#services, this.#loop.unixMs()) : undefined;
+    const request = lack === undefined ? command : encodeLacking(command, lack);
     const heard = isRead || !hasScript ? undefined : { finish: this.#sendOn, isHeard: true };
     if (placement.isTrivial) return new StoreRequest({ request, isRead, shard: 0, ...heard });
     const keyed = spec.name === 'conclave.session' ? commandOf(argv.slice(SESSION_WORDS)) : spec;
-    if (keyed !== undefined && isOfAllKeys(keyed)) return this.#ofAllKeys(client, keyed, request);
+    if (keyed !== undefined && isOfAllKeys(keyed)) return this.#ofAllKeys(client, keyed, command);
     const keys = keysOf(argv, spec);
     const shard = placement.of(client, keys);
     if (typeof shard !== 'number') return shard;
@@ -86,6 +95,22 @@ export class Asking {
     };
     const isWhole = !isAlone && !isSplit(keyed);
     return new StoreRequest({ ...options, shard: home, apart, isWhole });
+  }
+
+  /** `FUNCTION …`: each shard has all libraries, whichever port of a cluster was given them. */
+  libraries(spec: CommandSpec, argv: Argv): Step {
+    const refused = tooLong(argv);
+    if (refused !== undefined) return refused;
+    const isRead = effectOnLibraries(argv, spec) === 'reads';
+    const options = { request: { argv, random: 0 }, isRead, shard: 0 };
+    if (isRead || this.#placement.isTrivial) return new StoreRequest(options);
+    const apart = (): AnyRequest | Reply => {
+      const shards = Array.from({ length: this.#services.shards }, (_, shard) => shard);
+      const scope = { shards, random: 0, isDirect: true, database: 0 };
+      return spreadOverAll(spec, argv, scope) ?? ALL_SHARDS;
+    };
+    if (this.#services.cluster !== undefined) return apart();
+    return new StoreRequest({ ...options, apart });
   }
 
   /** `all` makes the reply to `EXEC` of those that the store gives. */

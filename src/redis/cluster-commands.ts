@@ -1,7 +1,4 @@
-/**
- * What clients of Redis Cluster ask: which port has which slots. Outside a cluster there is one
- * node, the port that they are connected to, and it has all of them. And `WAIT`.
- */
+/** What clients of Redis Cluster ask: which port has which slots. And `WAIT`. */
 import type { Status } from '../../actors/raft/clients.js';
 import type { Reply } from '../../actors/redis/reply.js';
 import { SLOTS, slotOf } from '../../actors/redis/slots.js';
@@ -32,11 +29,7 @@ const ONLY_GROUP = 1;
 
 function nodesFor({ client, services }: LocalCall): readonly ClusterNode[] {
   const { cluster } = services;
-  if (cluster === undefined) {
-    const id = clusterNodeId(ONLY_GROUP);
-    const address = addressFor(client, services);
-    return [{ id, ...address, isMyself: true, ranges: [[0, SLOTS - 1]] }];
-  }
+  if (cluster === undefined) return [];
   const { groups, leaders } = cluster;
   if (leaders !== undefined) {
     const own = { address: addressFor(client, services), isAway: false };

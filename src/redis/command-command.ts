@@ -103,6 +103,7 @@ const OF_SUBCOMMANDS: Readonly<Record<string, readonly string[]>> = {
   config: ['slow', 'admin', 'dangerous'],
   cluster: ['slow'],
   pubsub: ['slow', 'pubsub'],
+  function: ['slow', 'scripting'],
   script: ['slow', 'scripting'],
 };
 

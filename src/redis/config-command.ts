@@ -26,10 +26,12 @@ function parameters(services: PortServices): ReadonlyMap<string, string> {
     ['appendfsync', about.fsync ? 'always' : 'no'],
     ['appendonly', about.dataDir === null ? 'no' : 'yes'],
     ['bind', input.host],
+    ['busy-reply-threshold', String(settings.busyThresholdMs)],
     ['client-output-buffer-limit', limits],
     ['cluster-enabled', cluster === undefined ? 'no' : 'yes'],
     ['databases', String(DATABASES)],
     ['dir', about.dataDir ?? ''],
+    ['lua-time-limit', String(settings.busyThresholdMs)],
     ['maxclients', String(input.clientsMax)],
     ['maxmemory', String(settings.maxMemoryBytes || about.maxMemoryBytes)],
     ['maxmemory-policy', 'noeviction'],
@@ -62,6 +64,8 @@ const CHANGES: Readonly<Record<string, (services: PortServices, value: string) =
       settings.maxMemoryBytes = sizeBytes;
     };
   },
+  'busy-reply-threshold': setBusyThreshold,
+  'lua-time-limit': setBusyThreshold,
   'client-output-buffer-limit': limitOutput,
   'notify-keyspace-events': (services, value) => {
     const events = parseEvents(value);
@@ -69,6 +73,13 @@ const CHANGES: Readonly<Record<string, (services: PortServices, value: string) =
     return () => services.watchKeys(events);
   },
 };
+
+function setBusyThreshold({ settings }: PortServices, value: string): Change {
+  if (!/^\d{1,15}$/.test(value)) return "argument couldn't be parsed into an integer";
+  return () => {
+    settings.busyThresholdMs = Number(value);
+  };
+}
 
 function limitOutput({ settings }: PortServices, value: string): Change {
   const words = value.split(' ').filter((word) => word !== '');

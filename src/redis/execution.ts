@@ -9,22 +9,28 @@ import {
   hasArity,
   keysOf,
   refusalOfWords,
-  SESSION_WORDS,
   SLOTS,
   shardOf,
 } from '../../actors/redis/commands.js';
-import { commandTooLong, LIMITS, valueTooLong, wrongArity } from '../../actors/redis/errors.js';
+import {
+  commandTooLong,
+  LIMITS,
+  NO_ROOM,
+  valueTooLong,
+  wrongArity,
+} from '../../actors/redis/errors.js';
 import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
+import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
 import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
-import { isMemoryShort, isShort } from '../rsm/shortage.js';
 import { Asking } from './asking.js';
 import type { ClientState, Collected } from './client-state.js';
 import { helpOf, isHelp } from './help.js';
+import { isGrowing, isLeftToScript, lackOf } from './lack.js';
 import { InTurn, Later } from './later.js';
 import { TRANSACTION_BYTES_MAX } from './limits.js';
 import { type LocalCall, numberAt, type PortCommands, refusal, wordAt } from './local-command.js';
-import { refusalInCluster } from './not-in-cluster.js';
+import { refusalInCluster, refusalWithoutCluster } from './not-in-cluster.js';
 import { noteCommand, noteReads } from './onlookers.js';
 import { Placement } from './placement.js';
 import type { ClientServices, PortServices } from './port-services.js';
@@ -54,12 +60,6 @@ const ALONE = new Set([
   'sunsubscribe',
 ]);
 
-/** In the words that Redis has for memory, `OOM`, clients would look for the wrong thing. */
-const DISK_FULL = refusal(
-  'DISKFULL The disk of the server is nearly full: free space on it, or delete keys',
-);
-const OUT_OF_MEMORY = refusal("OOM command not allowed when used memory > 'maxmemory'.");
-
 /**
  * These ask others and wait for them, which nothing does while a transaction is answered. `EXEC`
  * would find that out too late: the rest has been executed then.
@@ -69,8 +69,8 @@ const CLUSTER_NEVER_COLLECTED = new Set(['info', 'countkeysinslot', 'getkeysinsl
 /** In the words of Redis, which has others of that kind. */
 const NOT_IN_TRANSACTION = refusal('ERR Command not allowed inside a transaction');
 
-function isNeverCollected({ name }: CommandSpec, argv: Argv): boolean {
-  if (name !== 'cluster') return NEVER_COLLECTED.has(name);
+function isNeverCollected({ name, flags }: CommandSpec, argv: Argv): boolean {
+  if (name !== 'cluster') return NEVER_COLLECTED.has(name) || flags.includes('no_multi');
   return CLUSTER_NEVER_COLLECTED.has(wordAt(argv, 1).toLowerCase());
 }
 
@@ -100,13 +100,6 @@ function abandon(client: ClientState, { name }: CommandSpec): ErrorReply {
   client.watched = [];
   const words = wrongArity(name).error.slice('ERR '.length);
   return refusal(`EXECABORT Transaction discarded because of: ${words}`);
-}
-
-/** What Redis refuses when it has no memory left; of a script nobody knows what it will do. */
-function isGrowing(argv: Argv, spec = commandOf(argv)): boolean {
-  if (spec === undefined || spec.kind !== 'write') return false;
-  if (spec.name === 'conclave.session') return isGrowing(argv.slice(SESSION_WORDS));
-  return spec.group === 'scripting' || spec.flags.includes('denyoom');
 }
 
 export class Execution<D extends ClientServices = PortServices> {
@@ -170,21 +163,25 @@ export class Execution<D extends ClientServices = PortServices> {
     if (notInCluster !== undefined || !isGrowing(argv, spec)) return notInCluster;
     const lack = this.#lack();
     if (lack === undefined) this.#services.growth.add(spec, argv, this.#services.memory);
+    else if (client.collected === undefined && isLeftToScript(this.#services, spec, argv)) {
+      return undefined;
+    }
     return lack;
   }
 
   /** What there is too little of to add anything. */
   #lack(): ErrorReply | undefined {
-    const { memory, growth, settings } = this.#services;
-    if (isMemoryShort(memory, growth.bytesAt(this.#loop.unixMs()))) return OUT_OF_MEMORY;
-    if (settings.isBeyondMemory(memory?.usedBytes ?? 0)) return OUT_OF_MEMORY;
-    return isShort(this.#services.space) ? DISK_FULL : undefined;
+    const lack = lackOf(this.#services, this.#loop.unixMs());
+    return lack && NO_ROOM[lack];
   }
 
   /** Executed by the port, or for want of that by the store: what needs the keys of a slot. */
   #local(client: ClientState, spec: CommandSpec, argv: Argv): Step {
+    const refused = this.#services.cluster ? undefined : refusalWithoutCluster(spec, argv);
+    if (refused !== undefined) return refused;
     if (isHelp(spec, wordAt(argv, 1))) return helpOf(spec);
     if (spec.name === 'script') return this.#services.scripts.execute(argv);
+    if (spec.name === 'function') return this.#asking.libraries(spec, argv);
     if (isOfSlot(spec, argv)) {
       // What is no slot is refused by whoever is asked.
       const slot = numberAt(argv, 2) ?? 0;
@@ -318,7 +315,7 @@ function collect(collected: Collected, argv: Argv): Reply {
 function isOfStore(argv: Argv): boolean {
   const spec = commandOf(argv);
   if (spec?.kind === 'read' || spec?.kind === 'write' || spec?.name === 'select') return true;
-  return isLoad(argv);
+  return isLoad(argv) || effectOnLibraries(argv, spec) !== undefined;
 }
 
 const OF_SLOT = new Set(['countkeysinslot', 'getkeysinslot']);

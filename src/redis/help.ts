@@ -39,8 +39,14 @@ export const HELP: Readonly<Record<string, Lines>> = {
     REWRITE: 'There is no file of settings that could be written.',
   },
   function: {
-    'FLUSH [ASYNC | SYNC]': 'Forget all functions: there are none.',
-    'LIST [LIBRARYNAME <pattern>] [WITHCODE]': 'The libraries of functions: none.',
+    'DELETE <library>': 'Delete a library and its functions.',
+    DUMP: 'All libraries, for RESTORE.',
+    'FLUSH [ASYNC | SYNC]': 'Delete all libraries.',
+    KILL: 'End the function that is executed: there is none that a client could find.',
+    'LIST [LIBRARYNAME <pattern>] [WITHCODE]': 'The libraries and their functions.',
+    'LOAD [REPLACE] <source>': 'Store a library, and tell its name.',
+    'RESTORE <dump> [FLUSH | APPEND | REPLACE]': 'Store the libraries that DUMP gave.',
+    STATS: 'How many libraries and functions there are.',
   },
   pubsub: {
     'CHANNELS [<pattern>]': 'Channels that have subscribers.',

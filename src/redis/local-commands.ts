@@ -2,7 +2,6 @@
 import { CLUSTER_COMMANDS } from './cluster-commands.js';
 import { CONCLAVE_COMMANDS } from './conclave-commands.js';
 import { CONNECTION_COMMANDS } from './connection-commands.js';
-import { FUNCTION_COMMANDS } from './function-command.js';
 import { Later } from './later.js';
 import type { LocalCommand, PortCommands } from './local-command.js';
 import type { PortServices } from './port-services.js';
@@ -14,7 +13,6 @@ export const LOCAL_COMMANDS: PortCommands<PortServices> = new Map(
   Object.entries({
     ...CONNECTION_COMMANDS,
     ...SERVER_COMMANDS,
-    ...FUNCTION_COMMANDS,
     ...CLUSTER_COMMANDS,
     ...CONCLAVE_COMMANDS,
     ...SENTINEL_COMMANDS,

@@ -1,4 +1,4 @@
-/** What Redis refuses in a cluster: it has the first database only. */
+/** What Redis refuses in a cluster, which has the first database only, and without one. */
 
 import { databaseIn } from '../../actors/redis/call.js';
 import type { CommandSpec } from '../../actors/redis/commands.js';
@@ -27,4 +27,14 @@ export function refusalInCluster({ name }: CommandSpec, argv: Argv): ErrorReply 
     return at > 3 && wordAt(argv, at - 1).toLowerCase() === 'db' && isOther(at);
   });
   return isTo ? words : undefined;
+}
+
+const NO_CLUSTER = refusal('ERR This instance has cluster support disabled');
+/** Keys have slots in any store, and with several groups it matters which. */
+const ABOUT_KEYS = new Set(['keyslot', 'countkeysinslot', 'getkeysinslot']);
+
+/** Clients that find out by themselves would take any other answer for that of a cluster. */
+export function refusalWithoutCluster({ group }: CommandSpec, argv: Argv): ErrorReply | undefined {
+  if (group !== 'cluster') return undefined;
+  return ABOUT_KEYS.has(wordAt(argv, 1).toLowerCase()) ? undefined : NO_CLUSTER;
 }

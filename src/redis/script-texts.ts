@@ -7,6 +7,7 @@
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import { sha1 } from '../../actors/codec/sha1.js';
 import { commandOf, SESSION_WORDS } from '../../actors/redis/commands.js';
+import { NOT_BUSY } from '../../actors/redis/errors.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import { refusal, wordAt } from './local-command.js';
@@ -15,7 +16,6 @@ import { type Step, StoreRequest } from './store-request.js';
 /** What all texts may take; the one that was not used for longest is forgotten first. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
-const NOT_BUSY = refusal('NOTBUSY No scripts in execution right now.');
 const FLUSH_HOW = refusal('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
 
 /** Commands by name, as they are sent on. */
@@ -53,7 +53,7 @@ export class ScriptTexts {
     }
     if (isLoad(argv)) this.#remember(argv[2] as Uint8Array);
     const script = argv[1];
-    if (spec?.group !== 'scripting' || spec.name === 'script' || script === undefined) return argv;
+    if (!spec?.name.startsWith('eval') || script === undefined) return argv;
     const name = WITH_TEXT.get(spec.name);
     if (name === undefined) {
       this.#remember(script);

@@ -8,7 +8,7 @@ import { isMemoryShort } from '../rsm/memory-space.js';
 import { command } from './command-command.js';
 import { config } from './config-command.js';
 import { REDIS_VERSION } from './connection-commands.js';
-import { bulk, type LocalCommand, type LocalCommands, wordAt } from './local-command.js';
+import { bulk, type LocalCommand, type LocalCommands, refusal, wordAt } from './local-command.js';
 import { groupReports, type PortServices } from './port-services.js';
 
 type Fields = readonly (readonly [string, string | number])[];
@@ -146,9 +146,20 @@ const time: LocalCommand = () => {
   return [bulk(String(Math.floor(micros / 1_000_000))), bulk(String(micros % 1_000_000))];
 };
 
+/** What was acknowledged is saved, or the server was told not to see to that. */
+const save: LocalCommand = ({ services }) => {
+  const { dataDir, fsync } = services.input.about;
+  if (dataDir === null) return refusal('ERR nothing is saved: the server runs with --memory');
+  return fsync
+    ? 'OK'
+    : refusal('ERR nothing is forced to disk: the server runs with --fsync never');
+};
+
 export const SERVER_COMMANDS: LocalCommands = {
   command,
   info,
   config,
   time,
+  save,
+  shutdown: () => refusal("ERR this server is stopped by 'conclave admin stop', or by SIGTERM"),
 };

@@ -11,6 +11,8 @@ export class Settings {
   outputLimit: OutputLimit = DEFAULT_OUTPUT_LIMIT;
   /** Which events of keys are published (`actors/redis/key-events.ts`). */
   keyEvents = 0;
+  /** Kept for clients that set it. Scripts end by their steps, and nobody is told `BUSY`. */
+  busyThresholdMs = 5000;
 
   isBeyondMemory(usedBytes: number): boolean {
     return this.maxMemoryBytes > 0 && OWN_BYTES + usedBytes >= this.maxMemoryBytes;

@@ -64,7 +64,6 @@ test('sentinel: a server that is alone names itself, as it is announced', async 
   const other = new WireClient(behind.port);
   t.teardown(() => other.close());
   t.same(await other.ask('SENTINEL', 'get-master-addr-by-name', 'any'), ['redis.example', '7000']);
-  t.match(await other.ask('CLUSTER', 'SLOTS'), [[0, 16_383, ['redis.example', 7000]]]);
   t.match(await other.ask('SENTINEL', 'nothing'), { message: /^ERR unknown subcommand/ });
 });
 

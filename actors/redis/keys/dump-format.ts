@@ -3,9 +3,11 @@
  * the string there is its type, behind it a version and a checksum.
  */
 import { stringOf } from '../../codec/byte-strings.js';
+import { concatenate } from '../../raft/snapshot-store.js';
 import { crc64 } from './crc64.js';
 
 const STRING = 0;
+const LIBRARY = 245;
 const VERSION = 10;
 const FOOT_BYTES = 10;
 
@@ -16,10 +18,18 @@ export function dumpOf(value: Uint8Array): Uint8Array {
   const head = integerOf(value);
   const body = head ?? value;
   const length = head === undefined ? lengthBytes(value.byteLength) : new Uint8Array();
-  const dump = new Uint8Array(1 + length.byteLength + body.byteLength + FOOT_BYTES);
-  dump[0] = STRING;
-  dump.set(length, 1);
-  dump.set(body, 1 + length.byteLength);
+  return withFoot([Uint8Array.of(STRING), length, body]);
+}
+
+/** As `FUNCTION DUMP` gives them. */
+export function dumpOfLibraries(sources: readonly Uint8Array[]): Uint8Array {
+  return withFoot(
+    sources.flatMap((it) => [Uint8Array.of(LIBRARY), lengthBytes(it.byteLength), it]),
+  );
+}
+
+function withFoot(parts: readonly Uint8Array[]): Uint8Array {
+  const dump = concatenate([...parts, new Uint8Array(FOOT_BYTES)]);
   const end = dump.byteLength - FOOT_BYTES;
   dump[end] = VERSION;
   dump.set(crc64(dump.subarray(0, end + 2)), end + 2);
@@ -45,14 +55,32 @@ function lengthBytes(length: number): Uint8Array {
 
 /** `damaged`: the version or the checksum is wrong; `bad`: it is no string that could be read. */
 export function valueIn(dump: Uint8Array): Uint8Array | 'damaged' | 'bad' {
+  const body = bodyOf(dump);
+  if (body === undefined) return 'damaged';
+  // Redis does not look at what stands behind the string either.
+  return new StringReader(body).read(STRING) ?? 'bad';
+}
+
+/** Their sources; see `valueIn`. */
+export function librariesIn(dump: Uint8Array): readonly Uint8Array[] | 'damaged' | 'bad' {
+  const body = bodyOf(dump);
+  if (body === undefined) return 'damaged';
+  const sources: Uint8Array[] = [];
+  for (const reader = new StringReader(body); !reader.isAtEnd; ) {
+    const source = reader.read(LIBRARY);
+    if (source === undefined) return 'bad';
+    sources.push(source);
+  }
+  return sources;
+}
+
+function bodyOf(dump: Uint8Array): Uint8Array | undefined {
   const end = dump.byteLength - FOOT_BYTES;
-  if (end < 0) return 'damaged';
+  if (end < 0) return undefined;
   const version = (dump[end] as number) | ((dump[end + 1] as number) << 8);
   const sum = crc64(dump.subarray(0, end + 2));
-  if (version > VERSION || sum.some((byte, at) => byte !== dump[end + 2 + at])) return 'damaged';
-  if (end === 0 || dump[0] !== STRING) return 'bad';
-  // Redis does not look at what stands behind the string either.
-  return new StringReader(dump.subarray(1, end)).read() ?? 'bad';
+  if (version > VERSION || sum.some((byte, at) => byte !== dump[end + 2 + at])) return undefined;
+  return dump.subarray(0, end);
 }
 
 class StringReader {
@@ -63,8 +91,13 @@ class StringReader {
     this.#bytes = bytes;
   }
 
-  /** Undefined: it is none. */
-  read(): Uint8Array | undefined {
+  get isAtEnd(): boolean {
+    return this.#at >= this.#bytes.byteLength;
+  }
+
+  /** Undefined: it is none, or of another type. */
+  read(type: number): Uint8Array | undefined {
+    if (this.#bytes[this.#at++] !== type) return undefined;
     const kind = this.#bytes[this.#at];
     if (kind === INT8) return this.#integer(1);
     if (kind === INT16) return this.#integer(2);

@@ -15,10 +15,12 @@ import { ReadOnlyTables } from '../../lua/read-only.js';
 import { openLibrary, openStandard } from '../../lua/standard.js';
 import { openStruct } from '../../lua/struct.js';
 import { compileModule } from '../../lua/webassembly.js';
+import { NO_FUNCTION } from '../errors.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import { RedisApi, type ScriptCalls } from './redis-api.js';
-import { readShebang } from './shebang.js';
+import { type Registered, Registration } from './registration.js';
+import { readLibraryHead, readShebang } from './shebang.js';
 import { onOneLine, ReplyReader } from './values.js';
 
 /**
@@ -28,7 +30,11 @@ const STEPS_MAX = 50_000_000;
 /** An image has some 60 KB. */
 const COMPILED_MAX = 64;
 
+/** Each call of a function begins with a copy of it. */
+const LIBRARY_HEAP_BYTES_MAX = 4 * 1024 * 1024;
+
 const CHUNK = '@user_script';
+const LIBRARY_CHUNK = '@user_function';
 
 const WRITING_SCRIPT: ErrorReply = {
   error: 'ERR Can not execute a script with write flag using *_ro command.',
@@ -58,8 +64,21 @@ interface Compiled {
   readonly flags: ReadonlySet<string> | undefined;
 }
 
+export interface Library {
+  readonly name: string;
+  readonly source: Uint8Array;
+  /** By name, in lower case. */
+  readonly functions: ReadonlyMap<string, Registered>;
+}
+
+type Loaded = Omit<Library, 'source'> & { readonly image: Image };
+
 export interface ScriptRun {
   readonly source: Uint8Array;
+  /** The source is a library, and this one of its functions is called. */
+  readonly functionName?: string | undefined;
+  /** The store has no room: what it says to whoever would add data. */
+  readonly lack?: ErrorReply | undefined;
   readonly keys: Argv;
   readonly args: Argv;
   /** Below 2^32: what `math.random` begins with. */
@@ -81,6 +100,9 @@ export class ScriptEngine {
   readonly #base: Image;
   /** By source; the last used is the last. */
   readonly #compiled = new Map<string, Compiled>();
+  readonly #loaded = new Map<string, Loaded>();
+  readonly #tables: ReadOnlyTables;
+  readonly #registration: Registration;
 
   /** `module` is the interpreter; see `lua/module.ts`. */
   constructor(module: Uint8Array, stepsMax = STEPS_MAX) {
@@ -96,7 +118,9 @@ export class ScriptEngine {
     this.#redis = new RedisApi(lua);
     this.#redis.open();
     this.#handler = makeHandler(lua);
-    this.#globals = new ReadOnlyTables(lua).protect();
+    this.#tables = new ReadOnlyTables(lua);
+    this.#globals = this.#tables.protect();
+    this.#registration = new Registration(lua, this.#tables);
     lua.api.lua_settop(lua.state, 0);
     this.#base = lua.capture();
   }
@@ -107,16 +131,25 @@ export class ScriptEngine {
     return 'error' in compiled ? compiled : compiled.name;
   }
 
+  /** What the library registers, or why it cannot be loaded. */
+  library(source: Uint8Array): Library | ErrorReply {
+    const loaded = this.#load(source);
+    return 'error' in loaded ? loaded : { name: loaded.name, functions: loaded.functions, source };
+  }
+
   run(script: ScriptRun): Reply {
-    const compiled = this.#compile(script.source);
+    const compiled = this.#find(script);
     if ('error' in compiled) return compiled;
     const { flags } = compiled;
     const isReading = flags?.has('no-writes') ?? script.isReading;
     if (script.isReading && !isReading) return WRITING_SCRIPT;
+    const lack = isReading || flags?.has('allow-oom') ? undefined : script.lack;
+    // With flags it has said that it writes.
+    if (lack !== undefined && flags !== undefined) return lack;
     const lua = this.#lua;
     this.#json.reset();
     this.#random.seed(script.random);
-    this.#redis.begin(script.calls, isReading);
+    this.#redis.begin(script.calls, isReading, lack);
     lua.restore(compiled.image);
     lua.steps = this.#stepsMax;
     try {
@@ -127,27 +160,32 @@ export class ScriptEngine {
     }
   }
 
-  #execute({ name, number }: Compiled, { keys, args }: ScriptRun): Reply {
+  #execute({ name, number }: Compiled, { keys, args, functionName }: ScriptRun): Reply {
     const lua = this.#lua;
     const { api, state } = lua;
-    api.lua_rawgeti(state, REGISTRY, this.#globals);
-    this.#setWords('KEYS', keys);
-    this.#setWords('ARGV', args);
-    lua.pop();
     api.lua_rawgeti(state, REGISTRY, this.#handler);
     api.lua_rawgeti(state, REGISTRY, number);
-    if (api.lua_pcall(state, 0, 1, 1) !== 0) return this.#errorOf(name);
+    // A function is given what a script finds among the globals.
+    const isScript = functionName === undefined;
+    if (isScript) api.lua_rawgeti(state, REGISTRY, this.#globals);
+    this.#pushWords(keys);
+    this.#pushWords(args);
+    if (isScript) {
+      lua.setField(-3, 'ARGV');
+      lua.setField(-2, 'KEYS');
+      lua.pop();
+    }
+    if (api.lua_pcall(state, isScript ? 0 : 2, 1, 1) !== 0) return this.#errorOf(name);
     return new ReplyReader(lua, this.#redis.version).read();
   }
 
-  #setWords(name: string, words: Argv): void {
+  #pushWords(words: Argv): void {
     const lua = this.#lua;
     lua.api.lua_createtable(lua.state, words.length, 0);
     for (const [at, word] of words.entries()) {
       lua.pushBytes(word);
       lua.api.lua_rawseti(lua.state, -2, at + 1);
     }
-    lua.setField(-2, name);
   }
 
   /** The error that the script failed with. */
@@ -172,24 +210,49 @@ export class ScriptEngine {
 
   // ---- compiling
 
+  #find({ source, functionName }: ScriptRun): Compiled | ErrorReply {
+    if (functionName === undefined) return this.#compile(source);
+    const loaded = this.#load(source);
+    if ('error' in loaded) return loaded;
+    const found = loaded.functions.get(functionName.toLowerCase());
+    return found === undefined ? NO_FUNCTION : { ...found, image: loaded.image };
+  }
+
   #compile(source: Uint8Array): Compiled | ErrorReply {
-    const text = stringOf(source);
-    const known = this.#compiled.get(text);
-    if (known !== undefined) {
-      this.#compiled.delete(text);
-      this.#compiled.set(text, known);
-      return known;
-    }
-    const compiled = this.#compileAnew(source);
-    if ('error' in compiled) return compiled;
-    this.#compiled.set(text, compiled);
-    if (this.#compiled.size > COMPILED_MAX) {
-      for (const oldest of this.#compiled.keys()) {
-        this.#compiled.delete(oldest);
-        break;
+    return remembered(this.#compiled, source, () => this.#compileAnew(source));
+  }
+
+  #load(source: Uint8Array): Loaded | ErrorReply {
+    return remembered(this.#loaded, source, () => this.#loadAnew(source));
+  }
+
+  #loadAnew(source: Uint8Array): Loaded | ErrorReply {
+    const lua = this.#lua;
+    const head = readLibraryHead(source);
+    if (typeof head === 'string') return { error: `ERR ${head}` };
+    lua.restore(this.#base);
+    lua.steps = this.#stepsMax;
+    try {
+      if (!lua.load(head.source, LIBRARY_CHUNK)) {
+        return { error: onOneLine(`ERR Error compiling function: ${lua.text(-1)}`) };
       }
+      const functions = new Map<string, Registered>();
+      this.#tables.showGlobals(this.#registration.globals);
+      const run = (): number => lua.api.lua_pcall(lua.state, 0, 0, 0);
+      if (this.#registration.collect(functions, run) !== 0) {
+        const isText = lua.type(-1) === TYPE.string;
+        return notRegistered(isText ? `ERR ${lua.text(-1)}` : this.#errorOf(head.name).error);
+      }
+      if (functions.size === 0) return { error: 'ERR No functions registered' };
+      this.#tables.showGlobals(this.#globals);
+      const image = lua.capture();
+      if (image.heap.byteLength <= LIBRARY_HEAP_BYTES_MAX)
+        return { name: head.name, functions, image };
+      return notRegistered('ERR it takes too much memory');
+    } catch (error) {
+      const { message } = lua.explain(error);
+      return notRegistered(`ERR ${lua.steps === 0 ? 'FUNCTION LOAD timeout' : message}`);
     }
-    return compiled;
   }
 
   #compileAnew(source: Uint8Array): Compiled | ErrorReply {
@@ -209,6 +272,25 @@ export class ScriptEngine {
       return { error: `ERR Error compiling script (new function): ${message}` };
     }
   }
+}
+
+function notRegistered(words: string): ErrorReply {
+  return { error: onOneLine(`ERR Error registering functions: ${words}`) };
+}
+
+/** What was made of that source before, or is now; what was not used for longest is forgotten. */
+function remembered<T extends Compiled | Loaded>(
+  bySource: Map<string, T>,
+  source: Uint8Array,
+  make: () => T | ErrorReply,
+): T | ErrorReply {
+  const text = stringOf(source);
+  const made = bySource.get(text) ?? make();
+  if ('error' in made) return made;
+  bySource.delete(text);
+  bySource.set(text, made);
+  if (bySource.size > COMPILED_MAX) bySource.delete(bySource.keys().next().value as string);
+  return made;
 }
 
 /** Its number in the registry. */

@@ -3,15 +3,17 @@
  * and chance. All of that comes from the entry of the log, or from the query, that the script came
  * with.
  */
-import { bytesOf } from '../../codec/byte-strings.js';
+import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import type { Call } from '../call.js';
 import { type CommandSpec, commandOf, hasArity, keysOf } from '../commands.js';
 import type { Databases } from '../databases.js';
-import { wrongArity } from '../errors.js';
+import { NO_FUNCTION, wrongArity } from '../errors.js';
 import type { ErrorReply, Publication, Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import { shardOf, slotOf } from '../slots.js';
 import type { ScriptEngine } from './engine.js';
+import { executeFunctionCommand } from './function-command.js';
+import { Libraries } from './libraries.js';
 import type { Caller, ScriptCalls } from './redis-api.js';
 
 /** What a state machine has for scripts. */
@@ -27,6 +29,8 @@ export interface Scripts {
 export interface Surroundings {
   readonly scripts: Scripts | undefined;
   readonly unixMicros: number;
+  /** See `ScriptRun.lack`. */
+  readonly lack: ErrorReply | undefined;
   /** An error that is to be replied, when it is too much. */
   readonly publish: (publication: Publication) => ErrorReply | undefined;
   /** `count`: another number for each command. */
@@ -39,6 +43,7 @@ const NO_ENGINE = refusal('ERR this server executes no scripts');
 const NO_SCRIPT = refusal('NOSCRIPT No matching script. Please use EVAL.');
 const TOO_MANY_KEYS = refusal("ERR Number of keys can't be greater than number of args");
 const NEGATIVE_KEYS = refusal("ERR Number of keys can't be negative");
+const BAD_KEY_COUNT = refusal('ERR Bad number of keys provided');
 const UNKNOWN = refusal('ERR Unknown Redis command called from script');
 const WRONG_WORDS = refusal('ERR Wrong number of args calling Redis command from script');
 const NOT_ALLOWED = refusal('ERR This Redis command is not allowed from script');
@@ -51,6 +56,9 @@ const OTHER_SHARD = refusal(
 /** The words before the keys: the command, the script, and how many there are. */
 const WORDS_BEFORE_KEYS = 3;
 
+/** Commands of Redis that wait: no script may call them, whichever types a server has. */
+const BLOCKING = /^b(lpop|rpop|rpoplpush|lmove|zpopmin|zpopmax)$/i;
+
 const PUBLISHES = new Set(['publish', 'spublish']);
 
 /** For each key that a command looks at, if it looks at all. */
@@ -59,16 +67,27 @@ const STEPS_OF_KEY = 20;
 export function evaluate(call: Call, spec: CommandSpec, surroundings: Surroundings): Reply {
   // The port knows the script and sends its text, unless it has never heard of it.
   if (spec.name.startsWith('evalsha')) return NO_SCRIPT;
+  if (spec.name === 'function') {
+    return executeFunctionCommand(call, (source) => {
+      return surroundings.scripts?.engine()?.library(source) ?? NO_ENGINE;
+    });
+  }
   const engine = surroundings.scripts?.engine();
   if (engine === undefined) return NO_ENGINE;
   if (spec.name === 'script') return loaded(engine, call.word(2));
+  const functionName = spec.name.startsWith('fcall') ? stringOf(call.word(1)) : undefined;
+  const isScript = functionName === undefined;
+  const source = isScript ? call.word(1) : new Libraries(call.databases).sourceOf(functionName);
+  if (source === undefined) return NO_FUNCTION;
   const count = call.integer(2);
-  if (typeof count === 'object') return count;
+  if (typeof count === 'object') return isScript ? count : BAD_KEY_COUNT;
   if (count > call.argv.length - WORDS_BEFORE_KEYS) return TOO_MANY_KEYS;
   if (count < 0) return NEGATIVE_KEYS;
   const end = WORDS_BEFORE_KEYS + Number(count);
   return engine.run({
-    source: call.word(1),
+    source,
+    functionName,
+    lack: surroundings.lack,
     keys: call.argv.slice(WORDS_BEFORE_KEYS, end),
     args: call.argv.slice(end),
     random: call.random,
@@ -87,6 +106,7 @@ class KeyspaceCalls implements ScriptCalls {
   readonly #databases: Databases;
   readonly #surroundings: Surroundings;
   #count = 0;
+  #hasWritten = false;
 
   constructor(databases: Databases, surroundings: Surroundings) {
     this.#databases = databases;
@@ -95,13 +115,23 @@ class KeyspaceCalls implements ScriptCalls {
 
   execute(argv: Argv, caller: Caller): Reply {
     const spec = commandOf(argv);
-    if (spec === undefined) return UNKNOWN;
+    if (spec === undefined) {
+      return BLOCKING.test(stringOf((argv[0] as Uint8Array).subarray(0, 16)))
+        ? NOT_ALLOWED
+        : UNKNOWN;
+    }
     if (!hasArity(spec, argv)) return WRONG_WORDS;
     if (spec.flags.includes('noscript') || spec.group === 'scripting') return NOT_ALLOWED;
+    // It could bring a script, and the engine is in the middle of this one.
+    if (spec.name === 'conclave.session') return NOT_ALLOWED;
     if (PUBLISHES.has(spec.name)) return this.#publish(spec, argv, caller);
     if (spec.kind !== 'read' && spec.kind !== 'write') return this.#answer(spec, argv);
     if (spec.kind === 'write' && caller.isReading) return NO_WRITES;
     if (!this.#isHere(spec, argv)) return OTHER_SHARD;
+    // As in Redis: to stop a script that has written would leave half of it.
+    const lack = this.#hasWritten ? undefined : caller.lack;
+    if (lack !== undefined && spec.flags.includes('denyoom')) return lack;
+    if (spec.kind === 'write') this.#hasWritten = true;
     // These look at all keys.
     if (spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);
     const { sizeBytes } = this.#databases;

@@ -6,7 +6,7 @@ import { TYPE } from '../../lua/lua-api.js';
 import { exactText } from '../../lua/number-text.js';
 import { placeOf } from '../../lua/standard.js';
 import { commandOf } from '../commands.js';
-import type { Reply } from '../reply.js';
+import type { ErrorReply, Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import { pushError, pushReply } from './values.js';
 
@@ -14,6 +14,8 @@ import { pushError, pushReply } from './values.js';
 export interface Caller {
   /** It may not write. */
   readonly isReading: boolean;
+  /** The reply to a command that adds data, unless the script has written already. */
+  readonly lack: ErrorReply | undefined;
   /** Takes so many of its steps. */
   charge(steps: number): void;
 }
@@ -37,6 +39,7 @@ const STEPS_OF_HASH = 500;
 
 export class RedisApi implements Caller {
   isReading = false;
+  lack: ErrorReply | undefined;
   #calls: ScriptCalls | undefined;
   /** The protocol's, for what `redis.call` gives and the script returns. */
   version = 2;
@@ -49,7 +52,8 @@ export class RedisApi implements Caller {
   }
 
   /** Before each script. */
-  begin(calls: ScriptCalls, isReading: boolean): void {
+  begin(calls: ScriptCalls, isReading: boolean, lack: ErrorReply | undefined): void {
+    this.lack = lack;
     this.#calls = calls;
     this.isReading = isReading;
     this.version = 2;
@@ -69,7 +73,6 @@ export class RedisApi implements Caller {
       error_reply: errorReply,
       status_reply: statusReply,
       sha1hex,
-      log,
       setresp: (it) => this.#setVersion(it),
       set_repl: setReplication,
       replicate_commands: pushTrue,
@@ -80,11 +83,7 @@ export class RedisApi implements Caller {
       },
       debug: () => 0,
     });
-    for (const [name, value] of Object.entries(CONSTANTS)) {
-      if (typeof value === 'number') lua.pushNumber(value);
-      else lua.pushText(value);
-      lua.setField(-2, name);
-    }
+    setCommonFields(lua);
     lua.pop();
   }
 
@@ -131,7 +130,17 @@ export class RedisApi implements Caller {
   }
 }
 
-function raise(lua: Lua, words: string): never {
+/** What the table on top of the stack has for scripts and for libraries that are being loaded. */
+export function setCommonFields(lua: Lua): void {
+  lua.setFunctions({ log });
+  for (const [name, value] of Object.entries(CONSTANTS)) {
+    if (typeof value === 'number') lua.pushNumber(value);
+    else lua.pushText(value);
+    lua.setField(-2, name);
+  }
+}
+
+export function raise(lua: Lua, words: string): never {
   pushError(lua, words);
   return lua.throw();
 }

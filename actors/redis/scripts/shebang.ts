@@ -1,4 +1,7 @@
-/** The first line of a script may say what it does: `#!lua flags=no-writes`. */
+/**
+ * The first line of a script may say what it does: `#!lua flags=no-writes`. That of a library says
+ * its name: `#!lua name=locks`.
+ */
 import { stringOf } from '../../codec/byte-strings.js';
 
 export interface Shebang {
@@ -8,7 +11,7 @@ export interface Shebang {
   readonly flags: ReadonlySet<string> | undefined;
 }
 
-const FLAGS = new Set([
+export const FLAGS = new Set([
   ...['no-writes', 'allow-oom', 'allow-stale'],
   ...['no-cluster', 'allow-cross-slot-keys'],
 ]);
@@ -31,4 +34,33 @@ export function readShebang(script: Uint8Array): Shebang | string {
     }
   }
   return { source: script.subarray(end), flags };
+}
+
+export const BAD_NAME =
+  'Library names can only contain letters, numbers, or underscores(_) and must be at least one ' +
+  'character long';
+
+/** The name of a library or a function becomes a key, and so has a bound. */
+export function isName(text: string): boolean {
+  return /^\w{1,1024}$/.test(text);
+}
+
+/** A text is what is wrong with it. */
+export function readLibraryHead(
+  library: Uint8Array,
+): { name: string; source: Uint8Array } | string {
+  if (stringOf(library.subarray(0, 2)) !== '#!') return 'Missing library metadata';
+  const end = library.indexOf(LINE_FEED);
+  if (end < 0) return 'Invalid library metadata';
+  const [engine = '', ...options] = stringOf(library.subarray(2, end)).trimEnd().split(/\s+/);
+  let name: string | undefined;
+  for (const option of options) {
+    if (!/^name=/i.test(option)) return `Invalid metadata value given: ${option}`;
+    if (name !== undefined) return 'Invalid metadata value, name argument was given multiple times';
+    name = option.slice('name='.length).replace(/^(["'])(.*)\1$/, '$2');
+  }
+  if (name === undefined) return 'Library name was not given';
+  if (!isName(name)) return BAD_NAME;
+  if (engine.toLowerCase() !== 'lua') return `Engine '${engine}' not found`;
+  return { name, source: library.subarray(end) };
 }

@@ -1,0 +1,127 @@
+/**
+ * The libraries of functions that a store has. Every shard has all of them, as keys of a database
+ * that no client can select: they are in its snapshots, and move with it to another group.
+ */
+import { bytesOf, stringOf } from '../../codec/byte-strings.js';
+import type { Databases, Space } from '../databases.js';
+import { NEVER } from '../keyspace/item.js';
+import { decodeReply, type ErrorReply, encodeReply } from '../reply.js';
+import type { Library } from './engine.js';
+import { FLAGS } from './shebang.js';
+
+/** What all libraries may take together: each shard has a copy. */
+const LIBRARY_BYTES_MAX = 1024 * 1024;
+const TOO_LONG = {
+  error: `ERR libraries are too long, at most ${LIBRARY_BYTES_MAX} bytes together`,
+};
+
+/** What keys begin with: the source of a library, and the `FunctionFacts` of a function. */
+const [LIBRARY, FUNCTION] = ['l', 'f'];
+
+export type FunctionFacts = readonly [
+  library: string,
+  name: string,
+  description: Uint8Array | null,
+  flags: readonly string[],
+];
+
+/** What becomes of the libraries that are there: all stay, those of other names do, or none. */
+export type Policy = 'append' | 'replace' | 'flush';
+
+/** Values by key. */
+type Records = Map<string, Uint8Array>;
+
+export class Libraries {
+  readonly #databases: Databases;
+  readonly #own: Space;
+
+  constructor(databases: Databases) {
+    this.#databases = databases;
+    const [own] = databases.libraries();
+    this.#own = own as Space;
+  }
+
+  /** The source of the library that has the function, as a view. */
+  sourceOf(name: string): Uint8Array | undefined {
+    const facts = this.#own.get(bytesOf(FUNCTION + name.toLowerCase()));
+    return facts && this.#own.get(bytesOf(LIBRARY + factsIn(facts.value)[0]))?.value;
+  }
+
+  sources(): readonly (readonly [name: string, source: Uint8Array])[] {
+    const found = [...recordsIn(this.#own)].filter(([key]) => key.startsWith(LIBRARY));
+    return found.map(([key, source]) => [key.slice(LIBRARY.length), source]);
+  }
+
+  functions(): readonly FunctionFacts[] {
+    const found = [...recordsIn(this.#own)].filter(([key]) => key.startsWith(FUNCTION));
+    return found.map(([, facts]) => factsIn(facts));
+  }
+
+  /** All of them, or none. */
+  add(libraries: readonly Library[], policy: Policy): ErrorReply | undefined {
+    const records: Records = policy === 'flush' ? new Map() : recordsIn(this.#own);
+    if (policy === 'replace') for (const { name } of libraries) drop(records, name);
+    for (const library of libraries) {
+      const taken = enter(records, library);
+      if (taken !== undefined) return { error: `ERR ${taken} already exists` };
+    }
+    const sizeBytes = [...records.values()].reduce((sum, it) => sum + it.byteLength, 0);
+    if (sizeBytes > LIBRARY_BYTES_MAX) return TOO_LONG;
+    this.#store(records);
+    return undefined;
+  }
+
+  /** False: there is none of that name. */
+  delete(name: string): boolean {
+    const records = recordsIn(this.#own);
+    if (!drop(records, name)) return false;
+    this.#store(records);
+    return true;
+  }
+
+  /** Shards that had missed a change, while they were in other groups, are alike after it. */
+  #store(records: Records): void {
+    for (const space of this.#databases.libraries()) {
+      const keys = Array.from(space.items(), ({ key }) => stringOf(key));
+      for (const key of keys) {
+        const gone = records.has(key) ? undefined : space.get(bytesOf(key));
+        if (gone !== undefined) space.remove(gone);
+      }
+      for (const [key, value] of records) space.put(bytesOf(key), value, NEVER);
+    }
+  }
+}
+
+/** Copies: a view would not outlive the first change. */
+function recordsIn(space: Space): Records {
+  return new Map(Array.from(space.items(), ({ key, value }) => [stringOf(key), value.slice()]));
+}
+
+function factsIn(value: Uint8Array): FunctionFacts {
+  return decodeReply(value) as FunctionFacts;
+}
+
+/** Gives what is in its way, if anything is. */
+function enter(records: Records, library: Library): string | undefined {
+  if (records.has(LIBRARY + library.name)) return `Library '${library.name}'`;
+  records.set(LIBRARY + library.name, library.source);
+  for (const [key, { name, description, flags }] of library.functions) {
+    if (records.has(FUNCTION + key)) return `Function ${name}`;
+    const text = description === undefined ? null : bytesOf(description);
+    const facts: FunctionFacts = [
+      library.name,
+      name,
+      text,
+      [...FLAGS].filter((it) => flags.has(it)),
+    ];
+    records.set(FUNCTION + key, encodeReply(facts));
+  }
+  return undefined;
+}
+
+function drop(records: Records, library: string): boolean {
+  for (const [key, value] of records) {
+    if (key.startsWith(FUNCTION) && factsIn(value)[0] === library) records.delete(key);
+  }
+  return records.delete(LIBRARY + library);
+}

@@ -1,0 +1,20 @@
+import { test } from 'tap';
+import { type CommandSpec, commandOf } from '../../actors/redis/commands.js';
+import { isLeftToScript } from '../../src/redis/lack.js';
+
+function isBegun(line: string, usedBytes: number, freeBytes: number): boolean {
+  const argv = line.split(' ').map((word) => Buffer.from(word));
+  const memory = { usedBytes, maxBytes: 100, copies: 3, heapBytes: 0, heapMaxBytes: 1 };
+  const room = { memory, space: { freeBytes, reserveBytes: 100 } };
+  const spec = commandOf(argv) as CommandSpec;
+  return isLeftToScript(room as Parameters<typeof isLeftToScript>[0], spec, argv);
+}
+
+test('lack: scripts are begun in a store that is full, up to a second bound', (t) => {
+  t.ok(isBegun('EVAL x 0', 110, 90));
+  t.notOk(isBegun('EVAL x 0', 130, 90));
+  t.notOk(isBegun('EVAL x 0', 110, 40));
+  t.notOk(isBegun('SET k v', 110, 90));
+  t.notOk(isBegun('FUNCTION LOAD x', 110, 90));
+  t.end();
+});
