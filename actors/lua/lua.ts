@@ -240,7 +240,8 @@ export class Lua {
 
   text(at: number): string {
     const bytes = this.bytes(at);
-    this.charge(bytes.byteLength >>> 1);
+    // It also bounds what a script can make the host keep in its heap.
+    this.charge(bytes.byteLength);
     return stringOf(bytes);
   }
 

@@ -24,9 +24,10 @@ import { readLibraryHead, readShebang } from './shebang.js';
 import { onOneLine, ReplyReader } from './values.js';
 
 /**
- * A few nanoseconds each, together a tenth of a second or two: a replica stands still meanwhile.
+ * A few nanoseconds each, together some tenths of a second: a replica stands still meanwhile. The
+ * longest script of Redis's own tests takes 85 million.
  */
-const STEPS_MAX = 50_000_000;
+const STEPS_MAX = 100_000_000;
 /** An image has some 60 KB. */
 const COMPILED_MAX = 64;
 

@@ -7,6 +7,8 @@ import { type ErrorReply, isError, type Reply } from '../reply.js';
 /** How deep tables may be within tables; Redis ends where its stack does. */
 const DEPTH_MAX = 500;
 const TOO_DEEP: ErrorReply = { error: 'ERR reached lua stack limit' };
+/** Tables that share their parts make a reply of any size out of little memory. */
+const STEPS_OF_ITEM = 50;
 
 /** An error is a table with the field `err`. */
 export function pushError(lua: Lua, words: string): void {
@@ -141,7 +143,7 @@ export class ReplyReader {
     const lua = this.#lua;
     const items: Reply[] = [];
     for (let at = 1; ; at++) {
-      lua.charge(1);
+      lua.charge(STEPS_OF_ITEM);
       lua.api.lua_rawgeti(lua.state, -1, at);
       if (lua.type(-1) === TYPE.nil) break;
       items.push(this.#value(depth));
@@ -156,7 +158,7 @@ export class ReplyReader {
     const pairs: (readonly [Reply, Reply])[] = [];
     lua.api.lua_pushnil(lua.state);
     while (lua.api.lua_next(lua.state, -2) !== 0) {
-      lua.charge(1);
+      lua.charge(STEPS_OF_ITEM);
       const value = this.#value(depth);
       lua.pop();
       // To read a number as text would change the key that `next` needs.
