@@ -1,11 +1,11 @@
 /**
- * SIGINT, SIGTERM and SIGHUP as an `AbortSignal`. The first one asks the command to stop cleanly; a
- * second SIGINT or SIGTERM ends the process at once.
+ * SIGINT, SIGTERM, SIGHUP and SIGBREAK (Ctrl-Break) as an `AbortSignal`. The first one asks the
+ * command to stop cleanly; a second, but for SIGHUP, ends the process at once.
  */
 import { ConclaveError } from '../errors.js';
+import { OUTLIVES_TERMINAL, STOP_SIGNALS } from '../system.js';
 
-const EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
-type StopSignal = keyof typeof EXIT_CODES;
+type StopSignal = keyof typeof STOP_SIGNALS;
 
 export interface InterruptionOptions {
   /** May tell the user. */
@@ -41,9 +41,9 @@ export class Interruption {
     return this.#controller.signal;
   }
 
-  /** 130, 143 or 129 once a signal has come. */
+  /** 128 and its number, once a signal has come. */
   get exitCode(): number | undefined {
-    return this.#first === undefined ? undefined : EXIT_CODES[this.#first.name];
+    return this.#first === undefined ? undefined : STOP_SIGNALS[this.#first.name];
   }
 
   /** The terminal was closed. Whoever has gone with it is not missed. */
@@ -52,10 +52,11 @@ export class Interruption {
   }
 
   listen(source: Pick<NodeJS.Process, 'on'>, options: InterruptionOptions): void {
-    for (const name of Object.keys(EXIT_CODES) as StopSignal[]) {
+    for (const name of Object.keys(STOP_SIGNALS) as StopSignal[]) {
       source.on(name, () => {
         if (name === 'SIGHUP') this.#isHungUp = true;
-        if (name !== 'SIGHUP' || options.hasTerminal) this.#hear(name, options);
+        const goesOn = name === 'SIGHUP' && OUTLIVES_TERMINAL && !options.hasTerminal;
+        if (!goesOn) this.#hear(name, options);
       });
     }
   }
@@ -69,7 +70,7 @@ export class Interruption {
       this.#controller.abort(reason);
     } else if (name !== 'SIGHUP' && nowMs - this.#first.atMs > SAME_REQUEST_MS) {
       // A terminal that closes says so more than once.
-      onSecond(EXIT_CODES[name], name);
+      onSecond(STOP_SIGNALS[name], name);
     }
   }
 

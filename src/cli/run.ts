@@ -3,6 +3,7 @@
  * process ends here and nowhere else, after everything written has been handed to the system.
  */
 import { packageVersion } from '../package-version.js';
+import { SENDS_SIGNALS } from '../system.js';
 import { coloursFor } from './colours.js';
 import type { Invocation } from './command.js';
 import { COMMANDS } from './commands.js';
@@ -40,7 +41,7 @@ export async function runToExit(words: readonly string[]): Promise<never> {
       // `process.exit` waits for threads, and they may wait for a slow disk: the system ends all of
       // them at once. Process 1 of a container it does not end so.
       process.removeAllListeners(name);
-      process.kill(process.pid, name);
+      process.kill(process.pid, SENDS_SIGNALS ? name : 'SIGKILL');
       process.exit(exitCode);
     },
   });
@@ -98,8 +99,8 @@ function outputFor(settings: OutputSettings): Output {
   return new Output({ stdout: process.stdout, stderr: process.stderr, env: process.env }, settings);
 }
 
-/** What a closed pipe says, and a terminal that has gone. */
-const CLOSED = ['EPIPE', 'EIO'];
+/** What a closed pipe says, also on Windows, and a terminal that has gone. */
+const CLOSED = ['EPIPE', 'EOF', 'EIO'];
 
 /** `conclave … | head -1` closes our output: not an error, but nobody waits for the rest. */
 function survivePipes(interruption: Interruption): void {

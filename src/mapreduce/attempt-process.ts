@@ -5,6 +5,7 @@
  * asks for, it aborts this process and no other. The other end is process-pool.ts.
  */
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
+import { STOP_SIGNALS } from '../system.js';
 import { AttemptPool } from './attempt-pool.js';
 import { makeProgressBuffer, reportMillis } from './attempt-progress.js';
 import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
@@ -59,7 +60,7 @@ process.stderr.write = (text: string | Uint8Array, ...rest: unknown[]): boolean 
 };
 
 // A Ctrl-C goes to all processes of the terminal, but the job alone decides what it means.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
+for (const signal of Object.keys(STOP_SIGNALS)) process.on(signal, () => {});
 
 // No exit can wait for user code.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));

@@ -9,6 +9,7 @@ import { readFileSync } from 'node:fs';
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
 import type { AttemptFailure } from '../../machines/mapreduce/job-spec.js';
 import { startFailure } from '../host/start-failure.js';
+import { signalBehind } from '../system.js';
 import { typescriptFlags } from '../user-module.js';
 import { positionPath } from './attempt-files.js';
 import {
@@ -105,8 +106,11 @@ class AttemptProcess {
       this.#child.once(event, () => clearTimeout(late));
     }
     this.#exited = new Promise((resolve) => {
-      this.#child.once('exit', (code, signal) => {
+      this.#child.once('exit', (code, endedBy) => {
         const died = () => {
+          // Who is killed has no last words; an exception has, and on Windows the same code.
+          const hasThrown = code === 1 && this.#dump !== '';
+          const signal = hasThrown ? null : (endedBy ?? signalBehind(code));
           // Node.js aborts when it gets none of the threads that it begins with.
           if (signal === 'SIGABRT') this.#startError &&= new Error('it got no thread (EAGAIN)');
           this.#die((asked) => this.#deathOf(code, signal, asked.memory));

@@ -2,12 +2,12 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { platform } from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { ConclaveError, messageOf } from '../../errors.js';
 import { readPage } from '../../live/page-file.js';
 import { type Content, PageServer } from '../../live/page-server.js';
 import { findScenario, LABS, usualNodes } from '../../sim/index.js';
+import { browserCommand, hasDisplay } from '../../system.js';
 import { readTrace } from '../../trace/trace-file.js';
 import type { ExitCode } from '../command.js';
 import type { VizInvocation } from '../commands/viz.js';
@@ -111,19 +111,10 @@ function readChecked(file: string): string {
   }
 }
 
-function hasDisplay(): boolean {
-  if (platform !== 'linux') return true;
-  return ['DISPLAY', 'WAYLAND_DISPLAY'].some((name) => (process.env[name] ?? '') !== '');
-}
-
 /** The address is printed too: that nothing opens is no failure. */
 function openBrowser(address: string): void {
-  const commands: Partial<Record<NodeJS.Platform, readonly string[]>> = {
-    darwin: ['open'],
-    win32: ['rundll32', 'url.dll,FileProtocolHandler'],
-  };
-  const [command = '', ...words] = commands[platform] ?? ['xdg-open'];
-  const child = spawn(command, [...words, address], { stdio: 'ignore', detached: true });
+  const [command, ...words] = browserCommand(address);
+  const child = spawn(command, words, { stdio: 'ignore', detached: true });
   child.on('error', () => {});
   child.unref();
 }
