@@ -4,7 +4,7 @@
  * paths of their actors.
  */
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Address } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
@@ -20,6 +20,10 @@ const VERSION_FILE = 'conclave-data.json';
 const ACTORS = 'actors';
 /** Encoded names up to this length are used as they are; file systems allow 255 bytes. */
 const NAME_LENGTH_MAX = 160;
+/** Most programs of Windows can neither copy nor remove what has such a name. */
+const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/;
+/** What Finder and Explorer leave in a folder that they have shown. */
+const OF_DESKTOP = ['.DS_Store', 'desktop.ini', 'Thumbs.db'];
 
 export class DataDirectory {
   readonly path: string;
@@ -57,7 +61,7 @@ export class DataDirectory {
   /** The directory of one actor, made if need be. Different names have different directories. */
   actorDirectory(name: Address): string {
     if (!this.#isOpen) throw new ConclaveError('CLOSED', `${this.path} has been closed`);
-    const path = join(this.path, ACTORS, directoryNameOf(name));
+    const path = actorPath(this.path, name);
     try {
       makeDirectory(dirname(path));
       // Whoever opens the log in it makes it durable: many actors begin at once, on slow disks too.
@@ -78,6 +82,9 @@ export class DataDirectory {
 
 /** Where an actor has what it keeps, if it has been started. */
 export function actorPath(dataDir: string, name: Address): string {
+  const plain = join(dataDir, ACTORS, name);
+  // Version 0.1.0 took the names of devices as they are.
+  if (DEVICE.test(name) && existsSync(plain)) return plain;
   return join(dataDir, ACTORS, directoryNameOf(name));
 }
 
@@ -91,6 +98,7 @@ export function removeActorDirectory(dataDir: string, name: Address): void {
  * other than a–z and all signs are written `%xx` by their UTF-8 bytes; long names end in a hash.
  */
 export function directoryNameOf(name: Address): string {
+  if (DEVICE.test(name)) return `${name}%`;
   let encoded = '';
   for (const byte of Buffer.from(name)) {
     const letter = String.fromCharCode(byte);
@@ -104,7 +112,7 @@ export function directoryNameOf(name: Address): string {
 
 function checkVersion(directory: string): void {
   const path = join(directory, VERSION_FILE);
-  const names = readdirSync(directory);
+  const names = readdirSync(directory).filter((name) => !OF_DESKTOP.includes(name));
   if (names.includes(VERSION_FILE)) {
     const version = readVersion(path);
     if (version === DATA_VERSION) return;

@@ -10,9 +10,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, openSync, readdirSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, symlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { codeOf } from '../errors.js';
 import { HAS_PROC } from '../system.js';
 import { removeFile, renameFile } from './held-files.js';
@@ -93,13 +93,30 @@ export function saysNoSockets(error: unknown): boolean {
   return isOfSystem && !PASSING.has(codeOf(error) ?? '');
 }
 
+interface Place {
+  readonly path: string;
+  close(): void;
+}
+
 /** A way to the directory that is short enough for a socket in it, if there is one. */
-function openPlace(directory: string): { path: string; close: () => void } | undefined {
+function openPlace(directory: string): Place | undefined {
   const longest = join(directory, `new-lock-${process.pid}-${'0'.repeat(16)}.sock`);
   if (Buffer.byteLength(longest) <= PATH_BYTES_MAX) return { path: directory, close: () => {} };
-  if (!HAS_PROC) return undefined;
+  if (!HAS_PROC) return linkTo(directory);
   const fd = openSync(directory, 'r');
   return { path: `/proc/self/fd/${fd}`, close: () => closeSync(fd) };
+}
+
+/** Not in the user's own folder for temporary files, whose path on macOS leaves too few bytes. */
+function linkTo(directory: string): Place | undefined {
+  const path = `/tmp/conclave-${randomBytes(8).toString('hex')}`;
+  try {
+    symlinkSync(resolve(directory), path);
+  } catch (error) {
+    if (saysNoSockets(error)) return undefined;
+    throw error;
+  }
+  return { path, close: () => removeFile(path) };
 }
 
 class LockSocket {

@@ -8,7 +8,8 @@ import { dirname } from 'node:path';
  */
 export function makeDirectories(path: string, made?: (path: string) => void): void {
   if (isDirectory(path)) return;
-  makeDirectories(dirname(path), made);
+  // Nothing is above a drive that is not there.
+  if (dirname(path) !== path) makeDirectories(dirname(path), made);
   try {
     mkdirSync(path);
   } catch (error) {

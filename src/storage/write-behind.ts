@@ -4,6 +4,7 @@
  * up are written all at once one day, and every other sync of that disk waits for them.
  */
 import { close, constants, openSync, writev } from 'node:fs';
+import { WRITE_THROUGH } from '../system.js';
 import type { BlockDisk } from './snapshot-files.js';
 
 interface Piece {
@@ -25,7 +26,7 @@ export class WriteBehind implements BlockDisk {
 
   /** A file that is there. */
   constructor(path: string) {
-    this.#fd = openSync(path, constants.O_WRONLY | constants.O_DSYNC);
+    this.#fd = openSync(path, constants.O_WRONLY | WRITE_THROUGH);
   }
 
   write(offset: number, bytes: Uint8Array): Uint8Array {

@@ -6,6 +6,7 @@ import {
   syncDirectorySoon,
   writeFileAtomic,
 } from '../../src/storage/atomic-file.js';
+import { SYNCS_DIRECTORIES } from '../../src/system.js';
 
 /** Linux has one file system that syncs no directory and is always there. */
 const NO_SYNC = '/proc/self';
@@ -18,6 +19,7 @@ test('disk: where directories cannot be synced, files are written all the same',
   writeFileAtomic(join(directory, 'a'), [Buffer.from('b')]);
   t.equal(readFileSync(join(directory, 'a'), 'utf8'), 'b');
   t.equal(await soon(directory), null);
+  if (!SYNCS_DIRECTORIES) return;
   const missing = join(directory, 'none');
   t.throws(() => syncDirectory(missing), { code: 'ENOENT' }, 'other failures are told');
   t.match(await soon(missing), { code: 'ENOENT' });

@@ -1,10 +1,11 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { test } from 'tap';
 import type { ConclaveError } from '../../src/errors.js';
 import { writeFileAtomic } from '../../src/storage/atomic-file.js';
 import { DataDirectory, directoryNameOf } from '../../src/storage/data-directory.js';
 import { saysNoSockets } from '../../src/storage/lock-socket.js';
+import { HAS_PROC } from '../../src/system.js';
 
 function codeOf(run: () => unknown): string {
   try {
@@ -47,10 +48,14 @@ test('data directory: one has it at a time, and leaves no lock behind', async (t
 test('data directory: a process id that is in use again does not keep the lock', async (t) => {
   const directory = t.testdir();
   (await DataDirectory.open(directory)).close();
-  const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-  const owners = [
+  const boot = HAS_PROC ? readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim() : null;
+  const toldByProc = [
     { pid: process.pid, startTime: '1', bootId: boot },
     { pid: process.pid, startTime: '1', bootId: 'of another boot' },
+  ];
+  const owners = [
+    ...(HAS_PROC ? toldByProc : []),
+    { pid: process.pid, startTime: null, bootId: null, hasSocket: true },
     { pid: 2 ** 22 + 1, startTime: '1', bootId: boot },
     {},
   ];
@@ -81,6 +86,7 @@ test('data directory: another version, or another kind of directory, is refused'
 test('data directory: every actor has a directory of its own, whatever its name', async (t) => {
   const data = await DataDirectory.open(t.testdir());
   const names = ['raft-1', 'Raft-1', '', '.', '..', '../x', 'a/b', 'a%2fb', 'é', '%'];
+  names.push('con', 'CON', 'con%', 'nul', 'aux.txt', 'a:b', 'a', 'a.', 'a ', 'a\\b');
   names.push('n'.repeat(300), `${'n'.repeat(300)}m`);
   const paths = names.map((name) => data.actorDirectory(name));
   t.equal(new Set(paths.map((path) => path.toLowerCase())).size, names.length);
@@ -92,6 +98,14 @@ test('data directory: every actor has a directory of its own, whatever its name'
     codeOf(() => data.actorDirectory('x')),
     'CLOSED',
   );
+});
+
+test('data directory: none has the name of a device, but what is there stays', async (t) => {
+  const data = await DataDirectory.open(t.testdir({ '.DS_Store': '' }));
+  mkdirSync(join(data.path, 'actors', 'aux'));
+  const names = ['con', 'com1', 'console', 'aux'].map((it) => basename(data.actorDirectory(it)));
+  data.close();
+  t.same(names, ['con%', 'com1%', 'console', 'aux']);
 });
 
 test('atomic file: the old content stays until the new one is whole', async (t) => {
@@ -114,7 +128,7 @@ test('atomic file: the old content stays until the new one is whole', async (t) 
 
 test('data directory: where none can be made is said', async (t) => {
   const file = join(t.testdir({ file: '' }), 'file');
-  for (const path of [join(file, 'a', 'b'), '/proc/no/such/directory']) {
+  for (const path of [join(file, 'a', 'b'), ...(HAS_PROC ? ['/proc/no/such/directory'] : [])]) {
     t.equal(await refusal(path), 'STORAGE', path);
   }
 });
