@@ -31,7 +31,7 @@ const places = {
   setup({ onLoad }) {
     onLoad({ filter: /\.m?js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
-      const place = JSON.stringify(relative(OUT, path));
+      const place = JSON.stringify(relative(OUT, path).replaceAll('\\', '/'));
       const file = `require('node:path').join(__dirname, ${place})`;
       const url = `require('node:url').pathToFileURL(${file}).href`;
       return { contents: text.replaceAll(PLACE, url), loader: 'js' };

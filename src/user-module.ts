@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { codeOf, messageOf } from './errors.js';
+import { withoutSlashBeforeDrive } from './system.js';
 
 const RELATIVE = /^\.\.?[\\/]/;
 const MODULE_FILE = /\.[cm]?[jt]s$/;
@@ -25,7 +26,7 @@ export function moduleUrl(module: URL | string): string {
   const isPath = isAbsolute(text) || RELATIVE.test(text);
   // A package may be called like a file.
   if (!isPath && !(MODULE_FILE.test(text) && existsSync(resolve(text)))) return text;
-  const path = resolve(text);
+  const path = resolve(withoutSlashBeforeDrive(text));
   const url = pathToFileURL(path).href;
   // The `pathname` of a URL is taken for a path, too: its escapes are those of the URL.
   return existsSync(path) ? url : url.replace(ESCAPED, decodeURIComponent);

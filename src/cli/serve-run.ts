@@ -14,6 +14,7 @@ import {
   type RedisServerOptions,
   startServer,
 } from '../redis/serve-redis.js';
+import { slashed } from '../system.js';
 import type { ExitCode } from './command.js';
 import { type HealthPort, openHealthPort } from './health-port.js';
 import { readInputText } from './input-text.js';
@@ -189,7 +190,7 @@ function pathValue(where: string, path: string): string {
     const shown = JSON.stringify(path);
     throw usage(`${where} has a control character: ${shown}; in JSON write each backslash twice`);
   }
-  return path.replace(/^~(?=\/|$)/, () => homedir());
+  return /^~(\/|$)/.test(slashed(path)) ? homedir() + path.slice(1) : path;
 }
 
 function readConfig(file: string): Record<string, unknown> {

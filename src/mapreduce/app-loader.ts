@@ -4,7 +4,7 @@
  * what can be known without running any.
  */
 import { existsSync, statSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { AppOptions, AppReference } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, messageOf } from '../errors.js';
@@ -46,7 +46,9 @@ export function findApp(app: string | URL, options: AppOptions): AppReference {
 function pathOf(app: string | URL): string | undefined {
   const text = String(app);
   if (text.startsWith('file:')) return localPath(text);
-  return MODULE.test(text) ? localPath(moduleUrl(resolve(text))) : undefined;
+  return MODULE.test(text)
+    ? localPath(moduleUrl(isAbsolute(text) ? text : resolve(text)))
+    : undefined;
 }
 
 function requirePattern(options: AppOptions): string {

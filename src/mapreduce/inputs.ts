@@ -6,6 +6,7 @@ import {
   accessSync,
   constants,
   type Dirent,
+  existsSync,
   lstatSync,
   readdirSync,
   realpathSync,
@@ -15,7 +16,7 @@ import {
 import { basename, dirname, resolve } from 'node:path';
 import { globSync, isDynamicPattern } from 'tinyglobby';
 import { ConclaveError, messageOf } from '../errors.js';
-import { slashed } from '../system.js';
+import { HAS_SHELL_GLOBS, MAY_IGNORE_CASE, slashed } from '../system.js';
 import { isNameOfJob } from './output-directory.js';
 
 export interface InputFile {
@@ -37,6 +38,13 @@ export interface InputOptions {
 
 /** What this process has open; the same names mean something else to every other. */
 const OWN_FILES = /^\/(dev\/stdin|dev\/fd\/\d+|proc\/self\/fd\/\d+)$/;
+/** Also where the system has no file of that name. */
+const STANDARD_INPUT: InputFile = {
+  file: '/dev/stdin',
+  path: '/dev/stdin',
+  sizeBytes: 0,
+  isStream: true,
+};
 
 /**
  * All input files. Throws `INPUT` when an argument does not exist or cannot be read, a glob matches
@@ -65,7 +73,7 @@ interface Entry {
 class InputFinder {
   readonly #cwd: string;
   readonly #out: string;
-  /** By absolute path. */
+  /** By `keyOf` their paths. */
   readonly #found = new Map<string, InputFile>();
   /** What is behind links to directories. */
   readonly #linked: Entry[] = [];
@@ -84,6 +92,7 @@ class InputFinder {
     else if (kind === 'directory') this.#addDirectory(withoutSlash(arg), path);
     // A pipe, for one. What is only found in a directory is not read: it may wait for ever.
     else if (kind === 'other') this.#addFile(arg, path, 'other');
+    else if (arg === STANDARD_INPUT.file) this.#found.set(arg, STANDARD_INPUT);
     else if (isDynamicPattern(arg)) this.#addGlob(arg);
     else throw new ConclaveError('INPUT', `there is no file or directory ${arg}`);
   }
@@ -100,16 +109,22 @@ class InputFinder {
 
   /** Reached as a shell would: what the pattern has as plain text stays as it stands. */
   #addGlob(pattern: string): void {
-    const { base, wildcards } = dividePattern(pattern);
+    const { base, wildcards } = dividePattern(pattern, this.#cwd);
     const cwd = resolve(this.#cwd, base);
     const fs = { readdirSync: readerThroughLinks(wildcards) };
-    const matches = globSync(wildcards, { cwd, fs, onlyFiles: false, expandDirectories: false });
+    const matches = globSync(wildcards, {
+      cwd,
+      fs,
+      onlyFiles: false,
+      expandDirectories: false,
+      caseSensitiveMatch: HAS_SHELL_GLOBS,
+    });
     const before = this.#found.size + this.#linked.length;
     let isKnown = false;
     for (const match of matches.map(withoutSlash)) {
       const entry = { reached: `${base}${match}`, path: resolve(cwd, match) };
       requireUtf8Name(entry.reached, entry.path);
-      isKnown ||= this.#found.has(entry.path);
+      isKnown ||= this.#found.has(keyOf(entry.path));
       if (leadsThroughLink(cwd, match)) this.#linked.push(entry);
       else this.#addEntry(entry);
     }
@@ -135,7 +150,7 @@ class InputFinder {
    */
   #followLinks(): void {
     if (this.#linked.length === 0) return;
-    const seen = new Set([...this.#found.keys()].map(realPlace));
+    const seen = new Set([...this.#found.values()].map(({ path }) => realPlace(path)));
     // What several links lead to has the shortest of its names.
     this.#linked.sort((a, b) => depthOf(a.reached) - depthOf(b.reached));
     // The list grows meanwhile.
@@ -165,13 +180,14 @@ class InputFinder {
   }
 
   #addFile(file: string, path: string, kind: 'file' | 'other' = 'file'): void {
-    if (this.#found.has(path) || this.#isOutput(path)) return;
+    const key = keyOf(path);
+    if (this.#found.has(key) || this.#isOutput(path)) return;
     try {
       accessSync(path, constants.R_OK);
       // Another process has another standard input, also where it is a file.
       const isStream = kind === 'other' || OWN_FILES.test(path);
       const input = { file, path, sizeBytes: isStream ? 0 : statSync(path).size };
-      this.#found.set(path, isStream ? { ...input, isStream } : input);
+      this.#found.set(key, isStream ? { ...input, isStream } : input);
     } catch (cause) {
       throw new ConclaveError('INPUT', `cannot read ${file}: ${messageOf(cause)}`, { cause });
     }
@@ -181,6 +197,11 @@ class InputFinder {
     const real = realPath(path);
     return isNameOfJob(basename(real)) && dirname(real) === this.#out;
   }
+}
+
+/** The same for two spellings of one absolute path, where the file system ignores case. */
+function keyOf(path: string): string {
+  return MAY_IGNORE_CASE ? `${path.normalize().toLowerCase()}\0${realPath(path)}` : path;
 }
 
 /** Undefined: there is nothing, or a link that leads nowhere. */
@@ -208,8 +229,9 @@ function requireUtf8Name(reached: string, path: string): void {
   throw new ConclaveError('INPUT', `cannot read ${reached}: its name is not UTF-8; rename it`);
 }
 
+/** On Windows a directory may lead elsewhere and not call itself a link, as a mounted drive. */
 function isLink(path: string): boolean {
-  return lstatSync(path).isSymbolicLink();
+  return lstatSync(path).isSymbolicLink() || dirname(realPath(path)) !== realPath(dirname(path));
 }
 
 function namesIn(reached: string, path: string): string[] {
@@ -223,9 +245,12 @@ function namesIn(reached: string, path: string): string[] {
 /**
  * Splits a pattern before its first part that is not plain text; `base` is empty or ends in `/`.
  */
-function dividePattern(pattern: string): { base: string; wildcards: string } {
+function dividePattern(pattern: string, cwd: string): { base: string; wildcards: string } {
   const parts = pattern.split('/');
-  const first = parts.findIndex((part) => isDynamicPattern(part));
+  // Where nothing can be escaped, `Program Files (x86)` is plain text because it is there.
+  const isName = (at: number) =>
+    !HAS_SHELL_GLOBS && existsSync(resolve(cwd, parts.slice(0, at + 1).join('/')));
+  const first = parts.findIndex((part, at) => isDynamicPattern(part) && !isName(at));
   // A brace may hold a slash, so that no part alone is a pattern.
   if (first <= 0) return { base: '', wildcards: pattern };
   return { base: `${parts.slice(0, first).join('/')}/`, wildcards: parts.slice(first).join('/') };
@@ -280,7 +305,7 @@ function realPath(path: string): string {
 }
 
 function depthOf(path: string): number {
-  return path.split('/').length;
+  return slashed(path).split('/').length;
 }
 
 /** Where a file, or the link to one, really is. */

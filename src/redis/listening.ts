@@ -17,13 +17,17 @@ const WHY: Readonly<Record<string, string>> = {
   ENOTFOUND: 'there is no such host; choose another with --host',
 };
 
+/** Windows keeps whole ranges, for virtual machines and containers. */
+const RESERVED = 'the system has reserved it; choose another with --port';
+
 /** `flag`: by which that port is chosen. */
 export function listenError(
   host: string,
   { port, code, message }: ListenFailure,
   flag = '--port',
 ): ConclaveError {
-  const why = WHY[code]?.replace('--port', flag) ?? message;
+  const known = code === 'EACCES' && port > 1023 ? RESERVED : WHY[code];
+  const why = known?.replace('--port', flag) ?? message;
   return new ConclaveError('LISTEN', `${hostAndPort(host, port)} cannot be opened: ${why}`);
 }
 
