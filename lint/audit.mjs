@@ -4,7 +4,9 @@
  */
 import { spawnSync } from 'node:child_process';
 
-const { stdout, error } = spawnSync('npm', ['audit', '--omit=dev', '--json'], {
+const { stdout, error } = spawnSync('npm audit --omit=dev --json', {
+  // On Windows npm is a script, which only a shell runs.
+  shell: true,
   encoding: 'utf8',
   timeout: 60_000,
 });

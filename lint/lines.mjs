@@ -23,7 +23,7 @@ const problems = [];
 for (const folder of FOLDERS) {
   for (const entry of readdirSync(folder, { recursive: true })) {
     if (!entry.endsWith('.ts')) continue;
-    const file = join(folder, entry);
+    const file = join(folder, entry).replaceAll('\\', '/');
     const lines = readFileSync(file, 'utf8').split('\n');
     for (const [index, line] of lines.entries()) {
       const columns = [...line].length;

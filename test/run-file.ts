@@ -4,6 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { SENDS_SIGNALS } from '../src/system.js';
 import { type FileReport, readReport } from './tap-report.js';
 
 /** For tap's last words, and for what is to be closed. */
@@ -41,7 +42,7 @@ export async function runFile(path: string, name: string, silentMs: number): Pro
     // The end of a file that takes too long is up to this one alone.
     env: { ...process.env, TAP_TIMEOUT: '0' },
     stdio: ['ignore', 'pipe', 'pipe'],
-    detached: process.platform !== 'win32',
+    detached: SENDS_SIGNALS,
   });
   const leader = child.pid as number;
   groups.add(leader);
@@ -52,7 +53,7 @@ export async function runFile(path: string, name: string, silentMs: number): Pro
   let timer: NodeJS.Timeout | undefined;
   const giveUp = (): void => {
     problem = 'it hung';
-    child.kill('SIGALRM');
+    child.kill(SENDS_SIGNALS ? 'SIGALRM' : 'SIGKILL');
     timer = setTimeout(() => child.kill('SIGKILL'), GRACE_MS);
   };
   const watch = (): void => {

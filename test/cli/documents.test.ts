@@ -1,12 +1,14 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { test } from 'tap';
 import { documentTitles, findDocuments } from '../../src/cli/demo/documents.js';
+import { slashed } from '../../src/system.js';
 
 /** A folder with these files; a path that ends in `->` is a link to the path after it. */
 function tree(files: Readonly<Record<string, string>>): string {
-  const root = mkdtempSync(join(tmpdir(), 'conclave-documents-'));
+  // On macOS the way to temporary files leads through a link.
+  const root = mkdtempSync(join(realpathSync(tmpdir()), 'conclave-documents-'));
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text);
@@ -29,10 +31,11 @@ test('documents: found below a clone, and around an installed package', (t) => {
   });
   t.teardown(() => rmSync(root, { recursive: true }));
   const modules = join(root, 'app', 'node_modules');
-  symlinkSync(join(root, 'store', 'four'), join(modules, 'four'));
-  symlinkSync(join(root, 'store', 'gone'), join(modules, 'gone'));
+  // The one kind of link that each user of Windows may make.
+  symlinkSync(join(root, 'store', 'four'), join(modules, 'four'), 'junction');
+  symlinkSync(join(root, 'store', 'gone'), join(modules, 'gone'), 'junction');
   const names = (found: { files: readonly string[] }) =>
-    found.files.map((file) => relative(root, file));
+    found.files.map((file) => slashed(relative(root, file)));
   const around = [
     'app/node_modules/@scope/two/readme',
     'app/node_modules/conclave/node_modules/three/Licence.txt',

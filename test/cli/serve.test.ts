@@ -1,6 +1,10 @@
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
+import { SENDS_SIGNALS } from '../../src/system.js';
 import { WireClient } from '../redis/wire-client.js';
+import { conclave } from './child.js';
 import { served } from './served.js';
 
 file.setTimeout(0);
@@ -10,7 +14,8 @@ test('serve: a store that is killed (-9) has what it acknowledged when it starts
   const first = await served(['--port', '0', '--data', data, '--groups', '1', '--shards', '1']);
   t.teardown(() => first.child.kill('SIGKILL'));
   const page = /http=(\S+)/.exec(first.line)?.[1] ?? '';
-  t.equal((await fetch(page)).status, 200, 'its page is there');
+  const [response] = (await once(get(page, { agent: false }), 'response')) as [IncomingMessage];
+  t.equal(response.destroy().statusCode, 200, 'its page is there');
   const client = new WireClient(first.port);
   t.equal(await client.ask('SET', 'k', 'v'), 'OK');
   t.equal(await client.ask('INCR', 'n'), 1);
@@ -21,5 +26,7 @@ test('serve: a store that is killed (-9) has what it acknowledged when it starts
   const again = new WireClient(second.port);
   t.equal(await again.ask('GET', 'k'), 'v');
   t.equal(await again.ask('INCR', 'n'), 2);
-  t.equal((await second.stop('SIGTERM')).code, 0);
+  if (SENDS_SIGNALS) second.child.kill('SIGTERM');
+  else await conclave(['admin', 'stop', '--port', String(second.port)]);
+  t.equal((await second.ended()).code, 0);
 });

@@ -1,7 +1,8 @@
 /** The known faults that comments name by a letter and a number, such as `J6`. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Scenario } from '../../src/sim/index.js';
+import { pathsBelow } from '../paths-below.js';
 
 const FOLDERS = ['machines', 'actors', 'src'];
 /** What judges, and what tells stories, keeps nothing out. */
@@ -13,8 +14,8 @@ const CODE = /\b[A-K]\d{1,2}\b/g;
 export function namedFaults(root: string): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
   for (const folder of FOLDERS) {
-    for (const name of readdirSync(join(root, folder), { recursive: true }) as string[]) {
-      const path = join(folder, name);
+    for (const name of pathsBelow(join(root, folder))) {
+      const path = `${folder}/${name}`;
       if (!path.endsWith('.ts') || WATCHES.test(path)) continue;
       const comments = readFileSync(join(root, path), 'utf8')
         .split('\n')
@@ -40,10 +41,10 @@ export interface FaultRow {
 /** The bugs of the zoos that are such faults, in the order of their codes. */
 export function zooFaults(root: string, scenarios: readonly Scenario[]): readonly FaultRow[] {
   const folder = 'src/sim/scenarios';
-  const zoos = (readdirSync(join(root, folder), { recursive: true }) as string[])
+  const zoos = pathsBelow(join(root, folder))
     .filter((name) => /zoo.*\.ts$/.test(name))
     .sort()
-    .map((name) => join(folder, name));
+    .map((name) => `${folder}/${name}`);
   const texts = zoos.map((path) => [path, readFileSync(join(root, path), 'utf8')] as const);
   const pathOf = (bug: string): string => {
     return texts.find(([, text]) => text.includes(`'${bug}'`))?.[0] ?? folder;

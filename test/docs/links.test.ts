@@ -4,15 +4,14 @@ import { test } from 'tap';
 import type { AnyStateNode } from 'xstate';
 import { CHARTS } from '../../machines/charts.js';
 import { COMMANDS } from '../../src/cli/commands.js';
+import { pathsBelow } from '../paths-below.js';
 import { anchorsOf, DOCUMENTS, fileNamesOf, linksOf, pathsOf, ROOT } from './documents.js';
 
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 
 test('documents: each link leads somewhere, and each path that is named is there', (t) => {
   const folders = ['machines', 'actors', 'src', 'test', 'bench'];
-  const files = folders.flatMap(
-    (it) => readdirSync(join(ROOT, it), { recursive: true }) as string[],
-  );
+  const files = folders.flatMap((it) => pathsBelow(join(ROOT, it)));
   const names = new Set(files.map((path) => basename(path)));
   for (const document of DOCUMENTS) {
     const text = read(document);

@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
+import { pathsBelow } from '../paths-below.js';
 import { anchorsOf, DOCUMENTS } from './documents.js';
 
 const FOLDERS = ['machines', 'actors', 'src', 'test', 'bench', 'build', 'lint', 'docs'];
@@ -53,7 +54,7 @@ export class References {
 
   constructor(root: string, rules: Iterable<string>) {
     const paths = FOLDERS.flatMap((folder) => {
-      const names = readdirSync(join(root, folder), { recursive: true }) as string[];
+      const names = pathsBelow(join(root, folder));
       return names.map((name) => posix.join(folder, name));
     });
     this.#files = [...paths, ...readdirSync(root)].map((path) => `/${path}`);

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync } from 'node:fs';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Test, test } from 'tap';
 
@@ -9,9 +9,13 @@ const AUDIT = fileURLToPath(new URL('../../../lint/audit.mjs', import.meta.url))
 /** Runs the gate where `npm` gives this answer. */
 function audited(t: Test, answer: unknown) {
   const npm = `#!/bin/sh\ncat "$(dirname "$0")/answer"\n`;
-  const bin = t.testdir({ answer: JSON.stringify(answer), npm });
+  const bin = t.testdir({
+    answer: JSON.stringify(answer),
+    npm,
+    'npm.cmd': '@type "%~dp0answer"\r\n',
+  });
   chmodSync(join(bin, 'npm'), 0o755);
-  const env = { ...process.env, PATH: `${bin}:${process.env['PATH']}` };
+  const env = { ...process.env, PATH: `${bin}${delimiter}${process.env['PATH']}` };
   const { status, stdout } = spawnSync(process.execPath, [AUDIT], { env, encoding: 'utf8' });
   return { status, stdout };
 }

@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync } from 'node:fs';
-import { join, normalize } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
+import { pathsBelow } from '../paths-below.js';
 import { isForJudge } from './worlds.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -17,13 +18,13 @@ const IS_PART = /^([A-Z][a-z]+[A-Za-z]*|[a-z]+Actor)$/;
 
 test('mutants: no judge builds the system, for it would build one without a mutant', (t) => {
   let count = 0;
-  for (const entry of readdirSync(join(ROOT, FOLDER), { recursive: true }) as string[]) {
+  for (const entry of pathsBelow(join(ROOT, FOLDER))) {
     const file = `${FOLDER}/${entry}`;
     if (!file.endsWith('.ts') || HAS_ITS_OWN.has(file)) continue;
     for (const [, names = '', from = ''] of readFileSync(join(ROOT, file), 'utf8').matchAll(
       IMPORTS,
     )) {
-      const imported = `${normalize(join(file, '..', from))}.ts`;
+      const imported = `${posix.join(file, '..', from)}.ts`;
       if (!/^actors\/(raft|rsm|shards)\//.test(imported)) continue;
       const parts = names.split(',').map((name) => name.trim());
       if (!parts.some((name) => IS_PART.test(name))) continue;

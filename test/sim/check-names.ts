@@ -1,7 +1,8 @@
 /** Which checks there are, by the names that they fail by: read from the source. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { pathsBelow } from '../paths-below.js';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -20,7 +21,7 @@ const GENERAL = /'(final|liveness|determinism|exception)'/g;
 export function namesOfChecks(): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
   for (const folder of JUDGES) {
-    for (const entry of readdirSync(join(ROOT, folder), { recursive: true }) as string[]) {
+    for (const entry of pathsBelow(join(ROOT, folder))) {
       const file = `${folder}/${entry}`;
       if (!file.endsWith('.ts') || IS_ZOO.test(file) || file === 'src/sim/invariants.ts') continue;
       const text = withoutComments(readFileSync(join(ROOT, file), 'utf8'));

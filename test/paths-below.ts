@@ -1,0 +1,8 @@
+/** What a folder holds, as documents and imports name it. */
+import { readdirSync } from 'node:fs';
+import { slashed } from '../src/system.js';
+
+/** Files and folders at any depth: with `/` and in one order, on every system. */
+export function pathsBelow(folder: string): string[] {
+  return (readdirSync(folder, { recursive: true }) as string[]).map(slashed).sort();
+}
