@@ -136,13 +136,13 @@ export class LogCache {
     if (first !== this.#lastIndex + 1) {
       throw new RangeError(`entry ${first} does not follow entry ${this.#lastIndex}`);
     }
-    const chunk = this.#chunkFor(first, packed.byteLength);
-    for (let at = 0; at < packed.byteLength; ) {
+    const chunk = this.#chunkFor(first, packed.length);
+    for (let at = 0; at < packed.length; ) {
       at = endOf(packed, at);
       noteEnd(chunk, chunk.usedBytes + at);
     }
     (chunk.bytes as Uint8Array).set(packed, chunk.usedBytes);
-    chunk.usedBytes += packed.byteLength;
+    chunk.usedBytes += packed.length;
     chunk.to = this.#archive?.position ?? 0;
     this.#lastIndex = chunk.first + chunk.count - 1;
     if (this.#lastIndex !== first + count - 1) {
@@ -204,7 +204,7 @@ export class LogCache {
 
   #chunkFor(first: Index, sizeBytes: number): Chunk {
     const last = this.#chunks.at(-1);
-    const lastBytes = last?.bytes?.byteLength ?? 0;
+    const lastBytes = last?.bytes?.length ?? 0;
     const isRoomy = last !== undefined && !last.isSealed && last.usedBytes + sizeBytes <= lastBytes;
     if (isRoomy) return last;
     this.#letGo();
@@ -236,7 +236,7 @@ export class LogCache {
       if (chunk.bytes === undefined || this.#archive?.has(chunk.to) !== true) continue;
       const { bytes } = chunk;
       chunk.bytes = undefined;
-      const isWanted = this.#isReused && bytes.byteLength === this.#chunkBytes;
+      const isWanted = this.#isReused && bytes.length === this.#chunkBytes;
       if (!isWanted || this.#free.length === FREE_CHUNKS_MAX) continue;
       this.#free.push({ bytes, after: this.#archive.position });
     }
@@ -286,8 +286,8 @@ export class LogCache {
 
 /** An entry of a packed block, as a view, with the length that stands before it. */
 function withLength(entry: Uint8Array): Uint8Array {
-  const { buffer, byteOffset, byteLength } = entry;
-  return new Uint8Array(buffer, byteOffset - LENGTH_BYTES, LENGTH_BYTES + byteLength);
+  const { buffer, byteOffset, length } = entry;
+  return new Uint8Array(buffer, byteOffset - LENGTH_BYTES, LENGTH_BYTES + length);
 }
 
 function noteEnd(chunk: Chunk, end: number): void {
@@ -321,7 +321,7 @@ export function forEachPacked(
   visit: (entry: Uint8Array, offset: number) => void,
 ): number {
   let count = 0;
-  for (let at = 0; at < packed.byteLength; count++) {
+  for (let at = 0; at < packed.length; count++) {
     const end = endOf(packed, at);
     visit(packed.subarray(at + LENGTH_BYTES, end), count);
     at = end;
@@ -332,11 +332,11 @@ export function forEachPacked(
 /** Packs entries for `LogCache.append`. */
 export function packEntries(entries: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0;
-  for (const entry of entries) sizeBytes += LENGTH_BYTES + entry.byteLength;
+  for (const entry of entries) sizeBytes += LENGTH_BYTES + entry.length;
   const packed = new Uint8Array(sizeBytes);
   let at = 0;
   for (const entry of entries) {
-    const length = entry.byteLength;
+    const length = entry.length;
     packed[at] = length;
     packed[at + 1] = length >>> 8;
     packed[at + 2] = length >>> 16;
@@ -350,7 +350,7 @@ export function packEntries(entries: readonly Uint8Array[]): Uint8Array {
 /** The entries of a packed block, as views. */
 export function unpackEntries(packed: Uint8Array): Uint8Array[] {
   const entries: Uint8Array[] = [];
-  for (let at = 0; at < packed.byteLength; ) {
+  for (let at = 0; at < packed.length; ) {
     const end = endOf(packed, at);
     entries.push(packed.subarray(at + LENGTH_BYTES, end));
     at = end;
@@ -360,7 +360,7 @@ export function unpackEntries(packed: Uint8Array): Uint8Array[] {
 
 /** Where the entry that starts at `at` ends. */
 function endOf(packed: Uint8Array, at: number): number {
-  if (at + LENGTH_BYTES > packed.byteLength) throw new RangeError('a length is cut off');
+  if (at + LENGTH_BYTES > packed.length) throw new RangeError('a length is cut off');
   const length =
     ((packed[at] as number) |
       ((packed[at + 1] as number) << 8) |
@@ -368,6 +368,6 @@ function endOf(packed: Uint8Array, at: number): number {
       ((packed[at + 3] as number) << 24)) >>>
     0;
   const end = at + LENGTH_BYTES + length;
-  if (end > packed.byteLength) throw new RangeError(`an entry ends beyond its block, at ${end}`);
+  if (end > packed.length) throw new RangeError(`an entry ends beyond its block, at ${end}`);
   return end;
 }

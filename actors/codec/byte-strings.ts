@@ -7,9 +7,9 @@
 const PIECE = 4096;
 
 export function stringOf(bytes: Uint8Array): string {
-  if (bytes.byteLength <= PIECE) return pieceOf(bytes);
+  if (bytes.length <= PIECE) return pieceOf(bytes);
   let text = '';
-  for (let at = 0; at < bytes.byteLength; at += PIECE) {
+  for (let at = 0; at < bytes.length; at += PIECE) {
     text += pieceOf(bytes.subarray(at, at + PIECE));
   }
   return text;

@@ -1,6 +1,8 @@
 /**
  * Binary fields one after the other, for what is encoded too often for MessagePack: commands,
  * results, snapshots. Little-endian; lengths before what they measure.
+ *
+ * On the way of a request, ask bytes for their `length`: V8 calls a function for `byteLength`.
  */
 import { FieldCutOff, MalformedMessage } from './fields.js';
 
@@ -84,7 +86,7 @@ export class ByteWriter {
 
   /** With its length before it. */
   bytes(value: Uint8Array): this {
-    this.u32(value.byteLength);
+    this.u32(value.length);
     return this.raw(value);
   }
 
@@ -111,15 +113,15 @@ export class ByteWriter {
 
   /** As it is: the reader must know where it ends. */
   raw(value: Uint8Array): this {
-    this.#room(value.byteLength);
+    this.#room(value.length);
     this.#bytes.set(value, this.#at);
-    this.#at += value.byteLength;
+    this.#at += value.length;
     return this;
   }
 
   finish(): Uint8Array {
-    const { byteLength } = this.#bytes;
-    return this.#at === byteLength ? this.#bytes : this.#bytes.slice(0, this.#at);
+    const { length } = this.#bytes;
+    return this.#at === length ? this.#bytes : this.#bytes.slice(0, this.#at);
   }
 
   /** The same as a view of the writer's memory, which may be larger. */
@@ -129,8 +131,8 @@ export class ByteWriter {
 
   #room(sizeBytes: number): void {
     const needed = this.#at + sizeBytes;
-    if (needed <= this.#bytes.byteLength) return;
-    const bytes = new Uint8Array(Math.max(needed, 2 * this.#bytes.byteLength));
+    if (needed <= this.#bytes.length) return;
+    const bytes = new Uint8Array(Math.max(needed, 2 * this.#bytes.length));
     bytes.set(this.#bytes.subarray(0, this.#at));
     this.#bytes = bytes;
   }
@@ -151,7 +153,7 @@ export class ByteReader {
   }
 
   get isAtEnd(): boolean {
-    return this.#at === this.#bytes.byteLength;
+    return this.#at === this.#bytes.length;
   }
 
   u8(): number {
@@ -204,13 +206,13 @@ export class ByteReader {
   }
 
   rest(): Uint8Array {
-    return this.#bytes.subarray(this.#take(this.#bytes.byteLength - this.#at));
+    return this.#bytes.subarray(this.#take(this.#bytes.length - this.#at));
   }
 
   #take(sizeBytes: number): number {
     const start = this.#at;
     this.#at += sizeBytes;
-    const missingBytes = this.#at - this.#bytes.byteLength;
+    const missingBytes = this.#at - this.#bytes.length;
     if (missingBytes > 0) throw new FieldCutOff(missingBytes);
     return start;
   }

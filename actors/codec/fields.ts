@@ -24,7 +24,7 @@ export class FieldCutOff extends MalformedMessage {
 }
 
 export function unpack(bytes: Uint8Array): unknown {
-  return unpackPart(bytes, 0, bytes.byteLength);
+  return unpackPart(bytes, 0, bytes.length);
 }
 
 export function unpackPart(bytes: Uint8Array, start: number, end: number): unknown {

@@ -45,20 +45,20 @@ export function encodeBehind(free: number, value: Encodable): Uint8Array {
  * what is, may be anything, so check it. No bytes change how later ones are decoded.
  */
 export function decode(bytes: Uint8Array): unknown {
-  return decodePart(bytes, 0, bytes.byteLength);
+  return decodePart(bytes, 0, bytes.length);
 }
 
 /** The same, of what stands from `start` to `end`. */
 export function decodePart(bytes: Uint8Array, start: number, end: number): unknown {
   const small = smallLists.decode(bytes, start, end);
   if (small !== undefined) return small;
-  const isWhole = start === 0 && end === bytes.byteLength;
+  const isWhole = start === 0 && end === bytes.length;
   return packr.unpack(isWhole ? bytes : bytes.subarray(start, end));
 }
 
 /** The same; each binary field has a buffer of its own. */
 export function decodeCopying(bytes: Uint8Array): unknown {
-  const { buffer, byteOffset, byteLength } = bytes;
+  const { buffer, byteOffset, length } = bytes;
   // The fields of a `Buffer` would be such, too.
-  return copying.unpack(new Uint8Array(buffer, byteOffset, byteLength));
+  return copying.unpack(new Uint8Array(buffer, byteOffset, length));
 }

@@ -16,15 +16,15 @@ function rotated(word: number, count: number): number {
 /** 40 hexadecimal digits. */
 export function sha1(bytes: Uint8Array): string {
   const state = Int32Array.from(START);
-  const whole = bytes.byteLength - (bytes.byteLength % BLOCK_BYTES);
+  const whole = bytes.length - (bytes.length % BLOCK_BYTES);
   for (let at = 0; at < whole; at += BLOCK_BYTES) addBlock(state, bytes, at);
   const rest = bytes.subarray(whole);
-  const end = new Uint8Array(rest.byteLength < BLOCK_BYTES - 8 ? BLOCK_BYTES : 2 * BLOCK_BYTES);
+  const end = new Uint8Array(rest.length < BLOCK_BYTES - 8 ? BLOCK_BYTES : 2 * BLOCK_BYTES);
   end.set(rest);
-  end[rest.byteLength] = 0x80;
+  end[rest.length] = 0x80;
   const view = new DataView(end.buffer);
-  view.setBigUint64(end.byteLength - 8, BigInt(bytes.byteLength) * 8n);
-  for (let at = 0; at < end.byteLength; at += BLOCK_BYTES) addBlock(state, end, at);
+  view.setBigUint64(end.length - 8, BigInt(bytes.length) * 8n);
+  for (let at = 0; at < end.length; at += BLOCK_BYTES) addBlock(state, end, at);
   return Array.from(state, (word) => (word >>> 0).toString(16).padStart(8, '0')).join('');
 }
 

@@ -24,18 +24,18 @@ export class UnitReader {
    * has read a part: it is called for it again when the rest has come.
    */
   take(piece: Uint8Array, read: (reader: ByteReader) => boolean): void {
-    if (piece.byteLength < this.#missingBytes) {
+    if (piece.length < this.#missingBytes) {
       this.#pieces.push(piece);
-      this.#missingBytes -= piece.byteLength;
+      this.#missingBytes -= piece.length;
       return;
     }
     const begun = this.rest;
     let [at, isMore] = [0, true];
     const seamBytes = Math.max(SEAM_BYTES, this.#missingBytes);
-    for (let seam = seamBytes; isMore && at < begun.byteLength; seam *= 4) {
+    for (let seam = seamBytes; isMore && at < begun.length; seam *= 4) {
       const bytes = joined([begun, piece.subarray(0, seam)]);
-      const isWhole = seam >= piece.byteLength;
-      const limit = isWhole ? bytes.byteLength : begun.byteLength;
+      const isWhole = seam >= piece.length;
+      const limit = isWhole ? bytes.length : begun.length;
       [at, isMore] = this.#readUnits(bytes, at, limit, read);
       if (isWhole) {
         this.#begun = bytes.subarray(at);
@@ -43,7 +43,7 @@ export class UnitReader {
       }
     }
     if (isMore) {
-      const [end] = this.#readUnits(piece, at - begun.byteLength, piece.byteLength, read);
+      const [end] = this.#readUnits(piece, at - begun.length, piece.length, read);
       this.#begun = piece.subarray(end);
     } else this.#begun = joined([begun, piece]).subarray(at);
   }
@@ -73,11 +73,11 @@ export class UnitReader {
 }
 
 function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(pieces.reduce((sum, { byteLength }) => sum + byteLength, 0));
+  const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const piece of pieces) {
     bytes.set(piece, at);
-    at += piece.byteLength;
+    at += piece.length;
   }
   return bytes;
 }

@@ -17,11 +17,11 @@ const LENGTH_BYTES = 4;
 /** Packs commands of clients, in order, for the log cache. */
 export function packCommands(commands: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0;
-  for (const command of commands) sizeBytes += LENGTH_BYTES + 1 + command.byteLength;
+  for (const command of commands) sizeBytes += LENGTH_BYTES + 1 + command.length;
   const packed = new Uint8Array(sizeBytes);
   let at = 0;
   for (const command of commands) {
-    const length = 1 + command.byteLength;
+    const length = 1 + command.length;
     packed[at] = length;
     packed[at + 1] = length >>> 8;
     packed[at + 2] = length >>> 16;
@@ -37,7 +37,7 @@ export function packCommands(commands: readonly Uint8Array[]): Uint8Array {
 export function ownEntry(configuration: Configuration | null): Uint8Array {
   if (configuration === null) return Uint8Array.of(NO_OP);
   const fields = encode(fromConfiguration(configuration));
-  const entry = new Uint8Array(1 + fields.byteLength);
+  const entry = new Uint8Array(1 + fields.length);
   entry[0] = CONFIGURATION;
   entry.set(fields, 1);
   return entry;

@@ -87,7 +87,7 @@ export class Call {
   /** The word as an option's name. */
   option(at: number): string {
     const word = this.word(at);
-    return word.byteLength > 16 ? '' : stringOf(word).toLowerCase();
+    return word.length > 16 ? '' : stringOf(word).toLowerCase();
   }
 
   /** An error that is to be replied, when the word is no integer. */

@@ -130,9 +130,9 @@ const BEFORE_A = 0x60;
  * times, and a string for each would cost more than what most of them do. 0: it is another name.
  */
 function codeOfName(name: Uint8Array): number {
-  if (name.byteLength > SHORT_NAME_MAX) return 0;
+  if (name.length > SHORT_NAME_MAX) return 0;
   let code = 0;
-  for (let at = 0; at < name.byteLength; at++) {
+  for (let at = 0; at < name.length; at++) {
     const letter = ((name[at] as number) | LOWER_CASE_BIT) - BEFORE_A;
     if (letter < 1 || letter > 26) return 0;
     code = (code << LETTER_BITS) | letter;
@@ -147,7 +147,7 @@ const BY_CODE: ReadonlyMap<number, CommandSpec> = new Map(
 /** The command that the first word names, in any case; undefined: there is none. */
 export function commandOf(argv: readonly Uint8Array[]): CommandSpec | undefined {
   const name = argv[0];
-  if (name === undefined || name.byteLength > NAME_LENGTH_MAX) return undefined;
+  if (name === undefined || name.length > NAME_LENGTH_MAX) return undefined;
   const code = codeOfName(name);
   return code === 0 ? COMMANDS.get(stringOf(name).toLowerCase()) : BY_CODE.get(code);
 }

@@ -190,7 +190,7 @@ export class ShardDatabases implements Databases {
       return true;
     };
     const end = (): void => {
-      if (units.rest.byteLength > 0) throw new MalformedMessage('a snapshot is cut off');
+      if (units.rest.length > 0) throw new MalformedMessage('a snapshot is cut off');
     };
     return { take: (bytes) => units.take(bytes, read), end };
   }

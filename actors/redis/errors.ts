@@ -138,9 +138,9 @@ export function unknownOption(option: Uint8Array): ErrorReply {
 }
 
 /** As C prints it, up to its first zero byte; on one line, so that the reply is one. */
-function textOf(word: Uint8Array, lengthMax = word.byteLength): string {
+function textOf(word: Uint8Array, lengthMax = word.length): string {
   const zero = word.indexOf(0);
-  const end = Math.min(zero < 0 ? word.byteLength : zero, lengthMax);
+  const end = Math.min(zero < 0 ? word.length : zero, lengthMax);
   return stringOf(word.subarray(0, end)).replaceAll(/[\r\n]/g, ' ');
 }
 

@@ -24,7 +24,7 @@ import type { Argv } from './request.js';
 export function executeOnce(call: Call, execute: (argv: Argv) => Reply): Reply {
   const sequence = call.integer(2);
   if (typeof sequence !== 'number' || sequence < 0) return NOT_AN_INTEGER;
-  if (call.word(1).byteLength > SESSION_ID_BYTES_MAX) return SESSION_ID_TOO_LONG;
+  if (call.word(1).length > SESSION_ID_BYTES_MAX) return SESSION_ID_TOO_LONG;
   const argv = call.argv.slice(SESSION_WORDS);
   const refusal = refusalOf(argv);
   if (refusal !== undefined) return refusal;

@@ -144,7 +144,7 @@ export class RequestExecution {
   }
 
   #publish(publication: Publication): ErrorReply | undefined {
-    this.#publishedBytes += publication.channel.byteLength + publication.message.byteLength;
+    this.#publishedBytes += publication.channel.length + publication.message.length;
     if (this.#publishedBytes > REPLY_BYTES_MAX) return REPLY_TOO_LONG;
     this.#published ??= [];
     this.#published.push(publication);
@@ -189,7 +189,7 @@ function isExecutable(argv: Argv): boolean {
 /** What comes in parts, of the words of a command. */
 export function longBytesOf(argv: Argv): number {
   let sizeBytes = 0;
-  for (const { byteLength } of argv) if (byteLength > LIMITS.valueBytes) sizeBytes += byteLength;
+  for (const { length } of argv) if (length > LIMITS.valueBytes) sizeBytes += length;
   return sizeBytes;
 }
 
@@ -197,13 +197,13 @@ export function longBytesOf(argv: Argv): number {
 export function tooLong(argv: Argv, limits = LIMITS): ErrorReply | undefined {
   let sizeBytes = 0;
   let wordBytesMax = 0;
-  for (const { byteLength } of argv) {
-    sizeBytes += byteLength;
-    if (byteLength > wordBytesMax) wordBytesMax = byteLength;
+  for (const { length } of argv) {
+    sizeBytes += length;
+    if (length > wordBytesMax) wordBytesMax = length;
   }
   const { valueBytes, commandBytes } = limits;
   if (wordBytesMax <= KEY_BYTES_MAX && sizeBytes <= commandBytes) return undefined;
-  if (keysOf(argv).some(({ byteLength }) => byteLength > KEY_BYTES_MAX)) return KEY_TOO_LONG;
+  if (keysOf(argv).some(({ length }) => length > KEY_BYTES_MAX)) return KEY_TOO_LONG;
   if (wordBytesMax > valueBytes) return valueTooLong(limits);
   // Long values have come in parts.
   const restBytes = limits === LIMITS ? sizeBytes : sizeBytes - longBytesOf(argv);

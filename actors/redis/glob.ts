@@ -14,7 +14,7 @@ const HYPHEN = 0x2d;
 
 /** Whether the pattern means every key: it is `*`. */
 export function isEverything(pattern: Uint8Array): boolean {
-  return pattern.byteLength === 1 && pattern[0] === STAR;
+  return pattern.length === 1 && pattern[0] === STAR;
 }
 
 export function matches(pattern: Uint8Array, text: Uint8Array): boolean {
@@ -24,21 +24,21 @@ export function matches(pattern: Uint8Array, text: Uint8Array): boolean {
   let starEnd = -1;
   let covered = 0;
   // An empty text is matched by an empty pattern only: so Redis has it.
-  if (text.length === 0) return pattern.byteLength === 0;
+  if (text.length === 0) return pattern.length === 0;
   for (;;) {
     if (textAt === text.length) {
       while (pattern[at] === STAR) at++;
-      if (at === pattern.byteLength) return true;
+      if (at === pattern.length) return true;
       return false;
     }
     if (pattern[at] === STAR) {
       while (pattern[at] === STAR) at++;
-      if (at === pattern.byteLength) return true;
+      if (at === pattern.length) return true;
       starEnd = at;
       covered = textAt;
       continue;
     }
-    const next = at < pattern.byteLength ? matchOne(pattern, at, text[textAt] as number) : -1;
+    const next = at < pattern.length ? matchOne(pattern, at, text[textAt] as number) : -1;
     if (next >= 0) {
       at = next;
       textAt++;
@@ -55,7 +55,7 @@ function matchOne(pattern: Uint8Array, at: number, byte: number): number {
   const part = pattern[at] as number;
   if (part === QUESTION) return at + 1;
   if (part === OPEN) return matchClass(pattern, at + 1, byte);
-  const isEscaped = part === BACKSLASH && at + 1 < pattern.byteLength;
+  const isEscaped = part === BACKSLASH && at + 1 < pattern.length;
   const literal = isEscaped ? at + 1 : at;
   return pattern[literal] === byte ? literal + 1 : -1;
 }
@@ -67,7 +67,7 @@ function signed(byte: number): number {
 
 function matchClass(pattern: Uint8Array, start: number, byte: number): number {
   const isNegated = pattern[start] === CARET;
-  const end = pattern.byteLength;
+  const end = pattern.length;
   let at = isNegated ? start + 1 : start;
   let isIn = false;
   // A class that is not closed ends with the pattern.

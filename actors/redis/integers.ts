@@ -23,11 +23,11 @@ export function isInt64(value: bigint): boolean {
 export function parseInteger(bytes: Uint8Array): Integer | undefined {
   const isNegative = bytes[0] === MINUS;
   const start = isNegative ? 1 : 0;
-  const digits = bytes.byteLength - start;
+  const digits = bytes.length - start;
   if (digits < 1 || digits > DIGITS_MAX) return undefined;
   if (bytes[start] === ZERO) return digits === 1 && !isNegative ? 0 : undefined;
   let value = 0;
-  for (let at = start; at < bytes.byteLength; at++) {
+  for (let at = start; at < bytes.length; at++) {
     const digit = (bytes[at] as number) - ZERO;
     if (digit < 0 || digit > 9) return undefined;
     value = value * 10 + digit;

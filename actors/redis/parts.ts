@@ -42,9 +42,9 @@ export function takePart(
     if (space.sizeBytes + length > PARTS_BYTES_MAX) return TOO_MANY_PARTS;
     space.reserve(id, length, nowMs + KEPT_MS);
   }
-  if (space.get(id)?.length !== length || offset + bytes.byteLength > length) return PARTS_GONE;
+  if (space.get(id)?.length !== length || offset + bytes.length > length) return PARTS_GONE;
   space.overwrite(id, offset, bytes);
-  databases.warm.prepare(length + WARM_SPARE_BYTES, offset + bytes.byteLength);
+  databases.warm.prepare(length + WARM_SPARE_BYTES, offset + bytes.length);
   return 'OK';
 }
 
@@ -88,11 +88,11 @@ export function withoutLong(
   request: Request | undefined,
   databases: Databases,
 ): Reply {
-  if (!(reply instanceof Uint8Array) || reply.byteLength <= LIMITS.valueBytes) return reply;
+  if (!(reply instanceof Uint8Array) || reply.length <= LIMITS.valueBytes) return reply;
   if (request === undefined || !('argv' in request)) return reply;
   const [, key] = request.argv;
   if (commandOf(request.argv)?.name !== 'get' || key === undefined) return reply;
   const { database = 0 } = request;
   const version = databases.at(database).get(key)?.version ?? 0;
-  return { long: { key, database, version, length: reply.byteLength } };
+  return { long: { key, database, version, length: reply.length } };
 }

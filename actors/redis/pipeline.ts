@@ -59,7 +59,7 @@ export function writePipeline(writer: ByteWriter, requests: readonly Pipelined[]
 
 /** What a request takes in a pipeline. */
 export function pipelinedBytes(request: Pipelined): number {
-  if (request instanceof Uint8Array) return LENGTH_BYTES + request.byteLength;
+  if (request instanceof Uint8Array) return LENGTH_BYTES + request.length;
   return LENGTH_BYTES + commandBytes(request);
 }
 
@@ -91,12 +91,12 @@ function answeredBy(reply: Reply): Answered {
     return { bytes: reply, isValue: true, sizeBytes: bulkReplyBytes(reply) };
   }
   const bytes = encodeReply(reply);
-  return { bytes, isValue: false, sizeBytes: bytes.byteLength };
+  return { bytes, isValue: false, sizeBytes: bytes.length };
 }
 
 function packed(parts: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0;
-  for (const part of parts) sizeBytes += LENGTH_BYTES + part.byteLength;
+  for (const part of parts) sizeBytes += LENGTH_BYTES + part.length;
   const writer = new ByteWriter(sizeBytes);
   for (const part of parts) writer.bytes(part);
   return writer.finish();
@@ -105,13 +105,13 @@ function packed(parts: readonly Uint8Array[]): Uint8Array {
 const NOTHING = new Uint8Array(0);
 
 /** Whether it is one of those that stand before the requests, which are longer. */
-export function isMark({ byteLength }: Uint8Array): boolean {
-  return byteLength <= ON_ALL_SHARDS.byteLength;
+export function isMark({ length }: Uint8Array): boolean {
+  return length <= ON_ALL_SHARDS.length;
 }
 
 /** Nothing else has that length. */
-function isOnAllShards({ byteLength }: Uint8Array): boolean {
-  return byteLength === ON_ALL_SHARDS.byteLength;
+function isOnAllShards({ length }: Uint8Array): boolean {
+  return length === ON_ALL_SHARDS.length;
 }
 
 /** Executes pipelines on a state machine of single requests. */
@@ -135,14 +135,14 @@ export class PipelineMachine implements StateMachine {
     let within: Databases | undefined;
     while (!reader.isAtEnd && roomBytes >= 0) {
       const request = reader.bytes();
-      if (request.byteLength === 0 && replies.length === 0) roomBytes = this.#replyBytesMax;
+      if (request.length === 0 && replies.length === 0) roomBytes = this.#replyBytesMax;
       else if (isOnAllShards(request)) {
         within = this.#storeOf(context.whole);
         if (within === undefined) return NOTHING;
       } else {
         const reply = this.#machine.apply(request, context, within);
         replies.push(reply);
-        roomBytes -= LENGTH_BYTES + reply.byteLength;
+        roomBytes -= LENGTH_BYTES + reply.length;
       }
     }
     return packed(replies);

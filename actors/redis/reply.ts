@@ -76,7 +76,7 @@ export function heldReply(reply: Reply): Reply {
 
 /** The bytes of all bulk strings in it. */
 export function bulkBytes(reply: Reply): number {
-  if (reply instanceof Uint8Array) return reply.byteLength;
+  if (reply instanceof Uint8Array) return reply.length;
   if (!Array.isArray(reply)) return 0;
   return reply.reduce((sum: number, it: Reply) => sum + bulkBytes(it), 0);
 }
@@ -107,14 +107,14 @@ const NIL = Uint8Array.of(NULL);
 export function encodeReply(reply: Reply): Uint8Array {
   if (reply === 'OK') return OK;
   if (reply === null) return NIL;
-  const writer = new ByteWriter(reply instanceof Uint8Array ? 5 + reply.byteLength : 16);
+  const writer = new ByteWriter(reply instanceof Uint8Array ? 5 + reply.length : 16);
   writeReply(writer, reply);
   return writer.finish();
 }
 
 /** How much `encodeReply` gives of a bulk string. */
-export function bulkReplyBytes({ byteLength }: Uint8Array): number {
-  return 5 + byteLength;
+export function bulkReplyBytes({ length }: Uint8Array): number {
+  return 5 + length;
 }
 
 /** What `encodeReply` gives of a bulk string, behind what is there. */
@@ -134,10 +134,10 @@ export function decodeReply(bytes: Uint8Array): Reply {
 /** Most writes are answered so; to decode a text costs more than all else. */
 function isOk(bytes: Uint8Array): boolean {
   return (
-    bytes.byteLength === OK.byteLength &&
+    bytes.length === OK.length &&
     bytes[0] === STATUS &&
-    bytes[OK.byteLength - 2] === OK[OK.byteLength - 2] &&
-    bytes[OK.byteLength - 1] === OK[OK.byteLength - 1]
+    bytes[OK.length - 2] === OK[OK.length - 2] &&
+    bytes[OK.length - 1] === OK[OK.length - 1]
   );
 }
 

@@ -113,7 +113,7 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
 export function commandBytes(command: Omit<Command, 'random'>): number {
   const { argv, database = 0, isWide = false, parted = [] } = command;
   if (!isWide) return (database === 0 ? 5 : 6) + argvBytes(argv);
-  return parted.reduce((sum, [, id]) => sum + 8 + id.byteLength, 10 + argvBytes(argv));
+  return parted.reduce((sum, [, id]) => sum + 8 + id.length, 10 + argvBytes(argv));
 }
 
 /** A script that is executed although the store has no room. */
@@ -126,12 +126,12 @@ export function encodeLacking({ argv, random, database = 0 }: Command, lack: Lac
 
 /** A query; null: the value is another by now. */
 export function encodeRange({ key, database, version, offset }: Range): Uint8Array {
-  const writer = new ByteWriter(22 + key.byteLength).u8(RANGE).u32(0).u8(database);
+  const writer = new ByteWriter(22 + key.length).u8(RANGE).u32(0).u8(database);
   return writer.number(version).u32(offset).bytes(key).finish();
 }
 
 export function encodePart({ id, length, offset, bytes }: Part): Uint8Array {
-  const writer = new ByteWriter(21 + id.byteLength + bytes.byteLength).u8(PART).u32(0);
+  const writer = new ByteWriter(21 + id.length + bytes.length).u8(PART).u32(0);
   return writer.bytes(id).u32(length).u32(offset).bytes(bytes).finish();
 }
 
@@ -143,7 +143,7 @@ export function encodeTransaction(
   const isOfFirst = database === 0 && watch.every(([, , of = 0]) => of === 0);
   const numberBytes = isOfFirst ? 0 : 1;
   let sizeBytes = 9 + numberBytes;
-  for (const [key] of watch) sizeBytes += 12 + numberBytes + key.byteLength;
+  for (const [key] of watch) sizeBytes += 12 + numberBytes + key.length;
   for (const argv of multi) sizeBytes += 4 + argvBytes(argv);
   const writer = new ByteWriter(sizeBytes).u8(isOfFirst ? TRANSACTION : TRANSACTION_IN).u32(random);
   if (!isOfFirst) writer.u8(database);
@@ -255,6 +255,6 @@ function wordsOf(reader: ByteReader): Uint8Array[] {
 
 function argvBytes(argv: Argv): number {
   let sizeBytes = 0;
-  for (const word of argv) sizeBytes += 4 + word.byteLength;
+  for (const word of argv) sizeBytes += 4 + word.length;
   return sizeBytes;
 }

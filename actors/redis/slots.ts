@@ -17,7 +17,7 @@ const CRC16 = Uint16Array.from({ length: 256 }, (_, byte) => {
 
 export function slotOf(key: Uint8Array): number {
   let start = 0;
-  let end = key.byteLength;
+  let end = key.length;
   const open = key.indexOf(OPEN_BRACE);
   if (open >= 0) {
     const close = key.indexOf(CLOSE_BRACE, open + 1);

@@ -100,7 +100,7 @@ export class RsmClient {
   /** Asks; `done` is called once: later, or at once when it cannot be asked. */
   ask(kind: RequestKind, bytes: Uint8Array, done: Done): Request {
     const request = new Request(kind, bytes, done);
-    const isTooLarge = bytes.byteLength > (this.#settings.commandBytesMax ?? COMMAND_BYTES_MAX);
+    const isTooLarge = bytes.length > (this.#settings.commandBytesMax ?? COMMAND_BYTES_MAX);
     if (this.#isClosed || isTooLarge) {
       const error = this.#isClosed ? 'closed' : 'tooLarge';
       request.end({ ok: false, error, isUnknown: false });

@@ -24,12 +24,12 @@ export function proposeEvents(
   let from = 0;
   let bytes = 0;
   for (const [at, { entry }] of proposals.entries()) {
-    if (at > from && bytes + entry.byteLength > PROPOSE_BYTES_MAX) {
+    if (at > from && bytes + entry.length > PROPOSE_BYTES_MAX) {
       events.push(eventOf(proposals.slice(from, at), timeMicros, now));
       from = at;
       bytes = 0;
     }
-    bytes += entry.byteLength;
+    bytes += entry.length;
   }
   if (from < proposals.length) events.push(eventOf(proposals.slice(from), timeMicros, now));
   return events;
@@ -40,7 +40,7 @@ function eventOf(batch: readonly Proposal[], timeMicros: number, now: Micros): R
   let at = 0;
   for (const { entry } of batch) {
     stamp(entries, at + PACKED_HEAD_BYTES, timeMicros);
-    at += PACKED_HEAD_BYTES + entry.byteLength;
+    at += PACKED_HEAD_BYTES + entry.length;
   }
   const waiters = batch.map(({ client, correlation }): Caller => ({ client, correlation }));
   return { type: 'propose', now, count: batch.length, entries, waiters };

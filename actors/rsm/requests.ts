@@ -76,7 +76,7 @@ export function takeBatch<R extends Request>(
   let bytes = 0;
   let count = 0;
   while (count < countMax) {
-    bytes += (waiting[count] as R).bytes.byteLength;
+    bytes += (waiting[count] as R).bytes.length;
     if (count > 0 && bytes > BATCH_BYTES_MAX) break;
     count++;
   }

@@ -233,7 +233,7 @@ export class Rsm implements RaftService {
   apply(index: number, term: number, command: Uint8Array | null): void {
     const waiter = this.#waiters.take(index, term);
     const answer = this.replicated.apply(index, command, waiter?.isOwn === true);
-    this.#rule.applied(PACKED_HEAD_BYTES + (command?.byteLength ?? 0));
+    this.#rule.applied(PACKED_HEAD_BYTES + (command?.length ?? 0));
     // The first entry of an office is the leader's own.
     if (command === null && this.#leads && term === this.#ledTerm) this.#host.work?.arrived?.();
     if (waiter === null) return;

@@ -31,7 +31,7 @@ type Reply = Uint8Array | string;
 const STRING_BYTES_MAX = 64;
 
 function replyOf(bytes: Uint8Array): Reply {
-  return bytes.byteLength <= STRING_BYTES_MAX ? stringOf(bytes) : bytes;
+  return bytes.length <= STRING_BYTES_MAX ? stringOf(bytes) : bytes;
 }
 
 function bytesIn(reply: Reply): Uint8Array {

@@ -38,7 +38,7 @@ export interface CommandBatch {
 /** The entry without its time. */
 export function encodeCommands({ session, first, commands }: CommandBatch): Uint8Array {
   let sizeBytes = BATCH_HEAD_BYTES;
-  for (const [, command] of commands) sizeBytes += COMMAND_HEAD_BYTES + command.byteLength;
+  for (const [, command] of commands) sizeBytes += COMMAND_HEAD_BYTES + command.length;
   const writer = new ByteWriter(briefBytes(sizeBytes));
   writer.u8(COMMANDS).number(0).number(session).number(first);
   for (const [sequence, command] of commands) {
@@ -49,7 +49,7 @@ export function encodeCommands({ session, first, commands }: CommandBatch): Uint
 
 /** The entry with one command of no session, which comes in parts: a large one is copied once. */
 export function encodeCommand(parts: readonly Uint8Array[]): Uint8Array {
-  const sizeBytes = parts.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const sizeBytes = parts.reduce((sum, { length }) => sum + length, 0);
   const writer = new ByteWriter(BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES + sizeBytes);
   writer.u8(COMMANDS).number(0).number(0).number(0).u32(0).u32(sizeBytes);
   for (const part of parts) writer.raw(part);
@@ -73,7 +73,7 @@ export function encodeClock(unixMicros: number, awayMicrosMax: number): Uint8Arr
 
 /** Writes the time into an entry that begins at `offset`. */
 export function stamp(bytes: Uint8Array, offset: number, timeMicros: number): void {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   view.setFloat64(offset + STAMP_OFFSET, timeMicros, true);
 }
 
@@ -117,8 +117,8 @@ function numberOf(sequence: number): number {
 
 /** Throws `MalformedMessage` unless it can be put into the log. */
 export function checkEntry(entry: Uint8Array): void {
-  if (entry.byteLength > COMMAND_BYTES_MAX + HEADS_BYTES_MAX) {
-    throw new MalformedMessage(`a batch of ${entry.byteLength} bytes`);
+  if (entry.length > COMMAND_BYTES_MAX + HEADS_BYTES_MAX) {
+    throw new MalformedMessage(`a batch of ${entry.length} bytes`);
   }
   readEntry(entry, CHECKER);
 }
@@ -163,7 +163,7 @@ const NO_RESULT = 0xffff_ffff;
 /** The answer to a batch that was executed: one result for each command. */
 export function encodeResults(results: readonly CommandResult[]): Uint8Array {
   let sizeBytes = 1;
-  for (const result of results) sizeBytes += 4 + (result?.byteLength ?? 0);
+  for (const result of results) sizeBytes += 4 + (result?.length ?? 0);
   const writer = new ByteWriter(briefBytes(sizeBytes)).u8(0);
   for (const result of results) {
     if (result === undefined) writer.u32(NO_RESULT);
@@ -178,9 +178,9 @@ const LARGE_RESULT_BYTES = 16 * 1024;
 /** The same as a message's payload, which may have parts. */
 export function payloadOfResults(results: readonly Uint8Array[]): Outgoing['payload'] {
   const [result] = results;
-  const isLarge = results.length === 1 && (result?.byteLength ?? 0) >= LARGE_RESULT_BYTES;
+  const isLarge = results.length === 1 && (result?.length ?? 0) >= LARGE_RESULT_BYTES;
   if (result === undefined || !isLarge) return encodeResults(results);
-  return [new ByteWriter(5).u8(0).u32(result.byteLength).finish(), result];
+  return [new ByteWriter(5).u8(0).u32(result.length).finish(), result];
 }
 
 /** The answer to a batch that was not executed, as far as this node knows. */
@@ -226,7 +226,7 @@ export function decodeSession(result: CommandResult): number {
 
 export function encodeQueries(queries: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0;
-  for (const query of queries) sizeBytes += 4 + query.byteLength;
+  for (const query of queries) sizeBytes += 4 + query.length;
   const writer = new ByteWriter(briefBytes(sizeBytes));
   for (const query of queries) writer.bytes(query);
   return writer.finish();

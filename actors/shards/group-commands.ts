@@ -64,7 +64,7 @@ export interface WantedChunk extends NextChunk {
 }
 
 export function encodeOperate(shard: Shard, entry: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(briefBytes(5 + entry.byteLength));
+  const writer = new ByteWriter(briefBytes(5 + entry.length));
   return writer.u8(OPERATE).u32(shard).raw(entry).finish();
 }
 
@@ -137,7 +137,7 @@ export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
 
 /** `queries` as `encodeQueries` makes them. */
 export function encodeAsk(shard: Shard, queries: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(briefBytes(5 + queries.byteLength));
+  const writer = new ByteWriter(briefBytes(5 + queries.length));
   return writer.u8(ASK).u32(shard).raw(queries).finish();
 }
 
@@ -215,7 +215,7 @@ export function decodeStepResult(bytes: Uint8Array): StepResult {
 
 export function encodePulled(chunk: Chunk): Uint8Array {
   const { bytes } = chunk;
-  const writer = new ByteWriter(1 + CHUNK_HEAD_BYTES + bytes.byteLength);
+  const writer = new ByteWriter(1 + CHUNK_HEAD_BYTES + bytes.length);
   return writeChunkHead(writer.u8(STEP_RESULTS.indexOf('done')), chunk)
     .raw(bytes)
     .finish();
@@ -224,7 +224,7 @@ export function encodePulled(chunk: Chunk): Uint8Array {
 /** The bytes are a view. A step that was done may have no chunk for an answer. */
 export function decodePulled(result: Uint8Array): Chunk | StepResult {
   const status = decodeStepResult(result);
-  const isChunk = status === 'done' && result.byteLength > 1;
+  const isChunk = status === 'done' && result.length > 1;
   return isChunk ? readChunk(new ByteReader(result.subarray(1))) : status;
 }
 

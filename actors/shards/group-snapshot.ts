@@ -58,11 +58,11 @@ function* framed(
   const iterator: Iterator<Uint8Array, unknown, Uint8Array | undefined> = pieces[Symbol.iterator]();
   for (let next = iterator.next(); next.done !== true; ) {
     const piece = next.value;
-    if (piece.byteLength < SMALL_BYTES) {
-      yield new ByteWriter(4 + piece.byteLength).bytes(piece).finish();
+    if (piece.length < SMALL_BYTES) {
+      yield new ByteWriter(4 + piece.length).bytes(piece).finish();
       next = iterator.next();
     } else {
-      yield new ByteWriter(4).u32(piece.byteLength).finish();
+      yield new ByteWriter(4).u32(piece.length).finish();
       next = iterator.next(yield piece);
     }
   }

@@ -59,9 +59,9 @@ export class ShardCopy {
 
   /** An entry is being executed, or time passes without one. */
   note({ index, timeMicros }: ApplyContext, entry: Uint8Array = NO_ENTRY): void {
-    const writer = new ByteWriter(20 + entry.byteLength).number(index).number(timeMicros);
+    const writer = new ByteWriter(20 + entry.length).number(index).number(timeMicros);
     this.#entries.push(writer.bytes(entry).finish());
-    this.#waitingBytes += 20 + entry.byteLength;
+    this.#waitingBytes += 20 + entry.length;
   }
 
   chunk({ at, isContent }: WantedChunk, isFrozen: boolean): Chunk | StepResult {
@@ -94,9 +94,9 @@ export class ShardCopy {
   #takeEntries(): Uint8Array {
     let count = 0;
     let sizeBytes = 0;
-    for (const { byteLength } of this.#entries) {
-      if (count > 0 && sizeBytes + byteLength > ENTRIES_BYTES) break;
-      sizeBytes += byteLength;
+    for (const { length } of this.#entries) {
+      if (count > 0 && sizeBytes + length > ENTRIES_BYTES) break;
+      sizeBytes += length;
       count++;
     }
     this.#waitingBytes -= sizeBytes;
@@ -113,7 +113,7 @@ export class ShardCopy {
   }
 
   #pull(): Uint8Array | undefined {
-    if (this.#piece.byteLength === 0) {
+    if (this.#piece.length === 0) {
       const { done, value } = this.#content.next();
       if (done === true) return undefined;
       this.#piece = value;
@@ -130,7 +130,7 @@ export function replay(content: Replicated, bytes: Uint8Array): void {
   while (!reader.isAtEnd) {
     const context = { index: reader.count(), timeMicros: reader.count() };
     const entry = reader.bytes();
-    if (entry.byteLength === 0) passTime(content, context);
+    if (entry.length === 0) passTime(content, context);
     else execute(content, context, entry);
   }
 }

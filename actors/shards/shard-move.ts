@@ -248,11 +248,11 @@ export class ShardMove {
   #propose(chunk: Chunk): void {
     const { kind, bytes } = chunk;
     this.#nextProposed++;
-    this.host.took(bytes.byteLength);
+    this.host.took(bytes.length);
     if (kind === 'contentEnd') this.#isWhole = true;
     else if (kind !== 'content') {
       this.#rounds++;
-      this.#restBytes = bytes.byteLength;
+      this.#restBytes = bytes.length;
       this.#isEnded = kind === 'entriesEnd';
     }
     this.host.propose(encodeChunk(this.of, chunk));

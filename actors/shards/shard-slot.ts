@@ -131,7 +131,7 @@ export function memoryUseOf(slots: readonly ShardSlot[]): MemoryUse {
       heapBytes += use?.heapBytes ?? 0;
       bufferBytes += use?.bufferBytes ?? 0;
     }
-    for (const { byteLength } of staged) bufferBytes += byteLength;
+    for (const { length } of staged) bufferBytes += length;
   }
   return { keys, heapBytes, bufferBytes };
 }

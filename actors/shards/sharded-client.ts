@@ -103,7 +103,7 @@ export class ShardedClient {
   /** Asks; `done` is called once. */
   ask(shard: Shard, kind: RequestKind, bytes: Uint8Array, done: Done): ShardRequest {
     const request = new ShardRequest(shard, kind, bytes, done);
-    const isTooLarge = bytes.byteLength > COMMAND_BYTES_MAX;
+    const isTooLarge = bytes.length > COMMAND_BYTES_MAX;
     if (this.#isClosed || isTooLarge) {
       request.end({ ok: false, error: isTooLarge ? 'tooLarge' : 'closed', isUnknown: false });
       return request;

@@ -36,7 +36,7 @@ const OF_HTTP = new Set(['post', 'host:']);
 const NO_WORD = new Uint8Array(0);
 
 function isOfHttp([name = NO_WORD]: Arguments): boolean {
-  return name.byteLength <= 5 && OF_HTTP.has(stringOf(name).toLowerCase());
+  return name.length <= 5 && OF_HTTP.has(stringOf(name).toLowerCase());
 }
 
 const ABOUT_PASSWORD = new Set<string | undefined>(['auth', 'hello', 'reset']);
@@ -173,7 +173,7 @@ export class Connection implements ConnectedClient {
   }
 
   #receive(chunk: Uint8Array): void {
-    this.#options.services.counters.inputBytes += chunk.byteLength;
+    this.#options.services.counters.inputBytes += chunk.length;
     if (this.#isEnding) return;
     this.#parser.push(chunk);
     if (this.#run === undefined && !this.#isScheduled) this.#work();
@@ -362,9 +362,9 @@ export class Connection implements ConnectedClient {
   }
 
   #send(bytes: Uint8Array): void {
-    if (bytes.byteLength === 0 || this.#isClosed || this.#socket.destroyed) return;
-    this.#writtenBytes += bytes.byteLength;
-    this.#options.services.counters.outputBytes += bytes.byteLength;
+    if (bytes.length === 0 || this.#isClosed || this.#socket.destroyed) return;
+    this.#writtenBytes += bytes.length;
+    this.#options.services.counters.outputBytes += bytes.length;
     this.#socket.write(bytes);
   }
 

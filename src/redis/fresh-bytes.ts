@@ -5,11 +5,11 @@ export function freshBytes(sizeBytes: number): Uint8Array {
 
 /** A copy of all, one after the other. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  const whole = freshBytes(pieces.reduce((sum, { byteLength }) => sum + byteLength, 0));
+  const whole = freshBytes(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const piece of pieces) {
     whole.set(piece, at);
-    at += piece.byteLength;
+    at += piece.length;
   }
   return whole;
 }

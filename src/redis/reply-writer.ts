@@ -46,10 +46,10 @@ export class ReplyWriter {
   cutTo(sizeBytes: number): void {
     while (this.#longBytes > sizeBytes) {
       const last = this.#long.pop() as Uint8Array;
-      this.#longBytes -= last.byteLength;
+      this.#longBytes -= last.length;
       const kept = last.subarray(0, Math.max(0, sizeBytes - this.#longBytes));
       this.#at = 0;
-      if (kept.byteLength > 0) this.#keep(kept);
+      if (kept.length > 0) this.#keep(kept);
     }
     this.#at = sizeBytes - this.#longBytes;
   }
@@ -59,7 +59,7 @@ export class ReplyWriter {
     if (this.#long.length > 0) return joined(this.takeAll());
     const taken = joined([this.#bytes.subarray(0, this.#at)]);
     this.#at = 0;
-    if (this.#bytes.byteLength > SCRATCH_BYTES_MAX) {
+    if (this.#bytes.length > SCRATCH_BYTES_MAX) {
       this.#bytes = freshBytes(SCRATCH_BYTES_MIN);
     }
     return taken;
@@ -132,14 +132,14 @@ export class ReplyWriter {
     if (version === 2) this.#bulk(ENCODER.encode(text));
     else {
       const bytes = ENCODER.encode(`txt:${text}`);
-      this.#raw(`=${bytes.byteLength}\r\n`);
+      this.#raw(`=${bytes.length}\r\n`);
       this.#ended(bytes);
     }
   }
 
   #bulk(bytes: Uint8Array): void {
-    this.#raw(`$${bytes.byteLength}\r\n`);
-    if (bytes.byteLength < LONG_BYTES_MIN) {
+    this.#raw(`$${bytes.length}\r\n`);
+    if (bytes.length < LONG_BYTES_MIN) {
       this.#ended(bytes);
       return;
     }
@@ -157,13 +157,13 @@ export class ReplyWriter {
 
   #keep(bytes: Uint8Array): void {
     this.#long.push(bytes);
-    this.#longBytes += bytes.byteLength;
+    this.#longBytes += bytes.length;
   }
 
   #ended(bytes: Uint8Array): void {
-    this.#room(bytes.byteLength + 2);
+    this.#room(bytes.length + 2);
     this.#bytes.set(bytes, this.#at);
-    this.#at += bytes.byteLength;
+    this.#at += bytes.length;
     this.#end();
   }
 
@@ -189,8 +189,8 @@ export class ReplyWriter {
 
   #room(sizeBytes: number): void {
     const needed = this.#at + sizeBytes;
-    if (needed <= this.#bytes.byteLength) return;
-    const grown = freshBytes(Math.max(needed, 2 * this.#bytes.byteLength));
+    if (needed <= this.#bytes.length) return;
+    const grown = freshBytes(Math.max(needed, 2 * this.#bytes.length));
     grown.set(this.#bytes.subarray(0, this.#at));
     this.#bytes = grown;
   }

@@ -86,7 +86,7 @@ export class RequestParser {
 
   /** Bytes that were pushed and not looked at. */
   get waitingBytes(): number {
-    return this.#waitingBytes + this.#chunk.byteLength - this.#at;
+    return this.#waitingBytes + this.#chunk.length - this.#at;
   }
 
   /** What has come of a request that has not come to its end. */
@@ -103,10 +103,10 @@ export class RequestParser {
 
   /** The bytes must not change afterwards. */
   push(chunk: Uint8Array): void {
-    if (chunk.byteLength === 0) return;
+    if (chunk.length === 0) return;
     // Even when all of the present chunk is used: others may wait behind it, and come before this.
     this.#chunks.push(chunk);
-    this.#waitingBytes += chunk.byteLength;
+    this.#waitingBytes += chunk.length;
   }
 
   /**
@@ -115,7 +115,7 @@ export class RequestParser {
    */
   next(): Arguments | Refusal | undefined {
     for (;;) {
-      if (this.#at === this.#chunk.byteLength && !this.#nextChunk()) return undefined;
+      if (this.#at === this.#chunk.length && !this.#nextChunk()) return undefined;
       const found = this.#argumentsLeft > 0 ? this.#argument() : this.#begin();
       if (found !== MORE && found !== undefined) return found;
     }
@@ -128,7 +128,7 @@ export class RequestParser {
       this.#at = 0;
       return false;
     }
-    this.#waitingBytes -= next.byteLength;
+    this.#waitingBytes -= next.length;
     this.#chunk = next;
     this.#at = 0;
     return true;
@@ -159,13 +159,13 @@ export class RequestParser {
   #inline(): Arguments | Refusal | typeof MORE | undefined {
     const end = this.#chunk.indexOf(LF, this.#at);
     const limit = this.isStranger ? STRANGER_ARGUMENT_BYTES_MAX : INLINE_BYTES_MAX;
-    const until = end < 0 ? this.#chunk.byteLength : end;
+    const until = end < 0 ? this.#chunk.length : end;
     const length = this.#gatheredLine + until - this.#at;
     if (length > limit) return broken('too big inline request');
     if (end < 0) {
       this.#gather(this.#chunk.subarray(this.#at), this.#gatheredLine);
       this.#gatheredLine = length;
-      this.#at = this.#chunk.byteLength;
+      this.#at = this.#chunk.length;
       return MORE;
     }
     const argv = splitInline(this.#takeLine(end));
@@ -187,7 +187,7 @@ export class RequestParser {
     if (this.#gatheredLine > 0) return 0;
     const chunk = this.#chunk;
     const first = this.#at + 1;
-    const end = Math.min(chunk.byteLength, first + DIGITS_MAX);
+    const end = Math.min(chunk.length, first + DIGITS_MAX);
     let value = 0;
     let at = first;
     for (; at < end; at++) {
@@ -205,16 +205,16 @@ export class RequestParser {
   #line(what: 'mbulk' | 'bulk'): Uint8Array | Refusal | typeof MORE {
     const chunk = this.#chunk;
     const from = this.#at;
-    const end = Math.min(chunk.byteLength, from + LENGTH_LINE_BYTES_MAX - this.#gatheredLine);
+    const end = Math.min(chunk.length, from + LENGTH_LINE_BYTES_MAX - this.#gatheredLine);
     let at = from;
     while (at < end && chunk[at] !== LF) at++;
     if (at < end) {
       const line = this.#takeLine(at);
       this.#at = at + 1;
-      if (line[line.byteLength - 1] !== CR) return broken(`no CR LF after the ${what} count`);
+      if (line[line.length - 1] !== CR) return broken(`no CR LF after the ${what} count`);
       return line.subarray(0, -1);
     }
-    if (end < chunk.byteLength) return broken(`too big ${what} count string`);
+    if (end < chunk.length) return broken(`too big ${what} count string`);
     this.#gather(chunk.subarray(from, end), this.#gatheredLine);
     this.#gatheredLine += end - from;
     this.#at = end;
@@ -227,7 +227,7 @@ export class RequestParser {
     const rest = this.#chunk.subarray(this.#at, end);
     if (this.#gatheredLine === 0) return rest;
     this.#gather(rest, this.#gatheredLine);
-    const line = this.#gathered.subarray(0, this.#gatheredLine + rest.byteLength);
+    const line = this.#gathered.subarray(0, this.#gatheredLine + rest.length);
     this.#gathered = NOTHING;
     this.#gatheredLine = 0;
     return line;
@@ -274,7 +274,7 @@ export class RequestParser {
     else if (this.#argvBytes > this.#limits.commandBytes)
       this.#refuse(commandTooLong(this.#limits));
     // The bytes of the argument may be in a chunk of their own.
-    return this.#at === this.#chunk.byteLength && !this.#nextChunk() ? MORE : undefined;
+    return this.#at === this.#chunk.length && !this.#nextChunk() ? MORE : undefined;
   }
 
   #refuse({ error }: ErrorReply): void {
@@ -287,7 +287,7 @@ export class RequestParser {
     const length = this.#bulkLength;
     const chunk = this.#chunk;
     const from = this.#at;
-    if (this.#bulkTaken === 0 && chunk.byteLength - from >= length + 2) {
+    if (this.#bulkTaken === 0 && chunk.length - from >= length + 2) {
       this.#at = from + length + 2;
       if (chunk[from + length] !== CR || chunk[from + length + 1] !== LF) return unended();
       return this.#refusal === undefined ? chunk.subarray(from, from + length) : undefined;
@@ -297,7 +297,7 @@ export class RequestParser {
 
   #bulkInPieces(length: number): Uint8Array | Refusal | typeof MORE | undefined {
     const chunk = this.#chunk;
-    const room = Math.min(length - this.#bulkTaken, chunk.byteLength - this.#at);
+    const room = Math.min(length - this.#bulkTaken, chunk.length - this.#at);
     if (room > 0) {
       if (this.#refusal === undefined) {
         this.#gather(chunk.subarray(this.#at, this.#at + room), this.#bulkTaken);
@@ -306,7 +306,7 @@ export class RequestParser {
       this.#at += room;
     }
     while (this.#bulkTaken < length + 2) {
-      if (this.#at === chunk.byteLength) return MORE;
+      if (this.#at === chunk.length) return MORE;
       const expected = this.#bulkTaken === length ? CR : LF;
       if (chunk[this.#at] !== expected) return unended();
       this.#at++;
@@ -319,8 +319,8 @@ export class RequestParser {
 
   /** Appends to what is gathered, of which `taken` bytes are used. */
   #gather(bytes: Uint8Array, taken: number): void {
-    const needed = taken + bytes.byteLength;
-    if (needed > this.#gathered.byteLength) {
+    const needed = taken + bytes.length;
+    if (needed > this.#gathered.length) {
       // For a long argument that has begun to come there is room at once, and no copy of copies.
       const wholeBytes = taken >= GATHER_BYTES_WHOLE ? this.#bulkLength : 0;
       const grown = new Uint8Array(Math.max(needed, GATHER_BYTES_MIN, 2 * taken, wholeBytes));
@@ -335,11 +335,11 @@ export class RequestParser {
 function lengthIn(line: Uint8Array): number | undefined {
   const isNegative = line[1] === MINUS;
   const first = isNegative ? 2 : 1;
-  const digits = line.byteLength - first;
+  const digits = line.length - first;
   if (digits < 1 || digits > DIGITS_MAX) return undefined;
   if (line[first] === ZERO && (digits > 1 || isNegative)) return undefined;
   let value = 0;
-  for (let at = first; at < line.byteLength; at++) {
+  for (let at = first; at < line.length; at++) {
     const digit = line[at] as number;
     if (digit < ZERO || digit > NINE) return undefined;
     value = 10 * value + digit - ZERO;

@@ -59,7 +59,7 @@ export class ShardPart {
   get isOpen(): boolean {
     if (this.#error !== undefined) return false;
     if (this.#long !== undefined) return true;
-    return this.#requests.length > 0 || this.#pipeline.byteLength > 0;
+    return this.#requests.length > 0 || this.#pipeline.length > 0;
   }
 
   get hasReply(): boolean {
@@ -146,7 +146,7 @@ export class ShardPart {
     this.#isRefused = this.#isOnAllShards && replies.length === 0;
     const rest = skipRequests(this.#pipeline, replies.length + this.#marks.length);
     this.#untilWritten = Math.max(0, this.#untilWritten - replies.length);
-    this.#pipeline = rest.byteLength === 0 ? rest : marked(this.#marks, rest);
+    this.#pipeline = rest.length === 0 ? rest : marked(this.#marks, rest);
     const left = this.#replies.slice(this.#next);
     this.#replies = left.length === 0 ? replies : [...left, ...replies];
     this.#next = 0;
@@ -168,7 +168,7 @@ function bytesOfMarks(marks: readonly Uint8Array[]): number {
 /** With the marks before it. */
 function marked(marks: readonly Uint8Array[], pipeline: Uint8Array): Uint8Array {
   if (marks.length === 0) return pipeline;
-  const writer = new ByteWriter(bytesOfMarks(marks) + pipeline.byteLength);
+  const writer = new ByteWriter(bytesOfMarks(marks) + pipeline.length);
   for (const mark of marks) writer.bytes(mark);
   return writer.raw(pipeline).finish();
 }

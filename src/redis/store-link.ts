@@ -119,7 +119,7 @@ export class StoreLink {
       else done({ error: errorOf(kind, outcome, this.#limitMs) });
     });
     if (isOver) return () => {};
-    const sizeBytes = ASK_BYTES + bytes.byteLength;
+    const sizeBytes = ASK_BYTES + bytes.length;
     open = { number: ++this.#count, request, sizeBytes, sweeps: this.#sweeps };
     this.#open.set(open.number, open);
     this.#openBytes += sizeBytes;

@@ -74,7 +74,7 @@ export class SpreadRequest {
     this.parts = options.parts;
     this.isRead = options.isRead;
     this.join = options.join;
-    this.sizeBytes = options.parts.reduce((sum, { bytes }) => sum + bytes.byteLength, 0);
+    this.sizeBytes = options.parts.reduce((sum, { bytes }) => sum + bytes.length, 0);
   }
 }
 

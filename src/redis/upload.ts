@@ -25,12 +25,12 @@ const SEVERAL_SHARDS = refusal(
 /** All words together, but for the long ones. */
 export function plainBytes(argv: Argv): number {
   let sizeBytes = 0;
-  for (const { byteLength } of argv) if (byteLength <= LONG_WORD_BYTES) sizeBytes += byteLength;
+  for (const { length } of argv) if (length <= LONG_WORD_BYTES) sizeBytes += length;
   return sizeBytes;
 }
 
 export function isLong(argv: Argv): boolean {
-  for (const { byteLength } of argv) if (byteLength > LONG_WORD_BYTES) return true;
+  for (const { length } of argv) if (length > LONG_WORD_BYTES) return true;
   return false;
 }
 
@@ -69,15 +69,15 @@ export class Upload {
     this.#asked = asked;
     const command = asked.request as Command;
     this.#words = command.argv.flatMap((bytes, place) => {
-      return bytes.byteLength > LONG_WORD_BYTES ? [{ place, id: newId(loop), bytes }] : [];
+      return bytes.length > LONG_WORD_BYTES ? [{ place, id: newId(loop), bytes }] : [];
     });
     const parted = this.#words.map(({ place, id }): Parted => [place, id]);
-    const argv = command.argv.map((word) => (word.byteLength > LONG_WORD_BYTES ? NOTHING : word));
+    const argv = command.argv.map((word) => (word.length > LONG_WORD_BYTES ? NOTHING : word));
     this.#command = { ...command, argv, isWide: true, parted };
   }
 
   #begin(done: (reply: Reply) => void): void {
-    const held = this.#words.reduce((sum, { bytes }) => sum + bytes.byteLength, 0);
+    const held = this.#words.reduce((sum, { bytes }) => sum + bytes.length, 0);
     this.#client.uploadBytes = held;
     this.#done = (reply) => {
       this.#client.uploadBytes = 0;
@@ -96,7 +96,7 @@ export class Upload {
     const bytes = word.bytes.subarray(offset, offset + PART_BYTES);
     const { byteLength: length } = word.bytes;
     this.#ask([encodePart({ id: word.id, length, offset, bytes })], (reply) => {
-      const next = offset + bytes.byteLength;
+      const next = offset + bytes.length;
       if (reply !== undefined && isError(reply)) this.#done(withoutEffect(reply.error));
       else if (next < length) this.#send(at, next);
       else this.#send(at + 1, 0);

@@ -25,7 +25,7 @@ for (let byte = 0; byte < 256; byte++) {
 /** Eight bytes, the lowest first. */
 export function crc64(bytes: Uint8Array): Uint8Array {
   let [high, low] = [0, 0];
-  for (let at = 0; at < bytes.byteLength; at++) {
+  for (let at = 0; at < bytes.length; at++) {
     const index = (low ^ (bytes[at] as number)) & 0xff;
     low = ((low >>> 8) | (high << 24)) ^ (LOW[index] as number);
     high = (high >>> 8) ^ (HIGH[index] as number);

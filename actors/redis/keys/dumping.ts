@@ -54,7 +54,7 @@ function restore(call: Call): Reply {
   const value = valueIn(call.word(3));
   if (value === 'damaged') return DAMAGED_DUMP;
   if (value === 'bad') return BAD_DUMP;
-  if (value.byteLength > call.limits.valueBytes) return valueTooLong(call.limits);
+  if (value.length > call.limits.valueBytes) return valueTooLong(call.limits);
   const time = Number(given) + (options.isAbsolute ? -call.offsetMs : call.nowMs);
   const expiresMs = given === 0 ? NEVER : time;
   if (expiresMs <= call.nowMs) {

@@ -280,11 +280,11 @@ export class Keyspace {
       writer.u8(ITEM).bytes(item.key).number(item.birth).number(item.version);
       writer.number(item.expiresMs);
       const { value } = item;
-      const rest = value.byteLength <= WHOLE_BYTES_MAX ? undefined : writer.u32(value.byteLength);
+      const rest = value.length <= WHOLE_BYTES_MAX ? undefined : writer.u32(value.length);
       if (rest === undefined) writer.bytes(value);
       // A long value is more than one turn has time for.
       else
-        for (let at = 0; at < value.byteLength; at += PIECE_BYTES) {
+        for (let at = 0; at < value.length; at += PIECE_BYTES) {
           writer.raw(value.subarray(at, at + PIECE_BYTES));
           const free = yield writer.finishInPlace();
           writer = ByteWriter.in(free, 1.25 * PIECE_BYTES);

@@ -69,11 +69,11 @@ export class SessionTable {
   hasRoom(id: string): boolean {
     const kept = this.#table.get(id);
     if (kept === undefined && this.#table.size >= this.#sessionsMax) return false;
-    return this.#replyBytes - (kept?.reply.byteLength ?? 0) < REPLY_BYTES_MAX;
+    return this.#replyBytes - (kept?.reply.length ?? 0) < REPLY_BYTES_MAX;
   }
 
   keep(id: string, kept: KeptReply): void {
-    this.#replyBytes += kept.reply.byteLength - (this.#table.get(id)?.reply.byteLength ?? 0);
+    this.#replyBytes += kept.reply.length - (this.#table.get(id)?.reply.length ?? 0);
     this.#table.set(id, kept);
   }
 
@@ -84,7 +84,7 @@ export class SessionTable {
     for (const [id, { usedMs, reply }] of this.#table.freeze()) {
       if (usedMs + this.#ttlMs > nowMs) continue;
       this.#table.delete(id);
-      this.#replyBytes -= reply.byteLength;
+      this.#replyBytes -= reply.length;
     }
   }
 

@@ -11,7 +11,7 @@ export class WarmMemory {
 
   /** From now on, or further, up to so many of its bytes. */
   prepare(sizeBytes: number, untilBytes: number): void {
-    if (this.#bytes?.byteLength !== sizeBytes) {
+    if (this.#bytes?.length !== sizeBytes) {
       this.#bytes = new Uint8Array(sizeBytes);
       this.#touchedBytes = 0;
     }
@@ -24,7 +24,7 @@ export class WarmMemory {
   /** Undefined: there is none of about that size. It is not cleared. */
   take(sizeBytes: number): Uint8Array | undefined {
     const bytes = this.#bytes;
-    const spareBytes = (bytes?.byteLength ?? 0) - sizeBytes;
+    const spareBytes = (bytes?.length ?? 0) - sizeBytes;
     if (bytes === undefined || spareBytes < 0 || spareBytes > sizeBytes / 8) return undefined;
     this.#bytes = undefined;
     return bytes;

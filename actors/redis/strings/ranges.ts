@@ -27,15 +27,13 @@ function setRange(call: Call): Reply {
   if (offset < 0) return OFFSET_OUT_OF_RANGE;
   const item = call.find(1);
   const bytes = call.word(3);
-  return bytes.byteLength === 0
-    ? (item?.length ?? 0)
-    : extend(call, Number(offset), bytes, 'setrange');
+  return bytes.length === 0 ? (item?.length ?? 0) : extend(call, Number(offset), bytes, 'setrange');
 }
 
 /** Puts bytes into what is there, or behind it; the time of expiry stays. */
 export function extend(call: Call, offset: number, bytes: Uint8Array, name: string): Reply {
   const { limits } = call;
-  if (offset + bytes.byteLength > limits.valueBytes) return stringTooLong(limits);
+  if (offset + bytes.length > limits.valueBytes) return stringTooLong(limits);
   const { length } = call.space.overwrite(call.word(1), offset, bytes);
   call.tell(EVENT.string, name);
   return length;
