@@ -33,7 +33,7 @@ export class ItemTable {
   readonly #warm: WarmMemory | undefined;
   #slabs: Slabs;
   #leaves = new Leaves();
-  #index = this.#newIndex();
+  #index = new KeyIndex();
   #size = 0;
   #lastBirth = 0;
 
@@ -79,7 +79,7 @@ export class ItemTable {
     const place = this.#leaves.add(address, birth);
     const item = new Item(place, birth, this.#slabs.slabOf(address), unitAt(address));
     item.write(STRING, key.length, state);
-    item.key.set(key);
+    item.setKey(key);
     this.#index.add(this.#hashOf(key), place);
     this.#size++;
     this.#lastBirth = Math.max(this.#lastBirth, birth);
@@ -102,8 +102,8 @@ export class ItemTable {
     const address = this.#slabs.allocate(units, isGrowing ? Math.ceil(SPARE_SHARE * units) : 0);
     item.point(this.#slabs.slabOf(address), unitAt(address));
     item.write(type, keyLength, state);
-    item.key.set(key);
-    item.value.set(value);
+    item.setKey(key);
+    item.setValue(value);
     this.#letGo(place, roomUnits, isOpen);
     this.#leaves.set(place, address);
   }
@@ -134,7 +134,7 @@ export class ItemTable {
   clear(): void {
     this.#slabs = new Slabs(this.#warm);
     this.#leaves = new Leaves();
-    this.#index = this.#newIndex();
+    this.#index = new KeyIndex();
     this.#size = 0;
   }
 
@@ -192,10 +192,6 @@ export class ItemTable {
 
   #hashOf(key: Uint8Array): number {
     return hashOf(key, this.#hashSeed);
-  }
-
-  #newIndex(): KeyIndex {
-    return new KeyIndex((place) => this.#hashOf(this.#itemAt(place).key));
   }
 
   #itemAt(place: number): Item {

@@ -130,6 +130,16 @@ export class Item implements ItemState {
     return true;
   }
 
+  /** As `key.set`, without the view, which would cost more than the copy. */
+  setKey(key: Uint8Array): void {
+    this.#slab.bytes.set(key, this.#keyStart);
+  }
+
+  /** Likewise; no more than `length` bytes. */
+  setValue(value: Uint8Array): void {
+    this.#slab.bytes.set(value, this.#keyStart + this.keyLength);
+  }
+
   /** All but key and value. */
   write(type: number, keyLength: number, { version, expiresMs, length }: ItemState): void {
     const { words } = this.#slab;

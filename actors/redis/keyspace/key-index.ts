@@ -1,5 +1,5 @@
 /**
- * Where the key of a hash is: a hash table in typed arrays, eight bytes a key or so. It grows and
+ * Where the key of a hash is: a hash table in typed arrays, twelve bytes a key or so. It grows and
  * shrinks in small steps: many tables hold a part each, and one after the other is split in two, or
  * joined with the one that it was split from (linear hashing). No call takes a millisecond.
  *
@@ -11,9 +11,11 @@ export const NOWHERE = -1;
 
 /** One table: open addressing, linear probing. */
 interface Part {
-  /** Some bits of the hash; `EMPTY`, or `DELETED`. */
-  tags: Uint8Array;
-  places: Uint32Array;
+  /**
+   * Two words a slot: the hash, and the place plus `PLACE_MIN`, or `EMPTY`, or `DELETED`. With the
+   * whole hash a part is made anew without a look at its keys, which lie all over the memory.
+   */
+  words: Int32Array;
   count: number;
   /** Slots that are not empty. */
   used: number;
@@ -21,7 +23,8 @@ interface Part {
 
 const EMPTY = 0;
 const DELETED = 1;
-const TAG_MIN = 2;
+const PLACE_MIN = 2;
+const SLOT_WORDS = 2;
 
 /** Keys in a part, on average, from which on the next one is split. */
 const PART_KEYS = 1024;
@@ -34,56 +37,54 @@ const SLOTS_PER_KEY = 1.5;
 const USED_MAX = 7 / 8;
 
 export class KeyIndex {
-  readonly #hashAt: (place: number) => number;
   #parts: Part[] = [newPart(0)];
   /** The lowest bits of a hash that number all parts, and maybe some that are not there yet. */
   #mask = 0;
   #size = 0;
   /** Where `next` goes on. */
   #part = this.#parts[0] as Part;
-  #tag = 0;
-  #slot = 0;
-
-  /** `hashAt`: the hash of the key at a place that was added. */
-  constructor(hashAt: (place: number) => number) {
-    this.#hashAt = hashAt;
-  }
+  #hash = 0;
+  #at = 0;
 
   /** The first place at which a key of that hash may be. */
   first(hash: number): number {
     const part = this.#parts[this.#numberOf(hash)] as Part;
     this.#part = part;
-    this.#tag = tagOf(hash);
-    this.#slot = slotOf(hash, part);
+    this.#hash = hash | 0;
+    this.#at = homeOf(hash, part);
     return this.next();
   }
 
   /** The next one. Nothing may have changed since `first`. */
   next(): number {
-    const { tags, places } = this.#part;
-    for (let slot = this.#slot; ; ) {
-      const tag = tags[slot] as number;
-      if (tag === EMPTY) return NOWHERE;
-      const at = slot++;
-      if (slot === tags.length) slot = 0;
-      if (tag !== this.#tag) continue;
-      this.#slot = slot;
-      return places[at] as number;
+    const { words } = this.#part;
+    for (let at = this.#at; ; ) {
+      const held = words[at + 1] as number;
+      if (held === EMPTY) return NOWHERE;
+      const isFound = words[at] === this.#hash && held !== DELETED;
+      at = behind(at, words);
+      if (!isFound) continue;
+      this.#at = at;
+      return (held - PLACE_MIN) >>> 0;
     }
   }
 
   /** The key at that place must not be there yet. */
   add(hash: number, place: number): void {
-    const part = this.#parts[this.#numberOf(hash)] as Part;
-    put(part, hash, place);
-    if (part.used > USED_MAX * part.tags.length) this.#remake(part, placesOf(part));
+    const number = this.#numberOf(hash);
+    const part = this.#parts[number] as Part;
+    put(part, hash, place + PLACE_MIN);
+    if (SLOT_WORDS * part.used > USED_MAX * part.words.length) {
+      this.#parts[number] = newPart(part.count);
+      this.#spread(part);
+    }
     this.#size++;
     if (this.#size > PART_KEYS * this.#parts.length) this.#split();
   }
 
   remove(hash: number, place: number): void {
-    const slot = this.#find(hash, place);
-    this.#part.tags[slot] = DELETED;
+    const at = this.#find(hash, place);
+    this.#part.words[at] = DELETED;
     this.#part.count--;
     this.#size--;
     if (this.#size < JOIN_SHARE * PART_KEYS * (this.#parts.length - 1)) this.#join();
@@ -91,14 +92,14 @@ export class KeyIndex {
 
   /** The key has another place now. */
   move(hash: number, from: number, to: number): void {
-    const slot = this.#find(hash, from);
-    this.#part.places[slot] = to;
+    const at = this.#find(hash, from);
+    this.#part.words[at] = to + PLACE_MIN;
   }
 
-  /** The slot, in `#part`. */
+  /** The word of the place, in `#part`. */
   #find(hash: number, place: number): number {
     for (let found = this.first(hash); found !== NOWHERE; found = this.next()) {
-      if (found === place) return (this.#slot || this.#part.tags.length) - 1;
+      if (found === place) return (this.#at || this.#part.words.length) - 1;
     }
     throw new Error(`no key of this hash is at ${place}`);
   }
@@ -112,62 +113,63 @@ export class KeyIndex {
   #split(): void {
     const added = this.#parts.length;
     if (added > this.#mask) this.#mask = 2 * this.#mask + 1;
-    const part = this.#parts[added & (this.#mask >>> 1)] as Part;
-    const [staying, going]: [number[], number[]] = [[], []];
-    for (const place of placesOf(part)) {
-      const isGoing = (this.#hashAt(place) & this.#mask) === added;
-      (isGoing ? going : staying).push(place);
+    const number = added & (this.#mask >>> 1);
+    const part = this.#parts[number] as Part;
+    const { words } = part;
+    let going = 0;
+    for (let at = 0; at < words.length; at += SLOT_WORDS) {
+      if (isTaken(words, at) && ((words[at] as number) & this.#mask) === added) going++;
     }
-    const split = newPart(0);
-    this.#parts.push(split);
-    this.#remake(part, staying);
-    this.#remake(split, going);
+    this.#parts[number] = newPart(part.count - going);
+    this.#parts.push(newPart(going));
+    this.#spread(part);
   }
 
   /** The last part goes back to the one that it was split from. */
   #join(): void {
     const last = this.#parts.pop() as Part;
-    const number = this.#parts.length;
-    const part = this.#parts[number & (this.#mask >>> 1)] as Part;
-    if (number === (this.#mask >>> 1) + 1) this.#mask >>>= 1;
-    this.#remake(part, [...placesOf(part), ...placesOf(last)]);
+    const number = this.#parts.length & (this.#mask >>> 1);
+    const part = this.#parts[number] as Part;
+    if (number === 0) this.#mask >>>= 1;
+    this.#parts[number] = newPart(part.count + last.count);
+    this.#spread(part);
+    this.#spread(last);
   }
 
-  #remake(part: Part, places: readonly number[]): void {
-    Object.assign(part, newPart(places.length));
-    for (const place of places) put(part, this.#hashAt(place), place);
+  /** What a former part had goes to those that have taken its place. */
+  #spread({ words }: Part): void {
+    for (let at = 0; at < words.length; at += SLOT_WORDS) {
+      if (!isTaken(words, at)) continue;
+      const hash = words[at] as number;
+      put(this.#parts[this.#numberOf(hash)] as Part, hash, words[at + 1] as number);
+    }
   }
 }
 
 function newPart(keys: number): Part {
   const slots = Math.max(SLOTS_MIN, Math.ceil(SLOTS_PER_KEY * keys));
-  return { tags: new Uint8Array(slots), places: new Uint32Array(slots), count: 0, used: 0 };
+  return { words: new Int32Array(SLOT_WORDS * slots), count: 0, used: 0 };
 }
 
-function put(part: Part, hash: number, place: number): void {
-  const { tags, places } = part;
-  let slot = slotOf(hash, part);
-  while ((tags[slot] as number) >= TAG_MIN) slot = slot + 1 === tags.length ? 0 : slot + 1;
-  if (tags[slot] === EMPTY) part.used++;
-  tags[slot] = tagOf(hash);
-  places[slot] = place;
+function put(part: Part, hash: number, held: number): void {
+  const { words } = part;
+  let at = homeOf(hash, part);
+  while (isTaken(words, at)) at = behind(at, words);
+  if (words[at + 1] === EMPTY) part.used++;
+  words[at] = hash;
+  words[at + 1] = held;
   part.count++;
 }
 
-function placesOf({ tags, places, count }: Part): number[] {
-  const found: number[] = [];
-  for (let slot = 0; found.length < count; slot++) {
-    if ((tags[slot] as number) >= TAG_MIN) found.push(places[slot] as number);
-  }
-  return found;
+function isTaken(words: Int32Array, at: number): boolean {
+  return (words[at + 1] as number) >>> 0 >= PLACE_MIN;
 }
 
-/** By the highest 16 bits; the lowest number the part. */
-function slotOf(hash: number, { tags }: Part): number {
-  return ((hash >>> 16) * tags.length) >>> 16;
+/** The slot at which the search begins: by the highest 16 bits, for the lowest number the part. */
+function homeOf(hash: number, { words }: Part): number {
+  return SLOT_WORDS * (((hash >>> 16) * (words.length / SLOT_WORDS)) >>> 16);
 }
 
-function tagOf(hash: number): number {
-  const tag = (hash >>> 10) & 0xff;
-  return tag < TAG_MIN ? tag + TAG_MIN : tag;
+function behind(at: number, { length }: Int32Array): number {
+  return at + SLOT_WORDS === length ? 0 : at + SLOT_WORDS;
 }

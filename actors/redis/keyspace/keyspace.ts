@@ -46,7 +46,7 @@ const PIECE_BYTES = 256 * 1024;
 /** What an item takes in a snapshot beside its key and value. */
 const ITEM_BYTES = 33;
 /** What it takes in memory beside that, about: it is found by its key, and by its birth. */
-const INDEX_BYTES = 8;
+const INDEX_BYTES = 12;
 
 /** When more keys than this are deleted at once, one floor for all keys replaces theirs. */
 const FLOORS_MAX = 10_000;
@@ -171,7 +171,7 @@ export class Keyspace {
    */
   put(key: Uint8Array, value: Uint8Array, expiresMs: number, before = this.#table.get(key)): Item {
     const item = this.#write(before, key, { expiresMs, length: value.length }, 0);
-    item.value.set(value);
+    item.setValue(value);
     return item;
   }
 
@@ -333,7 +333,7 @@ export class Keyspace {
     const expiresMs = reader.number();
     const value = reader.bytes();
     const item = this.#table.add(key, { version, expiresMs, length: value.length }, birth);
-    item.value.set(value);
+    item.setValue(value);
     this.#sizeBytes += key.length + value.length + ITEM_BYTES;
     this.#expiring.changed(item, NEVER);
   }

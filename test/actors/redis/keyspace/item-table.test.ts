@@ -171,7 +171,7 @@ test('item table: gaps are closed, so that it takes little more than what is in 
 
 test('key index: it finds every place, however it grows and shrinks', (t) => {
   const hashOf = (place: number): number => Math.imul(place >>> 1, 0x9e3779b1) ^ (place >>> 9);
-  const index = new KeyIndex(hashOf);
+  const index = new KeyIndex();
   const has = (place: number): boolean => {
     let found = index.first(hashOf(place));
     while (found !== NOWHERE && found !== place) found = index.next();
