@@ -12,7 +12,6 @@ const TEXT_DECODER = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** For one number on its way: a view for each writer and reader would cost more than all else. */
 const NUMBER = new DataView(new ArrayBuffer(8));
-const NUMBER_BYTES = new Uint8Array(NUMBER.buffer);
 
 const SLAB_BYTES = 64 * 1024;
 /** What is larger has a buffer of its own. */
@@ -77,11 +76,8 @@ export class ByteWriter {
 
   /** Any number; an integer below 2^53 is kept exactly. */
   number(value: number): this {
-    this.#room(8);
     NUMBER.setFloat64(0, value, true);
-    for (let at = 0; at < 8; at++) this.#bytes[this.#at + at] = NUMBER_BYTES[at] as number;
-    this.#at += 8;
-    return this;
+    return this.u32(NUMBER.getInt32(0, true)).u32(NUMBER.getInt32(4, true));
   }
 
   /** With its length before it. */
@@ -131,11 +127,19 @@ export class ByteWriter {
 
   #room(sizeBytes: number): void {
     const needed = this.#at + sizeBytes;
-    if (needed <= this.#bytes.length) return;
+    if (needed > this.#bytes.length) this.#grow(needed);
+  }
+
+  #grow(needed: number): void {
     const bytes = new Uint8Array(Math.max(needed, 2 * this.#bytes.length));
     bytes.set(this.#bytes.subarray(0, this.#at));
     this.#bytes = bytes;
   }
+}
+
+function wordAt(bytes: Uint8Array, at: number): number {
+  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+  return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
 }
 
 /** Throws `MalformedMessage` when a field is cut off. Binary fields are views. */
@@ -161,16 +165,13 @@ export class ByteReader {
   }
 
   u32(): number {
-    const at = this.#take(4);
-    const bytes = this.#bytes;
-    const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
-    const high = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);
-    return (low | (high << 16)) >>> 0;
+    return wordAt(this.#bytes, this.#take(4)) >>> 0;
   }
 
   number(): number {
-    const start = this.#take(8);
-    for (let at = 0; at < 8; at++) NUMBER_BYTES[at] = this.#bytes[start + at] as number;
+    const at = this.#take(8);
+    NUMBER.setInt32(0, wordAt(this.#bytes, at), true);
+    NUMBER.setInt32(4, wordAt(this.#bytes, at + 4), true);
     return NUMBER.getFloat64(0, true);
   }
 

@@ -16,19 +16,16 @@ const CRC16 = Uint16Array.from({ length: 256 }, (_, byte) => {
 });
 
 export function slotOf(key: Uint8Array): number {
-  let start = 0;
-  let end = key.length;
-  const open = key.indexOf(OPEN_BRACE);
-  if (open >= 0) {
-    const close = key.indexOf(CLOSE_BRACE, open + 1);
-    if (close > open + 1) {
-      start = open + 1;
-      end = close;
-    }
-  }
   let crc = 0;
-  for (let at = start; at < end; at++) crc = next(crc, key[at] as number);
-  return crc % SLOTS;
+  let open = -1;
+  // In one pass: `indexOf` takes longer to begin than a usual key takes to hash.
+  for (let at = 0; at < key.length; at++) {
+    const byte = key[at] as number;
+    if (byte === OPEN_BRACE && open < 0) open = at;
+    crc = next(crc, byte);
+  }
+  const close = open < 0 ? open : key.indexOf(CLOSE_BRACE, open + 1);
+  return close > open + 1 ? bucketOf(key.subarray(open + 1, close)) : crc % SLOTS;
 }
 
 /** One of as many buckets as there are slots, for the key as a whole: keys of a slot spread. */

@@ -30,8 +30,14 @@ type Reply = Uint8Array | string;
 
 const STRING_BYTES_MAX = 64;
 
-function replyOf(bytes: Uint8Array): Reply {
-  return bytes.length <= STRING_BYTES_MAX ? stringOf(bytes) : bytes;
+/** Most replies are like the one before, which is quicker compared than made. */
+function replyOf(bytes: Uint8Array, before: Reply | undefined): Reply {
+  if (bytes.length > STRING_BYTES_MAX) return bytes;
+  if (typeof before !== 'string' || before.length !== bytes.length) return stringOf(bytes);
+  for (let at = 0; at < bytes.length; at++) {
+    if (before.charCodeAt(at) !== bytes[at]) return stringOf(bytes);
+  }
+  return before;
 }
 
 function bytesIn(reply: Reply): Uint8Array {
@@ -88,7 +94,7 @@ export class Sessions {
   }
 
   keep(session: Session, sequence: number, bytes: Uint8Array): void {
-    const reply = replyOf(bytes);
+    const reply = replyOf(bytes, session.reply);
     if (session.reply === undefined) {
       session.sequence = sequence;
       session.reply = reply;
