@@ -1,10 +1,9 @@
 /**
  * When a replica's next snapshot is due. One that starts executes again what the last snapshot does
- * not have, which takes some ten times as long as to read as many bytes of a snapshot.
+ * not have, which takes some three times as long as to read as many bytes of a snapshot. So one is
+ * due when that is as much as the last one has: the cost of snapshots grows as the log does.
  */
 
-/** That much is executed again at most, as a share of the last snapshot's bytes. */
-const REPLAYED_SHARE = 1 / 2;
 /** Less than this is not worth a snapshot. */
 const REPLAYED_BYTES_MIN = 4 * 1024 * 1024;
 
@@ -43,7 +42,7 @@ export class SnapshotRule {
     if (this.#logBytesMax < 0) return false;
     const { logBytes, snapshotBytes = Number.POSITIVE_INFINITY } = sizes();
     if (logBytes > this.#logBytesMax && 2 * this.#appliedBytes >= logBytes) return true;
-    const replayedMax = Math.max(REPLAYED_BYTES_MIN, REPLAYED_SHARE * snapshotBytes);
+    const replayedMax = Math.max(REPLAYED_BYTES_MIN, snapshotBytes);
     return this.#appliedBytes > replayedMax;
   }
 }

@@ -50,7 +50,8 @@ export class ShardSlot {
 
   /** What is here, or on its way. */
   get machines(): readonly StateMachine[] {
-    return [this.content, this.#arrival?.content].flatMap((it) => it?.machine ?? []);
+    const here = this.content === undefined ? [] : [this.content.machine];
+    return this.#arrival === undefined ? here : [...here, this.#arrival.content.machine];
   }
 
   /** The content, if operations are executed here. */
