@@ -93,6 +93,6 @@ rmSync(OUT, { recursive: true, force: true });
 mkdirSync(OUT, { recursive: true });
 await Promise.all([
   ...actors,
-  make('serve', "export * from './cli/run.js';", [lazyBut(/serve-run\.js$/)]),
+  make('serve', "export * from './cli/run.js';", [lazyBut(/(serve-run|mapreduce-task)\.js$/)]),
   make('live', "import './live/live-entry.cjs';"),
 ]);

@@ -1,4 +1,4 @@
-/** Where a command line goes: a server's main thread loads one file (`src/bundle.ts`). */
+/** Where a command line goes: the main thread of a server or a task loads one file (bundle.ts). */
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { bundle } from '../bundle.js';
@@ -7,10 +7,11 @@ type Run = typeof import('./run.js');
 
 /** Runs `words` (without the program's name) and ends the process. */
 export async function enter(words: readonly string[]): Promise<never> {
-  const isServer = words.find((word) => !word.startsWith('-')) === 'serve';
-  const server = isServer ? bundle('serve') : undefined;
+  const command = words.find((word) => !word.startsWith('-'));
+  const isBundled = command === 'serve' || (command === 'mapreduce' && words.includes('--task'));
+  const file = isBundled ? bundle('serve') : undefined;
   const { runToExit } =
-    server === undefined ? await import('./run.js') : (load(fileURLToPath(server)) as Run);
+    file === undefined ? await import('./run.js') : (load(fileURLToPath(file)) as Run);
   return await runToExit(words);
 }
 
