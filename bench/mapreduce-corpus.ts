@@ -3,8 +3,8 @@
  * drawn by Zipf's law from a vocabulary of made-up words, so that, as in real text, few words make
  * up most of it and most words are rare: 200 MB have about 28.7 million words, 218 000 distinct.
  */
-import { closeSync, existsSync, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, existsSync, linkSync, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
+import { basename, join } from 'node:path';
 
 const VOCABULARY_SIZE = 218_600;
 const LETTERS = 'etaoinshrdlcumwfgypbvkjxqz';
@@ -109,4 +109,13 @@ export function makeCorpus(options: CorpusOptions): string[] {
     writeFile(path, sizeBytes, { vocabulary, ranks, random: makeRandom(7919 * (i + 1)) });
   }
   return paths;
+}
+
+/** The same text several times, under names of its own and without room on the disk. */
+export function repeated(files: readonly string[], directory: string, copies: number): string {
+  mkdirSync(directory);
+  for (let copy = 0; copy < copies; copy++) {
+    for (const file of files) linkSync(file, join(directory, `${copy}-${basename(file)}`));
+  }
+  return directory;
 }

@@ -5,11 +5,11 @@
  * All methods take turns within a run. A quarter of the text and four times as much show whether
  * the cost grows with the size alone.
  */
-import { linkSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
-import { makeCorpus } from './mapreduce-corpus.js';
+import { makeCorpus, repeated } from './mapreduce-corpus.js';
 import { measureProcess } from './process-tree.js';
 
 const FILES = 20;
@@ -51,17 +51,8 @@ function methods(corpus: string, files: readonly string[], out: string): readonl
     { name: SCRIPT, command: process.execPath, args: [script, corpus, join(out, 'script')] },
     job(TEXT, textApp, [corpus], join(out, 'text')),
     job(SMALLER, 'wc', files.slice(0, FILES / SCALE), join(out, 'smaller')),
-    job(LARGER, 'wc', [repeated(files, join(out, 'repeated'))], join(out, 'larger')),
+    job(LARGER, 'wc', [repeated(files, join(out, 'repeated'), SCALE)], join(out, 'larger')),
   ];
-}
-
-/** The same text several times, under names of its own and without room on the disk. */
-function repeated(files: readonly string[], directory: string): string {
-  mkdirSync(directory);
-  for (let copy = 0; copy < SCALE; copy++) {
-    for (const file of files) linkSync(file, join(directory, `${copy}-${basename(file)}`));
-  }
-  return directory;
 }
 
 async function measure({ option, progress, signal }: RunContext): Promise<readonly Row[]> {

@@ -16,6 +16,7 @@ import { restart } from './restart.js';
 import { scriptsBenchmark } from './scripts.js';
 import { serversBenchmark } from './servers.js';
 import { simBenchmark } from './sim.js';
+import { slurmBenchmark } from './slurm.js';
 import { soak } from './soak.js';
 import { spawn } from './spawn.js';
 import { stepBenchmark } from './step.js';
@@ -44,4 +45,5 @@ export const BENCHMARKS: readonly Benchmark[] = [
   simBenchmark,
   checkerBenchmark,
   mapReduceBenchmark,
+  slurmBenchmark,
 ];

@@ -1,6 +1,7 @@
 /** Runs a job for `conclave mapreduce`, shows its progress, and says how it went. */
 import { relative } from 'node:path';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
+import { ConclaveError } from '../errors.js';
 import { mapReduce } from '../mapreduce/job.js';
 import { manifestOf, nameOf, podOptionsOf } from '../mapreduce/kubernetes.js';
 import type { MapReduceOptions, MapReduceReport, PhaseReport } from '../mapreduce/options.js';
@@ -14,7 +15,13 @@ import { type Column, renderTable } from './table.js';
 
 export async function runMapReduce(invocation: MapReduceInvocation): Promise<ExitCode> {
   const { operands, output, signal } = invocation;
-  const { on, onOptions, task: _task, number: _number, ...values } = invocation.values;
+  const { on, onOptions, task: _task, number, job, ...values } = invocation.values;
+  if (number !== undefined || job !== undefined) {
+    throw new ConclaveError('USAGE', '--number and --job need --task map or --task reduce');
+  }
+  if (onOptions.length > 0 && on !== 'slurm' && on !== 'kubernetes') {
+    throw new ConclaveError('USAGE', '--on-option needs --on slurm or --on kubernetes');
+  }
   const [app = '', ...inputs] = operands;
   if (on === 'elsewhere') return await planOnly({ ...values, app, inputs, signal }, output);
   if (on === 'kubernetes') {
@@ -61,9 +68,11 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
 async function planOnly(options: MapReduceOptions, output: Output): Promise<ExitCode> {
   const job = await planElsewhere(options, false);
   const [maps, reduces] = [job.countOf('map'), job.countOf('reduce')];
-  output.report({ out: job.out, maps, reduces });
+  const { jobId } = job.plan.spec;
+  output.report({ jobId, out: job.out, maps, reduces });
+  const where = `--out ${job.out}${options.force === true ? ` --job ${jobId}` : ''}`;
   const line = (kind: TaskKind, count: number): string => {
-    return `  conclave mapreduce --task ${kind} --out ${job.out} --number 0   # to ${count - 1}`;
+    return `  conclave mapreduce --task ${kind} ${where} --number 0   # to ${count - 1}`;
   };
   output.print(
     `${plural(maps, 'map task')} and ${plural(reduces, 'reduce task')}, to be started anywhere:\n` +

@@ -1,20 +1,34 @@
 /** `conclave mapreduce --task`: runs one task of a job that is planned for others to run. */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { ConclaveError } from '../errors.js';
 import { outputName } from '../mapreduce/output-directory.js';
 import { PlannedJob } from '../mapreduce/planned-job.js';
-import { hostOf, LATE_MS, runPlannedTask } from '../mapreduce/planned-task.js';
+import { hostOf, runPlannedTask } from '../mapreduce/planned-task.js';
+import { LATE_MS, onceSeen } from '../mapreduce/seen-late.js';
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
+import { describeFailure } from './failures.js';
 import { formatBytes, formatDuration } from './quantities.js';
 
 /** Where Slurm, Kubernetes and AWS Batch put the number of a task of an array. */
 const NUMBERS = ['SLURM_ARRAY_TASK_ID', 'JOB_COMPLETION_INDEX', 'AWS_BATCH_JOB_ARRAY_INDEX'];
-const LOOK_MS = 500;
 
+/** Whatever fails names this machine: who reads it has the logs of many. */
 export async function runMapReduceTask(invocation: MapReduceInvocation): Promise<ExitCode> {
+  try {
+    return await runTask(invocation);
+  } catch (cause) {
+    const code = cause instanceof ConclaveError ? cause.code : 'JOB_FAILED';
+    if (code === 'USAGE') throw cause;
+    const message = `node ${hostOf()}: ${describeFailure(cause).message}`;
+    // The last line of a command that was stopped is the signal's reason.
+    if (invocation.signal.aborted) invocation.signal.reason.message = message;
+    throw new ConclaveError(code, message, { cause });
+  }
+}
+
+async function runTask(invocation: MapReduceInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   const kind = values.task ?? 'map';
   if (operands.length > 0) {
@@ -28,13 +42,22 @@ export async function runMapReduceTask(invocation: MapReduceInvocation): Promise
     output.narrate(`nothing to do: ${why}`);
     return 0;
   };
-  const job = await plannedJob(values.out, { isArray: values.number === undefined, signal });
+  const job = await plannedJob(invocation);
   if (job === undefined) return nothing(`the output stands in ${values.out}`);
   const result = await runPlannedTask(job, {
     kind,
     index,
     signal,
     onRetry: (message) => output.note(`${name}: ${message}`),
+    onSlow: (message) => {
+      const line = `${name} on ${hostOf()} takes long: ${message}`;
+      output.warn(line);
+      try {
+        job.leaveNote(line);
+      } catch {
+        // It is in the log of the task, which must not fail for a note.
+      }
+    },
   });
   if (result === undefined) return nothing(`${name} has its result`);
   output.report({ task: kind, number: index, result });
@@ -53,20 +76,21 @@ function numberOfArray(): number {
   throw new ConclaveError('USAGE', `which task? Give --number; no array has set one of ${names}`);
 }
 
-/** Undefined: the job is over. An array was submitted after the plan, which may be seen late. */
-async function plannedJob(
-  out: string,
-  { isArray, signal }: { isArray: boolean; signal: AbortSignal },
-): Promise<PlannedJob | undefined> {
-  const endMs = performance.now() + (isArray ? LATE_MS : 0);
-  for (;;) {
-    const job = PlannedJob.find(out);
-    if (job !== undefined) return job;
-    if (existsSync(join(out, outputName(0)))) return undefined;
-    if (performance.now() >= endMs) {
-      const message = `${hostOf()} sees no planned job in ${resolve(out)}`;
-      throw new ConclaveError('INPUT', message);
-    }
-    await pause(LOOK_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
-  }
+/**
+ * Undefined: the job is over. An array was submitted after the plan, which may be seen late; until
+ * then the output that a job with `--force` replaces looks like its own. So a job that is named is
+ * waited for in any case.
+ */
+async function plannedJob({
+  values,
+  signal,
+}: MapReduceInvocation): Promise<PlannedJob | undefined> {
+  const { out, job: id, number } = values;
+  const hasOutput = () => existsSync(join(out, outputName(0)));
+  const lateMs = id === undefined && number !== undefined ? 0 : LATE_MS;
+  const look = () => PlannedJob.find(out, id) ?? (id === undefined && hasOutput());
+  const seen = await onceSeen(look, { signal, lateMs });
+  if (seen instanceof PlannedJob) return seen;
+  if (hasOutput()) return undefined;
+  throw new ConclaveError('INPUT', `no planned job is to be seen in ${resolve(out)}`);
 }

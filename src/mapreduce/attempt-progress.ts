@@ -5,6 +5,7 @@
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import type { JobSpec, Progress, RecordId } from '../../machines/mapreduce/job-spec.js';
+import type { FrequentKey } from './frequent-key.js';
 
 /** Progress is looked at no more often than this, and ten times within the task time-out. */
 const REPORT_MILLIS_MAX = 100;
@@ -20,7 +21,12 @@ const OFFSET = 4;
 const HAS_RECORD = 5;
 /** 1 as soon as the thread of the attempt runs. */
 const HAS_BEGUN = 6;
-const LENGTH = 7;
+/** Values read of the frequent key in hand, 0 for none; its length; its UTF-16 units. */
+const KEY_VALUES = 7;
+const KEY_LENGTH = 8;
+const KEY = 9;
+const KEY_UNITS_MAX = 48;
+const LENGTH = KEY + KEY_UNITS_MAX;
 
 /** How often progress is looked at. */
 export function reportMillis(job: JobSpec): number {
@@ -45,7 +51,7 @@ export class ProgressWriter {
   }
 
   /**
-   * Keeps the input and the record in hand in a file too, for shared memory dies with its
+   * Keeps the input, record or key in hand in a file too, for shared memory dies with its
    * process. It is not synced: the system keeps it when only the process crashes. `close()` ends
    * it.
    */
@@ -100,6 +106,20 @@ export class ProgressWriter {
     this.#keepPosition();
   }
 
+  holdKey({ key, values }: FrequentKey): void {
+    const short = key.length > KEY_UNITS_MAX ? `${key.slice(0, KEY_UNITS_MAX - 1)}…` : key;
+    for (let i = 0; i < short.length; i++) this.#cells[KEY + i] = short.charCodeAt(i);
+    this.#cells[KEY_LENGTH] = short.length;
+    this.#cells[KEY_VALUES] = values;
+    this.#keepPosition();
+  }
+
+  endKey(): void {
+    if (this.#cells[KEY_VALUES] === 0) return;
+    this.#cells[KEY_VALUES] = 0;
+    this.#keepPosition();
+  }
+
   #keepPosition(): void {
     if (this.#file !== undefined) writeSync(this.#file, this.#cells, 0, undefined, 0);
   }
@@ -130,6 +150,13 @@ export class ProgressReader {
     const input = inHand - 1;
     if (this.#cells[HAS_RECORD] === 0) return { input, record: undefined };
     return { input, record: { input, offset: this.#cells[OFFSET] as number } };
+  }
+
+  get frequentKey(): FrequentKey | undefined {
+    const values = this.#cells[KEY_VALUES] as number;
+    if (values === 0) return undefined;
+    const units = this.#cells.subarray(KEY, KEY + (this.#cells[KEY_LENGTH] as number));
+    return { key: String.fromCharCode(...units), values };
   }
 
   read(): Progress {

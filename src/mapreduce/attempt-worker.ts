@@ -115,10 +115,10 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
   const scratch = scratchPath(job.directory, id);
   const path = resultPath(job.directory, id);
   const context: AttemptContext = { app, job, progress, strays, scratch, path };
-  if (job.app.type === 'module' && isMap(attempt)) {
+  if (job.app.type === 'module') {
     progress.keepPositionIn(positionPath(job.directory, id));
+    await strays.begin();
   }
-  if (job.app.type === 'module') await strays.begin();
   try {
     const result = isMap(attempt)
       ? await runMapAttempt(attempt, context)

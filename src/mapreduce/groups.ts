@@ -1,4 +1,5 @@
 /** Reads a sorted stream key by key, and the values of each. */
+import { FREQUENT_BYTES, FREQUENT_VALUES } from './frequent-key.js';
 import { type RecordStream, readCount } from './record-stream.js';
 
 export class Groups {
@@ -57,10 +58,17 @@ export class Groups {
     return textOf(this.key, 0, this.keyLength);
   }
 
-  /** All values that are left of the current key. */
-  values(): string[] {
+  /** All values that are left of the current key. `onMany` hears now and then if they are many. */
+  values(onMany?: (count: number) => void): string[] {
     const values: string[] = [];
-    while (this.nextValue()) values.push(this.valueText);
+    let untoldBytes = 0;
+    while (this.nextValue()) {
+      values.push(this.valueText);
+      untoldBytes += this.#stream.valueEnd - this.#stream.valueStart;
+      if (values.length % FREQUENT_VALUES !== 0 && untoldBytes < FREQUENT_BYTES) continue;
+      untoldBytes = 0;
+      onMany?.(values.length);
+    }
     return values;
   }
 

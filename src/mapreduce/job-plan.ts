@@ -125,7 +125,8 @@ function requireTypes({ inputs, out, format }: MapReduceOptions): void {
 }
 
 function readNumbers(options: MapReduceOptions) {
-  const workers = whole('workers', options.workers ?? availableParallelism(), 1, WORKERS_MAX);
+  const cores = Math.min(availableParallelism(), WORKERS_MAX);
+  const workers = whole('workers', options.workers ?? cores, 1, WORKERS_MAX);
   const memory = options.memoryBytes ?? workers * DEFAULT_MEMORY_BYTES_PER_WORKER;
   whole('memoryBytes', memory, MEMORY_BYTES_MIN, Number.MAX_SAFE_INTEGER);
   if (options.splitSizeBytes !== undefined) {

@@ -75,7 +75,9 @@ function jobOf(
   const container = {
     name: kind,
     image,
-    command: ['node', MAIN, 'mapreduce', '--task', kind, '--out', job.out],
+    command: ['node', MAIN, ...job.wordsOf(kind)],
+    // The host name is the pod's.
+    env: [{ name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } }],
     workingDir: process.cwd(),
     volumeMounts: [{ name: 'shared', mountPath: mount }],
   };
@@ -88,6 +90,12 @@ function jobOf(
       completions,
       parallelism: Math.min(completions, podsMax),
       suspend: kind === 'reduce',
+      // Or the pods of one node that is lost would use up the six failures that a job may have.
+      podFailurePolicy: {
+        rules: [
+          { action: 'Ignore', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] },
+        ],
+      },
       template: {
         spec: {
           restartPolicy: 'Never',

@@ -25,6 +25,7 @@ import {
 } from '../../machines/mapreduce/task.js';
 import { NO_PROGRESS } from '../../machines/mapreduce/task-attempts.js';
 import { ConclaveError } from '../errors.js';
+import { blameKey, describeKey } from './frequent-key.js';
 import { asJobFailed } from './job-failure.js';
 import { PiscinaTasks } from './piscina-tasks.js';
 
@@ -39,6 +40,8 @@ export interface LoneTaskOptions {
   readonly signal: AbortSignal;
   /** Hears, in one line, why an attempt came to nothing. */
   readonly onRetry: (message: string) => void;
+  /** Hears, in one line, why the task takes long. */
+  readonly onSlow: (message: string) => void;
 }
 
 export interface LoneTaskResult {
@@ -71,6 +74,8 @@ class LoneTask {
   readonly #skipped: SkippedRecord[] = [];
   #state: TaskState;
   #progress: Progress = NO_PROGRESS;
+  /** The frequent key that was last seen in hand, in this attempt or one before. */
+  #held: { readonly key: string; readonly since: number; isTold: boolean } | undefined;
   #resolve: (result: LoneTaskResult) => void = () => {};
   #reject: (error: unknown) => void = () => {};
 
@@ -137,8 +142,19 @@ class LoneTask {
     if (attempt === undefined) return;
     const now = nowMicros();
     const progress = this.#progress;
+    this.#tellOfKey(now);
     this.#step({ type: 'attemptProgressed', now, attempt: attempt.id, progress });
     this.#step({ type: 'deadlinePassed', now });
+  }
+
+  #tellOfKey(now: number): void {
+    const frequent = this.#tasks.frequentKey;
+    if (frequent === undefined) return;
+    const { key } = frequent;
+    if (this.#held?.key !== key) this.#held = { key, since: now, isTold: false };
+    if (this.#held.isTold || now - this.#held.since < this.#options.job.taskTimeoutMicros) return;
+    this.#held.isTold = true;
+    this.#options.onSlow(describeKey(frequent));
   }
 
   #step(event: TaskEvent): void {
@@ -149,8 +165,16 @@ class LoneTask {
     if (after.value === before) return;
     if (after.value === 'done') this.#resolve(this.#result(after.context));
     else if (after.value === 'failed') {
-      this.#reject(asJobFailed(describeFailure(after, this.#options.splits)));
+      this.#reject(this.#failure(after));
     } else if (after.value === 'idle') this.#begin();
+  }
+
+  /** The chart finds that an attempt hangs, and knows nothing of keys. */
+  #failure(state: TaskState): ConclaveError {
+    const last = state.context.lastFailure;
+    const lastFailure = last?.kind === 'timeout' ? blameKey(last, this.#tasks.frequentKey) : last;
+    const blamed = { ...state, context: { ...state.context, lastFailure } };
+    return asJobFailed(describeFailure(blamed, this.#options.splits));
   }
 
   #note(effect: TaskEffect): void {

@@ -39,6 +39,10 @@ export function newJobId(): string {
   return `${Date.now().toString(36)}-${randomBytes(4).toString('hex')}`;
 }
 
+export function directoryOfJob(out: string, jobId: string): string {
+  return join(out, `${PREFIX}${jobId}`);
+}
+
 export interface OutputOptions {
   /** DIR; made if need be. */
   readonly out: string;
@@ -71,7 +75,7 @@ export class OutputDirectory {
 
   private constructor(options: OutputOptions, wasMade: boolean, release: () => void) {
     this.out = resolve(options.out);
-    this.directory = join(this.out, `${PREFIX}${options.jobId}`);
+    this.directory = directoryOfJob(this.out, options.jobId);
     this.#force = options.force;
     this.wasMade = wasMade;
     this.#release = release;

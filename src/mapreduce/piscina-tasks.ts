@@ -21,6 +21,7 @@ import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { AttemptPool, type AttemptRunner, type RunningAttempt } from './attempt-pool.js';
 import { makeProgressBuffer, ProgressReader, reportMillis } from './attempt-progress.js';
 import type { WorkerReply } from './attempt-worker.js';
+import { blameKey, type FrequentKey } from './frequent-key.js';
 import { ProcessPool } from './process-pool.js';
 
 interface Current {
@@ -75,6 +76,11 @@ export class PiscinaTasks implements TasksPort {
     }
     const directory = this.#directories.get(id);
     if (directory !== undefined) this.#remove(id, directory);
+  }
+
+  /** That which the running attempt has in hand. */
+  get frequentKey(): FrequentKey | undefined {
+    return this.#current?.progress.frequentKey;
   }
 
   #startNext(): void {
@@ -164,7 +170,7 @@ function withPosition(
   attempt: TaskAttempt,
   reader: ProgressReader,
 ): AttemptFailure {
-  if (attempt.task.kind !== 'map') return failure;
+  if (attempt.task.kind !== 'map') return blameKey(failure, reader.frequentKey);
   const { input, record } = reader.position;
   const split = attempt.task.splits.find((candidate) => candidate.input === input);
   return {

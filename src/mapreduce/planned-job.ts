@@ -4,6 +4,8 @@
  *
  *     plan.json              all that a task must know; stands until the output does
  *     arrays.json, logs/     what a batch system calls its arrays, and what their processes say
+ *     notes/                 what tasks have to tell whoever waits for the job
+ *     due/                   an empty file for each reduce that has no result yet
  *     map-3.1f0c…/           what one process at that task writes
  *     map-3/                 the same, complete: the first to rename its directory has won
  *     report.json            the output stands; the rest has gone
@@ -12,7 +14,16 @@
  * no task has two results, however many processes were at it.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import type {
   AttemptId,
@@ -25,17 +36,19 @@ import type {
 import type { SkippedRecord } from '../../machines/mapreduce/messages.js';
 import { ConclaveError, codeOf, messageOf } from '../errors.js';
 import { packageVersion } from '../package-version.js';
-import { writeFileAtomic } from '../storage/atomic-file.js';
-import { removeFile, removeTree, renameDirectory } from '../storage/held-files.js';
+import { syncFile, TEMPORARY_SUFFIX, writeFileAtomic } from '../storage/atomic-file.js';
+import { removeFile, renameDirectory } from '../storage/held-files.js';
 import type { JobPlan } from './job-plan.js';
 import type { MapReduceReport } from './options.js';
-import { jobsIn, PLAN_FILE, removeIfEmpty } from './output-directory.js';
+import { directoryOfJob, jobsIn, PLAN_FILE, removeIfEmpty } from './output-directory.js';
 
 const REPORT_FILE = 'report.json';
 const RESULT_FILE = 'result.json';
 /** What the processes of a batch system say goes there. */
 export const LOGS = 'logs';
 const ARRAYS_FILE = 'arrays.json';
+const NOTES = 'notes';
+const DUE = 'due';
 const RESULT_NAME = /^(map|reduce)-(\d+)$/;
 
 export interface Plan {
@@ -88,15 +101,19 @@ export class PlannedJob {
   ): PlannedJob {
     const more = { version: packageVersion(), madeOut: output.wasMade };
     const plan = { ...more, ...about, appName, inputsCount, spec, tasks };
+    for (const name of [NOTES, DUE]) mkdirSync(join(output.directory, name));
+    for (let index = 0; index < spec.reduces; index++) {
+      writeFileSync(join(output.directory, DUE, String(index)), '');
+    }
     writeFileAtomic(join(output.directory, PLAN_FILE), [Buffer.from(JSON.stringify(plan))]);
     output.handOver();
     return new PlannedJob(output.out, output.directory, plan);
   }
 
-  /** The job that is planned in an output directory; undefined when none is. */
-  static find(out: string): PlannedJob | undefined {
+  /** The job that is planned in an output directory, or that one; undefined when none is. */
+  static find(out: string, jobId?: string): PlannedJob | undefined {
     const path = resolve(out);
-    for (const directory of jobsIn(path)) {
+    for (const directory of jobId === undefined ? jobsIn(path) : [directoryOfJob(path, jobId)]) {
       const plan = readJson<Plan>(join(directory, PLAN_FILE));
       if (plan !== undefined) return new PlannedJob(path, directory, plan);
     }
@@ -160,6 +177,8 @@ export class PlannedJob {
   /** Makes what is in that directory the task's result. False: another process was faster. */
   publish(kind: TaskKind, index: number, attempt: string, result: TaskResult): boolean {
     const by = basename(attempt);
+    // This machine may vanish, with all that it has not yet sent to the file server.
+    syncFile(join(attempt, result.file));
     writeFileAtomic(join(attempt, RESULT_FILE), [Buffer.from(JSON.stringify({ ...result, by }))]);
     try {
       renameDirectory(attempt, this.#home(kind, index));
@@ -170,6 +189,43 @@ export class PlannedJob {
       const stored: (TaskResult & { by?: string }) | undefined = this.resultOf(kind, index);
       return stored?.by === by;
     }
+  }
+
+  /**
+   * Says that a reduce has its result; true when all have. Two that end together may each not see
+   * the other's. But whether a directory can be removed the file server decides, not a cache.
+   */
+  checkOff(reduce: number): boolean {
+    try {
+      removeFile(join(this.directory, DUE, String(reduce)));
+      rmdirSync(join(this.directory, DUE));
+    } catch (error) {
+      if (['ENOTEMPTY', 'EEXIST'].includes(codeOf(error) ?? '')) return false;
+      if (!isGone(error)) throw error;
+    }
+    return true;
+  }
+
+  /** Leaves a line for whoever waits for the job. */
+  leaveNote(line: string): void {
+    const path = join(this.directory, NOTES, randomBytes(6).toString('hex'));
+    writeFileAtomic(path, [Buffer.from(JSON.stringify(line))]);
+  }
+
+  /** The lines that nobody has taken yet. */
+  takeNotes(): readonly string[] {
+    const names = this.#names(NOTES).filter((name) => !name.endsWith(TEMPORARY_SUFFIX));
+    return names.flatMap((name) => {
+      const path = join(this.directory, NOTES, name);
+      const line = readJson<string>(path);
+      if (line !== undefined) removeFile(path);
+      return line ?? [];
+    });
+  }
+
+  /** What follows `conclave` in the command of a task, but for its number. */
+  wordsOf(kind: TaskKind): readonly string[] {
+    return ['mapreduce', '--task', kind, '--out', this.out, '--job', this.plan.spec.jobId];
   }
 
   /** The batch system's ids of the arrays that run the phases; of those that were submitted. */
@@ -184,7 +240,7 @@ export class PlannedJob {
   /** When the latest result of a phase came, or the plan: by the clock of the file system. */
   endedMs(kind: TaskKind | 'plan'): number {
     if (kind === 'plan') return mtimeOf(join(this.directory, PLAN_FILE));
-    const times = [...this.done(kind)].map((index) => {
+    const times = Array.from({ length: this.countOf(kind) }, (_, index) => {
       return mtimeOf(join(this.#home(kind, index), RESULT_FILE));
     });
     return times.reduce((latest, time) => Math.max(latest, time), 0);
@@ -197,9 +253,10 @@ export class PlannedJob {
       writeFileAtomic(join(this.directory, REPORT_FILE), [Buffer.from(JSON.stringify(stored))]);
     }
     removeFile(join(this.directory, PLAN_FILE));
-    for (const name of this.#names()) {
+    // `map-3.1f0c…` before `map-3`, or a process that is still at it would find the place free.
+    for (const name of [...this.#names()].sort().reverse()) {
       if (name === REPORT_FILE || name === LOGS) continue;
-      removeTree(join(this.directory, name));
+      removeDirectory(join(this.directory, name));
     }
     if (!this.plan.isAwaited) this.remove();
   }
@@ -219,11 +276,11 @@ export class PlannedJob {
     return join(this.directory, `${kind}-${index}`);
   }
 
-  #names(): readonly string[] {
+  #names(below = ''): readonly string[] {
     try {
-      return readdirSync(this.directory);
+      return readdirSync(join(this.directory, below));
     } catch (error) {
-      if (codeOf(error) === 'ENOENT') return [];
+      if (isGone(error)) return [];
       throw error;
     }
   }
@@ -232,6 +289,11 @@ export class PlannedJob {
 /** A network file system keeps what a process has open, for as long, under another name. */
 function removeDirectory(path: string): void {
   rmSync(path, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
+}
+
+/** `ESTALE`: another machine has removed it. */
+export function isGone(error: unknown): boolean {
+  return ['ENOENT', 'ESTALE'].includes(codeOf(error) ?? '');
 }
 
 function mtimeOf(path: string): number {
@@ -243,7 +305,7 @@ function readJson<T>(path: string): T | undefined {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as T;
   } catch (cause) {
-    if (codeOf(cause) === 'ENOENT') return undefined;
+    if (isGone(cause)) return undefined;
     throw new ConclaveError('INPUT', `cannot read ${path}: ${messageOf(cause)}`, { cause });
   }
 }

@@ -5,47 +5,83 @@ import type { Counters, TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../errors.js';
 import type { MapReduceReport, PhaseReport } from './options.js';
 import { outputName, renameAll } from './output-directory.js';
-import type { PlannedJob, TaskResult } from './planned-job.js';
+import { isGone, type PlannedJob, type TaskResult } from './planned-job.js';
+import { onceSeen, type Patience } from './seen-late.js';
 
 /**
- * Once every reduce has a result, gives the output its final names and ends the job. Several
- * processes may be at it together, and one may go on where another was killed. Undefined: it is too
- * early, or the job is over.
+ * Gives the output its final names and ends the job; every reduce must have a result, seen here or
+ * not. Several processes may be at it together, and one may go on where another was killed.
+ * Undefined: another has ended the job. Rejects with `OUTPUT`.
  */
-export function commitIfComplete(job: PlannedJob): MapReduceReport | undefined {
-  if (job.done('reduce').size < job.countOf('reduce')) return undefined;
-  const maps = resultsOf(job, 'map');
-  const reduces = resultsOf(job, 'reduce');
-  if (maps === undefined || reduces === undefined) return undefined;
-  const files = reduces.flatMap((result, index) => job.filesOf('reduce', index, result));
-  const report = reportOf(job, maps, reduces);
-  // A process that stood still up to here must not touch what a later job has written.
-  if (job.isOver) return undefined;
-  renameAll(
-    job.out,
-    files.map(({ path, partition }) => ({ from: path, to: outputName(partition) })),
-  );
-  for (const { partition, bytes } of files)
-    requireSize(join(job.out, outputName(partition)), bytes);
-  job.end(report);
-  return report;
+export async function commit(
+  job: PlannedJob,
+  patience: Patience,
+): Promise<MapReduceReport | undefined> {
+  try {
+    const maps = await resultsOf(job, 'map', patience);
+    const reduces = await resultsOf(job, 'reduce', patience);
+    const files = reduces.flatMap((result, index) => job.filesOf('reduce', index, result));
+    const report = reportOf(job, maps, reduces);
+    // A process that stood still up to here must not touch what a later job has written.
+    if (job.isOver) return undefined;
+    renameAll(
+      job.out,
+      files.map(({ path, partition }) => ({ from: path, to: outputName(partition) })),
+    );
+    for (const { partition, bytes } of files) {
+      await requireSize(join(job.out, outputName(partition)), bytes, patience);
+    }
+    job.end(report);
+    return report;
+  } catch (error) {
+    // Who ends the job removes what the others are at, and that may show before its end does.
+    if (job.isOver) return undefined;
+    if (isGone(error) && (await onceSeen(() => job.isOver, patience))) return undefined;
+    throw error;
+  }
 }
 
-/** Undefined when another process has ended the job, and removes them. */
-function resultsOf(job: PlannedJob, kind: TaskKind): readonly TaskResult[] | undefined {
+/** The result of a task that should have one; undefined when none shows, or the job is over. */
+export async function awaitResult(
+  job: PlannedJob,
+  kind: TaskKind,
+  index: number,
+  patience: Patience,
+): Promise<TaskResult | undefined> {
+  const seen = await onceSeen(() => job.resultOf(kind, index) ?? job.isOver, patience);
+  return seen === true ? undefined : seen;
+}
+
+async function resultsOf(
+  job: PlannedJob,
+  kind: TaskKind,
+  patience: Patience,
+): Promise<readonly TaskResult[]> {
   const results: TaskResult[] = [];
   for (let index = 0; index < job.countOf(kind); index++) {
-    const result = job.resultOf(kind, index);
-    if (result === undefined) return undefined;
-    results.push(result);
+    const result = await awaitResult(job, kind, index, patience);
+    if (result === undefined) {
+      throw new ConclaveError(
+        'OUTPUT',
+        `${job.directory} shows no result of ${kind} task ${index}`,
+      );
+    }
+    // Those of the maps are as many as maps times reduces, and of no use any more.
+    results.push(kind === 'map' ? { ...result, sections: [] } : result);
   }
   return results;
 }
 
-function requireSize(path: string, bytes: number): void {
-  const size = statSync(path, { throwIfNoEntry: false })?.size;
-  if (size === bytes) return;
-  throw new ConclaveError('OUTPUT', `${path} has ${size ?? 'no'} bytes instead of ${bytes}`);
+export function sizeOf(path: string): number | undefined {
+  return statSync(path, { throwIfNoEntry: false })?.size;
+}
+
+async function requireSize(path: string, bytes: number, patience: Patience): Promise<void> {
+  if (await onceSeen(() => sizeOf(path) === bytes, patience)) return;
+  throw new ConclaveError(
+    'OUTPUT',
+    `${path} has ${sizeOf(path) ?? 'no'} bytes instead of ${bytes}`,
+  );
 }
 
 function reportOf(
@@ -57,6 +93,8 @@ function reportOf(
   const [began, mapped, reduced] = (['plan', 'map', 'reduce'] as const).map((it) => {
     return job.endedMs(it) / 1000;
   }) as [number, number, number];
+  const map = phaseOf(maps, mapped - began);
+  const reduce = phaseOf(reduces, reduced - mapped);
   return {
     jobId: plan.spec.jobId,
     app: plan.appName,
@@ -64,10 +102,10 @@ function reportOf(
     files: reduces.map((_, index) => join(out, outputName(index))),
     inputs: plan.inputsCount,
     workers: new Set([...maps, ...reduces].map(({ host }) => host)).size,
-    map: phaseOf(maps, mapped - began),
-    reduce: phaseOf(reduces, reduced - mapped),
+    map,
+    reduce,
     skippedRecords: maps.flatMap(({ skipped }) => skipped),
-    wallSeconds: reduced - began,
+    wallSeconds: map.wallSeconds + reduce.wallSeconds,
   };
 }
 

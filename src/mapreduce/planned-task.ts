@@ -5,7 +5,6 @@
  */
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import {
   type Assignment,
   attemptId,
@@ -17,20 +16,19 @@ import { packageVersion } from '../package-version.js';
 import { removeTree } from '../storage/held-files.js';
 import { type LoneTaskOptions, runLoneTask } from './lone-task.js';
 import type { PlannedJob, TaskResult } from './planned-job.js';
-import { commitIfComplete } from './planned-output.js';
+import { awaitResult, commit } from './planned-output.js';
+import type { Patience } from './seen-late.js';
 
-/** A network file system may show what another machine made as late as this. */
-export const LATE_MS = 60_000;
-const LOOK_MS = 250;
+/** A reduce is told of when it has so many times the bytes of the others, on average. */
+const UNEVEN = 5;
 
-export interface PlannedTaskOptions {
+export interface PlannedTaskOptions extends Patience {
   readonly kind: TaskKind;
   readonly index: number;
-  readonly signal: AbortSignal;
   /** One line. */
   readonly onRetry: (message: string) => void;
-  /** How long a reduce waits for maps whose results it does not see. */
-  readonly lateMs?: number;
+  /** One line: why the task takes long. */
+  readonly onSlow: (message: string) => void;
 }
 
 /** The result; undefined when there was nothing to do, because another process has made it. */
@@ -42,7 +40,7 @@ export async function runPlannedTask(
   requireTask(job, kind, index);
   const result =
     job.resultOf(kind, index) === undefined ? await makeResult(job, options) : undefined;
-  if (kind === 'reduce') commitIfComplete(job);
+  if (kind === 'reduce' && job.checkOff(index)) await commit(job, options);
   return result;
 }
 
@@ -51,7 +49,7 @@ function requireTask(job: PlannedJob, kind: TaskKind, index: number): void {
   const { plan } = job;
   if (plan.version !== version) {
     const message = `the job was planned by Conclave ${plan.version}`;
-    throw new ConclaveError('DATA_VERSION', `${message}, and ${hostOf()} has ${version}`);
+    throw new ConclaveError('DATA_VERSION', `${message}, and this is ${version}`);
   }
   const count = job.countOf(kind);
   if (index < count) return;
@@ -63,10 +61,11 @@ async function makeResult(
   job: PlannedJob,
   options: PlannedTaskOptions,
 ): Promise<TaskResult | undefined> {
-  const { kind, index, signal, onRetry } = options;
-  const assign = kind === 'map' ? mapOf(job, index) : await reduceOf(job, options);
-  const directory = job.makeAttempt(kind, index);
+  const { kind, index, signal, onRetry, onSlow } = options;
+  let directory: string | undefined;
   try {
+    const assign = kind === 'map' ? mapOf(job, index) : await reduceOf(job, options);
+    directory = job.makeAttempt(kind, index);
     const { winner, attempts, retries, skipped } = await runLoneTask({
       job: { ...job.plan.spec, directory },
       kind,
@@ -75,6 +74,7 @@ async function makeResult(
       assign,
       signal,
       onRetry,
+      onSlow,
     });
     const result: TaskResult = {
       attempt: winner.id,
@@ -93,13 +93,13 @@ async function makeResult(
       return undefined;
     throw error;
   } finally {
-    removeTree(directory);
+    if (directory !== undefined) removeTree(directory);
   }
 }
 
 /** The name that a cluster has for this machine. */
 export function hostOf(): string {
-  return process.env['SLURMD_NODENAME'] ?? hostname();
+  return process.env['SLURMD_NODENAME'] ?? process.env['NODE_NAME'] ?? hostname();
 }
 
 function mapOf({ plan }: PlannedJob, index: number): LoneTaskOptions['assign'] {
@@ -120,27 +120,28 @@ async function reduceOf(
 /** The sections of a partition, in the order of the input. */
 async function inputsOf(
   job: PlannedJob,
-  { index: partition, signal, lateMs = LATE_MS }: PlannedTaskOptions,
+  options: PlannedTaskOptions,
 ): Promise<readonly ReduceInput[]> {
+  const { index: partition } = options;
   const inputs: ReduceInput[] = [];
-  const endMs = performance.now() + lateMs;
-  for (let map = 0; map < job.countOf('map'); ) {
-    const result = job.resultOf('map', map);
+  let allBytes = 0;
+  for (let map = 0; map < job.countOf('map'); map++) {
+    const result = await awaitResult(job, 'map', map, options);
     if (result === undefined) {
-      if (performance.now() > endMs) throw missing(job, partition, map);
-      await pause(LOOK_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
-      continue;
+      const message = `reduce task ${partition} needs map task ${map}, and sees no result of it`;
+      throw new ConclaveError('INPUT', `${message} in ${job.directory}`);
     }
+    allBytes += result.counters.bytesOut;
     const file = job.filesOf('map', map, result)[partition];
     // Each map's attempts have a directory of their own, so that their names need no number.
     const attempt = attemptId('map', map, 1);
     if (file !== undefined && file.records > 0) inputs.push({ map, attempt, file });
-    map++;
+  }
+  const bytes = inputs.reduce((sum, { file }) => sum + file.bytes, 0);
+  const { reduces, memoryBytes } = job.plan.spec;
+  if (bytes > memoryBytes && bytes * (reduces - 1) > UNEVEN * (allBytes - bytes)) {
+    const share = `${Math.round((100 * bytes) / allBytes)}% of the input of ${reduces} reduces`;
+    options.onSlow(`it has ${share}: a key is frequent, or the partition uneven`);
   }
   return inputs;
-}
-
-function missing(job: PlannedJob, partition: number, map: number): ConclaveError {
-  const message = `reduce task ${partition} needs map task ${map}, of which ${hostOf()} sees`;
-  return new ConclaveError('INPUT', `${message} no result in ${job.directory}`);
 }

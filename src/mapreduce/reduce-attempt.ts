@@ -52,13 +52,15 @@ async function reduceAll(
   { app, job, progress }: AttemptContext,
 ): Promise<void> {
   const isSumming = app.combine === 'sum' && job.combine;
+  const onMany = (values: number) => progress.holdKey({ key: groups.keyText, values });
   while (groups.next()) {
     const key = groups.keyText;
     // The combiner once more: reduce is handed the sum, as if one map had seen all.
-    const values = isSumming ? [String(groups.sum())] : groups.values();
+    const values = isSumming ? [String(groups.sum())] : groups.values(onMany);
     const result = callReduce(app, key, values);
     const value = typeof result === 'string' ? result : await result;
     output.write(groups, key, asText(value, `reduce returned, for the key ${shown(key)}, a value`));
+    progress.endKey();
     progress.addPair();
     progress.addRecords(1);
   }

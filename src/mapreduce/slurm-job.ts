@@ -3,25 +3,26 @@
  * first. This process only looks on, in the job's directory and at Slurm; when it is gone the job
  * goes on, and the same command takes it up.
  */
+import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../errors.js';
 import type { MapReduceOptions, MapReduceReport } from './options.js';
 import { planElsewhere, requestOf } from './plan-elsewhere.js';
 import { PlannedJob } from './planned-job.js';
-import { commitIfComplete } from './planned-output.js';
-import { LATE_MS } from './planned-task.js';
+import { commit, sizeOf } from './planned-output.js';
+import { LATE_MS, LOOK_MS, onceSeen } from './seen-late.js';
 import {
   cancel,
+  causeOf,
   elementsOf,
+  logOf,
   requireSlurm,
   type SlurmState,
-  sayingOf,
   statesOf,
   submit,
 } from './slurm.js';
 
-const LOOK_MS = 250;
 /** What the last reduce may take to commit before somebody else does it. */
 const COMMIT_MS = 10_000;
 /** Slurm's controller has more to do than to answer us: it is asked ever more seldom. */
@@ -40,6 +41,7 @@ export interface SlurmJobOptions extends MapReduceOptions {
  */
 export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceReport> {
   const { signal, onEvent = () => {} } = options;
+  const beganMs = performance.now();
   await requireSlurm();
   const out = options.out ?? 'mr-out';
   const request = requestOf(options);
@@ -54,7 +56,9 @@ export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceRep
   if (isKnown) onEvent({ level: 'warn', message: 'takes up the job that runs already' });
   try {
     await submitAll(job, options);
-    return await new SlurmJob(job, options).end();
+    const watched = new SlurmJob(job, options);
+    const ended = await watched.end();
+    return isKnown ? ended : watched.timed(ended, beganMs);
   } catch (error) {
     // The terminal was closed; whoever comes back finds the job running.
     if (signal.aborted && (signal.reason as Error).cause === 'SIGHUP') throw error;
@@ -82,6 +86,8 @@ class SlurmJob {
   readonly #job: PlannedJob;
   readonly #options: SlurmJobOptions;
   readonly #bytesTotal: number;
+  /** Since when all maps have results. */
+  #mappedSinceMs: number | undefined;
   /** Since when all reduces have results. */
   #completeSinceMs: number | undefined;
   /** Since when a process is over whose results are not to be seen. */
@@ -99,8 +105,8 @@ class SlurmJob {
     let askAtMs = performance.now() + askMs;
     for (;;) {
       signal.throwIfAborted();
-      const report = this.#report();
-      if (report !== undefined) return report;
+      if (this.#job.isOver) return await this.#report();
+      await this.#look();
       if (performance.now() >= askAtMs) {
         await this.#ask();
         askMs = Math.min(ASK_MS_MAX, askMs * 1.5);
@@ -110,25 +116,51 @@ class SlurmJob {
     }
   }
 
-  /** Tells how far the job is; the report once it is over. */
-  #report(): MapReduceReport | undefined {
-    const { plan, out, isOver } = this.#job;
-    const report = PlannedJob.takeReport(out, plan.request);
-    if (report !== undefined) return report;
-    if (isOver) throw new ConclaveError('INTERRUPTED', 'another command has ended the job');
-    this.#tell();
-    // The last reduce commits; should it have been killed in the middle, that is done here.
-    if (this.#job.done('reduce').size === this.#job.countOf('reduce')) {
-      this.#completeSinceMs ??= performance.now();
-      if (performance.now() - this.#completeSinceMs > COMMIT_MS) commitIfComplete(this.#job);
-    }
-    return undefined;
+  /** With the times of this process: those of files may be by the clocks of several machines. */
+  timed(report: MapReduceReport, beganMs: number): MapReduceReport {
+    const endMs = performance.now();
+    const mappedMs = this.#mappedSinceMs ?? endMs;
+    return {
+      ...report,
+      map: { ...report.map, wallSeconds: (mappedMs - beganMs) / 1000 },
+      reduce: { ...report.reduce, wallSeconds: (endMs - mappedMs) / 1000 },
+      wallSeconds: (endMs - beganMs) / 1000,
+    };
   }
 
-  #tell(): void {
-    const maps = this.#job.done('map');
-    const phase: TaskKind = maps.size < this.#job.countOf('map') ? 'map' : 'reduce';
-    const done = phase === 'map' ? maps : this.#job.done('reduce');
+  /** The job is over. Whoever has the report reads the output next, on this machine. */
+  async #report(): Promise<MapReduceReport> {
+    const { plan, out, directory } = this.#job;
+    const look = () => PlannedJob.takeReport(out, plan.request) ?? !existsSync(directory);
+    const report = await onceSeen(look, this.#options);
+    if (report === undefined || report === true) {
+      throw new ConclaveError('INTERRUPTED', 'another command has ended the job');
+    }
+    const bytes = () => report.files.reduce((sum, file) => sum + (sizeOf(file) ?? Number.NaN), 0);
+    if (await onceSeen(() => bytes() === report.reduce.bytesOut, this.#options)) return report;
+    throw new ConclaveError('OUTPUT', `the job is done, but ${out} does not show its output here`);
+  }
+
+  /** Tells how far the job is. */
+  async #look(): Promise<void> {
+    const job = this.#job;
+    for (const message of job.takeNotes()) this.#options.onEvent?.({ level: 'warn', message });
+    const phase = this.#phase;
+    const done = job.done(phase);
+    this.#tell(phase, done);
+    if (done.size < job.countOf(phase)) return;
+    this.#mappedSinceMs ??= performance.now();
+    if (phase === 'map') return;
+    // The last reduce commits; should it have been killed in the middle, that is done here.
+    this.#completeSinceMs ??= performance.now();
+    if (performance.now() - this.#completeSinceMs > COMMIT_MS) await commit(job, this.#options);
+  }
+
+  get #phase(): TaskKind {
+    return this.#mappedSinceMs === undefined ? 'map' : 'reduce';
+  }
+
+  #tell(phase: TaskKind, done: ReadonlySet<number>): void {
     let bytesDone = 0;
     for (const index of phase === 'map' ? done : []) {
       bytesDone += this.#job.plan.tasks[index]?.bytes ?? 0;
@@ -140,18 +172,17 @@ class SlurmJob {
 
   /** Throws when a process has ended without the results that it was to make. */
   async #ask(): Promise<void> {
-    for (const kind of ['map', 'reduce'] as const) {
-      const id = this.#job.arrays[kind];
-      if (id === undefined || this.#job.done(kind).size === this.#job.countOf(kind)) continue;
-      // What has become of the reduces is then the maps' doing.
-      if (kind === 'reduce' && this.#job.done('map').size < this.#job.countOf('map')) return;
-      const states = await this.#statesOf(id);
-      if (states === undefined) return;
-      const alive = new Set(states.filter((it) => !it.isOver).map(({ element }) => element));
-      const known = new Map(states.map((state) => [state.element, state]));
-      for (let element = 0; element < elementsOf(this.#job.countOf(kind)); element++) {
-        if (!alive.has(element)) this.#requireResults(kind, element, known.get(element));
-      }
+    const kind = this.#phase;
+    const id = this.#job.arrays[kind];
+    const states = id === undefined ? undefined : await this.#statesOf(id);
+    if (states === undefined) return;
+    const alive = new Set(states.filter((it) => !it.isOver).map(({ element }) => element));
+    const known = new Map(states.map((state) => [state.element, state]));
+    const done = this.#job.done(kind);
+    const count = this.#job.countOf(kind);
+    for (let task = 0; task < count; task++) {
+      const element = task % elementsOf(count);
+      if (!alive.has(element) && !done.has(task)) this.#miss(kind, task, known.get(element));
     }
   }
 
@@ -165,32 +196,17 @@ class SlurmJob {
     }
   }
 
-  #requireResults(kind: TaskKind, element: number, state: SlurmState | undefined): void {
+  #miss(kind: TaskKind, index: number, state: SlurmState | undefined): void {
     const job = this.#job;
-    const count = job.countOf(kind);
-    const step = elementsOf(count);
-    let task = element;
-    while (task < count && job.resultOf(kind, task) !== undefined) task += step;
-    if (task >= count || job.isOver) return;
-    const { node = state?.node ?? '', error } = sayingOf(job, kind, element);
-    const name = `${kind} task ${task}`;
-    const where = node === '' ? '' : ` on ${node}`;
-    if (error !== undefined) throw failed(error.includes(node) ? error : `${error}${where}`);
-    // Most often Slurm cannot open the file for what the process says.
-    if (state !== undefined && /^(JobLaunchFailure|RaisedSignal:53)/.test(state.reason)) {
-      throw failed(`${name} could not start${where}: does that node see ${job.directory}?`);
-    }
-    if (state !== undefined && state.state !== 'COMPLETED') {
-      const why = state.reason === 'None' ? state.state : `${state.state}, ${state.reason}`;
-      throw failed(`${name} was ended by Slurm${where}: ${why}`);
-    }
-    const since = this.#missingSinceMs.get(`${kind}-${element}`) ?? performance.now();
-    this.#missingSinceMs.set(`${kind}-${element}`, since);
-    if (performance.now() - since < LATE_MS) return;
-    throw failed(`${name} has ended${where}, and ${job.directory} has no result of it`);
+    if (job.resultOf(kind, index) !== undefined || job.isOver) return;
+    const task = `${kind} task ${index}`;
+    const log = logOf(job, kind, index % elementsOf(job.countOf(kind)));
+    const { message, isCertain } = causeOf({ task, directory: job.directory, state, log });
+    const hasOwnLog = this.#options.onOptions.some((word) => /^(-o|--output)/.test(word));
+    const since = this.#missingSinceMs.get(task) ?? performance.now();
+    this.#missingSinceMs.set(task, since);
+    const mayShow = !isCertain && !(hasOwnLog && state?.state === 'FAILED');
+    if (mayShow && performance.now() - since < LATE_MS) return;
+    throw new ConclaveError('JOB_FAILED', message);
   }
-}
-
-function failed(message: string): ConclaveError {
-  return new ConclaveError('JOB_FAILED', message);
 }

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, codeOf } from '../errors.js';
-import { LOGS, type PlannedJob } from './planned-job.js';
+import { isGone, LOGS, type PlannedJob } from './planned-job.js';
 
 /** Slurm's own limit, unless somebody has changed it, is 1001 to an array. */
 const ARRAY_MAX = 1000;
@@ -64,9 +64,12 @@ export async function submit(
   return id.trim().split(';')[0] ?? '';
 }
 
-/** What each process of the array runs: it says in one line what its node lacks. */
+/**
+ * What each process of the array runs: it says in one line what its node lacks. After `SIGTERM` it
+ * waits for its task, for Slurm kills what outlives the script.
+ */
 export function scriptOf(
-  job: Pick<PlannedJob, 'out' | 'directory' | 'countOf'>,
+  job: Pick<PlannedJob, 'wordsOf' | 'countOf'>,
   kind: TaskKind,
   { node, main }: { readonly node: string; readonly main: string },
 ): string {
@@ -77,12 +80,14 @@ fail() { echo "error: node $here $1"; exit 1; }
 echo "node: $here"
 node=${quoted(node)}
 main=${quoted(main)}
-[ -d ${quoted(job.directory)} ] || fail ${quoted(`does not see ${job.directory}`)}
 [ -x "$node" ] || node=$(command -v node) || fail ${quoted(noNode)}
+version=$("$node" --version 2>&1) || fail "cannot run $node: $version"
+case $version in v?.* | v1?.*) fail "has Node.js $version, which is too old: $node" ;; esac
 [ -r "$main" ] || fail ${quoted(`does not see ${main}`)}
+trap 'exit 143' TERM
 task=$SLURM_ARRAY_TASK_ID
 while [ "$task" -lt ${job.countOf(kind)} ]; do
-  "$node" "$main" mapreduce --task ${kind} --out ${quoted(job.out)} --number "$task" || exit
+  "$node" "$main" ${job.wordsOf(kind).map(quoted).join(' ')} --number "$task" --no-color || exit
   task=$((task + ${ARRAY_MAX}))
 done
 `;
@@ -119,20 +124,55 @@ export async function cancel(ids: readonly string[]): Promise<void> {
   if (ids.length > 0) await run('scancel', ids);
 }
 
-/** What a process of an array has said, and on which node. */
-export function sayingOf(
-  job: PlannedJob,
-  kind: TaskKind,
-  element: number,
-): { readonly node: string | undefined; readonly error: string | undefined } {
-  let text = '';
+/** What a process of an array has said; undefined: its log is not to be seen. */
+export function logOf(job: PlannedJob, kind: TaskKind, element: number): string | undefined {
   try {
-    text = readFileSync(join(job.directory, LOGS, `${kind}-${element}`), 'utf8');
+    return readFileSync(join(job.directory, LOGS, `${kind}-${element}`), 'utf8');
   } catch (error) {
-    if (codeOf(error) !== 'ENOENT') throw error;
+    if (isGone(error)) return undefined;
+    throw error;
   }
-  const last = (pattern: RegExp): string | undefined => [...text.matchAll(pattern)].at(-1)?.[1];
-  return { node: last(/^node: (.+)$/gm), error: last(/^error: (.+)$/gm) };
+}
+
+export interface Ending {
+  /** As `map task 3`. */
+  readonly task: string;
+  readonly directory: string;
+  /** Undefined: Slurm has forgotten the process. */
+  readonly state: SlurmState | undefined;
+  readonly log: string | undefined;
+}
+
+/**
+ * Why a process has ended without a result, and on which node. Not `isCertain`: its result or its
+ * log may yet show.
+ */
+export function causeOf({ task, directory, state, log }: Ending): {
+  readonly message: string;
+  readonly isCertain: boolean;
+} {
+  const last = (pattern: RegExp) => [...(log ?? '').matchAll(pattern)].at(-1)?.[1];
+  const node = state?.node || last(/^node: (.+)$/gm);
+  const where = node === undefined ? '' : ` on ${node}`;
+  const certain = (message: string) => ({ message, isCertain: true });
+  // The task knows only the signal, not that its time was up.
+  if (state !== undefined && !['COMPLETED', 'FAILED'].includes(state.state)) {
+    return certain(`${task} was ended by Slurm${where}: ${state.state}`);
+  }
+  const error = last(/^error: (node .+)$/gm);
+  if (error !== undefined && state?.state !== 'COMPLETED') return certain(error);
+  if (state?.state !== 'FAILED') {
+    const message = `${task} has ended${where}, and ${directory} has no result of it`;
+    return { message, isCertain: false };
+  }
+  // Most often Slurm cannot open the file for what the process says.
+  if (/^(JobLaunchFailure|RaisedSignal:53)/.test(state.reason) && !log) {
+    return certain(`${task} could not start${where}: does that node see ${directory}, with room?`);
+  }
+  const full = `it could not write its log: is the disk or the quota of ${directory} full?`;
+  const said = last(/^(\w*Error\b.+)$/gm) ?? last(/^(?!node: )(.+)$/gm);
+  const why = log === '' ? full : (said ?? state.reason);
+  return { message: `${task} has failed${where}: ${why}`, isCertain: log !== undefined };
 }
 
 /** Throws when there is no Slurm here, before anything is made. */

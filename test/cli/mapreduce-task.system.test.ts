@@ -57,6 +57,9 @@ test('mapreduce --task: tasks in processes of their own make the bytes of the jo
 test('mapreduce --task: takes its number from the array that it is part of', async (t) => {
   const cwd = workshop(t, BOOKS);
   const plan = ['mapreduce', 'wc', 'in', '--reduces', '1', '--on', 'elsewhere'];
+  for (const stray of ['--number', '--job', '--on-option']) {
+    t.match(await conclave([...plan, stray, '1'], { cwd }), { code: 2, stderr: / needs? --/ });
+  }
   t.equal((await conclave(plan, { cwd })).code, 0);
   const run = (task: string, env: NodeJS.ProcessEnv) =>
     conclave(['mapreduce', '--task', task], { cwd, env });
@@ -93,7 +96,7 @@ export const reduce = (key, values) => values.join();`,
   }
   writeFileSync(join(cwd, 'fail'), '');
   const failed = await conclave(words, { cwd });
-  t.match(failed, { code: 1, stderr: /error: map task 0 \(in\/a.txt\) failed 2 times: not today/ });
+  t.match(failed, { code: 1, stderr: /: map task 0 \(in\/a.txt\) failed 2 times: not today/ });
   mkdirSync(join(cwd, 'go'));
   rmSync(join(cwd, 'fail'));
   t.match(await conclave(words, { cwd }), { code: 0, stdout: /^map task 0: / });

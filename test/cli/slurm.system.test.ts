@@ -1,5 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process';
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -12,9 +13,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { t as file, type Test, test } from 'tap';
+import { lacksSlurm, Slurm } from '../../bench/peers/slurm.js';
 import { ROOT } from '../docs/documents.js';
-import { conclave, MAIN } from './child.js';
-import { lacksSlurm, Slurm } from './slurm.js';
+import { faulty } from '../mapreduce/shared-folder.js';
+import { conclave, MAIN, type RunOptions } from './child.js';
 import { BOOKS, outputOf, workshop } from './workshop.js';
 
 file.setTimeout(0);
@@ -92,7 +94,8 @@ test('mapreduce --on slurm: outlives the loss of a node in either phase', { skip
 test('mapreduce --on slurm: the same command takes up its job, Ctrl-C ends it', {
   skip,
 }, async (t) => {
-  const { env } = await cluster(t);
+  const slurm = await cluster(t);
+  const { env } = slurm;
   const cwd = workshop(t, { ...BOOKS, 'waits.mjs': WAITS });
   const job = ['mapreduce', './waits.mjs', 'in/a.txt', '--reduces', '1', '--on', 'slurm'];
   // A terminal, and what the command is told when it closes.
@@ -114,6 +117,7 @@ test('mapreduce --on slurm: the same command takes up its job, Ctrl-C ends it', 
   const stopWhen = { exists: join(cwd, 'map-on'), signal: 'SIGINT' } as const;
   t.match(await conclave(job, { cwd, env, killWhen: stopWhen }), { code: 130 });
   t.notOk(existsSync(join(cwd, 'mr-out')), 'nothing is left');
+  t.equal(slurm.ask('squeue', '--noheader', '--states=pending,running'), '', 'nor in the queue');
 });
 
 test('docs/clusters.md: its lines lead from a job here to the cluster', { skip }, async (t) => {
@@ -147,7 +151,7 @@ test('mapreduce --on slurm: what goes wrong is one line with its cause', { skip 
     run('wc', 'o2', '--on-option', '--output=/nowhere/at/all'),
     run('wc', 'o3', '--on-option', '--partition=nowhere'),
   ]);
-  const one = /^error: map task 0 \(in\/a.txt\) failed: not today on n[12]\n$/;
+  const one = /^error: node n[12]: map task 0 \(in\/a.txt\) failed: not today\n$/;
   t.match(bad, { code: 1, stdout: '', stderr: one });
   t.match(unseen, {
     code: 1,
@@ -155,4 +159,58 @@ test('mapreduce --on slurm: what goes wrong is one line with its cause', { skip 
   });
   t.match(refused, { code: 1, stderr: /^error: Slurm refused: .*partition.*\n$/ });
   t.same(readdirSync(cwd).sort(), ['bad.mjs', 'in'], 'nothing is left');
+});
+
+/** Its map does that, after which the reduce finds its node as the test wants it. */
+const doing = (what: string) => `import fs from 'node:fs';
+export async function map(file, contents, emit) { ${what}; emit('a', 1); }
+export const reduce = () => '';`;
+
+/** One reduce has all, and goes on when the user has heard of it. */
+const UNEVEN = `import { existsSync } from 'node:fs';
+export const map = (file, contents, emit) => emit('the', 'x'.repeat(2 << 20));
+export async function reduce() {
+  while (!existsSync('heard')) await new Promise((resolve) => setTimeout(resolve, 20));
+  return '';
+}`;
+
+test('mapreduce --on slurm: what a node or the folder does reaches the user', {
+  skip,
+}, async (t) => {
+  const { env } = await cluster(t);
+  const cwd = workshop(t, {
+    ...BOOKS,
+    'module.mjs': doing("fs.rmSync('module.mjs')"),
+    'node.mjs': doing("fs.rmSync('node')"),
+    'term.mjs': doing("process.kill(process.ppid, 'SIGTERM'); for (;;)"),
+    'uneven.mjs': UNEVEN,
+  });
+  copyFileSync(process.execPath, join(cwd, 'node'));
+  const run = (job: string, options: RunOptions = {}) => {
+    const words = `mapreduce --reduces 1 --max-attempts 1 --task-timeout 3600000 --on slurm ${job}`;
+    const all = { ...options, cwd, env: { ...env, ...options.env } };
+    return conclave([...words.split(' '), 'in/a.txt'], all);
+  };
+  const [late, uneven, ...failed] = await Promise.all([
+    run('wc --out late --reduces 2 --json --on-option --export=ALL,CLOCK_AHEAD_MS=86400000', {
+      env: faulty({ FOLDER_LATE_MS: '1000', FOLDER_NO_LOCKS: '1' }),
+    }),
+    run('./uneven.mjs --out uneven --reduces 2 --memory 1M', {
+      onStderr: () => writeFileSync(join(cwd, 'heard'), ''),
+    }),
+    run('./module.mjs --out o1'),
+    run('./node.mjs --out o2 --on-option --export=ALL,PATH=/nowhere', {
+      runtime: [join(cwd, 'node')],
+    }),
+    run('./term.mjs --out o3'),
+    run('wc --out o4', { env: faulty({ FOLDER_QUOTA: '\\.out', FOLDER_LATE_MS: '1000' }) }),
+  ]);
+  t.match(late, { code: 0 });
+  t.same(outputOf(join(cwd, 'late')), ['and 1', 'cat 1', 'dog 1', 'the 2']);
+  t.ok(JSON.parse(late.stdout).wallSeconds < 86_400, "the nodes' clocks do not count");
+  t.match(uneven, { code: 0, stderr: /^reduce task . on n[12] takes long: it has 100% .*\n$/ });
+  const causes = ['module.mjs failed to load', 'has no Node.js', 'SIGTERM', 'quota exceeded'];
+  for (const [i, cause] of causes.entries()) {
+    t.match(failed[i], { code: 1, stderr: new RegExp(`^error: node n[12].*${cause}.*\n$`) });
+  }
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type Test, test } from 'tap';
 import { planElsewhere } from '../../src/mapreduce/plan-elsewhere.js';
 import { PlannedJob, type TaskResult } from '../../src/mapreduce/planned-job.js';
-import { commitIfComplete } from '../../src/mapreduce/planned-output.js';
+import { commit } from '../../src/mapreduce/planned-output.js';
 import { runPlannedTask } from '../../src/mapreduce/planned-task.js';
 
 async function planned(t: Test): Promise<{ folder: string; job: PlannedJob }> {
@@ -15,6 +15,7 @@ async function planned(t: Test): Promise<{ folder: string; job: PlannedJob }> {
   return { folder, job: await planElsewhere({ ...options, reduces: 1 }, true) };
 }
 
+const AT_ONCE = { signal: new AbortController().signal, lateMs: 0 };
 const COUNTERS = { bytesIn: 3, recordsIn: 1, pairsOut: 2, bytesOut: 4, spills: 0, cpuMicros: 5 };
 
 function finish(job: PlannedJob, kind: 'map' | 'reduce', text: string): boolean {
@@ -36,9 +37,8 @@ test('planned job: of two processes that end a task one has made its result', as
 
 test('planned job: a reduce without a map says what it misses, and where', async (t) => {
   const { job } = await planned(t);
-  const { signal } = new AbortController();
-  const options = { kind: 'reduce', index: 0, signal, onRetry: () => {}, lateMs: 0 } as const;
-  const message = /^reduce task 0 needs map task 0, of which .+ sees no result in /;
+  const options = { kind: 'reduce', index: 0, onRetry() {}, onSlow() {}, ...AT_ONCE } as const;
+  const message = /^reduce task 0 needs map task 0, and sees no result of it in /;
   await t.rejects(runPlannedTask(job, options), { code: 'INPUT', message });
   await t.rejects(runPlannedTask(job, { ...options, index: 1 }), { code: 'USAGE' });
 });
@@ -46,14 +46,14 @@ test('planned job: a reduce without a map says what it misses, and where', async
 test('planned job: a commit that was cut short is finished, and leaves the report', async (t) => {
   const { folder, job } = await planned(t);
   finish(job, 'map', 'm');
-  t.equal(commitIfComplete(job), undefined, 'too early');
+  await t.rejects(commit(job, AT_ONCE), { message: /no result of reduce task 0/ });
   finish(job, 'reduce', 'a 1\n');
   const out = join(folder, 'out');
   // Another process was killed after it had renamed the file.
   const { path = '' } = job.filesOf('reduce', 0, job.resultOf('reduce', 0) as TaskResult)[0] ?? {};
   renameSync(path, join(out, 'mr-out-0'));
-  t.match(commitIfComplete(job), { app: 'wc', workers: 2, reduce: { tasks: 1, bytesOut: 4 } });
-  t.equal(commitIfComplete(job), undefined, 'once');
+  t.match(await commit(job, AT_ONCE), { app: 'wc', workers: 2, reduce: { tasks: 1, bytesOut: 4 } });
+  t.equal(await commit(job, AT_ONCE), undefined, 'once');
   t.ok(job.isOver);
   t.equal(PlannedJob.takeReport(out, 'another request'), undefined);
   t.match(PlannedJob.takeReport(out, job.plan.request), { files: [join(out, 'mr-out-0')] });

@@ -109,6 +109,11 @@ const options = {
     initial: undefined,
     shown: 'that of the array job that it is part of',
   }),
+  job: text('--job <id>', {
+    text: 'with --task: of this job only, whose plan it waits for if the folder shows it late',
+    initial: undefined,
+    shown: 'the one in --out',
+  }),
 };
 
 export type MapReduceInvocation = Invocation<ValuesOf<typeof options>>;

@@ -1,6 +1,6 @@
 /**
  * A real Slurm on this machine: two nodes with two processors each. All that it has is in a folder
- * and belongs to whoever runs the test; its ports are on the loopback interface.
+ * and belongs to whoever starts it; its daemons reach each other on the loopback interface.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

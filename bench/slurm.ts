@@ -1,0 +1,86 @@
+/**
+ * What does a job cost on Slurm, beside the same job on threads? The Slurm is a real one of the
+ * benchmark's own, whose two nodes are this machine: both jobs have the same processors and
+ * disk, so all difference is overhead. Each is timed from the start of its command to the end, and
+ * their outputs must be equal. Processor time is that of Conclave's processes, without Slurm's.
+ */
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { makeCorpus, repeated } from './mapreduce-corpus.js';
+import { lacksSlurm, Slurm } from './peers/slurm.js';
+import { notingUsage, usageIn } from './peers/usage.js';
+
+const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
+const FILES = 20;
+const WORKERS = 2;
+/** A larger input is the same text several times. */
+const CORPUS_MB_MAX = 200;
+const run = promisify(execFile);
+
+async function measureBoth(slurm: Slurm, directory: string, context: RunContext): Promise<Row[]> {
+  const { option, progress, signal } = context;
+  const copies = Math.ceil(option('size') / CORPUS_MB_MAX);
+  const totalBytes = (option('size') * 1e6) / copies;
+  const files = makeCorpus({ directory: join(directory, 'corpus'), totalBytes, files: FILES });
+  const input = repeated(files, join(directory, 'input'), copies);
+  const rows: Row[] = [];
+  for (const on of ['threads', 'slurm']) {
+    const usage = join(directory, `${on}.usage`);
+    const job = ['wc', input, '--on', on, '--out', join(directory, on), '--workers', `${WORKERS}`];
+    const env = { ...slurm.env, ...notingUsage(usage) };
+    const beganMs = performance.now();
+    await run(process.execPath, [MAIN, 'mapreduce', ...job], { env, signal });
+    const seconds = (performance.now() - beganMs) / 1000;
+    // The last task may end after the command.
+    while (slurm.ask('squeue', '--noheader') !== '') await pause(100, undefined, { signal });
+    const { cpuSeconds, peakMB } = usageIn(usage);
+    progress(`on ${on}: ${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of processor time`);
+    rows.push({ name: `on ${on}`, unit: 's', value: seconds });
+    rows.push({ name: `on ${on}: processor`, unit: 's', value: cpuSeconds });
+    rows.push({ name: `on ${on}: largest process`, unit: 'MB', value: peakMB });
+  }
+  await run('diff', ['-rq', 'threads', 'slurm'], { cwd: directory });
+  return rows;
+}
+
+async function measure(context: RunContext): Promise<readonly Row[]> {
+  const lack = lacksSlurm();
+  if (lack !== false) {
+    context.progress(`nothing is measured: it ${lack}`);
+    return [];
+  }
+  const home = mkdtempSync(join(tmpdir(), 'slurm-'));
+  // Under the working directory: a system's directory for temporary files may be in memory.
+  const directory = resolve(mkdtempSync('bench-slurm-'));
+  let slurm: Slurm | undefined;
+  try {
+    slurm = await Slurm.start(home);
+    return await measureBoth(slurm, directory, context);
+  } finally {
+    await slurm?.stop();
+    for (const path of [home, directory]) rmSync(path, { recursive: true, force: true });
+  }
+}
+
+const COMPARISONS = ['', ': processor'].map((it) => ({
+  of: `on slurm${it}`,
+  to: `on threads${it}`,
+}));
+
+export const slurmBenchmark: Benchmark = {
+  name: 'slurm',
+  description: 'word count on a Slurm of two nodes on this machine, beside the job on threads',
+  options: [{ name: 'size', unit: 'MB', value: 200, quick: 20, description: 'size of the input' }],
+  runs: { full: 3, quick: 1 },
+  // Every process is a new one, and the input has just been written.
+  warmUp: false,
+  comparisons: () => (lacksSlurm() === false ? COMPARISONS : []),
+  configuration: () => ({ workers: WORKERS, reduces: 10 }),
+  run: measure,
+};
