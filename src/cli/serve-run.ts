@@ -6,6 +6,7 @@ import { ConclaveError, messageOf, usage } from '../errors.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { assertPortFree, DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
 import { exhibitOf } from '../live/redis-exhibit.js';
+import { feedPages } from '../live/server-feed.js';
 import { hostAndPort, plainHost } from '../redis/addresses.js';
 import { PORT_THREAD_NAME } from '../redis/port-thread-link.js';
 import {
@@ -49,6 +50,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       health = await openHealthPort(host, values.healthPort, whyNot);
     }
     server = await startServer({ ...options, signal, onEvent: (event) => watch.hear(event) });
+    feedPages(server.store, { password: options.password, allowFaults: values.allowFaults });
     const page = await opening;
     page?.show(exhibitOf(server, options.password));
     const { host, ports } = server;

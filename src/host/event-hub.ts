@@ -24,12 +24,12 @@ export class EventHub {
   #seq: number;
   #lastAt: Micros = 0;
 
-  /** `firstSeq`: where the trace begins. */
-  constructor(now: () => Micros, listener: EventListener, firstSeq = 0) {
+  /** `firstSeq`: where the trace begins; `lateMicros`: what batches take to come here. */
+  constructor(now: () => Micros, listener: EventListener, firstSeq = 0, lateMicros = 0) {
     this.#now = now;
     this.#listener = listener;
     this.#seq = firstSeq;
-    const release = (): void => this.#release(this.#now() - HOLD_MICROS);
+    const release = (): void => this.#release(this.#now() - HOLD_MICROS - lateMicros);
     this.#timer = setInterval(release, RELEASE_INTERVAL_MS);
     this.#timer.unref();
   }

@@ -13,7 +13,14 @@ import { startFailure } from '../host/start-failure.js';
 import { threadsHeader } from '../host/trace-writer.js';
 import { listenAt } from '../redis/listening.js';
 import type { SimAction } from '../sim/actions.js';
-import { type EventBatch, type Interest, renumberMessages } from '../trace/event-ring.js';
+import {
+  type EventBatch,
+  firstMessageOf,
+  type Interest,
+  renumberMessages,
+} from '../trace/event-ring.js';
+import { type AllServers, LATE_MICROS } from './all-servers.js';
+import { interestIn } from './interest.js';
 import type { CommandPort, FromLive, LiveBoot, ToLive } from './live-protocol.js';
 import { Outbox } from './outbox.js';
 import { LOOPBACK } from './page-server.js';
@@ -34,6 +41,8 @@ export interface LivePageOptions {
 export interface ShownSystem {
   readonly system: ActorSystem;
   readonly lives: Lives;
+  /** Where it is one of several servers: all are observed, and acted on, through this. */
+  readonly servers?: AllServers | undefined;
 }
 
 export interface Shown extends ShownSystem {
@@ -51,13 +60,8 @@ interface Watched extends ShownSystem {
 
 export const DEFAULT_HTTP_PORT = 8080;
 const ENTRY = new URL('./live-entry.cjs', import.meta.url);
-/** What is shown of a flood, in which nobody follows every message. */
-const INTEREST: Interest = { perSlot: 8, payloadBytes: 4_096 };
 /** What the system's threads ship goes on together, so that fewer threads wake. */
 const PASS_MS = 50;
-/** What the message numbers of systems that are shown together differ by; they stay below 2^53. */
-const MESSAGES_OF_SYSTEM = 2 ** 48;
-const SYSTEMS_MAX = 31;
 const HEAP_MB_MAX = 192;
 const AGAIN_MS = 500;
 const CLOSE_MS_MAX = 1_000;
@@ -116,9 +120,9 @@ export class LivePage {
   }
 
   /** Another system of the same time is shown, too, until what this returns is called. */
-  beside({ system, lives }: ShownSystem): () => void {
-    const firstMessage = (this.#systemCount++ % SYSTEMS_MAX) * MESSAGES_OF_SYSTEM;
-    const watched: Watched = { system, lives, firstMessage, stop: undefined };
+  beside({ system, lives, servers }: ShownSystem): () => void {
+    const firstMessage = firstMessageOf(this.#systemCount++);
+    const watched: Watched = { system, lives, servers, firstMessage, stop: undefined };
     this.#systems.add(watched);
     if (this.#isWatched) this.#watch(watched);
     return () => {
@@ -199,10 +203,12 @@ export class LivePage {
     }, AGAIN_MS).unref();
   }
 
-  #exhibit({ title, system, commands, runJob }: Shown): void {
+  #exhibit({ title, system, commands, runJob, servers }: Shown): void {
     const { epochMicros } = system;
     const hasJob = runJob !== undefined;
-    const exhibit = { title, header: threadsHeader(system), epochMicros, commands, hasJob };
+    const lateMicros = servers === undefined ? 0 : LATE_MICROS;
+    const header = threadsHeader(system);
+    const exhibit = { title, header, epochMicros, lateMicros, commands, hasJob };
     this.#tell({ type: 'exhibit', exhibit });
   }
 
@@ -241,17 +247,15 @@ export class LivePage {
   }
 
   #watch(watched: Watched): void {
-    const { system, firstMessage } = watched;
-    watched.stop ??= system.tap((batch) => {
+    const { system, servers, firstMessage } = watched;
+    watched.stop ??= (servers ?? system).tap((batch) => {
       if (firstMessage > 0) renumberMessages(batch, firstMessage);
       this.#take(batch);
     }, this.#interest);
   }
 
-  /** Behind a password, what messages say is for those who may send commands. */
   get #interest(): Interest {
-    const isOpen = this.#shown?.commands?.password === undefined || this.#options.allowFaults;
-    return isOpen === true ? INTEREST : { ...INTEREST, payloadBytes: 0 };
+    return interestIn({ ...this.#options, password: this.#shown?.commands?.password });
   }
 
   async #desert(): Promise<void> {
@@ -290,6 +294,7 @@ export class LivePage {
     let text = 'done';
     try {
       if (action.type === 'ask') text = await this.#runJob();
+      else if (this.#shown?.servers !== undefined) await this.#shown.servers.do(action);
       else for (const { system, lives } of this.#meant(action)) await doTo(system, lives, action);
     } catch (thrown) {
       error = messageOf(thrown);

@@ -28,6 +28,8 @@ export interface Exhibit {
   readonly header: TraceHeader;
   /** When the system's clock was 0, in Unix time. */
   readonly epochMicros: Micros;
+  /** How much later than those of threads here its events come. */
+  readonly lateMicros: Micros;
   readonly commands: CommandPort | undefined;
   /** A MapReduce job can be run, to be looked at. */
   readonly hasJob: boolean;

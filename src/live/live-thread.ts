@@ -138,6 +138,7 @@ class LiveThread {
       () => clock.now(),
       (events) => this.#show(clock.now(), events),
       firstSeq,
+      exhibit.lateMicros,
     );
     if (commands !== undefined) this.#commands = new CommandClient(commands);
   }

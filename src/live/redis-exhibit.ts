@@ -1,12 +1,16 @@
 /** What the live page shows of a server: its threads, and how it takes commands. */
 import type { RedisServer } from '../redis/serve-redis.js';
 import { countText } from '../viz/model/words.js';
+import { AllServers } from './all-servers.js';
 import type { Shown } from './live-page.js';
 
 export function exhibitOf(server: RedisServer, password: string | undefined): Shown {
   const { host, port, system, shards } = server;
   // What listens everywhere is reached here.
   const own = ['0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host;
-  const title = `live · ${countText(server.groups.length, 'group')} · port ${port}`;
-  return { title, system, lives: server, commands: { host: own, port, password, shards } };
+  const { fleet } = server.store;
+  const servers = fleet && new AllServers(system, fleet);
+  const from = fleet === undefined ? `port ${port}` : `from ${system.servers.address.slice(1)}`;
+  const title = `live · ${countText(server.groups.length, 'group')} · ${from}`;
+  return { title, system, servers, lives: server, commands: { host: own, port, password, shards } };
 }

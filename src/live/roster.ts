@@ -5,6 +5,7 @@ import type { TraceBody, TraceEvent } from '../trace/record.js';
 const KEPT: ReadonlySet<TraceBody['type']> = new Set<TraceBody['type']>([
   'state',
   'exit',
+  'server',
   'pause',
   'resume',
 ]);
@@ -15,6 +16,10 @@ export class Roster {
   hear(events: readonly TraceEvent[]): void {
     for (const event of events) {
       if (event.type === 'restart' || event.type === 'spawn') this.#last.delete(event.actor);
+      if (event.type === 'server' && !event.isReached) {
+        // All that is known of them is in this event.
+        for (const actor of event.actors) this.#last.set(actor, new Map());
+      }
       if (KEPT.has(event.type)) this.#keep(event);
     }
   }

@@ -7,6 +7,7 @@
 import { codeOfKind, kindOfCode, type MessageKind } from '../../actors/message-kinds.js';
 import type { Address, Micros, Rpc } from '../../actors/ports.js';
 import { copyPayload } from '../router/payload.js';
+import { wholeAddresses } from '../router/server-address.js';
 import type { DropReason, Recorder, StateValue, TraceBody } from './record.js';
 
 /** An event before it has its place in a trace. */
@@ -20,6 +21,8 @@ export interface ObservedMessage {
   readonly kind: MessageKind;
   readonly rpc: Rpc;
   readonly correlation: number;
+  /** The name of the one who lives on another server, of which only the server has an id. */
+  readonly elsewhere?: Address;
 }
 
 /** What an observer wants of each thread. */
@@ -50,9 +53,9 @@ export interface EventBatch {
 
 /**
  * What it is, and when; then of a message its number, from, to, kind and rpc, correlation, size,
- * and where its payload is; of the others what `record` says.
+ * where its payload is, and who is elsewhere; of the others what `record` says.
  */
-const ROW = 9;
+const ROW = 10;
 const SLOT_MICROS = 100_000;
 /** More than so many times what is kept of a flood are one. */
 const CALM = 8;
@@ -231,6 +234,7 @@ export class EventRing implements Recorder {
     rows[row + 6] = message.correlation;
     rows[row + 7] = sizeBytes;
     rows[row + 8] = payload;
+    rows[row + 9] = message.elsewhere ? this.#word(message.elsewhere) : NONE;
   }
 
   /** Its place among the words. Steady machines keep the very same state value. */
@@ -273,6 +277,17 @@ export function countEvents({ rows, others }: EventBatch): number {
 export function gapBatch(at: Micros, events: number): EventBatch {
   const others: UnplacedEvent[] = [{ at, actor: '', type: 'gap', events }];
   return { rows: new Float64Array(0), words: [], others, payloads: new Uint8Array(0) };
+}
+
+/** Events that have been unpacked, as a batch again: each row is `OTHER`. */
+export function batchOf(others: readonly UnplacedEvent[]): EventBatch {
+  const rows = new Float64Array(others.length * ROW);
+  return { rows, words: [], others, payloads: new Uint8Array(0) };
+}
+
+/** Where the message numbers begin of the n-th of systems that are shown together; below 2^53. */
+export function firstMessageOf(system: number): number {
+  return (system % 31) * 2 ** 48;
 }
 
 /** Gives its messages other numbers, where those of two systems meet. */
@@ -330,8 +345,8 @@ function messageAt({ rows, words, payloads }: EventBatch, row: number): Unplaced
     column(7),
     column(8),
   ];
-  const from = words[column(3)] as Address;
-  const to = words[column(4)] as Address;
+  const name = (at: number) => (column(at) === NONE ? '' : (words[column(at)] as Address));
+  const { from, to } = wholeAddresses(name(3), name(4), name(9));
   const kind = kindOfCode(what >> 2);
   const rpc = RPCS[what & 3] as Rpc;
   const fields = { message: column(2), from, to, kind, rpc, correlation: column(6), sizeBytes };

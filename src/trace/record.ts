@@ -81,7 +81,11 @@ export type TraceBody =
       readonly value: StateValue;
       readonly context: unknown;
       readonly shown?: unknown;
+      /** On another server: what the times in its state are ahead of those of the trace. */
+      readonly clockAheadMicros?: Micros;
     }
+  /** `actor` is a server, `@b`: who lives there, and whether the observer's server reaches it. */
+  | { readonly type: 'server'; readonly isReached: boolean; readonly actors: readonly Address[] }
   | { readonly type: 'write'; readonly token: number; readonly sizeBytes: number }
   | { readonly type: 'persisted'; readonly upTo: number }
   /** A fault was injected or ended; without `actor` when it concerns the system. */

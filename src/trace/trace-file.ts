@@ -40,6 +40,7 @@ const OPTIONAL = new Set([
   'fault.detail',
   'log.fields',
   'send.payload',
+  'state.clockAheadMicros',
   'state.shown',
 ]);
 
@@ -80,6 +81,11 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
     value: isStateValue,
     context: isAnything,
     shown: isAnything,
+    clockAheadMicros: Number.isSafeInteger,
+  },
+  server: {
+    isReached: isOneOf(true, false),
+    actors: (value) => Array.isArray(value) && value.every(isString),
   },
   write: { token: isCount, sizeBytes: isCount },
   persisted: { upTo: isCount },

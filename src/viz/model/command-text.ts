@@ -16,8 +16,8 @@ import { decodeGroupCommand, decodeGroupQuery } from '../../../actors/shards/gro
 export type Executor = 'controller' | 'group' | 'store';
 
 export function executorOf(name: string): Executor {
-  if (/^c\d+$/.test(name)) return 'controller';
-  return /^g\d+n\d+$/.test(name) ? 'group' : 'store';
+  if (/^c\d+(@|$)/.test(name)) return 'controller';
+  return /^g\d+n\d+(@|$)/.test(name) ? 'group' : 'store';
 }
 
 const OPERATIONS: ReadonlyMap<number, string> = new Map([

@@ -28,6 +28,7 @@ const GROUPS: Readonly<Record<TraceEvent['type'], EventGroup>> = {
   spawn: 'faults',
   restart: 'faults',
   exit: 'faults',
+  server: 'faults',
   pause: 'faults',
   resume: 'faults',
   fault: 'faults',
@@ -83,6 +84,8 @@ export function eventText(event: TraceEvent): string {
       return 'starts again';
     case 'exit':
       return event.error === undefined ? `is ${event.reason}` : `${event.reason}: ${event.error}`;
+    case 'server':
+      return event.isReached ? `has ${event.actors.join(', ') || 'no replica'}` : 'is out of reach';
     case 'pause':
       return 'is frozen';
     case 'resume':

@@ -3,11 +3,11 @@ import type { Address } from '../../../actors/ports.js';
 
 /** What the names of a group have in common. */
 export function groupPrefix(name: Address): string {
-  return /^mr-/.exec(name)?.[0] ?? name.replace(/\d+$/, '');
+  return /^mr-/.exec(name)?.[0] ?? name.replace(/\d+(@.*)?$/, '');
 }
 
 export function isReplicaOfStore(name: Address): boolean {
-  return /^(g\d+n|c)\d+$/.test(name);
+  return /^(g\d+n|c)\d+(@|$)/.test(name);
 }
 
 /** Whether it is the coordinator or a worker of a MapReduce job. */
@@ -36,6 +36,11 @@ export function groupTitle(prefix: string): string {
 }
 
 const SHORT: readonly (readonly [RegExp, string])[] = [
+  // No two replicas have one name; each server has a port.
+  [/(?<=\d)@.*/, ''],
+  // Hosts differ at the end of their first label, addresses at their end.
+  [/(?<=^redis-port@[a-z][^.]*)\..*/i, ''],
+  [/^redis-port@(.*[.-])?/, 'port '],
   [/^mr-worker-/, 'w'],
   [/^replica-/, 'r'],
   [/^(mr-)?coordinator$/, 'coord.'],

@@ -8,57 +8,30 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import type { Simulation } from '../../sim/index.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../trace/record.js';
+import { type ActorState, NOT_BORN } from './actor-state.js';
 import { violationText } from './describe.js';
 import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
 import { Flights } from './flights.js';
+import { groupPrefix } from './groups.js';
 import { Links, type LinkView } from './links.js';
 import { Marks } from './marks.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
+import { type ServerEvent, Servers } from './servers.js';
 import { ThreadShards } from './thread-shards.js';
 import { Track } from './track.js';
 
-export interface ActorState {
-  readonly status: 'up' | 'paused' | 'down';
-  /** It is down because its work is done. */
-  readonly hasStopped: boolean;
-  readonly incarnation: number;
-  readonly value: StateValue | null;
-  /** The machine's, or on threads the last sample of it; undefined of what is dead. */
-  readonly snapshot: unknown;
-  /** The last snapshot of a life that is over: what it had on its disk is still there. */
-  readonly remains: unknown;
-  /** The step that led here. */
-  readonly last: LastStep | undefined;
-  /** What the actor's own clock is ahead of the system's. */
-  readonly clockAheadMicros: Micros;
-}
-
-export interface LastStep {
-  readonly event: string;
-  readonly from: StateValue | null;
-  readonly at: Micros;
-}
+export type { ActorState };
 
 const byName = new Intl.Collator('en', { numeric: true }).compare;
-
-const NOT_BORN: ActorState = {
-  status: 'down',
-  hasStopped: false,
-  incarnation: 0,
-  value: null,
-  snapshot: undefined,
-  remains: undefined,
-  last: undefined,
-  clockAheadMicros: 0,
-};
 
 export class Recording implements Recorder {
   readonly flights = new Flights();
   readonly marks = new Marks();
   readonly entries = new Entries();
+  readonly servers = new Servers();
   readonly #links = new Links();
   readonly #shards = new Track<ShardsOverview>();
   readonly #tracks = new Map<Address, Track<ActorState>>();
@@ -198,6 +171,7 @@ export class Recording implements Recorder {
     this.#steps = this.#events.map((_, at) => at + 1);
     this.flights.drop(count);
     this.marks.drop(count);
+    this.servers.drop(count);
     this.#links.drop(count);
     this.#shards.drop(count);
     for (const track of this.#tracks.values()) track.drop(count);
@@ -246,8 +220,11 @@ export class Recording implements Recorder {
         });
         break;
       case 'exit':
-        this.#exited(event, position);
+        this.#exited(actor, event.reason === 'stopped', position);
         if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
+        break;
+      case 'server':
+        this.#serverTurned(event, position);
         break;
       case 'gap':
         this.flights.gapCame(event.at, position);
@@ -282,9 +259,19 @@ export class Recording implements Recorder {
     }
   }
 
-  #exited({ actor, reason }: Extract<TraceEvent, { type: 'exit' }>, position: number): void {
+  #serverTurned(event: ServerEvent, position: number): void {
+    const news = this.servers.note(event, position);
+    if (news !== undefined) this.#mark('fault', event, position, news);
+    for (const actor of event.isReached ? [] : event.actors) {
+      this.#exited(actor, false, position);
+      // Whichever life it has when it is heard again counts: another process begins at 1.
+      this.#set(actor, position, { incarnation: 0 });
+      this.flights.receiverDied(actor, event.at, position);
+    }
+  }
+
+  #exited(actor: Address, hasStopped: boolean, position: number): void {
     this.#samples.forget(actor);
-    const hasStopped = reason === 'stopped';
     const before = this.#tracks.get(actor)?.last;
     const last = before?.snapshot as { shown?: { type: string } } | undefined;
     // The attempts of a job can be looked at when all is done.
@@ -328,7 +315,7 @@ export class Recording implements Recorder {
   }
 
   #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {
-    const { actor, incarnation, machine, value, context, shown } = event;
+    const { actor, incarnation, machine, value, context, shown, clockAheadMicros = 0 } = event;
     const before = this.#tracks.get(actor)?.last ?? NOT_BORN;
     // The name of who has stopped is free, and another actor may have it.
     if (!before.hasStopped) {
@@ -338,8 +325,8 @@ export class Recording implements Recorder {
     this.#meet(actor);
     const snapshot = { value, context, machine: { id: machine }, shown };
     const status = before.status === 'down' ? 'up' : before.status;
-    const hasStopped = false;
-    this.#set(actor, position, { status, hasStopped, incarnation, value, snapshot });
+    const life = { status, hasStopped: false, incarnation };
+    this.#set(actor, position, { ...life, value, snapshot, clockAheadMicros });
     this.#judge(event, position, before.value, snapshot);
     const shards = this.#threadShards.note(actor, shown, roleOf(value) === 'leader');
     if (shards !== undefined) this.#shards.set(position, shards);
@@ -368,7 +355,7 @@ export class Recording implements Recorder {
 
   /** How many entries its group had not committed before. */
   #newlyCommitted(actor: Address, index: number): number {
-    const group = actor.replace(/\d+$/, '');
+    const group = groupPrefix(actor);
     // What threads had committed before anybody looked is no news.
     const before = this.#committed.get(group) ?? (this.#sim === undefined ? index : 0);
     this.#committed.set(group, Math.max(index, before));

@@ -50,6 +50,10 @@ export function whyNode(moment: Moment, actor: Address, time: Micros): string {
 function downText({ recording, position }: Moment, actor: Address): string {
   const { hasStopped, remains } = recording.stateOf(actor, position);
   if (hasStopped) return sentence(`${actor} has done its work and ended`);
+  const server = recording.servers.homeOf(actor);
+  if (recording.servers.isAway(server, position)) {
+    return sentence(`${actor} is not heard: server ${server} is dead, or cut off from this one`);
+  }
   const keeps = raftNodeOf(remains) === undefined ? '' : ': its log, term and vote are on its disk';
   return sentence(`${actor} is down${keeps}`);
 }

@@ -24,6 +24,12 @@ export interface ClusterLayout extends Room {
   readonly places: ReadonlyMap<string, Place>;
   /** None where all stand in one ring. */
   readonly islands: readonly Island[];
+  /** One for each server, where there are several. */
+  readonly bands?: readonly Band[];
+}
+
+export interface Band extends Area {
+  readonly server: string;
 }
 
 export interface Room {
@@ -31,15 +37,15 @@ export interface Room {
   readonly height: number;
 }
 
-interface Area extends Room {
+export interface Area extends Room {
   readonly x: number;
   readonly y: number;
 }
 
-type Style = Pick<Place, 'radius' | 'lines'>;
+export type Style = Pick<Place, 'radius' | 'lines'>;
 
 /** The largest that leaves every node and its words room is taken. */
-const STYLES: readonly Style[] = [
+export const STYLES: readonly Style[] = [
   { radius: 35, lines: 2 },
   { radius: 30, lines: 2 },
   { radius: 25, lines: 2 },
@@ -59,8 +65,8 @@ const LABEL = {
   1: { width: 84, height: 17 },
   2: { width: 104, height: 32 },
 } as const;
-const GAP = 8;
-const ISLAND = { widthMax: 400, heightMax: 250, head: 22, foot: 33 } as const;
+export const GAP = 8;
+export const ISLAND = { widthMax: 400, heightMax: 250, head: 22, foot: 33 } as const;
 const CLIENTS = { width: 74, radius: 14 } as const;
 
 /** Where a node and its words are. */
@@ -130,7 +136,7 @@ function standIn(
   for (const [at, name] of names.entries()) places.set(name, found[at] as Place);
 }
 
-function areFree(places: readonly Place[], area: Area): boolean {
+export function areFree(places: readonly Place[], area: Area): boolean {
   const boxes = places.map(boxOf);
   return boxes.every((box, at) => {
     return isWithin(box, area) && !boxes.slice(at + 1).some((other) => areTouching(box, other));
@@ -158,7 +164,7 @@ function ringIn(area: Area, count: number, style: Style): readonly Place[] {
   }));
 }
 
-function rowIn(area: Area, count: number, style: Style): readonly Place[] {
+export function rowIn(area: Area, count: number, style: Style): readonly Place[] {
   const box = boxOf({ x: 0, y: 0, ...style });
   const step = area.width / count;
   const y = area.y - box.y + Math.max(0, area.height - box.height) / 2;

@@ -10,6 +10,8 @@ import { FAMILIES, familyColour, HOLLOW, SHAPES } from './colours.js';
 import { h, s, set, setText } from './dom.js';
 import { Islands } from './islands.js';
 import { NodeFigure } from './node-figure.js';
+import { ServerBands } from './server-bands.js';
+import { layoutServers } from './server-layout.js';
 
 const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
 /** More are not drawn: they would be a cloud. */
@@ -23,6 +25,8 @@ export class ClusterView implements View {
   readonly #nodes = s('g');
   readonly #messages = s('g', { class: 'messages' });
   readonly #islands = new Islands();
+  readonly #bands = new ServerBands();
+  readonly #clients = new Map<string, SVGGElement>();
   readonly #legend = legend();
   #places: ReadonlyMap<string, Place> = new Map();
   readonly #figures = new Map<string, NodeFigure>();
@@ -43,6 +47,7 @@ export class ClusterView implements View {
         onclick: () => app.select({ type: 'none' }),
       },
       this.#islands.element,
+      this.#bands.element,
       this.#links,
       // Words are to be read whatever flies by.
       this.#messages,
@@ -67,13 +72,18 @@ export class ClusterView implements View {
   draw(app: App): void {
     const { player } = app;
     const { recording, position } = player;
-    const names = [...recording.actors, '|', ...recording.endpoints].join();
+    const { actors, endpoints, servers } = recording;
+    const names = [actors, endpoints, servers.names].join('|');
     const isNew = names !== this.#names;
     const focused = isNew ? placeOf(document.activeElement) : undefined;
     this.#names = names;
     if (isNew) this.#arrange(app);
     const links = recording.linksAt(position);
     this.#islands.draw(app);
+    this.#bands.draw(app);
+    for (const [name, figure] of this.#clients) {
+      set(figure, 'display', servers.isAway(servers.homeOf(name), position) ? 'none' : 'inline');
+    }
     this.#drawLinks(app, links);
     for (const [actor, figure] of this.#figures)
       figure.draw(app, recording.stateOf(actor, position));
@@ -83,11 +93,15 @@ export class ClusterView implements View {
   }
 
   #arrange(app: App): void {
-    const { actors, endpoints } = app.player.recording;
-    const layout = layoutCluster(actors, endpoints, this.#room);
+    const { actors, endpoints, servers } = app.player.recording;
+    const layout =
+      servers.names.length > 1
+        ? layoutServers({ actors, endpoints }, servers, this.#room)
+        : layoutCluster(actors, endpoints, this.#room);
     this.#places = layout.places;
     set(this.#root, 'viewBox', `0 0 ${layout.width} ${layout.height}`);
     this.#islands.arrange(layout);
+    this.#bands.arrange(layout);
     this.#legend.classList.toggle('plain', layout.islands.length === 0);
     this.#legend.classList.toggle('raftless', actors.every(isOfJob));
     this.#figures.clear();
@@ -97,7 +111,9 @@ export class ClusterView implements View {
       this.#figures.set(name, figure);
       this.#nodes.append(figure.element);
     }
-    for (const name of endpoints) this.#nodes.append(clientFigure(name, this.#place(name)));
+    this.#clients.clear();
+    for (const name of endpoints) this.#clients.set(name, clientFigure(name, this.#place(name)));
+    this.#nodes.append(...this.#clients.values());
     const islandOf = (name: string) =>
       layout.islands.findIndex(({ names }) => names.includes(name));
     this.#arrangeLinks(app, actors, islandOf);

@@ -69,7 +69,7 @@ export class LogsView implements View {
     const rows = names.flatMap((actor): LogRow[] => {
       const state = recording.stateOf(actor, position);
       const node = keptLogOf(state);
-      const wasRaft = node !== undefined || /n\d+$/.test(actor);
+      const wasRaft = node !== undefined || /n\d+(@|$)/.test(actor);
       return wasRaft ? [{ actor, node, isDown: state.status === 'down' }] : [];
     });
     const hasLogs = rows.some(({ node }) => node !== undefined);

@@ -1,0 +1,111 @@
+/**
+ * What a server gives to the pages of all servers, its own included: its events, for as long as a
+ * page comes for them. Its own password and `--allow-faults` decide what any page sees and does.
+ */
+import type { Address, Micros } from '../../actors/ports.js';
+import { hasCode, messageOf } from '../errors.js';
+import { PORT_THREAD_NAME } from '../redis/port-thread-link.js';
+import { serverAddress } from '../router/server-address.js';
+import type { ShardedSystem } from '../shards/sharded-system.js';
+import type { SimAction } from '../sim/actions.js';
+import { type UnplacedEvent, unpackEvents } from '../trace/event-ring.js';
+import {
+  decodeFeed,
+  encodeFeed,
+  FEED,
+  type FeedAnswer,
+  type FeedRequest,
+} from './feed-protocol.js';
+import { interestIn, type Openness } from './interest.js';
+import { Outbox } from './outbox.js';
+import { sharedEvents } from './shared-events.js';
+import { doTo } from './system-faults.js';
+
+/** A page that has not come for so long has gone, or its server has. */
+const LEASE_MS = 3_000;
+
+interface Reader {
+  readonly session: string;
+  readonly outbox: Outbox;
+  readonly lease: NodeJS.Timeout;
+  readonly stop: () => Promise<void>;
+}
+
+/** Until the store closes. A store on one server needs none. */
+export function feedPages(store: ShardedSystem, openness: Openness): void {
+  if (store.fleet === undefined) return;
+  const feed = new ServerFeed(store, openness);
+  const endpoint = store.system.endpoint(FEED);
+  endpoint.onMessage = async (message) => {
+    const answer = await feed.answer(message.from, message.payload);
+    try {
+      endpoint.reply(message, { kind: 'custom', payload: encodeFeed(answer) });
+    } catch (error) {
+      if (!hasCode(error, 'CLOSED')) throw error;
+    }
+  };
+}
+
+class ServerFeed {
+  readonly #store: ShardedSystem;
+  readonly #openness: Openness;
+  readonly #readers = new Map<Address, Reader>();
+
+  constructor(store: ShardedSystem, openness: Openness) {
+    this.#store = store;
+    this.#openness = openness;
+  }
+
+  /** Rejects never. */
+  async answer(from: Address, bytes: Uint8Array): Promise<FeedAnswer> {
+    const now = this.#store.system.now();
+    try {
+      const request = decodeFeed<FeedRequest>(bytes);
+      if (request.type === 'events') {
+        return { now, events: this.#take(this.#readerOf(from, request.session), now) };
+      }
+      await this.#do(request.action);
+      return { now, events: [] };
+    } catch (error) {
+      return { now, events: [], error: messageOf(error) };
+    }
+  }
+
+  async #do(action: SimAction): Promise<void> {
+    const { system } = this.#store;
+    if (this.#openness.allowFaults === true) return await doTo(system, this.#store, action);
+    const name = system.servers.address.slice(1);
+    throw new RangeError(`Faults are off on server ${name}: start it with --allow-faults, too.`);
+  }
+
+  #readerOf(from: Address, session: string): Reader {
+    const known = this.#readers.get(from);
+    if (known?.session === session) return known;
+    const outbox = new Outbox();
+    const stop = this.#store.system.tap((batch) => outbox.add(batch), interestIn(this.#openness));
+    this.#end(from);
+    const lease = setTimeout(() => this.#end(from), LEASE_MS).unref();
+    const reader = { session, outbox, lease, stop };
+    this.#readers.set(from, reader);
+    return reader;
+  }
+
+  #end(from: Address): void {
+    const reader = this.#readers.get(from);
+    this.#readers.delete(from);
+    clearTimeout(reader?.lease);
+    void reader?.stop();
+  }
+
+  #take({ outbox, lease }: Reader, now: Micros): readonly UnplacedEvent[] {
+    lease.refresh();
+    const batches = outbox.next(now);
+    if (batches === undefined) return [];
+    outbox.taken();
+    const { system, fleet, nodes } = this.#store;
+    const lost = fleet?.report().filter(({ isConnected }) => !isConnected) ?? [];
+    const away = lost.map(({ server }) => serverAddress(server));
+    const view = { own: system.servers.address, away, nodes, port: PORT_THREAD_NAME };
+    return batches.flatMap(unpackEvents).flatMap((event) => sharedEvents(event, view));
+  }
+}

@@ -1,0 +1,40 @@
+/** The servers of a store that has several: who lives where, and which was in reach when. */
+import type { Address } from '../../../actors/ports.js';
+import { splitAddress } from '../../router/server-address.js';
+import type { TraceEvent } from '../../trace/record.js';
+import { Track } from './track.js';
+
+export type ServerEvent = Extract<TraceEvent, { type: 'server' }>;
+
+export class Servers {
+  readonly #reach = new Map<string, Track<boolean>>();
+  readonly #homes = new Map<Address, string>();
+
+  /** In the order in which they came; none where the system is one process. */
+  get names(): readonly string[] {
+    return [...this.#reach.keys()];
+  }
+
+  /** Returns a sentence when one has gone or come back. */
+  note({ actor, isReached, actors }: ServerEvent, position: number): string | undefined {
+    const server = actor.slice(1);
+    for (const name of actors) this.#homes.set(name, server);
+    const track = this.#reach.get(server) ?? new Track<boolean>();
+    this.#reach.set(server, track);
+    const isNews = track.last === !isReached;
+    track.set(position, isReached);
+    return isNews ? `server ${server} is ${isReached ? 'back' : 'out of reach'}` : undefined;
+  }
+
+  homeOf(name: Address): string | undefined {
+    return this.#homes.get(name) ?? splitAddress(name)?.server.slice(1);
+  }
+
+  isAway(server: string | undefined, position: number): boolean {
+    return this.#reach.get(server ?? '')?.at(position) === false;
+  }
+
+  drop(count: number): void {
+    for (const track of this.#reach.values()) track.drop(count);
+  }
+}

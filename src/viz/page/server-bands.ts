@@ -1,0 +1,44 @@
+/** The servers in the drawing of the cluster: each with its name, and whether it is in reach. */
+import type { App } from './app.js';
+import type { ClusterLayout } from './cluster-layout.js';
+import { s, set } from './dom.js';
+
+const LETTER_WIDTH = 7.5;
+
+export class ServerBands {
+  readonly element = s('g');
+  readonly #bands = new Map<string, SVGGElement>();
+
+  arrange({ bands = [], islands }: ClusterLayout): void {
+    this.#bands.clear();
+    for (const { server, ...area } of bands) {
+      const x = area.x + 8;
+      const letters = Math.floor(((islands[0]?.x ?? area.width) - x) / LETTER_WIDTH);
+      const band = s(
+        'g',
+        { role: 'img', 'data-server': server },
+        s('title', {}, `Server ${server}`),
+        s('rect', { ...area, rx: 8 }),
+        s('text', { x, y: area.y + 16, class: 'title' }, fitted(server, letters)),
+        s('text', { x, y: area.y + 31, class: 'state' }, 'out of reach'),
+      );
+      this.#bands.set(server, band);
+    }
+    this.element.replaceChildren(...this.#bands.values());
+  }
+
+  draw({ player: { recording, position } }: App): void {
+    for (const [server, band] of this.#bands) {
+      const isAway = recording.servers.isAway(server, position);
+      set(band, 'class', isAway ? 'server away' : 'server');
+      set(band, 'aria-label', `Server ${server}: ${isAway ? 'out of' : 'in'} reach`);
+    }
+  }
+}
+
+/** Hosts differ in their first label, addresses at their end. */
+function fitted(server: string, letters: number): string {
+  const label = server.replace(/^([a-z][^.]*)\..*/i, '$1');
+  const fitting = [`server ${server}`, server, label].find(({ length }) => length <= letters);
+  return fitting ?? `…${label.slice(1 - letters)}`;
+}

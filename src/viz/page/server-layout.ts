@@ -1,0 +1,83 @@
+/**
+ * A store on several servers as a table: a band for each server, across a column for each group.
+ * So a row is what dies together, and a column what votes together.
+ */
+import { groupsOf } from '../model/groups.js';
+import type { Servers } from '../model/servers.js';
+import {
+  type Area,
+  areFree,
+  type Band,
+  boxOf,
+  type ClusterLayout,
+  GAP,
+  ISLAND,
+  type Island,
+  type Place,
+  type Room,
+  rowIn,
+  STYLES,
+  type Style,
+} from './cluster-layout.js';
+
+/** At the left of a band: the server's name, and its port. */
+const HEAD = { min: 78, max: 150, share: 0.17 } as const;
+const BAND = { heightMax: 130, gap: 4 } as const;
+const PORT = { x: 38, radius: 10 } as const;
+const SWAY_MAX = 45;
+
+interface Cell extends Area {
+  readonly names: readonly string[];
+  /** To which side one that is alone stands: links along a straight line would hide each other. */
+  readonly side: number;
+}
+
+export function layoutServers(
+  { actors, endpoints }: Readonly<Record<'actors' | 'endpoints', readonly string[]>>,
+  servers: Pick<Servers, 'names' | 'homeOf'>,
+  room: Room,
+): ClusterLayout {
+  const groups = groupsOf(actors);
+  const left = GAP + Math.min(HEAD.max, Math.max(HEAD.min, HEAD.share * room.width));
+  const column = (room.width - left - GAP) / groups.size;
+  const frame = ISLAND.head + BAND.gap + ISLAND.foot;
+  const row = Math.min(BAND.heightMax, (room.height - GAP - frame) / servers.names.length);
+  const height = frame + row * servers.names.length;
+  const y = (room.height - height + GAP) / 2 - 1;
+  const islands = [...groups].map(([prefix, names], at): Island => {
+    return { prefix, names, x: left + at * column, y, width: column - GAP, height };
+  });
+  const bands = servers.names.map((server, at): Band => {
+    const top = y + ISLAND.head + BAND.gap + at * row;
+    return { server, x: GAP, y: top, width: room.width - 2 * GAP, height: row - BAND.gap };
+  });
+  const cells = bands.flatMap((band, at) =>
+    islands.map(({ x, width, names: all }): Cell => {
+      const names = all.filter((name) => servers.homeOf(name) === band.server);
+      return { ...band, x, width, names, side: at % 2 === 0 ? -1 : 1 };
+    }),
+  );
+  const fits = (style: Style) => cells.every((cell) => areFree(standIn(cell, style), cell));
+  const style = STYLES.find(fits) ?? (STYLES.at(-1) as Style);
+  const places = new Map<string, Place>();
+  for (const cell of cells) {
+    const found = standIn(cell, style);
+    for (const [at, name] of cell.names.entries()) places.set(name, found[at] as Place);
+  }
+  for (const name of endpoints) {
+    const band = bands.find(({ server }) => server === servers.homeOf(name));
+    if (band === undefined) continue;
+    const bottom = band.y + band.height - PORT.radius - BAND.gap;
+    places.set(name, { x: band.x + PORT.x, y: bottom, radius: PORT.radius, lines: 1 });
+  }
+  return { ...room, places, islands, bands };
+}
+
+function standIn(cell: Cell, style: Style): readonly Place[] {
+  const places = rowIn(cell, cell.names.length, style);
+  if (places.length !== 1) return places;
+  return places.map((place) => {
+    const sway = Math.min(SWAY_MAX, Math.max(0, (cell.width - boxOf(place).width - GAP) / 2));
+    return { ...place, x: place.x + cell.side * sway };
+  });
+}
