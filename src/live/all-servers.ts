@@ -11,6 +11,7 @@ import { serverAddress } from '../router/server-address.js';
 import type { Fleet, ServerReport } from '../shards/fleet.js';
 import type { SimAction } from '../sim/actions.js';
 import { batchOf, firstMessageOf, type Interest, type UnplacedEvent } from '../trace/event-ring.js';
+import { REAL_LINKS } from '../viz/live/protocol.js';
 import {
   decodeFeed,
   encodeFeed,
@@ -25,8 +26,6 @@ export const LATE_MICROS = 150_000;
 const ANSWER_MS = { events: 2_000, do: 30_000 } as const;
 /** An estimate of a clock gets so much worse between two answers: clocks drift. */
 const AGEING_MICROS = 5;
-const REAL_LINKS =
-  'Links between servers are those of the real network: kill or freeze a replica instead.';
 
 /** What is heard of a server without a break. */
 interface Stream {

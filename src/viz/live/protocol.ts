@@ -14,6 +14,10 @@ export const WORD_BYTES_MAX = 64 * 1024;
 const DEPTH_MAX = 8;
 const TEXT_CHARS_MAX = 16_384;
 
+/** Why nothing is done to links where there are several servers. */
+export const REAL_LINKS =
+  'Links between servers are those of the real network: kill or freeze a replica instead.';
+
 export interface Hello {
   readonly type: 'hello';
   readonly title: string;

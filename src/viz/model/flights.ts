@@ -42,6 +42,8 @@ export class Flights {
   #all: Flight[] = [];
   /** By number, those that have not ended. */
   readonly #open = new Map<number, Flight[]>();
+  /** By number, ends that were heard of first: the sender's thread told late. */
+  readonly #early = new Map<number, Exclude<MessageEvent, { type: 'send' }>>();
   #longestMicros = LOSS_SHOWN_MICROS;
 
   get all(): readonly Flight[] {
@@ -144,6 +146,7 @@ export class Flights {
   truncate(length: number): void {
     this.#all = this.#all.filter(({ sentPosition }) => sentPosition <= length);
     this.#open.clear();
+    this.#early.clear();
     for (const flight of this.#all) {
       if (flight.endPosition <= length) continue;
       flight.endPosition = Number.POSITIVE_INFINITY;
@@ -189,6 +192,8 @@ export class Flights {
     };
     this.#all.push(flight);
     this.#openOf(flight.message).push(flight);
+    const end = this.#early.get(flight.message);
+    if (end !== undefined) this.#ended({ ...end, at }, position);
     return flight;
   }
 
@@ -197,7 +202,11 @@ export class Flights {
     const arrived = copies.findIndex(({ arrivesAt }) => arrivesAt === event.at);
     const [flight] = copies.splice(Math.max(0, arrived), 1);
     if (copies.length === 0) this.#open.delete(event.message);
-    if (flight === undefined) return;
+    if (flight === undefined) {
+      if (this.#early.size >= LOOKED_AT_MAX) this.#early.clear();
+      this.#early.set(event.message, event);
+      return;
+    }
     flight.endPosition = position;
     flight.end = event.type === 'drop' ? event.reason : 'delivered';
     flight.arrivesAt ??= event.at;

@@ -7,6 +7,7 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
 import type { TraceEvent, TraceHeader } from '../../trace/record.js';
 import { OperationLog } from '../live/operation-log.js';
+import { REAL_LINKS } from '../live/protocol.js';
 import { type Flight, isLostAtOnce } from './flights.js';
 import { type ActionType, Playback } from './playback.js';
 
@@ -20,6 +21,7 @@ const SHOWN_MS = 350;
 const USED_MS = 1_500;
 /** There are few of these, and they matter. */
 const ALWAYS_SHOWN = /Vote|TimeoutNow|Snapshot/;
+const OF_LINKS: readonly ActionType[] = ['cut', 'mend', 'slow', 'lose', 'partition', 'heal'];
 
 /** How things are done in a running system. */
 export interface LiveLine {
@@ -134,7 +136,8 @@ export class LivePlayer extends Playback {
     const { line } = this.#options;
     if (line === undefined) return 'This is a trace of worker threads: it can only be looked at.';
     if (action === 'jump') return 'The clock of a running system is not ours to set.';
-    return line.refusal;
+    const isReal = this.recording.servers.names.length > 0 && OF_LINKS.includes(action);
+    return line.refusal ?? (isReal ? REAL_LINKS : undefined);
   }
 
   /** It is done now, whatever moment is shown. */
