@@ -187,7 +187,9 @@ export const throughput: Benchmark = {
       rows.push(...(await measureKv('kv', kvClerks(), context)));
       rows.push(...(await measureKv('kv, endpoints', kvClerks({ ownEndpoint: true }), context)));
     }
-    if (context.option('port') !== 0) rows.push(...(await measurePort(context)));
+    // Ports are new processes in each run, with a warm-up of their own.
+    const hasPort = context.option('port') !== 0 && context.run > 0;
+    if (hasPort) rows.push(...(await measurePort(context)));
     return rows;
   },
 };
