@@ -7,8 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { bundleMutants } from './bundle.js';
-import type { Failure, Run, Watched } from './judging.js';
+import type { Failure, Run, Verdict, Watched } from './judging.js';
 import type { Mutant } from './mutant.js';
+import { type Conduct, conductAfter, partiesOf, UNKNOWN } from './parties.js';
 import { runsFor, scenariosFor } from './plans.js';
 import { JudgeThread, Lost } from './pool.js';
 import type { Result } from './report.js';
@@ -30,8 +31,8 @@ export interface CampaignOptions {
   readonly begun: ReadonlyMap<string, Result>;
 }
 
-/** So many run a seed in one go, after it has run once as it is. */
-const TOGETHER_MAX = 40;
+/** So many runs of a seed in one go, after it has run once as it is. */
+const TOGETHER_MAX = 25;
 
 /** What is known of a mutant so far. */
 interface Suspect {
@@ -43,6 +44,7 @@ interface Suspect {
   runs: number;
   reached: number;
   differed: number;
+  conduct: Conduct;
   isOver: boolean;
 }
 
@@ -91,12 +93,12 @@ export class Campaign {
   }
 
   #suspect(mutant: Mutant, number: number): Suspect {
-    const { runs = 0, reached = 0, differed = 0 } = this.#options.begun.get(mutant.id) ?? {};
-    return { mutant, number, from: runs, runs, reached, differed, isOver: false };
+    const { runs = 0, reached = 0, differed = 0, conduct = UNKNOWN } = this.#options.begun.get(mutant.id) ?? {};
+    return { mutant, number, from: runs, runs, reached, differed, conduct, isOver: false };
   }
 
   async #bundle(folder: string, mutants: readonly Mutant[]): Promise<WorkerData> {
-    const { root, durationMicros } = this.#options;
+    const { root } = this.#options;
     const numbers = new Map(mutants.map((mutant, at) => [mutant, at + 1]));
     const numberOf = (mutant: Mutant): number => numbers.get(mutant) as number;
     const write = async (mode: 'choose' | 'watch'): Promise<string> => {
@@ -105,18 +107,22 @@ export class Campaign {
       return pathToFileURL(file).href;
     };
     const [chooser, watcher] = [await write('choose'), await write('watch')];
-    return { chooser, watcher, durationMicros, chosen: 0 };
+    return { chooser, watcher, chosen: 0 };
   }
 
   #groupOf({ file }: Mutant): Group {
     const key = scenariosFor(file).join();
     let group = this.#groups.get(key);
     if (group === undefined) {
-      const runs = runsFor(file, this.#options.seeds);
+      const runs = this.#runsFor(file);
       group = { runs, suspects: [], next: 0, waiting: [], spentMs: 0 };
       this.#groups.set(key, group);
     }
     return group;
+  }
+
+  #runsFor(file: string): readonly Run[] {
+    return runsFor(file, this.#options.seeds, this.#options.durationMicros);
   }
 
   /** The seeds that have caught them before, each with all of its own. */
@@ -125,11 +131,11 @@ export class Campaign {
     for (const suspect of group.suspects) {
       const caught = this.#options.known.get(suspect.mutant.id)?.caught;
       if (caught === undefined) continue;
-      const { scenario, seed } = caught;
+      const { scenario, seed, durationMicros } = caught;
       const task = tasks.get(`${scenario} ${seed}`);
       if (task !== undefined) task.suspects.push(suspect);
       else {
-        const run = { scenario, seed };
+        const run = { scenario, seed, durationMicros };
         tasks.set(`${scenario} ${seed}`, { group, run, suspects: [suspect] });
       }
     }
@@ -173,8 +179,10 @@ export class Campaign {
       const at = group.next++;
       const run = group.runs[at] as Run;
       const suspects = group.suspects.filter((it) => !it.isOver && it.from <= at);
-      while (suspects.length > 0) {
-        group.waiting.push({ group, run, suspects: suspects.splice(0, TOGETHER_MAX) });
+      const parties = [...partiesOf(suspects)];
+      while (parties.length > 0) {
+        const some = new Set(parties.splice(0, TOGETHER_MAX).flat());
+        group.waiting.push({ group, run, suspects: suspects.filter((it) => some.has(it.number)) });
       }
     }
     // Nobody has this seed before him: all have gone further in an earlier campaign.
@@ -182,26 +190,31 @@ export class Campaign {
   }
 
   /** Whether the thread can go on. */
-  async #judge(thread: JudgeThread, { run, suspects }: Task): Promise<boolean> {
+  async #judge(thread: JudgeThread, { group, run, suspects }: Task): Promise<boolean> {
     const open = suspects.filter((it) => !it.isOver);
     if (open.length === 0) return true;
-    const byNumber = new Map(open.map((it) => [it.number, it]));
+    const hear = (verdict: Verdict): void => {
+      const { party, failure } = verdict;
+      for (const it of open.filter(({ number }) => party.includes(number))) {
+        it.conduct = conductAfter(it.conduct, verdict);
+        if (failure !== undefined && party.length === 1) this.#end(it, { ...run, ...failure });
+      }
+    };
     try {
-      const outcome = await thread.judge({ run, mutants: [...byNumber.keys()] });
+      const outcome = await thread.judge({ run, parties: partiesOf(open) });
       if (outcome.isUnclean) return this.#again(run, open);
       if (outcome.spoilt !== undefined) this.#options.onSpoilt(run, outcome.spoilt);
       for (const it of open) note(it, outcome);
-      for (const [number, failure] of outcome.caught) {
-        this.#end(byNumber.get(number) as Suspect, { ...run, ...failure });
-      }
+      outcome.verdicts.forEach(hear);
       return true;
     } catch (error) {
-      if (!(error instanceof Lost)) throw error;
-      const suspect = byNumber.get(error.mutant);
-      if (suspect === undefined) throw error;
-      note(suspect, { reached: [suspect.number], differed: [suspect.number] });
-      this.#end(suspect, { ...run, invariant: 'lost', detail: error.message });
-      return this.#again(run, open);
+      if (!(error instanceof Lost) || error.party.length === 0) throw error;
+      const { party, message: detail } = error;
+      const only = open.find(({ number }) => party.length === 1 && number === party[0]);
+      if (only !== undefined) note(only, { reached: party, differed: party });
+      hear({ party, failure: { invariant: 'lost', detail }, isSame: false });
+      group.waiting.unshift({ group, run, suspects: open });
+      return false;
     }
   }
 
@@ -226,21 +239,22 @@ export class Campaign {
   /** Chosen before anything is loaded. */
   async #judgeAlone(suspect: Suspect, data: WorkerData): Promise<void> {
     const { number, mutant } = suspect;
+    if (this.#options.signal.aborted) return this.#end(suspect);
     const thread = new JudgeThread({ ...data, chosen: number });
     let run: Run | undefined;
     try {
       await thread.loaded();
-      for (run of runsFor(mutant.file, this.#options.seeds).slice(suspect.from)) {
+      for (run of this.#runsFor(mutant.file).slice(suspect.from)) {
         if (this.#options.signal.aborted) break;
-        const outcome = await thread.judge({ run, mutants: [number] });
+        const outcome = await thread.judge({ run, parties: [[number]] });
         note(suspect, outcome);
-        const [caught] = outcome.caught;
-        if (caught !== undefined) return this.#end(suspect, { ...run, ...caught[1] });
+        const failure = outcome.verdicts[0]?.failure;
+        if (failure !== undefined) return this.#end(suspect, { ...run, ...failure });
       }
       this.#end(suspect);
     } catch (error) {
       if (!(error instanceof Lost)) throw error;
-      const at = run ?? { scenario: 'none', seed: 0 };
+      const at = run ?? { scenario: 'none', seed: 0, durationMicros: 0 };
       const invariant = run === undefined ? 'at load' : 'lost';
       this.#end(suspect, { ...at, invariant, detail: error.message });
     } finally {
@@ -251,14 +265,14 @@ export class Campaign {
   #end(suspect: Suspect, caught?: Run & Failure): void {
     if (suspect.isOver) return;
     suspect.isOver = true;
-    const { mutant, reached, differed } = suspect;
+    const { mutant, reached, differed, conduct } = suspect;
     // Its turn had not come when the time was over.
     if (suspect.runs === 0 && caught === undefined) return;
     const known = this.#options.known.get(mutant.id);
     // It took so many seeds to find the one that was tried first now.
     const isKnown = caught !== undefined && isSameRun(caught, known?.caught);
     const runs = isKnown ? (known?.runs ?? suspect.runs) : suspect.runs;
-    this.#options.onResult({ mutant, runs, reached, differed, ...(caught && { caught }) });
+    this.#options.onResult({ mutant, runs, reached, differed, conduct, ...(caught && { caught }) });
   }
 }
 

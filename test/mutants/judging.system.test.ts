@@ -30,11 +30,13 @@ test('mutants: who judges has the right functions, so half a quorum is caught', 
   const bundles = { chooser: await load('choose'), watcher: await load('watch') };
   const found = new Map<number, string>();
   for (let seed = 1; seed <= 20 && found.size === 0; seed++) {
-    const run = { scenario: 'raft', seed };
-    const outcome = judge(bundles, { run, mutants: [1, 2] }, { durationMicros: 3_000_000 });
+    const run = { scenario: 'raft', seed, durationMicros: 3_000_000 };
+    const outcome = judge(bundles, { run, parties: [[1, 2]] });
     t.notOk(outcome.isUnclean);
-    for (const [mutant, { invariant }] of outcome.caught) found.set(mutant, invariant);
+    for (const { party, failure } of outcome.verdicts) {
+      if (failure !== undefined) for (const mutant of party) found.set(mutant, failure.invariant);
+    }
   }
   t.match(found.get(1), /^raft\.S\d+$/);
-  t.notOk(found.has(2));
+  t.notOk(found.has(2), 'who only shared its run is not');
 });

@@ -2,6 +2,9 @@
  * One seed of the simulator with many mutants. First it runs as it is, and each place that a mutant
  * changes tells whether that one would have come to something else there. Only those that would
  * have run the seed again, chosen: with all others it would be the same run.
+ *
+ * Most of the time would go to those that survive seed after seed, so these share a run. Where it
+ * fails, its halves run, and theirs: a mutant is caught only by a run that it has for itself.
  */
 import { crc32 } from 'node:zlib';
 import type { SimulateOptions, SimulationResult } from '../../src/sim/simulate.js';
@@ -9,8 +12,8 @@ import type { SimulateOptions, SimulationResult } from '../../src/sim/simulate.j
 /** What `bundleMutants` exports. */
 export interface Bundle {
   simulate(options: SimulateOptions): SimulationResult;
-  /** From now on this mutant runs; 0: none. */
-  choose(mutant: number): void;
+  /** From now on these mutants run. */
+  choose(mutants: readonly number[], loopsMax?: number): void;
   /** In a bundle that watches: which were reached, and which would have come to something else. */
   watched(): Watched;
 }
@@ -29,6 +32,23 @@ export interface Bundles {
 export interface Run {
   readonly scenario: string;
   readonly seed: number;
+  /** How long the faults last. */
+  readonly durationMicros: number;
+}
+
+export interface Task {
+  readonly run: Run;
+  /** Mutants by number; those of one list share a run. */
+  readonly parties: readonly (readonly number[])[];
+}
+
+/** What came of a run with these mutants. */
+export interface Verdict {
+  readonly party: readonly number[];
+  /** With several: neither half of them fails without the other. */
+  readonly failure?: Failure | undefined;
+  /** The run was the same as without them, to its last message. */
+  readonly isSame: boolean;
 }
 
 export interface Failure {
@@ -37,52 +57,49 @@ export interface Failure {
 }
 
 export interface Outcome extends Watched {
-  /** By number. */
-  readonly caught: readonly (readonly [mutant: number, failure: Failure])[];
+  readonly verdicts: readonly Verdict[];
   /** The seed fails without any change: it says nothing of a mutant. */
   readonly spoilt?: Failure;
   /** A mutant has left something behind: nothing of this can be trusted. */
   readonly isUnclean: boolean;
 }
 
-export interface JudgeOptions {
-  /** How long the faults last. */
-  readonly durationMicros: number;
-  /** Called before a mutant runs. */
-  readonly onMutant?: (mutant: number) => void;
-}
-
 /** A run that needs so many times the events of the right one will never end. */
-const TIMES_MAX = 30;
-const EVENTS_MIN = 200_000;
+const TIMES_MAX = 10;
+const EVENTS_MIN = 100_000;
+const LOOPS_PER_EVENT = 100;
 
+/** `onParty` is called before those mutants run. */
 export function judge(
   { chooser, watcher }: Bundles,
-  { run, mutants }: { readonly run: Run; readonly mutants: readonly number[] },
-  { durationMicros, onMutant }: JudgeOptions,
+  { run, parties }: Task,
+  onParty?: (party: readonly number[]) => void,
 ): Outcome {
-  const usual = runWith(watcher, 0, run, { durationMicros });
+  const usual = runWith(watcher, [], run);
   const watched = watcher.watched();
   if (usual.failure !== undefined) {
-    return { ...watched, caught: [], spoilt: usual.failure, isUnclean: false };
+    return { ...watched, verdicts: [], spoilt: usual.failure, isUnclean: false };
   }
   const differed = new Set(watched.differed);
   const eventsMax = Math.max(EVENTS_MIN, TIMES_MAX * usual.steps);
-  const caught: [number, Failure][] = [];
-  for (const mutant of mutants) {
-    if (!differed.has(mutant)) continue;
-    onMutant?.(mutant);
-    const { failure } = runWith(chooser, mutant, run, { durationMicros, eventsMax });
-    if (failure !== undefined) caught.push([mutant, failure]);
-  }
+  const verdictsOn = (party: readonly number[]): readonly Verdict[] => {
+    if (party.length === 0) return [];
+    onParty?.(party);
+    const { failure, traceHash } = runWith(chooser, party, run, eventsMax);
+    const own = { party, failure, isSame: traceHash === usual.traceHash };
+    if (failure === undefined || party.length === 1) return [own];
+    const half = party.length >> 1;
+    const parts = [party.slice(0, half), party.slice(half)].flatMap(verdictsOn);
+    return parts.some(hasFailed) ? parts : [own];
+  };
+  const verdicts = parties.flatMap((party) => verdictsOn(party.filter((it) => differed.has(it))));
   const isUnclean =
-    caught.length > 0 && runWith(chooser, 0, run, { durationMicros }).traceHash !== usual.traceHash;
-  return { ...watched, caught, isUnclean };
+    verdicts.some(hasFailed) && runWith(chooser, [], run).traceHash !== usual.traceHash;
+  return { ...watched, verdicts, isUnclean };
 }
 
-interface RunLimits {
-  readonly durationMicros: number;
-  readonly eventsMax?: number;
+function hasFailed({ failure }: Verdict): boolean {
+  return failure !== undefined;
 }
 
 export interface RunResult {
@@ -91,12 +108,11 @@ export interface RunResult {
   readonly steps: number;
 }
 
-export function runWith(bundle: Bundle, mutant: number, run: Run, limits: RunLimits): RunResult {
-  const { durationMicros, eventsMax } = limits;
-  bundle.choose(mutant);
+export function runWith(bundle: Bundle, party: readonly number[], run: Run, eventsMax?: number): RunResult {
+  bundle.choose(party, eventsMax === undefined ? undefined : LOOPS_PER_EVENT * eventsMax);
   try {
     const watchdogs = eventsMax === undefined ? {} : { events: eventsMax };
-    const result = bundle.simulate({ ...run, durationMicros, crc: crc32, watchdogs });
+    const result = bundle.simulate({ ...run, crc: crc32, watchdogs });
     const { violations, traceHash, steps } = result;
     const [first] = violations;
     if (first === undefined) return { traceHash, steps };

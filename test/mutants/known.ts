@@ -14,6 +14,9 @@ import { changedFiles, readSources } from './sources.js';
 const TOOL = fileURLToPath(new URL('.', import.meta.url));
 const KEPT = fileURLToPath(new URL('../../mutants.json', import.meta.url));
 
+/** The files of this tool that decide which mutants there are. */
+const FINDERS = ['{find,mutant,purity,sources}.js', 'rules/*.js'];
+
 interface Kept {
   readonly hash: string;
   readonly mutants: readonly Mutant[];
@@ -21,7 +24,7 @@ interface Kept {
 
 export function knownMutants(root: string): readonly Mutant[] {
   const hash = createHash('sha256');
-  for (const name of globSync('**/*.js', { cwd: TOOL }).sort()) hash.update(read(TOOL, name));
+  for (const name of globSync(FINDERS, { cwd: TOOL }).sort()) hash.update(read(TOOL, name));
   for (const name of changedFiles(root)) hash.update(name).update(read(root, name));
   const now = hash.digest('hex');
   if (existsSync(KEPT)) {

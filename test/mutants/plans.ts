@@ -8,7 +8,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   // Only there snapshots are so large that they are files.
   [/^actors\/raft\/snapshot-store/, ['raft', 'raft', 'kv']],
   [/^actors\/raft\//, ['raft', 'kv']],
-  [/^machines\/mapreduce\//, ['mapreduce', 'mapreduce-replicated']],
+  [/^machines\/mapreduce\//, ['mapreduce', 'mapreduce', 'mapreduce', 'mapreduce-replicated']],
   [/^machines\/pipeline\//, ['pipeline']],
   [/^machines\/shards\//, ['shards']],
   [/^actors\/shards\//, ['shards']],
@@ -23,13 +23,21 @@ export function scenariosFor(file: string): readonly string[] {
 }
 
 /** So many seeds in all; those of each scenario begin with 1. */
-export function runsFor(file: string, seeds: number): readonly Run[] {
+export function runsFor(file: string, seeds: number, micros: number): readonly Run[] {
   const scenarios = scenariosFor(file);
   const next = new Map<string, number>();
   return Array.from({ length: seeds }, (_, at) => {
     const scenario = scenarios[at % scenarios.length] as string;
     const seed = (next.get(scenario) ?? 0) + 1;
     next.set(scenario, seed);
-    return { scenario, seed };
+    return { scenario, seed, durationMicros: Math.round(micros * shareOf(scenario, seed)) };
   });
+}
+
+/** How long the faults last there, as a share of the usual time. */
+function shareOf(scenario: string, seed: number): number {
+  // Most mutants fail in any run at all.
+  if (seed <= 2) return 1 / 5;
+  // Their time-outs are seconds, and their seeds cheap.
+  return scenario === 'mapreduce' || scenario === 'pipeline' ? 6 : 1;
 }

@@ -1,24 +1,24 @@
 /** The main thread's side of a thread that runs seeds with mutants. */
 import { Worker } from 'node:worker_threads';
-import type { Outcome, Watched } from './judging.js';
-import type { Said, Task, WorkerData } from './worker.js';
+import type { Outcome, Task, Watched } from './judging.js';
+import type { Said, WorkerData } from './worker.js';
 
 /**
  * What hangs where no loop is counted is given up then, as the last resort: a seed takes less than
  * a second. Processor time of all threads: a busy machine may take as long as it likes.
  */
-const SILENT_CPU_MICROS = 180_000_000;
+const SILENT_CPU_MICROS = 30_000_000;
 const LOOK_MS = 10_000;
 const HEAP_MB = 1500;
 
 /** The thread has died of a mutant, or hangs. */
 export class Lost extends Error {
-  /** Which one ran; 0: none, the thread was not even loaded. */
-  readonly mutant: number;
+  /** Those that ran; none: the thread was not even loaded. */
+  readonly party: readonly number[];
 
-  constructor(mutant: number, reason: string) {
+  constructor(party: readonly number[], reason: string) {
     super(reason);
-    this.mutant = mutant;
+    this.party = party;
   }
 }
 
@@ -26,7 +26,7 @@ export class JudgeThread {
   readonly #worker: Worker;
   readonly #waiting: Said[] = [];
   #wake: () => void = () => {};
-  #mutant = 0;
+  #party: readonly number[] = [];
   #end: string | undefined;
 
   constructor(data: WorkerData) {
@@ -51,12 +51,12 @@ export class JudgeThread {
 
   /** Rejects with `Lost`: the thread is of no use any more. */
   async judge(task: Task): Promise<Outcome> {
-    this.#mutant = 0;
+    this.#party = [];
     this.#worker.postMessage(task);
     for (;;) {
       const said = await this.#next();
       if (said.type === 'outcome') return said.outcome;
-      if (said.type === 'mutant') this.#mutant = said.mutant;
+      if (said.type === 'party') this.#party = said.party;
     }
   }
 
@@ -72,7 +72,7 @@ export class JudgeThread {
 
   async #next(): Promise<Said> {
     while (this.#waiting.length === 0) {
-      if (this.#end !== undefined) throw new Lost(this.#mutant, this.#end);
+      if (this.#end !== undefined) throw new Lost(this.#party, this.#end);
       await this.#news();
     }
     return this.#waiting.shift() as Said;

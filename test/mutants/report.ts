@@ -1,6 +1,7 @@
 /** What is told of each mutant, and of all together. */
 import type { Failure, Run } from './judging.js';
 import type { Mutant } from './mutant.js';
+import type { Conduct } from './parties.js';
 
 export interface Result {
   readonly mutant: Mutant;
@@ -12,6 +13,7 @@ export interface Result {
   readonly runs: number;
   readonly reached: number;
   readonly differed: number;
+  readonly conduct?: Conduct;
 }
 
 export interface Totals {

@@ -20,8 +20,6 @@ import type { Mutant } from './mutant.js';
 import { lineOf, type Result, reportOf } from './report.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-/** The seeds that have caught mutants, so that nobody looks for them again. */
-const KNOWN = `${ROOT}test/mutants/seeds.json`;
 
 const HELP = `npm run mutants -- [options]
   --count N        so many mutants, drawn by the seed (100)
@@ -30,13 +28,12 @@ const HELP = `npm run mutants -- [options]
   --rule TEXT      mutants of the rules whose name contains this
   --mutant ID,ID   these, explained or not
   --seeds K        seeds of the simulator for each, until one catches it (400)
-  --duration S     simulated seconds with faults in each seed (5)
+  --duration S     simulated seconds with faults in most seeds (5)
   --minutes M      after that, or when it is interrupted, it tells what it knows (no limit)
   --jobs N         threads (one for each processor)
   --json FILE      keeps the results there, after each mutant
   --resume         goes on where that file ends: no seed runs a mutant again
   --known FILE     results of an earlier run: the seed that caught a mutant there comes first
-                   (test/mutants/seeds.json)
   --list           only names the mutants
   --verbose        a line for each mutant, also for those that are caught
 `;
@@ -54,7 +51,7 @@ const { values } = parseArgs({
     jobs: { type: 'string', default: `${availableParallelism()}` },
     json: { type: 'string' },
     resume: { type: 'boolean', default: false },
-    known: { type: 'string', default: KNOWN },
+    known: { type: 'string' },
     list: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },

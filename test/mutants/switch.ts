@@ -4,38 +4,50 @@
 export const SWITCH = 'mutant-switch';
 
 /** Far more than any run of a seed needs. */
-const LOOPS_MAX = 200_000_000;
+const LOOPS_MAX = 50_000_000;
+/** More than there are mutants. */
+const NUMBERS = 1 << 16;
 
 export const SWITCH_TEXT = `
 import { workerData } from 'node:worker_threads';
-export let $chosen = workerData?.chosen ?? 0;
+export const $chosen = new Uint8Array(${NUMBERS});
+$chosen[workerData?.chosen ?? 0] = 1;
 let loops = 0;
+let loopsMax = ${LOOPS_MAX};
 export function $loop() {
-  if (++loops > ${LOOPS_MAX}) throw new Error('a loop without an end');
+  if (++loops > loopsMax) throw new Error('a loop without an end');
   return false;
 }
 
-/** The mutants that are watched, by number. */
-const reached = new Set();
-const differed = new Set();
-export function $reach(mutant) { reached.add(mutant); differed.add(mutant); }
+/** By the number of a mutant that is watched. */
+const seen = new Uint8Array(${NUMBERS});
+const REACHED = 1;
+const DIFFERED = 2;
+export function $reach(mutant) { seen[mutant] = DIFFERED; }
 /** Whether it would have come to another value; returns the right one. */
 export function $watch(mutant, other, value) {
-  if (differed.has(mutant)) return value;
-  reached.add(mutant);
+  if (seen[mutant] === DIFFERED) return value;
   try {
-    if (!Object.is(other(), value)) differed.add(mutant);
+    seen[mutant] = Object.is(other(), value) ? seen[mutant] || REACHED : DIFFERED;
   } catch {
-    differed.add(mutant);
+    seen[mutant] = DIFFERED;
   }
   return value;
 }
 
-export function choose(mutant) {
-  $chosen = mutant;
+export function choose(mutants, most = ${LOOPS_MAX}) {
+  $chosen.fill(0);
+  for (const mutant of mutants) $chosen[mutant] = 1;
   loops = 0;
-  reached.clear();
-  differed.clear();
+  loopsMax = most;
+  seen.fill(0);
 }
-export function watched() { return { reached: [...reached], differed: [...differed] }; }
+export function watched() {
+  const [reached, differed] = [[], []];
+  seen.forEach((it, mutant) => {
+    if (it >= REACHED) reached.push(mutant);
+    if (it === DIFFERED) differed.push(mutant);
+  });
+  return { reached, differed };
+}
 `;
