@@ -13,6 +13,7 @@ import type { EventOf, Micros, RaftEvent } from './messages.js';
 import { askEarlyReads, askNextRound, confirmRounds } from './reads.js';
 import {
   progressOf,
+  renewTransfers,
   replicateAll,
   replicateTo,
   startRound,
@@ -114,6 +115,7 @@ export function beat(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): 
     context,
     (next) => reviewTransfer(next, now),
     (next) => reviewChange(next, now),
+    (next) => renewTransfers(next, now),
     (next) => startRound(beginRace(next), now, 'beat'),
     (next) => [next, [heartbeatTimer(next)]],
     confirmRounds,

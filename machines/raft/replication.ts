@@ -19,9 +19,12 @@ import {
   type Result,
   withLeader,
 } from './state.js';
+import { shortestTimeout } from './timing.js';
 
 /** Rounds that are remembered while no quorum answers; a lease needs no more. */
 const ROUNDS_MAX = 64;
+/** No old snapshot is kept for a follower that has been silent for so many time-outs. */
+const SILENT_TIMEOUTS = 20;
 
 /**
  * Why something is sent: there may be news; or a round needs an answer from everybody; or it is
@@ -221,6 +224,23 @@ function beginTransfer(context: RaftContext, to: NodeId, progress: Progress): Se
   const transfer = { lastIndex: context.log.snapshot.index, offset: 0 };
   const next: Progress = changeProgress(progress, { mode: 'snapshot', isPaused: false, transfer });
   return [next, [sendChunk(context, to, transfer)]];
+}
+
+/**
+ * Who has long been silent may be gone for good, and its snapshot would fill the leader's memory or
+ * disk for ever. It is offered the latest one, which it needs anyway should it come back (L12).
+ */
+export function renewTransfers(context: RaftContext, now: Micros): Result {
+  const lastIndex = context.log.snapshot.index;
+  const effects: RaftEffect[] = [];
+  let next = context;
+  for (const [to, it] of leaderOf(context).progress) {
+    if (it.transfer === null || it.transfer.lastIndex === lastIndex) continue;
+    if (now - it.heardAt < SILENT_TIMEOUTS * shortestTimeout(context, now)) continue;
+    next = withProgress(next, to, changeProgress(it, { transfer: { lastIndex, offset: 0 } }));
+    effects.push({ type: 'releaseSnapshot', to });
+  }
+  return [next, effects];
 }
 
 export function sendChunk(

@@ -109,6 +109,14 @@ test('raft: seed 6960, two snapshots are finished before the node hears of the f
   t.end();
 });
 
+test('raft: seed 67, no old snapshot is kept for a follower that is gone (L12)', (t) => {
+  const options = { scenario: 'raft', seed: 67, durationMicros: 2_000_000 };
+  t.same(simulate(options).violations, []);
+  const bug = 'F14-snapshot-kept-for-the-dead';
+  t.match(simulate({ ...options, bug }).violations, [{ invariant: 'raft.L12' }]);
+  t.end();
+});
+
 test('raft: who leads again is not confirmed by answers to its earlier term (S16, H3)', (t) => {
   // A follower's refusal bore the round of the old message, and the new term: a leader that had
   // slept through its deposition answered a read at once.

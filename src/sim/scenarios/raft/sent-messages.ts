@@ -132,6 +132,7 @@ export class SentMessages {
     const context = this.#oracle.contextOf(name);
     if (offset > 0 || context?.currentTerm !== term) return;
     const { committed } = this.#oracle;
+    if (this.#oracle.of(name).judge.isRenewed(to, lastIndex)) this.#transfers.forget(name, to);
     const wrong = this.#transfers.begun(context, { to, lastIndex, committed });
     if (wrong !== undefined) this.#oracle.fail('L5', wrong);
   }

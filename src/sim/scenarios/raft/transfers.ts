@@ -31,6 +31,11 @@ interface Begun {
 export class Transfers {
   readonly #latest = new Map<string, Begun>();
 
+  /** The next one may begin although the last has not arrived. */
+  forget(from: string, to: string): void {
+    this.#latest.delete(`${from} ${to}`);
+  }
+
   /**
    * A leader has sent the beginning of its snapshot at `lastIndex`, perhaps once more. What is
    * wrong with that, or undefined. One that has left office meanwhile is not judged.

@@ -24,7 +24,7 @@ import {
 import { Outbox } from './outbox.js';
 import { checkLease, checkOwed, checkReads } from './reading.js';
 import { checkRace, checkReserve } from './reserve.js';
-import { checkBeat, checkReplicate, checkWaiting } from './sending.js';
+import { checkBeat, checkKept, checkReplicate, checkWaiting } from './sending.js';
 import { configurationOf, type JudgedStep } from './step.js';
 import { checkTerms } from './terms.js';
 import { checkTimers } from './timers.js';
@@ -84,6 +84,11 @@ export class StepJudge {
     return wrongEnd;
   }
 
+  /** Whether that follower is offered that snapshot because it has long been silent. */
+  isRenewed(to: string, lastIndex: number): boolean {
+    return this.#memory?.renewed.get(to) === lastIndex;
+  }
+
   /** A message leaves the node. */
   sent(to: string, message: RaftMessage): string | undefined {
     return this.#outbox.left(to, message);
@@ -132,7 +137,7 @@ function checkEvent(step: JudgedStep, memory: Memory): string | undefined {
       return checkAnswered(step, event);
     case 'heartbeatTimer':
       if (was.leader === null) return undefined;
-      return checkOffice(step, memory) ?? checkBeat(step);
+      return checkOffice(step, memory) ?? checkBeat(step) ?? checkKept(step, memory);
     case 'reserveTimer':
       return was.leader === null ? undefined : checkReserve(step, memory);
     default:

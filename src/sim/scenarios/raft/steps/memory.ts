@@ -54,6 +54,8 @@ export class Memory {
     reserve: undefined,
   };
   readonly followers = new Map<NodeId, Heard>();
+  /** The latest snapshot that a silent follower was offered in the place of an older one. */
+  readonly renewed = new Map<NodeId, Index>();
   readonly reads = new Map<unknown, OwedRead>();
   /** Whoever asked for a transfer, or a change of members, and has heard nothing yet. */
   readonly requests = new Set<unknown>();

@@ -8,7 +8,7 @@ import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { LeaderState, Progress, RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { bytesOf, type JudgedStep, progressIn, termOf } from './step.js';
+import { bytesOf, type JudgedStep, progressIn, shortestSilence, termOf } from './step.js';
 
 type Replicate = Extract<RaftEffect, { type: 'replicate' }>;
 
@@ -91,6 +91,22 @@ export function checkBeat({ is, effects }: JudgedStep): string | undefined {
       return (it.type === 'replicate' || it.type === 'sendSnapshot') && it.to === id;
     });
     if (!isTold) return `S40: ${id} gets no heartbeat`;
+  }
+  return undefined;
+}
+
+/** So many time-outs of silence, and a follower may be gone for good. */
+const SILENCES = 20;
+
+/** At a heartbeat: an old snapshot is kept for whoever still answers, and for nobody else. */
+export function checkKept({ was, is, now }: JudgedStep, memory: Memory): string | undefined {
+  for (const [id, { transfer }] of is.leader?.progress ?? []) {
+    if (transfer === null) continue;
+    const silence = now - (memory.followers.get(id)?.at ?? now);
+    if (silence < SILENCES * shortestSilence(was, now)) continue;
+    memory.renewed.set(id, transfer.lastIndex);
+    if (transfer.lastIndex === is.log.snapshot.index) continue;
+    return `L12: the snapshot at ${transfer.lastIndex} is kept for ${id}, silent for ${silence} µs`;
   }
   return undefined;
 }

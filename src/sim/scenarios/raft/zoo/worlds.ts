@@ -28,6 +28,26 @@ export const WORLD_BUGS: Zoo = {
       },
     },
   },
+  'F14-snapshot-kept-for-the-dead': {
+    what: 'a leader keeps an old snapshot for ever for a follower that never answers',
+    caughtBy: ['L12'],
+    reducers: {
+      beat: (c, e) => {
+        // To this beat everybody has just been heard.
+        const hopeful = inOffice(c, ({ progress }) => ({
+          progress: progress.map(([id, it]) => [id, { ...it, heardAt: e.now }] as const),
+        }));
+        const [next, effects] = right.beat(hopeful, e);
+        const before = new Map(c.leader?.progress);
+        const sober = inOffice(next, ({ progress }) => ({
+          progress: progress.map(([id, it]) => {
+            return [id, { ...it, heardAt: (before.get(id) ?? it).heardAt }] as const;
+          }),
+        }));
+        return [sober, effects];
+      },
+    },
+  },
   'F8-snapshot-of-two-leaders': {
     what: 'a new leader goes on with the snapshot where the one before has stopped',
     caughtBy: ['S41', 'S18', 'S28'],
