@@ -199,7 +199,8 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       this.#host.commit(this.#written);
     }
     const syncMicros = this.#host.syncMicros?.();
-    this.#advance([{ type: 'persisted', upTo, ...(syncMicros !== undefined && { syncMicros }) }]);
+    const type = 'persisted';
+    this.#advance([syncMicros === undefined ? { type, upTo } : { type, upTo, syncMicros }]);
   }
 
   #observe(

@@ -38,7 +38,7 @@ export function reducerFor<
   ): Lifted<C, E, F> {
     const accepts = new Set<string>(typeof types === 'string' ? [types] : types);
     return reduceAction((context: C, event: E) => {
-      if (!accepts.has(event.type) && !accepts.has('*')) {
+      if (event.type !== types && !accepts.has(event.type) && !accepts.has('*')) {
         throw new Error(`the reducer for ${[...accepts].join(', ')} was run by '${event.type}'`);
       }
       return reducer(context, event as Extract<E, { type: T }>);

@@ -80,9 +80,10 @@ export class SteadySteps {
     let { context } = state;
     let effects: unknown[] = [];
     for (const reduce of reducers) {
-      const [next, more] = reduce(context, event);
-      context = next;
-      if (more.length > 0) effects = effects.length === 0 ? [...more] : effects.concat(more);
+      const reduced = reduce(context, event);
+      const more = reduced[1];
+      context = reduced[0];
+      if (more.length > 0) effects = effects.length === 0 ? more.slice() : effects.concat(more);
     }
     const args = { context, event };
     for (const guard of always) if (guard(args)) return undefined;
@@ -177,7 +178,7 @@ export class SteadySteps {
  * The snapshot with another context. Field by field: `{ ...state }` takes ten times as long, and
  * gives each copy of a copy a shape of its own, which slows down all that reads it (V8 11.3).
  */
-function withContext<S extends SteadyState>(state: S, context: unknown): S {
+export function withContext<S extends SteadyState>(state: S, context: unknown): S {
   const snapshot = state as unknown as AnyMachineSnapshot;
   return {
     status: snapshot.status,

@@ -20,7 +20,7 @@ import {
   type SnapshotFrom,
 } from 'xstate';
 import { REDUCE } from './reducer.js';
-import { type SteadyState, SteadySteps } from './steady-step.js';
+import { type SteadyState, SteadySteps, withContext } from './steady-step.js';
 
 /** The state after an event and the effects that the machine asks for, in the order it asked. */
 export type Stepped<M extends AnyStateMachine> = readonly [
@@ -105,6 +105,22 @@ export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M>
       scope ??= scopeFor((state as { context: unknown }).context);
       return run((inert) => machine.transition(state as never, event as never, inert));
     },
+  };
+}
+
+/**
+ * For a chart that is kept as plain data: the snapshot of a state's name and a context. XState
+ * looks for the states of each name once.
+ */
+export function createResolver<M extends AnyStateMachine>(machine: M) {
+  const known = new Map<string, SteadyState>();
+  return (value: string, context: unknown): SnapshotFrom<M> => {
+    let state = known.get(value);
+    if (state === undefined) {
+      state = machine.resolveState({ value, context: {} }) as SteadyState;
+      known.set(value, state);
+    }
+    return withContext(state, context) as SnapshotFrom<M>;
   };
 }
 

@@ -39,7 +39,7 @@ class Inbox {
   readonly #logger: LoggerPort;
   readonly #events: RaftEvent[] = [];
   /** Where the latest answer of each follower stands among the events. */
-  readonly #answers = new Map<string, number>();
+  #answers: Map<string, number> | undefined;
   #proposals: Envelope[] = [];
   #proposalBytes = 0;
   readonly #reads: Caller[] = [];
@@ -51,8 +51,9 @@ class Inbox {
 
   take(input: Input): void {
     const { now } = this.#turn;
-    if (input.type === 'persisted') this.#events.push({ ...input, now });
-    else if (input.type === 'timer') this.#events.push(this.#timer(input.timer));
+    if (input.type === 'persisted') {
+      this.#events.push({ type: 'persisted', upTo: input.upTo, syncMicros: input.syncMicros ?? 0, now });
+    } else if (input.type === 'timer') this.#events.push(this.#timer(input.timer));
     else if (input.type === 'message') this.#takeMessage(input.envelope);
     else if (input.type === 'completed') {
       this.#events.push({ ...(input.event as SnapshotTaken), now });
@@ -101,6 +102,7 @@ class Inbox {
   }
 
   #pushAnswer(event: AppendResult): void {
+    this.#answers ??= new Map();
     const at = this.#answers.get(event.from);
     const before = at === undefined ? undefined : (this.#events[at] as AppendResult);
     if (at !== undefined && before?.isSuccess && event.isSuccess && before.term === event.term) {

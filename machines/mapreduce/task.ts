@@ -6,7 +6,7 @@
  */
 import { type SnapshotFrom, setup } from 'xstate';
 import { reducerFor } from '../reducer.js';
-import { createStepper } from '../step.js';
+import { createResolver, createStepper } from '../step.js';
 import type {
   AttemptFailure,
   AttemptId,
@@ -239,6 +239,7 @@ export interface TaskState {
 
 /** Holds nothing between steps: the scope that it reuses is inert (`machines/step.ts`). */
 const stepper = createStepper(taskMachine);
+const resolve = createResolver(taskMachine);
 
 export function initialTask(kind: TaskKind, index: number, limits: TaskLimits): TaskState {
   return plain(stepper.initial({ kind, index, limits })[0]);
@@ -247,7 +248,7 @@ export function initialTask(kind: TaskKind, index: number, limits: TaskLimits): 
 /** One step of one task. An event that its state does not take changes nothing. */
 export function stepTask(task: TaskState, event: TaskEvent): [TaskState, readonly TaskEffect[]] {
   if (task.value === 'failed') return [task, []];
-  const before = taskMachine.resolveState({ value: task.value, context: task.context });
+  const before = resolve(task.value, task.context);
   const [after, effects] = stepper.step(before, event);
   return [plain(after), effects];
 }

@@ -148,12 +148,11 @@ function answer(
     type: 'appendResult',
     term: context.currentTerm,
     round: answeredRound(context, event),
-    isSuccess: false,
-    matchIndex: 0,
-    rejectedIndex: 0,
-    conflictIndex: 0,
-    conflictTerm: 0,
-    ...fields,
+    isSuccess: fields.isSuccess ?? false,
+    matchIndex: fields.matchIndex ?? 0,
+    rejectedIndex: fields.rejectedIndex ?? 0,
+    conflictIndex: fields.conflictIndex ?? 0,
+    conflictTerm: fields.conflictTerm ?? 0,
   } as const;
   return { type: 'send', to: event.from, message, after };
 }

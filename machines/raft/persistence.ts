@@ -106,12 +106,14 @@ export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): 
   for (const { token, lastIndex } of unsynced) {
     if (token <= upTo) durableIndex = Math.max(durableIndex, lastIndex);
   }
+  const { votes, ballotToken } = votesOf(context, upTo);
   const next = changeContext(context, {
     durableIndex,
     unsynced: unsynced.filter(({ token }) => token > upTo),
     termToken: termToken !== null && termToken <= upTo ? null : termToken,
     slowDisk: slowDiskOf(context, event),
-    ...votesOf(context, upTo),
+    votes,
+    ballotToken,
   });
   // Later ones may be under way all the time: none of them is waited for.
   const latest = unsyncedSnapshots.findLast(({ token }) => token <= upTo);

@@ -287,10 +287,14 @@ export function chain(
   start: RaftContext | Result,
   ...steps: readonly ((context: RaftContext) => Result)[]
 ): Result {
-  let [context, effects] = Array.isArray(start) ? (start as Result) : [start as RaftContext, []];
+  const isResult = Array.isArray(start);
+  let context = isResult ? (start as Result)[0] : (start as RaftContext);
+  let effects = isResult ? (start as Result)[1] : [];
   for (const step of steps) {
-    const [next, more] = step(context);
-    context = next;
+    // By index: to unpack lists of many kinds V8 makes an iterator each time.
+    const result = step(context);
+    const more = result[1];
+    context = result[0];
     if (more.length > 0) effects = effects.length === 0 ? more : [...effects, ...more];
   }
   return [context, effects];

@@ -10,7 +10,7 @@
  */
 import { setup } from 'xstate';
 import { type Reduced, reducerFor } from '../reducer.js';
-import { createStepper } from '../step.js';
+import { createResolver, createStepper } from '../step.js';
 import { type GroupId, NOBODY } from './configuration.js';
 
 export interface ShardContext {
@@ -226,6 +226,7 @@ export interface ShardState {
 
 /** Holds nothing between steps: the scope that it reuses is inert (`machines/step.ts`). */
 const stepper = createStepper(shardMachine);
+const resolve = createResolver(shardMachine);
 
 export const ABSENT: ShardState = {
   value: 'absent',
@@ -237,7 +238,7 @@ export function stepShard(
   { value, context }: ShardState,
   event: ShardEvent,
 ): [ShardState, readonly ShardEffect[]] {
-  const before = shardMachine.resolveState({ value, context });
+  const before = resolve(value, context);
   const [after, effects] = stepper.step(before, event);
   return [{ value: after.value as ShardValue, context: after.context }, effects];
 }

@@ -1,14 +1,14 @@
 /**
  * Copies of payloads and records, many in one buffer: the engine allocates and collects a buffer of
- * more than 64 bytes outside its heap, which costs more than all else that a message needs.
+ * more than 64 bytes outside its heap, which costs more than all else that a message needs. A
+ * smaller one moves there too, as soon as somebody takes a view of it.
  */
 import { payloadBytes, payloadCopy } from '../router/payload.js';
 
 /** Small, because one copy that is kept keeps the whole of it. */
 const SLAB_BYTES = 16 * 1024;
-/** What is larger gets a buffer of its own, and so does what the engine keeps in its heap. */
+/** What is larger gets a buffer of its own. */
 const COPY_BYTES_MAX = 2 * 1024;
-const COPY_BYTES_MIN = 64;
 
 export class ByteSlab {
   #bytes = new Uint8Array(SLAB_BYTES);
@@ -17,7 +17,7 @@ export class ByteSlab {
   /** The payload in one piece of its own, as `payloadCopy` makes it. */
   copy(payload: Uint8Array | readonly Uint8Array[]): Uint8Array {
     const length = payloadBytes(payload);
-    if (length <= COPY_BYTES_MIN || length > COPY_BYTES_MAX) return payloadCopy(payload);
+    if (length > COPY_BYTES_MAX) return payloadCopy(payload);
     if (this.#used + length > SLAB_BYTES) {
       this.#bytes = new Uint8Array(SLAB_BYTES);
       this.#used = 0;

@@ -1,5 +1,5 @@
 /**
- * The heart of a simulation: virtual time, one event heap, the seeded streams, and the trace hash.
+ * The heart of a simulation: virtual time, one order of events, the seeded streams, and the trace hash.
  * Everything that happens is an event here; nothing runs outside `step()`.
  *
  * Events of one instant come in random order (the tie key, from the schedule stream), so that a
@@ -25,6 +25,8 @@ export const WATCHDOGS: Watchdogs = {
   simMicros: 24 * 3600 * 1_000_000,
   eventsAtOnce: 100_000,
 };
+
+const SOON_MICROS = 2000;
 
 export interface KernelOptions {
   readonly seed: Seed;
@@ -59,10 +61,12 @@ export class Kernel {
   readonly hash = new TraceHash();
   readonly recorder: Recorder | undefined;
   readonly violations: Violation[] = [];
-  readonly #events = new BinaryHeap<ScheduledEvent>(isBefore);
+  /** Most events come soon; they need not find their place among all the time-outs. */
+  readonly #soon = new BinaryHeap<ScheduledEvent>(isBefore);
+  readonly #later = new BinaryHeap<ScheduledEvent>(isBefore);
   readonly #schedule: Prng | undefined;
   readonly #watchdogs: Watchdogs;
-  readonly #invariants: (readonly [name: string, check: Invariant])[] = [];
+  readonly #invariants: { readonly name: string; readonly check: Invariant }[] = [];
   readonly #sometimes = new Map<string, number>();
   readonly #streams = new Set<string>();
   #now: Micros = 0;
@@ -112,7 +116,7 @@ export class Kernel {
       throw new RangeError(`an event at ${at}, in the past of ${this.#now} or no whole number`);
     }
     const event: ScheduledEvent = { at, tie, sequence: this.#sequence++, run };
-    this.#events.push(event);
+    (at - this.#now <= SOON_MICROS ? this.#soon : this.#later).push(event);
     return event;
   }
 
@@ -127,7 +131,7 @@ export class Kernel {
 
   /** Checked after every event. The name is what a failure line shows. */
   invariant(name: string, check: Invariant): void {
-    this.#invariants.push([name, check]);
+    this.#invariants.push({ name, check });
   }
 
   violate(invariant: string, detail: string): void {
@@ -147,23 +151,30 @@ export class Kernel {
 
   /** When the next event is due; undefined when nothing will ever happen. */
   nextAt(): Micros | undefined {
-    while (this.#events.peek()?.run === undefined && this.#events.size > 0) this.#events.pop();
-    return this.#events.peek()?.at;
+    return this.#nextHeap().peek()?.at;
+  }
+
+  /** The one that has the next event, if there is any. */
+  #nextHeap(): BinaryHeap<ScheduledEvent> {
+    const soon = firstOf(this.#soon);
+    const later = firstOf(this.#later);
+    const isSoon = later === undefined || (soon !== undefined && isBefore(soon, later));
+    return isSoon ? this.#soon : this.#later;
   }
 
   /**
    * Handles one event, and checks the invariants. False when there is none, or after a violation.
    */
   step(): boolean {
-    const at = this.nextAt();
-    if (at === undefined || this.violations.length > 0) return false;
-    const event = this.#events.pop() as ScheduledEvent;
+    const event = this.violations.length > 0 ? undefined : this.#nextHeap().pop();
+    if (event === undefined) return false;
+    const { at } = event;
     this.#atOnce = at === this.#now ? this.#atOnce + 1 : 0;
     this.#now = at;
     this.#steps++;
     event.run?.();
     this.#watch();
-    for (const [name, check] of this.#invariants) {
+    for (const { name, check } of this.#invariants) {
       const detail = check();
       if (detail !== undefined) this.violate(name, detail);
     }
@@ -198,6 +209,12 @@ export class Kernel {
       this.violate('watchdog.simMicros', `more than ${simMicros} µs of virtual time`);
     }
   }
+}
+
+/** Those that were cancelled go. */
+function firstOf(heap: BinaryHeap<ScheduledEvent>): ScheduledEvent | undefined {
+  while (heap.size > 0 && heap.peek()?.run === undefined) heap.pop();
+  return heap.peek();
 }
 
 function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {

@@ -114,11 +114,15 @@ export class TraceHash {
   }
 }
 
-/** Mostly they are in order already, or there are two. */
+/** Mostly there are two or three: `sort` takes longer to begin than these to be inserted. */
 function sortedKeys(value: object): readonly string[] {
   const keys = Object.keys(value);
+  if (keys.length > 4) return keys.sort();
   for (let at = 1; at < keys.length; at++) {
-    if ((keys[at - 1] as string) > (keys[at] as string)) return keys.sort();
+    const key = keys[at] as string;
+    let to = at;
+    for (; to > 0 && (keys[to - 1] as string) > key; to--) keys[to] = keys[to - 1] as string;
+    keys[to] = key;
   }
   return keys;
 }

@@ -37,7 +37,7 @@ export interface OracleOptions {
   readonly beginTogether?: boolean;
 }
 
-type Entry = DurableEntry & { readonly prevTerm: number | undefined };
+type Entry = Pick<DurableEntry, 'term' | 'hash'> & { readonly prevTerm: number | undefined };
 
 export class RaftOracle implements DurableWatcher {
   readonly sim: Simulation;
@@ -53,7 +53,7 @@ export class RaftOracle implements DurableWatcher {
   readonly #entries: Entry[][] = [];
   readonly #leaders = new Map<number, string>();
   /** Nodes that this event has changed. */
-  readonly #touched = new Set<Watched>();
+  readonly #touched: Watched[] = [];
   readonly #dropped: (() => void)[] = [];
   #wrong: string | undefined;
 
@@ -158,7 +158,7 @@ export class RaftOracle implements DurableWatcher {
     }
     node.before = before;
     node.snapshot = after;
-    this.#touched.add(node);
+    if (this.#touched.at(-1) !== node) this.#touched.push(node);
     const wrong =
       checkStep(step, node.view) ??
       this.#configurations.check(before?.context, after.context) ??
@@ -324,7 +324,7 @@ export class RaftOracle implements DurableWatcher {
     }
     const known = terms.find(({ term }) => term === entry.term);
     if (known === undefined) {
-      terms.push({ ...entry, prevTerm });
+      terms.push({ term: entry.term, hash: entry.hash, prevTerm });
       return;
     }
     const isOther =
@@ -372,13 +372,13 @@ export class RaftOracle implements DurableWatcher {
 
   #check(): undefined {
     // After most events of a system with several groups.
-    if (this.#touched.size === 0 && this.#wrong === undefined && this.#dropped.length === 0) return;
-    for (const { name, applied } of this.#touched) {
+    if (this.#touched.length + this.#dropped.length === 0 && this.#wrong === undefined) return;
+    while (this.#touched.length > 0) {
+      const { name, applied } = this.#touched.pop() as Watched;
       const context = this.contextOf(name);
       if (context === undefined || context.commitIndex === applied) continue;
       this.fail('S10', `${name} has committed ${context.commitIndex} and applied ${applied}`);
     }
-    this.#touched.clear();
     if (this.#dropped.length > 0) for (const judge of this.#dropped.splice(0)) judge();
     if (this.#wrong === undefined) return undefined;
     // A violation has the name of its invariant: `raft.S6`.
