@@ -74,6 +74,9 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   // What a MapReduce job promises.
   S24: ['right result', 'The result of a job is that of a sequential run.'],
   S25: ['whole output', 'Nobody sees output that is not whole.'],
+  S47: ['answered calls', "A worker's call is answered with the truth; an old one changes nothing."],
+  S48: ['needed attempts', 'An attempt begins and ends for a reason; no task waits beside a worker.'],
+  S49: ['honest workers', 'A worker reports its own attempt until that is heard, and ends what is void.'],
   'mapreduce.coordinator': ['sound tasks', 'Each task is won once, by an attempt given out.'],
   'mapreduce.worker': [
     'sound worker',

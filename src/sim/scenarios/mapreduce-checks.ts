@@ -5,7 +5,8 @@
 import type { JobSnapshot } from '../../../machines/mapreduce/invariants.js';
 import type { JobContext, JobEvent } from '../../../machines/mapreduce/job-state.js';
 import type { MrWorkerContext } from '../../../machines/mapreduce/mr-worker.js';
-import type { LiveAttempt, TaskState } from '../../../machines/mapreduce/task.js';
+import type { LiveAttempt } from '../../../machines/mapreduce/task.js';
+import { type EventOf, tasksOf } from './mapreduce-steps/step.js';
 
 export interface MrWorkerSnapshot {
   readonly value: unknown;
@@ -13,7 +14,7 @@ export interface MrWorkerSnapshot {
 }
 
 /** Stated here again, so that a slip in the machine's own constant is seen. */
-const TRIES_ALLOWED = 10;
+export const TRIES_ALLOWED = 10;
 
 /** What is wrong with a worker, or undefined. */
 export function checkWorker({ value, context }: MrWorkerSnapshot): string | undefined {
@@ -37,12 +38,6 @@ export function checkEvent(
   return type === 'taskAsked'
     ? checkRepeated(before, event as EventOf<'taskAsked'>, after)
     : undefined;
-}
-
-type EventOf<T extends JobEvent['type']> = Extract<JobEvent, { type: T }>;
-
-function tasksOf({ maps, reduces }: JobContext): readonly TaskState[] {
-  return [...maps, ...reduces];
 }
 
 /** An attempt ends after twice the time-out without progress, and neither before nor later. */

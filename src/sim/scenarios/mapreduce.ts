@@ -25,7 +25,7 @@ import type { Prng } from '../../random/prng.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
 import type { Endpoint } from '../simulation.js';
 import { drawJob, type SimJob } from './mapreduce-app.js';
-import { checkEvent, checkWorker, type MrWorkerSnapshot } from './mapreduce-checks.js';
+import { judgeCoordinator, workerObserver } from './mapreduce-steps/observers.js';
 import { SimFiles } from './mapreduce-files.js';
 import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
@@ -137,11 +137,9 @@ class MapReduceRun {
         this.#checkStep(before, after);
       });
     } else {
-      const observe = ({ before, event, after }: Observation): void => {
-        this.#checkStep(before, after);
-        if (before === undefined) return;
-        const wrong = checkEvent(before as JobSnapshot, event, after as JobSnapshot);
-        if (wrong !== undefined) sim.violate('mapreduce.coordinator', wrong);
+      const observe = (observation: Observation): void => {
+        this.#checkStep(observation.before, observation.after);
+        judgeCoordinator(sim, observation);
       };
       sim.spawn(COORDINATOR, { definition: coordinatorActor }, { input, observe });
     }
@@ -214,10 +212,7 @@ class MapReduceRun {
       {
         input: { coordinator: COORDINATOR },
         ports: (context) => ({ tasks: simTasks(context, this.#tasks) }),
-        observe: ({ after }) => {
-          const wrong = checkWorker(after as MrWorkerSnapshot);
-          if (wrong !== undefined) this.#world.sim.violate('mapreduce.worker', `${name} ${wrong}`);
-        },
+        observe: workerObserver(this.#world.sim, name),
       },
     );
   }
@@ -329,6 +324,7 @@ class MapReduceRun {
 
   /** After every step, not after every turn: what one step gave out, the next may have lost. */
   #checkStep(before: unknown, after: unknown): void {
+    if (before === after && after === this.#last) return;
     const state = after as JobSnapshot;
     // A replica may be behind the others: what counts is the one that knows most.
     if (knowledgeOf(state) >= knowledgeOf(this.#last)) this.#last = state;

@@ -1,0 +1,37 @@
+/** Has each step of a job's coordinator and workers judged by itself. */
+import type { Observation } from '../../../../actors/actor.js';
+import type { JobSnapshot } from '../../../../machines/mapreduce/invariants.js';
+import type { Simulation } from '../../simulation.js';
+import { checkEvent, checkWorker, type MrWorkerSnapshot } from '../mapreduce-checks.js';
+import { checkAttempts } from './attempts.js';
+import { checkCalls } from './calls.js';
+import type { JobStep } from './step.js';
+import { WorkerJudge } from './worker.js';
+
+export function judgeCoordinator(sim: Simulation, observation: Observation): void {
+  const { event, effects } = observation;
+  const before = observation.before as JobSnapshot | undefined;
+  const after = observation.after as JobSnapshot;
+  if (before === undefined || (before === after && event.type === 'statusAsked')) return;
+  const wrong = checkEvent(before, event, after);
+  if (wrong !== undefined) sim.violate('mapreduce.coordinator', wrong);
+  const step = { event, effects, was: before.context, is: after.context } as JobStep;
+  report(sim, checkCalls(step) ?? checkAttempts(step), 'coordinator');
+}
+
+export function workerObserver(sim: Simulation, name: string): (it: Observation) => void {
+  let judge: WorkerJudge;
+  return (observation) => {
+    if (observation.before === undefined) judge = new WorkerJudge();
+    const wrong = checkWorker(observation.after as MrWorkerSnapshot);
+    if (wrong !== undefined) sim.violate('mapreduce.worker', `${name} ${wrong}`);
+    report(sim, judge.judge(observation), name);
+  };
+}
+
+/** `wrong` begins with the number of its invariant. */
+function report(sim: Simulation, wrong: string | undefined, name: string): void {
+  if (wrong === undefined) return;
+  const end = wrong.indexOf(': ');
+  sim.violate(`mapreduce.${wrong.slice(0, end)}`, `${wrong.slice(end + 2)} (${name})`);
+}
