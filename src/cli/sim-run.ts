@@ -13,6 +13,7 @@ import { printCoverage } from './coverage-text.js';
 import { hanging } from './hanging.js';
 import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
+import { originOf } from './proof/origin.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { SimCoverage } from './sim-coverage.js';
@@ -88,6 +89,8 @@ class Hunt {
   readonly #hash = new TraceHash();
   readonly #failures: Failure[] = [];
   readonly #coverage: SimCoverage | undefined;
+  /** Taken before the first seed: the sources may change while they run. */
+  readonly #origin = originOf();
   readonly #explained = new Set<string>();
   #last: SeedResult | undefined;
 
@@ -169,6 +172,8 @@ class Hunt {
       ...range,
       scenario: this.#scenario,
       ...(this.#values.zoo !== undefined && { zoo: this.#values.zoo }),
+      durationSeconds: this.#values.durationSeconds,
+      origin: this.#origin,
       scenarios: this.#totals.runs,
       failures,
       simSeconds,

@@ -23,7 +23,15 @@ const EVIDENCE: Evidence = {
     system: 'linux',
   },
   runs: {
-    batches: [{ scenario: 'swarm', first: 1, last: 30 }],
+    batches: [
+      {
+        scenario: 'swarm',
+        first: 1,
+        last: 30,
+        durationSeconds: 2,
+        origin: { commit: 'def', node: '22.0.0' },
+      },
+    ],
     scenarios: [
       { scenario: 'kv', seeds: 10, simSeconds: 400, threadSeconds: 10 },
       { scenario: 'raft', seeds: 20, simSeconds: 1200, threadSeconds: 10 },
@@ -61,6 +69,7 @@ test('proof: the page has each figure with what it is of', (t) => {
   has('| Seeds run | 30, 0 failures |');
   // 30 seeds in 20 s of threads, with 1600 virtual seconds.
   has('| Speed | 5 400 seeds an hour and core, 80 times real time |');
+  has('| 1..30 | `swarm` | 2 | def | 22.0.0 |  |');
   has('| raft | 20 | 7 200 | 120 |');
   has('| Known bugs caught | 1 of 2 (50.0 %) |');
   has('| `b2` |  | kv | **nobody** | 200 |');
@@ -69,10 +78,7 @@ test('proof: the page has each figure with what it is of', (t) => {
   has('| raft, role | `preVote / a\\|b` | never taken | nobody asks |');
   has('| `machines/a.ts` | 3, 9 |');
   t.match(page, 'Seeds 1..9 of `raft`, 2..5 of `kv`: they went 3 of 4 ways');
-  t.match(
-    page,
-    'Measured 2026-01-02 on version 1.2.3, commit `abc`; Node.js 20.0.0, 2 × Z80, linux',
-  );
+  t.match(page, 'Made 2026-01-02 on version 1.2.3, commit `abc`; Node.js 20.0.0, 2 × Z80, linux');
   for (const [id, { name, says }] of INVARIANTS) {
     has(`| ${id} | ${name} | ${says} | ${id === 'S14' ? 1 : ''} |`);
   }
@@ -102,16 +108,19 @@ test('proof: wrong changes that nobody noticed are named, and why', (t) => {
   const judged = [
     { mutant, caught: { invariant: 'S1' }, runs: 3, reached: 9 },
     { mutant, caught: { invariant: 'S2' }, runs: 5, reached: 9 },
-    { mutant, caught: { invariant: 'S2' }, runs: 90, reached: 9 },
+    { mutant, caught: { invariant: 'watchdog.events' }, runs: 90, reached: 9 },
     { mutant, runs: 400, reached: 0 },
     { mutant, explained: 'It is as good.', runs: 0, reached: 0 },
   ];
   writeFileSync(file, JSON.stringify(judged));
   const { mutants = null } = readDocuments([file]);
-  t.match(mutants, { total: 5, caught: 3, medianSeeds: 5 });
+  t.match(mutants, { total: 5, caught: 3, explained: 1, endless: 1, medianSeeds: 5 });
   const page = proofPage({ ...EVIDENCE, mutants });
   t.match(page, '| Wrong changes by rule caught | 3 of 5 (60.0 %) |');
-  t.match(page, '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | **no seed ran it** |');
+  t.match(
+    page,
+    '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | **not reached** in 400 seeds |',
+  );
   t.match(page, '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | It is as good. |');
   t.end();
 });

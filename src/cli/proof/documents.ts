@@ -12,7 +12,7 @@ import type { Batch, Failed, Parts, Runs } from './evidence.js';
 import { type Judged, mutantsOf } from './mutants.js';
 
 /** What `conclave sim --json` prints. */
-interface SimDocument {
+interface SimDocument extends Pick<Batch, 'durationSeconds' | 'origin'> {
   readonly scenario: string;
   readonly firstSeed: number;
   readonly lastSeed: number;
@@ -72,7 +72,15 @@ function isMeant(document: unknown): document is Document {
 
 function batchesOf(documents: readonly SimDocument[]): readonly Batch[] {
   const batches: Batch[] = [];
-  for (const { scenario, firstSeed: first, lastSeed: last } of documents) {
+  for (const document of documents) {
+    const {
+      scenario,
+      firstSeed: first,
+      lastSeed: last,
+      durationSeconds,
+      origin,
+      scenarios,
+    } = document;
     const same = batches.find((it) => {
       return it.scenario === scenario && it.first <= last && first <= it.last;
     });
@@ -80,9 +88,9 @@ function batchesOf(documents: readonly SimDocument[]): readonly Batch[] {
       const seed = Math.max(same.first, first);
       throw new ConclaveError('USAGE', `two of the files have seed ${seed} of ${scenario}`);
     }
-    batches.push({ scenario, first, last });
+    batches.push({ scenario, first, last, durationSeconds, origin, scenarios });
   }
-  return batches;
+  return batches.sort((a, b) => a.first - b.first);
 }
 
 function runsOf(documents: readonly SimDocument[]): Runs {

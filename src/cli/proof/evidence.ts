@@ -20,6 +20,12 @@ export interface Origin {
 /** Seeds of a scenario, or of `swarm`, which draws one for each. */
 export interface Batch extends SeedRange {
   readonly scenario: string;
+  /** How long the faults of each lasted. */
+  readonly durationSeconds?: number | undefined;
+  /** What they ran on; documents of earlier versions do not say. */
+  readonly origin?: Pick<Origin, 'commit' | 'node'> | undefined;
+  /** What they took; not known of those that ran for their coverage. */
+  readonly scenarios?: readonly ScenarioRuns[];
 }
 
 export interface Failed {
@@ -27,6 +33,8 @@ export interface Failed {
   readonly scenario: string;
   readonly invariant: string;
   readonly detail: string;
+  /** The command that runs it again, where that needs more than scenario and seed. */
+  readonly replay?: string;
 }
 
 /** A wrong change by rule that nobody noticed. */
@@ -42,6 +50,10 @@ export interface Survivor {
 export interface Mutants {
   readonly total: number;
   readonly caught: number;
+  /** Those of them whose run was given up, because it took many times as long as the right one. */
+  readonly endless: number;
+  /** Those of the others that nobody could notice. */
+  readonly explained: number;
   /** Half of those that were caught took at most so many seeds. */
   readonly medianSeeds: number;
   readonly survivors: readonly Survivor[];

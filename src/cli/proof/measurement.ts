@@ -8,6 +8,7 @@ import { SimCoverage } from '../sim-coverage.js';
 import type { SeedOutcome, SeedTask } from '../sim-worker.js';
 import { huntAll, type Kill, ZOO_SEEDS } from '../sim-zoo.js';
 import type { Coverage, Failed, Runs } from './evidence.js';
+import { originOf } from './origin.js';
 
 /** With `--quick`. */
 const QUICK = { seeds: { first: 1, last: 12 }, bugsStep: 10 };
@@ -41,7 +42,10 @@ export class Measurement {
         if (failure !== undefined) failures.push({ seed, scenario, ...failure });
       });
       failures.sort((a, b) => a.seed - b.seed);
-      const batches = [{ scenario: this.#scenario, ...this.#range }];
+      const how = { durationSeconds: DURATION_MICROS / 1_000_000, origin: originOf() };
+      const batches = [
+        { scenario: this.#scenario, ...this.#range, ...how, scenarios: totals.runs },
+      ];
       return { batches, scenarios: totals.runs, failures };
     });
   }

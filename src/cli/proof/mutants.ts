@@ -1,4 +1,5 @@
 /** What the tool that makes wrong changes by rule has found (`npm run mutants -- --json FILE`). */
+import { plural } from '../quantities.js';
 import type { Mutants, Survivor } from './evidence.js';
 
 /** One of the file's list; it has more. */
@@ -11,7 +12,7 @@ export interface Judged {
     readonly after: string;
   };
   /** Undefined: no seed noticed it. */
-  readonly caught?: unknown;
+  readonly caught?: { readonly invariant: string };
   /** Why nobody could notice it. */
   readonly explained?: string;
   /** Seeds that were run on it. */
@@ -20,19 +21,24 @@ export interface Judged {
   readonly reached: number;
 }
 
+const ENDLESS = ['watchdog.events', 'lost'];
+
 export function mutantsOf(judged: readonly Judged[]): Mutants {
   const caught = judged.filter((it) => it.caught !== undefined);
   const seeds = caught.map(({ runs }) => runs).sort((a, b) => a - b);
   return {
     total: judged.length,
     caught: caught.length,
+    endless: caught.filter((it) => ENDLESS.includes(it.caught?.invariant ?? '')).length,
+    explained: judged.filter((it) => it.explained !== undefined).length,
     medianSeeds: seeds[Math.floor(seeds.length / 2)] ?? 0,
     survivors: judged.filter((it) => it.caught === undefined).map(survivorOf),
   };
 }
 
-function survivorOf({ mutant, explained, reached }: Judged): Survivor {
+function survivorOf({ mutant, explained, runs, reached }: Judged): Survivor {
   const { file, line, rule, before, after } = mutant;
-  const reason = explained ?? (reached === 0 ? '**no seed ran it**' : '**not known**');
+  const open = reached === 0 ? 'not reached' : 'not noticed';
+  const reason = explained ?? `**${open}** in ${plural(runs, 'seed')}`;
   return { place: `${file}:${line}`, rule, before, after, reason };
 }

@@ -41,7 +41,7 @@ function head({ origin }: Evidence): string {
       'shown of this code, what it cannot show, and how to get every figure again.',
     ),
     '',
-    paragraph(`Measured ${date} on ${what}; Node.js ${node}, ${cores} × ${cpu}, ${system}.`),
+    paragraph(`Made ${date} on ${what}; Node.js ${node}, ${cores} × ${cpu}, ${system}.`),
   ].join('\n');
 }
 
@@ -69,8 +69,12 @@ function summary(evidence: Evidence): string {
 
 function failures({ runs: { failures: failed } }: Evidence): string {
   if (failed.length === 0) return '';
-  const rows = failed.map(({ seed, scenario, invariant, detail }) => {
-    return [`\`conclave sim --scenario ${scenario} --seed ${seed}\``, invariant, detail];
+  const rows = failed.map(({ seed, scenario, invariant, detail, replay }) => {
+    return [
+      code(replay ?? `conclave sim --scenario ${scenario} --seed ${seed}`),
+      invariant,
+      detail,
+    ];
   });
   return `## Failures\n\n${table(['Run it again', 'Invariant', 'What happened'], rows)}`;
 }
@@ -84,12 +88,23 @@ function runs({ runs: { batches, scenarios } }: Evidence): string {
     '## Seeds',
     '',
     paragraph(
-      `${batchesText(batches)}; \`swarm\` draws a scenario for each seed. Faults last for a while;`,
-      'then they stop, and what was promised must come true.',
+      '`swarm` draws a scenario for each seed. Faults last for a while; then they stop, and what',
+      'was promised must come true. A seed with brief faults is cheaper, and shows less.',
+    ),
+    '',
+    table(
+      ['Seeds', 'Of', 'Faults, s', 'Commit', 'Node.js', 'Seeds an hour and core'],
+      batches.map(batchRow),
     ),
     '',
     table(titles, rows),
   ].join('\n');
+}
+
+function batchRow({ first, last, scenario, durationSeconds, origin, scenarios }: Batch): Row {
+  const ranOn = [origin?.commit ?? '', origin?.node ?? ''];
+  const speed = scenarios === undefined ? '' : speedOf(sumOf(scenarios));
+  return [`${first}..${last}`, code(scenario), durationSeconds ?? '', ...ranOn, speed];
 }
 
 function invariants({ zoo: kills }: Evidence): string {
@@ -142,14 +157,17 @@ function mutants(found: Mutants | null): string {
   if (found === null) {
     return `${title}Not measured for this page.`;
   }
-  const { total, caught, medianSeeds, survivors } = found;
+  const { total, caught, endless, explained, medianSeeds, survivors } = found;
   const rows = survivors.map(({ place, rule, before, after, reason }) => {
     return [`\`${place}\``, rule, code(before), code(after), reason];
   });
   const told = paragraph(
     `Of ${formatCount(total)} changes, drawn by a seed, the simulator caught`,
     `${formatCount(caught)} (${percent(caught, total)}), half of these within`,
-    `${plural(medianSeeds, 'seed')}.${rows.length === 0 ? '' : ' The others:'}`,
+    `${plural(medianSeeds, 'seed')}, and ${endless} only by a run that did not end in its time.`,
+    `Of the others ${explained} have a reason why no run could tell them from the original; they do`,
+    `not count as caught. ${survivors.length - explained} are open: each needs more seeds, an`,
+    'invariant, a scenario, or such a reason.',
   );
   if (rows.length === 0) return title + told;
   const titles = ['Place', 'Rule', 'Before', 'After', 'Why nobody noticed'];
