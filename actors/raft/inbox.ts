@@ -52,7 +52,12 @@ class Inbox {
   take(input: Input): void {
     const { now } = this.#turn;
     if (input.type === 'persisted') {
-      this.#events.push({ type: 'persisted', upTo: input.upTo, syncMicros: input.syncMicros ?? 0, now });
+      this.#events.push({
+        type: 'persisted',
+        upTo: input.upTo,
+        syncMicros: input.syncMicros ?? 0,
+        now,
+      });
     } else if (input.type === 'timer') this.#events.push(this.#timer(input.timer));
     else if (input.type === 'message') this.#takeMessage(input.envelope);
     else if (input.type === 'completed') {

@@ -70,13 +70,26 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S21: ['step by step', 'A group follows one configuration after another.'],
   S22: ['whole shards', 'A group installs what the other has frozen, which deletes only then.'],
   S23: ['one plan', 'A configuration is the same on all controllers, and balanced.'],
+  S50: [
+    'true controller',
+    'The controller does what it is asked, or says why not; load moves what helps.',
+  ],
 
   // What a MapReduce job promises.
   S24: ['right result', 'The result of a job is that of a sequential run.'],
   S25: ['whole output', 'Nobody sees output that is not whole.'],
-  S47: ['answered calls', "A worker's call is answered with the truth; an old one changes nothing."],
-  S48: ['needed attempts', 'An attempt begins and ends for a reason; no task waits beside a worker.'],
-  S49: ['honest workers', 'A worker reports its own attempt until that is heard, and ends what is void.'],
+  S47: [
+    'answered calls',
+    "A worker's call is answered with the truth; an old one changes nothing.",
+  ],
+  S48: [
+    'needed attempts',
+    'An attempt begins and ends for a reason; no task waits beside a worker.',
+  ],
+  S49: [
+    'honest workers',
+    'A worker reports its own attempt until that is heard, and ends what is void.',
+  ],
   'mapreduce.coordinator': ['sound tasks', 'Each task is won once, by an attempt given out.'],
   'mapreduce.worker': [
     'sound worker',

@@ -93,7 +93,12 @@ export class Campaign {
   }
 
   #suspect(mutant: Mutant, number: number): Suspect {
-    const { runs = 0, reached = 0, differed = 0, conduct = UNKNOWN } = this.#options.begun.get(mutant.id) ?? {};
+    const {
+      runs = 0,
+      reached = 0,
+      differed = 0,
+      conduct = UNKNOWN,
+    } = this.#options.begun.get(mutant.id) ?? {};
     return { mutant, number, from: runs, runs, reached, differed, conduct, isOver: false };
   }
 

@@ -108,7 +108,12 @@ export interface RunResult {
   readonly steps: number;
 }
 
-export function runWith(bundle: Bundle, party: readonly number[], run: Run, eventsMax?: number): RunResult {
+export function runWith(
+  bundle: Bundle,
+  party: readonly number[],
+  run: Run,
+  eventsMax?: number,
+): RunResult {
   bundle.choose(party, eventsMax === undefined ? undefined : LOOPS_PER_EVENT * eventsMax);
   try {
     const watchdogs = eventsMax === undefined ? {} : { events: eventsMax };

@@ -16,11 +16,7 @@ export type Said =
   | { readonly type: 'party'; readonly party: readonly number[] }
   | { readonly type: 'outcome'; readonly outcome: Outcome };
 
-const {
-  chooser: chooserUrl,
-  watcher: watcherUrl,
-  chosen,
-} = workerData as WorkerData;
+const { chooser: chooserUrl, watcher: watcherUrl, chosen } = workerData as WorkerData;
 /** For those that have no right run beside them. */
 const EVENTS_MAX = 300_000;
 const say = (said: Said): void => parentPort?.postMessage(said);

@@ -25,9 +25,9 @@ import type { Prng } from '../../random/prng.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
 import type { Endpoint } from '../simulation.js';
 import { drawJob, type SimJob } from './mapreduce-app.js';
-import { judgeCoordinator, workerObserver } from './mapreduce-steps/observers.js';
 import { SimFiles } from './mapreduce-files.js';
 import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
+import { judgeCoordinator, workerObserver } from './mapreduce-steps/observers.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
 import { judgeJob } from './mapreduce-verdict.js';
 

@@ -20,7 +20,10 @@ export function checkAttempts(step: JobStep): string | undefined {
   for (const [at, task] of tasksOf(step.is).entries()) {
     const was = (before[at] as TaskState).context;
     if (was === task.context) continue;
-    wrong ??= checkEnded(step, was, task) ?? checkBegun(step, was, task.context) ?? checkBlame(step, was, task.context);
+    wrong ??=
+      checkEnded(step, was, task) ??
+      checkBegun(step, was, task.context) ??
+      checkBlame(step, was, task.context);
   }
   return wrong && `S48: ${wrong}`;
 }
@@ -37,13 +40,15 @@ function needsSecond(job: JobContext, { kind, index, live }: TaskContext, now: n
   const elapsed = now - startedAt;
   if (median === undefined || elapsed <= SLOW_MEDIANS * median) return false;
   if (elapsed >= Math.trunc((taskTimeoutMicros * BACKUP_TENTHS) / 10)) return true;
-  const inputs = kind === 'map' ? [job.plan[index]] : job.maps.map((it) => it.context.winner?.files[index]);
+  const inputs =
+    kind === 'map' ? [job.plan[index]] : job.maps.map((it) => it.context.winner?.files[index]);
   const left = inputs.reduce((sum, it) => sum + (it?.bytes ?? 0), -progress.bytes);
   return progress.bytes > 0 && Math.trunc((elapsed * left) / progress.bytes) > median;
 }
 
 function checkServed({ event, was, is }: JobStep): string | undefined {
-  const hasLooked = event.type === 'sweepDue' || (is.workers !== was.workers && event.type !== 'progressReported');
+  const hasLooked =
+    event.type === 'sweepDue' || (is.workers !== was.workers && event.type !== 'progressReported');
   if (!hasLooked || is.ended !== null) return undefined;
   if (!Object.values(is.workers).some(({ parked }) => parked)) return undefined;
   const needy = (is.mapsDone < is.maps.length ? is.maps : is.reduces).find(({ value, context }) => {
@@ -52,13 +57,21 @@ function checkServed({ event, was, is }: JobStep): string | undefined {
   return needy && `${needy.kind} ${needy.index} needs a worker, and one waits`;
 }
 
-function checkBegun({ event, is: job }: JobStep, was: TaskContext, is: TaskContext): string | undefined {
+function checkBegun(
+  { event, is: job }: JobStep,
+  was: TaskContext,
+  is: TaskContext,
+): string | undefined {
   const second = is.live[1];
   if (second === undefined || is.attemptsCount === was.attemptsCount) return undefined;
   return needsSecond(job, is, event.now) ? undefined : `nothing calls for ${second.id}`;
 }
 
-function checkEnded(step: JobStep, was: TaskContext, { value, context: is }: TaskState): string | undefined {
+function checkEnded(
+  step: JobStep,
+  was: TaskContext,
+  { value, context: is }: TaskState,
+): string | undefined {
   const { event } = step;
   if (is.winner !== null && was.winner === null) {
     const { id, durationMicros } = is.winner;
@@ -77,7 +90,10 @@ function checkEnded(step: JobStep, was: TaskContext, { value, context: is }: Tas
 }
 
 /** What this step has to hold against a task. */
-function failuresOf({ event, was: job }: JobStep, was: TaskContext): readonly Pick<AttemptFailure, 'record'>[] {
+function failuresOf(
+  { event, was: job }: JobStep,
+  was: TaskContext,
+): readonly Pick<AttemptFailure, 'record'>[] {
   const timeout = job.spec.taskTimeoutMicros;
   if (event.type === 'sweepDue') {
     // Of a worker that is silent nobody knows whether its attempt hangs.
@@ -155,10 +171,13 @@ function phaseOf({ ended, maps, reduces, mapsDone, reducesDone }: JobContext) {
 
 /** A phase that ends is given the time since it began; a job that ends looks for nothing more. */
 function checkClocks({ event, was, is, effects }: JobStep): string | undefined {
-  const [from, to] = [phaseOf(was), phaseOf(is)];
+  const from = phaseOf(was);
+  const to = phaseOf(is);
   if (from === undefined || from === to) return undefined;
   const spent = is.wallMicros[from] - was.wallMicros[from];
   if (spent !== event.now - was.phaseSince) return `the phase '${from}' is given ${spent} µs`;
   if (to !== undefined) return is.phaseSince === event.now ? undefined : `'${to}' has no beginning`;
-  return effects.some(({ type }) => type === 'cancelTimer') ? undefined : 'a timer outlives the job';
+  return effects.some(({ type }) => type === 'cancelTimer')
+    ? undefined
+    : 'a timer outlives the job';
 }

@@ -72,11 +72,16 @@ function checkAsked(step: JobStep, event: EventOf<'taskAsked'>): string | undefi
   return waits ? undefined : `${worker} has no answer, and does not wait since ${since}`;
 }
 
-function checkBeat(step: JobStep, { call, replyTo }: EventOf<'progressReported'>): string | undefined {
+function checkBeat(
+  step: JobStep,
+  { call, replyTo }: EventOf<'progressReported'>,
+): string | undefined {
   const isLive = step.was.ended === null && attemptOf(step.was, call)?.id === call.attempt;
   const answer = answerTo(step, replyTo);
   const verdict = answer?.kind === 'taskProgressResult' ? answer.body.verdict : 'nothing';
-  return verdict === (isLive ? 'continue' : 'abort') ? undefined : `${call.attempt} is told ${verdict}`;
+  return verdict === (isLive ? 'continue' : 'abort')
+    ? undefined
+    : `${call.attempt} is told ${verdict}`;
 }
 
 function checkAfterEnd(step: JobStep): string | undefined {
@@ -88,7 +93,9 @@ function checkAfterEnd(step: JobStep): string | undefined {
     answer?.kind === 'nextTaskResult' &&
     answer.body.next.type === 'terminate' &&
     answer.body.previous === verdictOn(step, event).verdict;
-  return isRight ? undefined : `after the end ${event.call.worker} is told ${JSON.stringify(answer)}`;
+  return isRight
+    ? undefined
+    : `after the end ${event.call.worker} is told ${JSON.stringify(answer)}`;
 }
 
 /** The calls of the others wait until they are answered, and for no longer than their time. */
@@ -113,7 +120,11 @@ function checkDismissed(step: JobStep): string | undefined {
   if (is.ended === null) return undefined;
   if (Object.values(is.workers).some(({ parked }) => parked)) return 'a call waits after the end';
   const { length } = effects.filter((it) => {
-    return it.type === 'reply' && it.answer.kind === 'nextTaskResult' && it.answer.body.next.type === 'terminate';
+    return (
+      it.type === 'reply' &&
+      it.answer.kind === 'nextTaskResult' &&
+      it.answer.body.next.type === 'terminate'
+    );
   });
   return counted(step, 'terminations') === length ? undefined : 'dismissals miscounted';
 }

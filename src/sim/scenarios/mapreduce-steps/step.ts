@@ -18,7 +18,10 @@ export function tasksOf({ maps, reduces }: JobContext): readonly TaskState[] {
 }
 
 /** What that life of a worker runs. */
-export function attemptOf(job: JobContext, { worker, incarnation }: WorkerId): LiveAttempt | undefined {
+export function attemptOf(
+  job: JobContext,
+  { worker, incarnation }: WorkerId,
+): LiveAttempt | undefined {
   return tasksOf(job)
     .flatMap(({ context }) => context.live)
     .find((it) => it.worker === worker && it.incarnation === incarnation);
@@ -30,7 +33,10 @@ export function workerOf(event: JobEvent): WorkerId | undefined {
   return 'call' in event ? event.call : undefined;
 }
 
-export function answerTo({ effects }: JobStep, { address, correlation }: ReplyTo): Answer | undefined {
+export function answerTo(
+  { effects }: JobStep,
+  { address, correlation }: ReplyTo,
+): Answer | undefined {
   for (const it of effects) {
     if (it.type !== 'reply') continue;
     if (it.replyTo.address === address && it.replyTo.correlation === correlation) return it.answer;

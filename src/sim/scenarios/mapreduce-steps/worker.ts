@@ -45,7 +45,8 @@ export class WorkerJudge {
 
   /** Returns the attempt that is of no use from now on. */
   #hear(event: MrWorkerEvent): string | undefined {
-    if ('attempt' in event) return event.attempt === this.#running ? this.#hearOfOwn(event) : undefined;
+    if ('attempt' in event)
+      return event.attempt === this.#running ? this.#hearOfOwn(event) : undefined;
     if ('sequence' in event) {
       if (!this.#isAsking || event.sequence !== this.#sequence) return undefined;
       const reported = this.#unheard;
@@ -110,7 +111,8 @@ export class WorkerJudge {
     } else if (call.kind === 'nextTask') {
       if (!this.#isAsking) this.#sequence++;
       this.#isAsking = true;
-      isTrue = call.body.sequence === this.#sequence && call.body.previous?.attempt === this.#unheard;
+      isTrue =
+        call.body.sequence === this.#sequence && call.body.previous?.attempt === this.#unheard;
     }
     return isTrue ? undefined : `it says ${JSON.stringify(call.body)}`;
   }
@@ -122,6 +124,8 @@ export class WorkerJudge {
     if (type === 'beatDue' && this.#out === undefined) return 'it says nothing';
     const isGone = value === 'orphaned' || value === 'dismissed';
     const hasTimer = !isGone && (this.#running !== undefined || this.#out === undefined);
-    return this.#timers.size === Number(hasTimer) ? undefined : `its timers are [${[...this.#timers]}]`;
+    return this.#timers.size === Number(hasTimer)
+      ? undefined
+      : `its timers are [${[...this.#timers]}]`;
   }
 }

@@ -3,7 +3,10 @@
  * configuration must be: numbers go up by one, what stands under a number is the same everywhere,
  * shards move when they must and no more, and nothing is forgotten that somebody has to follow.
  */
-import { decodeControllerCommand } from '../../../../actors/shards/controller-commands.js';
+import {
+  decodeControllerCommand,
+  decodeControllerQuery,
+} from '../../../../actors/shards/controller-commands.js';
 import {
   type GroupId,
   type GroupSpec,
@@ -11,6 +14,11 @@ import {
   type ShardConfiguration,
 } from '../../../../machines/shards/configuration.js';
 import { isBalanced } from '../../../../machines/shards/rebalance.js';
+import {
+  ControllerAnswers,
+  type ControllerState,
+  type ControllerStep,
+} from './controller-answers.js';
 
 export interface ControllerWorld {
   readonly sometimes: (what: string) => void;
@@ -22,15 +30,13 @@ export interface ControllerWorld {
   readonly progressed: (newest: ShardConfiguration, complete: number) => void;
 }
 
-export interface ControllerState {
-  readonly newest: ShardConfiguration;
-  readonly complete: number;
-}
-
 export class ControllerOracle {
   readonly #world: ControllerWorld;
   readonly #made = new Map<number, ShardConfiguration>();
   readonly #texts = new Map<number, string>();
+  readonly #answers = new ControllerAnswers();
+  /** The latest entry with a command, and who was the first to execute it. */
+  #ahead: { readonly index: number; readonly replica?: ControllerState } = { index: 0 };
   /** As far as any controller has come. */
   #complete = 0;
   #oldest = 0;
@@ -44,13 +50,25 @@ export class ControllerOracle {
     return this.#texts.size - this.#complete;
   }
 
-  /** A controller has executed an entry. */
-  executed(
-    name: string,
-    bytes: Uint8Array,
-    before: ControllerState,
-    after: ControllerState & { readonly oldest: number },
-  ): void {
+  /** A controller has answered a query, after that entry. */
+  answered(index: number, bytes: Uint8Array, result: Uint8Array, state: ControllerState): void {
+    if (index < this.#ahead.index || this.#answers.isTrue(bytes, result, state)) return;
+    this.#world.fail(
+      'S50',
+      `the answer to ${JSON.stringify(decodeControllerQuery(bytes))} is false`,
+    );
+  }
+
+  /** A controller has executed a command of that entry. */
+  executed(name: string, index: number, step: ControllerStep): void {
+    this.#judge(name, step);
+    if (index > this.#ahead.index) this.#ahead = { index, replica: step.after };
+    if (step.after !== this.#ahead.replica) return;
+    const wrong = this.#answers.executed(step);
+    if (wrong !== undefined) this.#world.fail('S50', wrong);
+  }
+
+  #judge(name: string, { bytes, before, after }: ControllerStep): void {
     const { newest, complete, oldest } = after;
     const command = decodeControllerCommand(bytes);
     this.#world.progressed(newest, complete);

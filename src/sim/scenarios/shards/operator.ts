@@ -4,8 +4,14 @@ import { RsmClient } from '../../../../actors/rsm/client.js';
 import {
   decodeChanged,
   decodeFound,
+  decodePlacement,
+  decodeProgress,
   encodeChange,
+  encodePlace,
+  encodePlacementQuery,
+  encodeProgressQuery,
   encodeQuery,
+  encodeServersQuery,
   NEWEST,
 } from '../../../../actors/shards/controller-commands.js';
 import type { Change } from '../../../../machines/shards/changes.js';
@@ -13,11 +19,16 @@ import type { GroupSpec } from '../../../../machines/shards/configuration.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Simulation } from '../../simulation.js';
 import { CLIENT_PAUSES } from '../kv/clients.js';
+import { isMeant } from './controller-answers.js';
+import { oddChanges } from './odd-changes.js';
 
 const MILLI = 1000;
 const REQUEST_MICROS = 500 * MILLI;
 /** What waits behind so many others only makes the run longer: each is followed, one by one. */
 const BACKLOG_MAX = 4;
+/** Between two looks at the controller, on average; and the mistakes that come with each. */
+const LOOK_MICROS = 1500 * MILLI;
+const MISTAKES = 6;
 
 export interface OperatorPlan {
   readonly groups: readonly GroupSpec[];
@@ -68,6 +79,7 @@ export class ShardOperator {
   readonly #sim: Simulation;
   readonly #plan: OperatorPlan;
   readonly #random: Prng;
+  readonly #whims: Prng;
   readonly #client: RsmClient;
   #open = 0;
   #isOver = false;
@@ -76,6 +88,7 @@ export class ShardOperator {
     this.#sim = sim;
     this.#plan = plan;
     this.#random = sim.stream(`operator.${name}`);
+    this.#whims = sim.stream(`operator.${name}.whims`);
     this.#client = controllerClient(name, sim, plan);
   }
 
@@ -87,6 +100,7 @@ export class ShardOperator {
   begin(): void {
     this.joinSome();
     this.#think();
+    this.#lookLater();
   }
 
   joinSome(): void {
@@ -127,11 +141,9 @@ export class ShardOperator {
 
   /** Groups exchange shards: a change that rebalancing never makes (J12). */
   #swap(): void {
-    this.#open++;
-    this.#client.ask('read', encodeQuery(NEWEST), (outcome) => {
-      this.#open--;
-      const found = outcome.ok ? decodeFound(outcome.result) : undefined;
-      if (found?.ok !== true || found.configuration.groups.length === 0) return;
+    this.#ask('read', encodeQuery(NEWEST), (result) => {
+      const found = decodeFound(result);
+      if (!found.ok || found.configuration.groups.length === 0) return;
       const { number, owners, groups } = found.configuration;
       const shuffled = this.#random.shuffle(owners);
       this.#change({
@@ -141,14 +153,56 @@ export class ShardOperator {
     });
   }
 
-  #change(change: Change): void {
-    this.#open++;
-    this.#client.ask('once', encodeChange(change), (outcome) => {
-      this.#open--;
-      if (!outcome.ok) return;
-      const result = decodeChanged(outcome.result);
-      const what = result.ok ? change.type : result.error;
-      this.#sim.sometimes(`shards: change ${what}`);
+  #lookLater(): void {
+    this.#sim.after(1 + this.#whims.exponential(LOOK_MICROS), () => {
+      if (this.#isOver) return;
+      this.#look();
+      this.#lookLater();
     });
+  }
+
+  /** Asks all that can be asked, also what makes no sense; the controller's judge has the truth. */
+  #look(): void {
+    const random = this.#whims;
+    const find = (result: Uint8Array) => this.#means('found', result, decodeFound(result));
+    this.#ask('read', encodeQuery(random.below(8)), find);
+    this.#ask('read', encodeQuery(NEWEST), (result) => {
+      const found = find(result);
+      const odd = found.ok ? random.shuffle(oddChanges(found.configuration)) : [];
+      for (const change of odd.slice(0, MISTAKES)) this.#change(change);
+    });
+    for (const { gid } of this.#plan.groups) this.#ask('read', encodeServersQuery(gid));
+    this.#ask('read', encodeProgressQuery(), (it) =>
+      this.#means('progress', it, decodeProgress(it)),
+    );
+    this.#ask('read', encodePlacementQuery(random.below(3)), (result) => {
+      const known = this.#means('placement', result, decodePlacement(result));
+      const number = known.number + random.pick([0, 1, 1, 2] as const);
+      this.#ask('once', encodePlace({ number, text: `made at ${this.#sim.now}` }));
+    });
+  }
+
+  #change(change: Change): void {
+    const bytes = encodeChange(change);
+    this.#means('command', bytes, { type: 'change', change });
+    this.#ask('once', bytes, (answer) => {
+      const result = this.#means('changed', answer, decodeChanged(answer));
+      this.#sim.sometimes(`shards: change ${result.ok ? change.type : result.error}`);
+    });
+  }
+
+  #ask(kind: 'read' | 'once', bytes: Uint8Array, then?: (result: Uint8Array) => void): void {
+    this.#open++;
+    this.#client.ask(kind, bytes, (outcome) => {
+      this.#open--;
+      if (outcome.ok) then?.(outcome.result);
+    });
+  }
+
+  #means<T>(kind: Parameters<typeof isMeant>[0], bytes: Uint8Array, meant: T): T {
+    if (!isMeant(kind, bytes, meant)) {
+      this.#sim.violate('shards.S50', `the bytes of ${JSON.stringify(meant)} say something else`);
+    }
+    return meant;
   }
 }

@@ -186,19 +186,27 @@ export class WatchedGroup extends GroupMachine {
 
 export class WatchedController extends ControllerMachine {
   readonly #oracle: ControllerOracle;
+  readonly #options: ControllerOptions;
   readonly #name: string;
 
   constructor(options: ControllerOptions, { controller }: ShardsOracle, name: string) {
     super(options);
     this.#oracle = controller;
+    this.#options = options;
     this.#name = name;
   }
 
-  override apply(bytes: Uint8Array): Uint8Array {
-    const before = { newest: this.newest, complete: this.complete };
+  override apply(bytes: Uint8Array, context?: ApplyContext): Uint8Array {
+    const before = { newest: this.newest, complete: this.complete, oldest: this.oldest };
     const result = super.apply(bytes);
-    // A refusal changes nothing.
-    if (result[0] === DONE) this.#oracle.executed(this.#name, bytes, before, this);
+    const step = { bytes, result, before, after: this, limits: this.#options };
+    this.#oracle.executed(this.#name, context?.index ?? 0, step);
+    return result;
+  }
+
+  override read(bytes: Uint8Array, context?: ReadContext): Uint8Array {
+    const result = super.read(bytes);
+    this.#oracle.answered(context?.index ?? 0, bytes, result, this);
     return result;
   }
 }
