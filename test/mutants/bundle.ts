@@ -49,7 +49,7 @@ export async function bundleMutants(
   const { outputFiles } = await build({
     stdin: {
       contents: `export { simulate } from './src/sim/simulate.js';
-        export { choose, watched } from '${SWITCH}';`,
+        export { choose, eventEnded, watched } from '${SWITCH}';`,
       resolveDir: root,
       sourcefile: 'mutants.ts',
       loader: 'ts',

@@ -33,6 +33,8 @@ export interface CampaignOptions {
 
 /** So many runs of a seed in one go, after it has run once as it is. */
 const TOGETHER_MAX = 25;
+/** Those that run alone have so many seeds before all others, and the rest behind them. */
+const FIRST_SEEDS = 10;
 
 /** What is known of a mutant so far. */
 interface Suspect {
@@ -60,13 +62,15 @@ interface Group {
   readonly suspects: Suspect[];
   next: number;
   readonly waiting: Task[];
-  /** What its seeds have taken so far. */
+  /** What its seeds have taken so far, for each that was at large. */
   spentMs: number;
 }
 
 export class Campaign {
   readonly #options: CampaignOptions;
   readonly #groups = new Map<string, Group>();
+  /** Those that need a thread of their own: before their first seeds, and after. */
+  readonly #untried: Suspect[] = [];
   readonly #alone: Suspect[] = [];
 
   constructor(options: CampaignOptions) {
@@ -80,7 +84,7 @@ export class Campaign {
       const atLoad = await reachedAtLoad(data);
       for (const [at, mutant] of mutants.entries()) {
         const suspect = this.#suspect(mutant, at + 1);
-        if (mutant.isStatic || atLoad.has(at + 1)) this.#alone.push(suspect);
+        if (mutant.isStatic || atLoad.has(at + 1)) this.#untried.push(suspect);
         else this.#groupOf(mutant).suspects.push(suspect);
       }
       for (const group of this.#groups.values()) this.#beginWithKnown(group);
@@ -148,6 +152,10 @@ export class Campaign {
   }
 
   async #lane(data: WorkerData): Promise<void> {
+    for (let it = this.#untried.shift(); it !== undefined; it = this.#untried.shift()) {
+      await this.#judgeAlone(it, data, FIRST_SEEDS);
+      if (!it.isOver) this.#alone.push(it);
+    }
     let thread: JudgeThread | undefined;
     for (let task = this.#take(); task !== undefined; task = this.#take()) {
       if (thread === undefined) {
@@ -156,7 +164,8 @@ export class Campaign {
       }
       const startedMs = performance.now();
       const isSound = await this.#judge(thread, task);
-      task.group.spentMs += performance.now() - startedMs;
+      const { length } = task.group.suspects.filter((it) => !it.isOver);
+      task.group.spentMs += (performance.now() - startedMs) / Math.max(1, length);
       if (!isSound) {
         await thread.close();
         thread = undefined;
@@ -164,7 +173,8 @@ export class Campaign {
     }
     await thread?.close();
     for (let it = this.#alone.shift(); it !== undefined; it = this.#alone.shift()) {
-      await this.#judgeAlone(it, data);
+      await this.#judgeAlone(it, data, this.#options.seeds);
+      this.#end(it);
     }
   }
 
@@ -242,21 +252,20 @@ export class Campaign {
   }
 
   /** Chosen before anything is loaded. */
-  async #judgeAlone(suspect: Suspect, data: WorkerData): Promise<void> {
+  async #judgeAlone(suspect: Suspect, data: WorkerData, seeds: number): Promise<void> {
     const { number, mutant } = suspect;
-    if (this.#options.signal.aborted) return this.#end(suspect);
+    if (this.#options.signal.aborted || suspect.runs >= seeds) return;
     const thread = new JudgeThread({ ...data, chosen: number });
     let run: Run | undefined;
     try {
       await thread.loaded();
-      for (run of this.#runsFor(mutant.file).slice(suspect.from)) {
+      for (run of this.#runsFor(mutant.file).slice(suspect.runs, seeds)) {
         if (this.#options.signal.aborted) break;
         const outcome = await thread.judge({ run, parties: [[number]] });
         note(suspect, outcome);
         const failure = outcome.verdicts[0]?.failure;
         if (failure !== undefined) return this.#end(suspect, { ...run, ...failure });
       }
-      this.#end(suspect);
     } catch (error) {
       if (!(error instanceof Lost)) throw error;
       const at = run ?? { scenario: 'none', seed: 0, durationMicros: 0 };

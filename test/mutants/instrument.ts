@@ -50,11 +50,11 @@ export function instrument(
     return text + usual(at, to);
   };
   const text = render(0, source.length, spansOf(mutants));
-  return `import { $chosen, $loop, $reach, $watch } from '${SWITCH}'; ${text}`;
+  return `import { $changed, $chosen, $loop, $reach, $watch } from '${SWITCH}'; ${text}`;
 }
 
 function chosen(usual: string, { form, text }: Mutant, number: number): string {
-  const isChosen = `$chosen[${number}] === 1`;
+  const isChosen = `$chosen[${number}] === 1 && $changed()`;
   if (form === 'statement') return `{ if (${isChosen}) {} else ${usual} }`;
   return `(${isChosen} ? (${text}) : (${usual}))`;
 }

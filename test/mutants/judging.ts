@@ -13,7 +13,9 @@ import type { SimulateOptions, SimulationResult } from '../../src/sim/simulate.j
 export interface Bundle {
   simulate(options: SimulateOptions): SimulationResult;
   /** From now on these mutants run. */
-  choose(mutants: readonly number[], loopsMax?: number): void;
+  choose(mutants: readonly number[]): void;
+  /** Loops are counted anew. */
+  eventEnded(): undefined;
   /** In a bundle that watches: which were reached, and which would have come to something else. */
   watched(): Watched;
 }
@@ -66,8 +68,7 @@ export interface Outcome extends Watched {
 
 /** A run that needs so many times the events of the right one will never end. */
 const TIMES_MAX = 10;
-const EVENTS_MIN = 100_000;
-const LOOPS_PER_EVENT = 100;
+const EVENTS_MIN = 40_000;
 
 /** `onParty` is called before those mutants run. */
 export function judge(
@@ -114,10 +115,15 @@ export function runWith(
   run: Run,
   eventsMax?: number,
 ): RunResult {
-  bundle.choose(party, eventsMax === undefined ? undefined : LOOPS_PER_EVENT * eventsMax);
+  bundle.choose(party);
   try {
     const watchdogs = eventsMax === undefined ? {} : { events: eventsMax };
-    const result = bundle.simulate({ ...run, crc: crc32, watchdogs });
+    const result = bundle.simulate({
+      ...run,
+      crc: crc32,
+      watchdogs,
+      watch: (sim) => sim.invariant('loops', bundle.eventEnded),
+    });
     const { violations, traceHash, steps } = result;
     const [first] = violations;
     if (first === undefined) return { traceHash, steps };

@@ -1,18 +1,21 @@
 /** Which scenarios run the code of a file, in the order in which they find things fast. */
 import type { Run } from './judging.js';
 
+const RAFT = ['raft', 'raft', 'raft', 'kv', 'raft', 'raft', 'raft', 'raft-slow-disks'];
+const RSM = ['kv', 'redis', 'kv', 'redis', 'kv', 'servers', 'shards'];
+/** The Redis port has a sharded store behind it. */
+const SHARDS = ['shards', 'shards', 'shards', 'redis'];
+
 /** The first that fits. A scenario that stands there twice runs twice as many seeds. */
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
-  [/^machines\/raft\//, ['raft', 'raft', 'raft', 'kv']],
-  [/^actors\/raft\/paced-service/, ['kv', 'redis']],
-  // Only there snapshots are so large that they are files.
-  [/^actors\/raft\/snapshot-store/, ['raft', 'raft', 'kv']],
-  [/^actors\/raft\//, ['raft', 'kv']],
-  [/^machines\/mapreduce\//, ['mapreduce', 'mapreduce', 'mapreduce', 'mapreduce-replicated']],
+  [/^machines\/raft\//, RAFT],
+  [/^actors\/raft\/paced-service/, RSM],
+  [/^actors\/raft\//, RAFT],
+  [/^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],
-  [/^machines\/shards\//, ['shards']],
-  [/^actors\/shards\//, ['shards']],
-  [/^(machines|actors)\/rsm\//, ['kv', 'redis', 'kv', 'redis', 'shards']],
+  [/^machines\/shards\//, SHARDS],
+  [/^actors\/shards\//, SHARDS],
+  [/^(machines|actors)\/rsm\//, RSM],
   [/^machines\//, ['raft', 'mapreduce', 'exactly-once', 'pipeline']],
 ];
 

@@ -7,7 +7,7 @@ import type { Said, WorkerData } from './worker.js';
  * What hangs where no loop is counted is given up then, as the last resort: a seed takes less than
  * a second. Processor time of all threads: a busy machine may take as long as it likes.
  */
-const SILENT_CPU_MICROS = 30_000_000;
+const SILENT_CPU_MICROS = 20_000_000;
 const LOOK_MS = 10_000;
 const HEAP_MB = 1500;
 

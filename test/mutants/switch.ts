@@ -3,8 +3,10 @@
 /** Its name there. */
 export const SWITCH = 'mutant-switch';
 
-/** Far more than any run of a seed needs. */
-const LOOPS_MAX = 50_000_000;
+/** Far more than any event needs. */
+const LOOPS_MAX = 2_000_000;
+/** A change can keep XState's own loops going, which are not counted, and take that much longer. */
+const LOOPS_PER_CHANGE = 20;
 /** More than there are mutants. */
 const NUMBERS = 1 << 16;
 
@@ -13,11 +15,15 @@ import { workerData } from 'node:worker_threads';
 export const $chosen = new Uint8Array(${NUMBERS});
 $chosen[workerData?.chosen ?? 0] = 1;
 let loops = 0;
-let loopsMax = ${LOOPS_MAX};
 export function $loop() {
-  if (++loops > loopsMax) throw new Error('a loop without an end');
+  if (++loops > ${LOOPS_MAX}) throw new Error('a loop without an end');
   return false;
 }
+export function $changed() {
+  loops += ${LOOPS_PER_CHANGE};
+  return !$loop();
+}
+export function eventEnded() { loops = 0; }
 
 /** By the number of a mutant that is watched. */
 const seen = new Uint8Array(${NUMBERS});
@@ -35,11 +41,10 @@ export function $watch(mutant, other, value) {
   return value;
 }
 
-export function choose(mutants, most = ${LOOPS_MAX}) {
+export function choose(mutants) {
   $chosen.fill(0);
   for (const mutant of mutants) $chosen[mutant] = 1;
   loops = 0;
-  loopsMax = most;
   seen.fill(0);
 }
 export function watched() {
