@@ -208,11 +208,11 @@ export class GroupMachine implements StateMachine {
     if (!this.isReadyFor(configuration)) return 'over';
     if (configuration.owners.length !== this.slots.length) return 'invalid';
     const { number } = configuration;
-    for (const [shard, slot] of this.slots.entries()) {
+    for (const shard of this.slots.keys()) {
       this.#step(shard, { type: 'configurationEnded' }, context);
       const from = this.#configuration.owners[shard] as GroupId;
       const to = configuration.owners[shard] as GroupId;
-      if (from === to || slot === undefined) continue;
+      if (from === to) continue;
       if (to === this.gid) this.#step(shard, { type: 'gained', number, from }, context);
       if (from === this.gid) this.#step(shard, { type: 'lost', number, to }, context);
     }

@@ -62,7 +62,8 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S15: ['exactly once', 'A command takes effect once, and copies of it get its answer.'],
   S16: ['fresh reads', 'A read shows all that was committed when it was asked for.'],
   S18: ['true snapshots', 'A snapshot is the state at its index.'],
-  S46: ['steady time', "No wrong clock moves a log's time by more than its bound."],
+  S46: ['steady time', "A log's time goes on; no wrong clock moves it by more than its bound."],
+  S51: ['good clients', 'A client goes to who answers, forgets nothing, and is quiet once closed.'],
   S19: ['equal replicas', 'Replicas that have applied the same are the same.'],
 
   // What shards promise.

@@ -99,6 +99,10 @@ class Run {
     const factor = this.#random.chance(troubles.slowPpm, 1_000_000) ? 20 : 1;
     const duration = factor * this.#random.uniform(Math.trunc(meanMicros / 4), 2 * meanMicros);
     const outcome = this.#fate();
+    // In a thread that has yet to start.
+    if (this.#late.chance(1, 3)) {
+      this.#tell({ type: 'attemptProgress', progress: { ...this.#at(0), isStarting: true } });
+    }
     const steps = outcome.type === 'finished' ? STEPS : this.#random.uniform(1, STEPS);
     for (let step = 1; step <= steps; step++) {
       const at = Math.trunc((duration * step) / (STEPS + 1));
@@ -216,7 +220,8 @@ class Run {
         if (attempt.skip.some((it) => it.input === input && it.offset === line.offset)) continue;
         if (line.isBad) {
           if (badRecordHangs) return { type: 'hangs', progress: { ...this.#at(STEPS), record } };
-          return { type: 'failed', failure: { kind: 'exception', message: 'bad line', record } };
+          const kind = job.twist === 'poison' && this.#late.chance(1, 4) ? 'badInput' : 'exception';
+          return { type: 'failed', failure: { kind, message: 'bad line', record } };
         }
         for (const [key, value] of mapLine(line.text, attempt.task.index, tag)) {
           parts[partitionOf(key, job.reduces)]?.push(`${key}\t${value}\n`);

@@ -3,7 +3,11 @@
  * them at once, wait no longer for some, and tell the oracle what they were told.
  */
 import type { Input } from '../../../../actors/ports.js';
-import type { RsmClient, RsmClientHost, RsmClientSettings } from '../../../../actors/rsm/client.js';
+import {
+  RsmClient,
+  type RsmClientHost,
+  type RsmClientSettings,
+} from '../../../../actors/rsm/client.js';
 import type { Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
 import type { HistoryOperation } from '../../history.js';
@@ -15,6 +19,7 @@ import {
   type OperationsPlan,
   type Result,
 } from './operations.js';
+import { checkRoute } from './routes.js';
 
 const MILLI = 1000;
 const NANOS = 1000;
@@ -34,11 +39,15 @@ export interface ClientPlan extends OperationsPlan {
 
 /** Soon, so that a run has not to wait for it. */
 const LAST_LOCK_MICROS = 100 * MILLI;
+const CLOSE_MICROS = 4000 * MILLI;
 /** In a burst. */
 const BURST_MAX = 6;
 
 /** The client behind it: of one group, or of a sharded store. */
-export type StoreClient = Pick<RsmClient, 'flush' | 'answered' | 'noReply' | 'pauseOver'> & {
+export type StoreClient = Pick<
+  RsmClient,
+  'flush' | 'answered' | 'noReply' | 'pauseOver' | 'close'
+> & {
   ask(kind: RequestKind, bytes: Uint8Array, done: (outcome: Outcome) => void): unknown;
   giveUp(request: unknown): void;
 };
@@ -65,7 +74,10 @@ export class KvSimClient {
   readonly #operations: Operations;
   readonly #endpoint: Endpoint;
   readonly #client: StoreClient;
+  /** Whom each request that is out was sent to. */
+  readonly #asked = new Map<number, string>();
   #isOver = false;
+  #isClosed = false;
   #open = 0;
   #pauses = 0;
 
@@ -90,6 +102,21 @@ export class KvSimClient {
     this.#isOver = true;
   }
 
+  /** In some seeds its user closes it in the midst of things: all who wait are told at once. */
+  closeSometime(): void {
+    const { sim } = this.#world;
+    const random = sim.stream(`client.${this.name}.close`);
+    if (!random.chance(1, 3)) return;
+    sim.after(1 + random.exponential(CLOSE_MICROS), () => {
+      this.stop();
+      this.#isClosed = true;
+      if (this.#open > 0) sim.sometimes('kv: a client closed while some waited');
+      this.#client.close();
+      this.demand();
+      if (this.#open > 0) this.#fail(`is closed, and ${this.#open} wait`);
+    });
+  }
+
   /** What must be answered: it is never given up. And a lock, which must end. */
   demand(): void {
     this.#call(`${this.name}.last`, this.#operations.acquire(LAST_LOCK_MICROS), 0);
@@ -107,6 +134,8 @@ export class KvSimClient {
     return {
       now: () => sim.now,
       request: (to, kind, correlation, payload) => {
+        if (this.#isClosed) this.#fail(`is closed, and asks ${to}`);
+        this.#asked.set(correlation, to);
         const timeoutMicros = this.#plan.requestMicros;
         this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
       },
@@ -121,10 +150,22 @@ export class KvSimClient {
   }
 
   #hear(input: Input): void {
-    if (input.type === 'noReply') this.#client.noReply(input.correlation);
-    if (input.type !== 'message') return;
-    const { correlation, from, payload } = input.envelope;
-    this.#client.answered(correlation, from, payload);
+    if (input.type === 'noReply') this.#ended(input.correlation);
+    if (input.type === 'message') this.#ended(input.envelope.correlation, input.envelope.payload);
+  }
+
+  #ended(request: number, payload?: Uint8Array): void {
+    const client = this.#client;
+    const from = this.#asked.get(request) as string;
+    this.#asked.delete(request);
+    const tell = () =>
+      payload ? client.answered(request, from, payload) : client.noReply(request);
+    if (this.#isClosed || !(client instanceof RsmClient)) tell();
+    else this.#fail(checkRoute(client, { from, payload }, tell));
+  }
+
+  #fail(wrong: string | undefined): void {
+    if (wrong !== undefined) this.#world.sim.violate('kv.S51', `${this.name} ${wrong}`);
   }
 
   /** After a burst as long as after so many single operations: the load stays the same. */
@@ -199,6 +240,8 @@ export class KvSimClient {
   #judge(call: Call, outcome: Outcome, calledAt: number): Result {
     const { sim, oracle } = this.#world;
     if (outcome.ok) return call.judge({ ...outcome, calledAt });
+    const isTrue = (outcome.error === 'closed') === this.#isClosed && outcome.error !== 'tooLarge';
+    if (!isTrue) this.#fail(`is told '${outcome.error}'`);
     sim.sometimes(`kv: outcome ${outcome.error}`);
     if (!outcome.isUnknown && call.value !== undefined) oracle.refused(this.name, call.value);
     return outcome.isUnknown ? null : { ok: false, error: outcome.error };

@@ -22,6 +22,7 @@ import type { RaftOracle } from '../raft/oracle.js';
 import { foldEntry } from '../raft/state-hash.js';
 import { Effects } from './effects.js';
 import { ReplyJudge } from './replies.js';
+import { StampJudge } from './stamps.js';
 
 type Caller = Parameters<ReplyJudge['admitted']>[0][number];
 
@@ -74,6 +75,7 @@ export class JudgedRsm extends PacedRsm {
   readonly #replies: ReplyJudge | undefined;
   /** What was committed when a read was asked for. */
   readonly #asked = new WeakMap<object, number>();
+  #stamps = new StampJudge();
   leads = false;
   #fold = 0;
 
@@ -138,6 +140,10 @@ export class JudgedRsm extends PacedRsm {
     for (const view of views) view.fill(0xff);
     const committed = this.#raft?.committed ?? 0;
     for (const event of events) {
+      if (event.type === 'propose' && this.leads && this.isCurrent) {
+        const wrong = this.#stamps.proposed(event, this.replicated.lastApplied);
+        if (wrong !== undefined) this.#replies?.fail('S46', wrong);
+      }
       if (event.type !== 'readsRequested') continue;
       for (const waiter of event.waiters) this.#asked.set(waiter as object, committed);
     }
@@ -155,6 +161,7 @@ export class JudgedRsm extends PacedRsm {
 
   override admitted(effect: Parameters<PacedRsm['admitted']>[0]): void {
     this.#replies?.admitted(effect.waiters as readonly Caller[]);
+    this.#stamps.admitted(effect.first + effect.waiters.length - 1);
     super.admitted(effect);
   }
 
@@ -187,6 +194,7 @@ export class JudgedRsm extends PacedRsm {
 
   override elected(term: number): void {
     this.leads = true;
+    this.#stamps = new StampJudge();
     super.elected(term);
   }
 
@@ -197,6 +205,15 @@ export class JudgedRsm extends PacedRsm {
     const { waiterCount } = this;
     if (waiterCount === 0) return;
     this.#raft?.fail('L12', `${this.context.name} left office, and ${waiterCount} still wait`);
+  }
+
+  /** Not before the log is long, or something that has gone must go from the disk (L11). */
+  override takeSnapshot(): void {
+    const { sizeBytes } = this.#log;
+    if (sizeBytes <= this.#maxRaftState && this.replicated.machine.hasShrunk?.() !== true) {
+      this.#replies?.fail('L11', `takes a snapshot for a log of ${sizeBytes} bytes`);
+    }
+    super.takeSnapshot();
   }
 
   override shutDown(): void {

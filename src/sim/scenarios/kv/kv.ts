@@ -157,6 +157,7 @@ class KvRun {
     for (let at = 1; at <= count; at++) {
       this.#addClient(`c${at}`, random.shuffle(this.#names), bug, this.#plan.load);
     }
+    if (this.#plan.clients === undefined && bug === undefined) this.#clients[1]?.closeSometime();
   }
 
   #addClient(

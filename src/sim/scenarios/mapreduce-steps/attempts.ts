@@ -12,6 +12,7 @@ import { attemptOf, counted, type JobStep, tasksOf, workerOf } from './step.js';
 const SLOW_MEDIANS = 2;
 const BACKUP_TENTHS = 6;
 const DEATHS_ALLOWED = 3;
+const LOOKS_PER_TIMEOUT = 20;
 
 export function checkAttempts(step: JobStep): string | undefined {
   if (step.was.ended !== null) return undefined;
@@ -73,6 +74,7 @@ function checkEnded(
   { value, context: is }: TaskState,
 ): string | undefined {
   const { event } = step;
+  if (is.lastFailure?.kind === 'badInput' && value !== 'failed') return 'bad input is tried again';
   if (is.winner !== null && was.winner === null) {
     const { id, durationMicros } = is.winner;
     const startedAt = was.live.find((it) => it.id === id)?.startedAt;
@@ -141,7 +143,11 @@ function checkProgress({ event, was, is }: JobStep): string | undefined {
   const [before, after] = [attemptOf(was, call), attemptOf(is, call)];
   if (before?.id !== call.attempt || after === undefined) return undefined;
   const counts = ['bytes', 'records', 'pairs'] as const;
-  const isFurther = counts.some((it) => call.progress[it] > before.progress[it]);
+  // While its thread starts, and once it has, it cannot have done anything.
+  const isStart = call.progress.isStarting === true || before.progress.isStarting === true;
+  const isFurther = isStart
+    ? before.progress.records === 0
+    : counts.some((it) => call.progress[it] > before.progress[it]);
   const known = isFurther ? call.progress : before.progress;
   const isRight =
     after.heardAt === now &&
@@ -171,6 +177,9 @@ function phaseOf({ ended, maps, reduces, mapsDone, reducesDone }: JobContext) {
 
 /** A phase that ends is given the time since it began; a job that ends looks for nothing more. */
 function checkClocks({ event, was, is, effects }: JobStep): string | undefined {
+  const rarest = is.spec.taskTimeoutMicros / LOOKS_PER_TIMEOUT;
+  const isLazy = effects.some((it) => it.type === 'setTimer' && it.delayMicros > rarest);
+  if (isLazy) return 'it looks too seldom for what is late';
   const from = phaseOf(was);
   const to = phaseOf(is);
   if (from === undefined || from === to) return undefined;

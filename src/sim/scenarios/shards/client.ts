@@ -89,6 +89,10 @@ export class SimShardedClient implements StoreClient {
     if (request !== undefined) client?.noReply(request);
   }
 
+  close(): void {
+    this.#client.close();
+  }
+
   pauseOver(): void {}
 
   #take(number: number): readonly [RsmClient, number] | undefined {

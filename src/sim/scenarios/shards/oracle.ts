@@ -174,6 +174,7 @@ export class ShardsOracle {
     this.#follower?.moved(at.gid, shard);
     this.#sim.sometimes(`shards: ${state.value}`);
     const of = { shard, number: state.context.number };
+    if (state.context.peer === at.gid) this.fail('S20', `${at.name} moves ${shard} to itself`);
     if (state.value === 'frozen' && !this.#copied.has(keyOf(of))) {
       this.fail('S22', `${at.name} froze ${keyOf(of)} before its new owner had most of it`);
     }

@@ -97,6 +97,18 @@ export class WatchedGroup extends GroupMachine {
   /** It has been executed: all replicas make the same of it. */
   end(index: number): void {
     this.#oracle.ended({ gid: this.gid, name: this.#name, index }, this.#effects);
+    if (this.#at !== undefined) this.#judgeDue();
+  }
+
+  /** The group is to wake for the first thing that ends in any shard, in Unix time (S46). */
+  #judgeDue(): void {
+    let first = Number.POSITIVE_INFINITY;
+    for (const { serving } of this.slots) {
+      const due = serving?.machine.dueMicros?.(serving.offsetMicros);
+      if (due !== undefined) first = Math.min(first, due + (serving?.offsetMicros ?? 0));
+    }
+    const due = this.dueMicros(0) ?? Number.POSITIVE_INFINITY;
+    if (due !== first) this.#oracle.fail('S46', `${this.#name} wakes at ${due}, not at ${first}`);
   }
 
   override apply(bytes: Uint8Array, context: ApplyContext): Uint8Array {

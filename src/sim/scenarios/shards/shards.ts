@@ -119,6 +119,7 @@ class ShardsRun {
     for (const operator of this.#operators) operator.begin();
     if (plan.joined !== undefined) this.#visitor = this.#makeVisitor(plan.joined);
     if (plan.joined === undefined) this.#repeatOld();
+    if (plan.joined === undefined) this.#clients[1]?.closeSometime();
     if (plan.spares > 0) this.#changer = this.#makeChanger();
     sim.invariant('shards.crashes', () => this.#noteCrashes());
   }

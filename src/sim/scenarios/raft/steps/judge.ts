@@ -7,12 +7,14 @@ import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invariants.js';
 import type { RaftEvent, RaftMessage } from '../../../../../machines/raft/messages.js';
 import type { DurableView } from '../durable-view.js';
+import { checkBusy, checkMarks } from './bounds.js';
 import { checkCampaign, checkCount, checkPreVote, checkVote } from './elections.js';
 import { checkAppend, checkInstall } from './following.js';
 import { checkAnswered, checkCommit, checkOffice } from './leading.js';
 import { Memory } from './memory.js';
 import {
   checkAdmitted,
+  checkAwaited,
   checkCall,
   checkChange,
   checkJoint,
@@ -22,12 +24,13 @@ import {
   checkTransfer,
 } from './offices.js';
 import { Outbox } from './outbox.js';
+import { checkPieces } from './pieces.js';
 import { checkLease, checkOwed, checkReads } from './reading.js';
 import { checkRace, checkReserve } from './reserve.js';
 import { checkBeat, checkKept, checkReplicate, checkWaiting } from './sending.js';
 import { configurationOf, type JudgedStep } from './step.js';
 import { checkTerms } from './terms.js';
-import { checkTimers } from './timers.js';
+import { checkFirstTimer, checkPatience, checkTimers } from './timers.js';
 import { checkDurable, checkForgotten, checkWrites } from './writing.js';
 
 export class StepJudge {
@@ -51,7 +54,7 @@ export class StepJudge {
       this.#memory = new Memory(is, now, isAwaited);
       this.#outbox = new Outbox();
       for (const it of effects) this.#memory.perform(it as RaftEffect, now);
-      return undefined;
+      return isAwaited ? undefined : checkFirstTimer(is, now);
     }
     const was = (before as RaftSnapshot).context;
     const step: JudgedStep = {
@@ -123,9 +126,9 @@ function checkEvent(step: JudgedStep, memory: Memory): string | undefined {
     case 'preVote':
       return checkPreVote(step, event, memory);
     case 'voteResult':
-      return checkCount(step);
+      return checkCount(step) ?? checkPatience(step);
     case 'preVoteResult':
-      return checkCount(step) ?? checkCampaign(step, memory);
+      return checkCount(step) ?? checkPatience(step) ?? checkCampaign(step, memory);
     case 'electionTimer':
     case 'timeoutNow':
       return checkCampaign(step, memory);
@@ -137,7 +140,15 @@ function checkEvent(step: JudgedStep, memory: Memory): string | undefined {
       return checkAnswered(step, event);
     case 'heartbeatTimer':
       if (was.leader === null) return undefined;
-      return checkOffice(step, memory) ?? checkBeat(step) ?? checkKept(step, memory);
+      return (
+        checkOffice(step, memory) ??
+        checkBeat(step) ??
+        checkKept(step, memory) ??
+        checkAwaited(step)
+      );
+    case 'propose':
+    case 'readsRequested':
+      return checkBusy(step);
     case 'reserveTimer':
       return was.leader === null ? undefined : checkReserve(step, memory);
     default:
@@ -173,6 +184,8 @@ function checkAfter(step: JudgedStep, memory: Memory): string | undefined {
   const isTold = is.currentTerm !== was.currentTerm || is.votedFor !== was.votedFor;
   const wrong =
     (isWritten || isTold ? checkWrites(step, memory) : undefined) ??
+    (is.log === was.log ? undefined : checkMarks(step)) ??
+    checkPieces(step) ??
     checkTimers(step, memory) ??
     checkPromised(step, memory);
   if (wrong !== undefined) return wrong;

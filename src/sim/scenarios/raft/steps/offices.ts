@@ -18,6 +18,7 @@ type EffectOf<T extends RaftEffect['type']> = Extract<RaftEffect, { type: T }>;
 export function checkCall({ event, was, is }: JudgedStep, to: NodeId): string | undefined {
   const transfer = is.leader?.transfer ?? was.leader?.transfer;
   if (transfer?.target !== to) return `S42: ${to} is called to campaign, and nobody wanted that`;
+  if ('from' in event && event.from !== to) return `S42: ${to} is called for news of ${event.from}`;
   // The step may have ended the office, and with it what the leader knew.
   const told = event.type === 'appendResult' && event.from === to ? event.matchIndex : 0;
   const known = progressIn(is, to) ?? progressIn(was, to);
@@ -150,6 +151,7 @@ export function checkChange({ was, is }: JudgedStep): string | undefined {
   }
   const isRight =
     isEqual(to.outgoing, from.voters) &&
+    !isEqual(to.voters, from.voters) &&
     isEqual(to.voters, wanted.voters) &&
     isEqual([...to.learners, ...to.learnersNext], wanted.learners);
   if (!isRight) return detail;
@@ -172,4 +174,19 @@ function isLeft(joint: Configuration, to: Configuration): boolean {
 
 function isEqual(a: readonly NodeId[], b: readonly NodeId[]): boolean {
   return a.length === b.length && a.every((id) => b.includes(id));
+}
+
+/** At a heartbeat no change waits for new voters that have caught up. */
+export function checkAwaited({ was, is }: JudgedStep): string | undefined {
+  const { leader, commitIndex, log } = is;
+  if (leader?.change == null || log !== was.log) return undefined;
+  if (commitIndex < Math.max(leader.startIndex, log.configurations.at(-1)?.[0] ?? 0))
+    return undefined;
+  const { voters } = configurationOf(is);
+  const isReady = leader.change.membership.voters.every((id) => {
+    return (
+      voters.includes(id) || (progressIn(was, id)?.mode === 'replicate' && hasCaughtUp(was, is, id))
+    );
+  });
+  return isReady ? 'S43: all new voters have caught up, and the change waits' : undefined;
 }

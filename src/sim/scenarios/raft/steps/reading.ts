@@ -53,7 +53,12 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
   const { event, now, was, is, effects } = step;
   const { leader, options } = was;
   if (is.leader === null) return undefined;
-  if (leader === null) return checkAlone(is);
+  if (leader === null) {
+    const { startIndex } = is.leader;
+    return startIndex === was.log.lastIndex + 1
+      ? checkAlone(is)
+      : `S35: its term begins at ${startIndex}`;
+  }
   if (event.type === 'readsRequested') {
     const { leaseReads, checkQuorum, clockDriftPpm: drift, electionMinMicros } = options;
     const share = (1_000_000 - drift) / (1_000_000 + drift);

@@ -3,8 +3,10 @@
  * would follow a dead leader for ever, without one for heartbeats a leader would be deposed; and
  * who is no leader keeps none of a leader's (thesis §3.4).
  */
+
+import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import type { JudgedStep } from './step.js';
+import { configurationOf, type JudgedStep } from './step.js';
 
 export function checkTimers(step: JudgedStep, memory: Memory): string | undefined {
   const { was, wasRole, is, role, now } = step;
@@ -34,4 +36,23 @@ export function checkTimers(step: JudgedStep, memory: Memory): string | undefine
   const most = memory.patientSince + electionMaxMicros;
   if (is.electionDeadline <= most || memory.isStretched(is)) return undefined;
   return `S39: its time-out is over at ${is.electionDeadline} only, not by ${most}`;
+}
+
+/** Whoever asks for votes waits as long as the slowest disk among those who answer needs. */
+export function checkPatience({ event, was, wasRole, is, role }: JudgedStep): string | undefined {
+  const asks = event.type === 'voteResult' ? 'candidate' : 'preCandidate';
+  if (wasRole !== asks || role !== asks) return undefined;
+  const told = ('syncMicros' in event ? event.syncMicros : undefined) ?? 0;
+  if (is.votersSyncMicros === Math.max(was.votersSyncMicros, told)) return undefined;
+  return `S39: a voter's sync takes ${told} µs, it reckons with ${is.votersSyncMicros}`;
+}
+
+/** Voters that begin together wait for no leader, and do not all stand at once. */
+export function checkFirstTimer(is: RaftContext, now: number): string | undefined {
+  const place = configurationOf(is).voters.indexOf(is.id);
+  if (place < 0 || is.log.lastIndex > 0) return undefined;
+  const micros = Math.round(Math.min(1, place / 4) * is.options.electionMinMicros);
+  return is.electionDeadline === now + micros
+    ? undefined
+    : `S39: it is to stand after ${micros} µs`;
 }

@@ -1,0 +1,39 @@
+/**
+ * S26: what a node keeps to know its bounds is true, and a leader refuses work when a bound is
+ * reached, and only then.
+ */
+import { bytesOf, type JudgedStep } from './step.js';
+
+/** Two estimates of the same bytes differ by their rounding. */
+const ROUNDING_BYTES = 2;
+
+export function checkBusy({ event, was, effects }: JudgedStep): string | undefined {
+  const { leader, log, commitIndex, options } = was;
+  if (leader === null) return undefined;
+  const isRefused = effects.some((it) => it.type === 'refuse');
+  // No run has as many reads as may wait.
+  if (event.type === 'readsRequested') return isRefused ? 'S26: a leader refuses reads' : undefined;
+  if (leader.transfer !== null) return undefined;
+  const over = bytesOf(log, commitIndex + 1, log.lastIndex) - options.uncommittedBytesMax;
+  if (Math.abs(over) <= ROUNDING_BYTES || isRefused === over > 0) return undefined;
+  return `S26: ${over} bytes above its bound it ${isRefused ? 'refuses' : 'takes'} proposals`;
+}
+
+/** After a change of the log: its sizes cover it, and no write under way has what is gone. */
+export function checkMarks({ was, is, effects }: JudgedStep): string | undefined {
+  const { sizes, firstIndex, lastIndex } = is.log;
+  const isCovered = sizes[0]?.[0] === firstIndex - 1 && sizes.at(-1)?.[0] === lastIndex;
+  if (!isCovered || sizes.some((it, at) => at > 0 && it[0] <= (sizes[at - 1]?.[0] ?? 0))) {
+    return `S26: the sizes of ${firstIndex} … ${lastIndex} are ${JSON.stringify(sizes)}`;
+  }
+  let kept = was.log.lastIndex;
+  for (const it of effects) {
+    if (it.type === 'persistEntries') kept = it.first - 1;
+    else if (it.type === 'persistSnapshot' && it.isReset) kept = was.commitIndex;
+  }
+  const wrong = was.unsynced.find(({ token, lastIndex: had }, at) => {
+    const write = is.unsynced[at];
+    return write?.token === token && write.lastIndex !== Math.min(had, kept);
+  });
+  return wrong && `S38: all up to ${kept} stays, and write ${wrong.token} is not taken to say so`;
+}

@@ -1,0 +1,43 @@
+/**
+ * S41, the leader's side: a follower is sent the next piece of a snapshot when it says that it has
+ * more, or has lost all; the same piece again at each heartbeat, and at no other time. A snapshot
+ * is kept for it for just as long as it is being sent (thesis §5.1).
+ */
+import type { NodeId } from '../../../../../machines/raft/configuration.js';
+import type { Progress } from '../../../../../machines/raft/state.js';
+import { type JudgedStep, progressIn } from './step.js';
+
+export function checkPieces(step: JudgedStep): string | undefined {
+  for (const entry of step.was.leader?.progress ?? []) {
+    const { transfer } = entry[1];
+    const wrong = transfer === null ? undefined : checkTransfer(step, entry[0], transfer);
+    if (wrong !== undefined) return `S41: ${entry[0]} ${wrong}`;
+  }
+  return undefined;
+}
+
+function checkTransfer(
+  { event, was, is, effects }: JudgedStep,
+  id: NodeId,
+  { lastIndex, offset }: NonNullable<Progress['transfer']>,
+): string | undefined {
+  const after = progressIn(is, id);
+  const isReleased = effects.some((it) => it.type === 'releaseSnapshot' && it.to === id);
+  if (after?.transfer?.lastIndex !== lastIndex) {
+    return isReleased ? undefined : `needs the snapshot at ${lastIndex} no more, which is kept`;
+  }
+  if (isReleased) return `needs the snapshot at ${lastIndex}, which is let go`;
+  let wanted = offset;
+  if (event.type === 'snapshotResult' && event.from === id && event.term === was.currentTerm) {
+    const { isDone, nextOffset } = event;
+    if (isDone && after.matchIndex >= lastIndex) return `has ${lastIndex}, and is sent it still`;
+    const isNews = event.lastIndex === lastIndex && (nextOffset > offset || nextOffset === 0);
+    if (isNews) wanted = nextOffset;
+  }
+  const sent = effects.flatMap((it) =>
+    it.type === 'sendSnapshot' && it.to === id ? it.offset : [],
+  );
+  const due = wanted !== offset || event.type === 'heartbeatTimer' ? [wanted] : [];
+  if (after.transfer.offset === wanted && sent.join() === due.join()) return undefined;
+  return `has ${wanted} bytes, and after ${event.type} is sent the pieces at [${sent}]`;
+}
