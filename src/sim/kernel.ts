@@ -1,5 +1,5 @@
 /**
- * The heart of a simulation: virtual time, one order of events, the seeded streams, and the trace hash.
+ * The heart of a simulation: virtual time, events in order, the seeded streams, the trace hash.
  * Everything that happens is an event here; nothing runs outside `step()`.
  *
  * Events of one instant come in random order (the tie key, from the schedule stream), so that a

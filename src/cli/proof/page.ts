@@ -165,9 +165,9 @@ function mutants(found: Mutants | null): string {
     `Of ${formatCount(total)} changes, drawn by a seed, the simulator caught`,
     `${formatCount(caught)} (${percent(caught, total)}), half of these within`,
     `${plural(medianSeeds, 'seed')}, and ${endless} only by a run that did not end in its time.`,
-    `Of the others ${explained} have a reason why no run could tell them from the original; they do`,
-    `not count as caught. ${survivors.length - explained} are open: each needs more seeds, an`,
-    'invariant, a scenario, or such a reason.',
+    `Of the others ${explained} have a reason why no run could tell them from the original;`,
+    `they do not count as caught. ${survivors.length - explained} are open: each needs more`,
+    'seeds, an invariant, a scenario, or such a reason.',
   );
   if (rows.length === 0) return title + told;
   const titles = ['Place', 'Rule', 'Before', 'After', 'Why nobody noticed'];

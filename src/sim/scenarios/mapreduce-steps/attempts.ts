@@ -98,7 +98,7 @@ function failuresOf(
 ): readonly Pick<AttemptFailure, 'record'>[] {
   const timeout = job.spec.taskTimeoutMicros;
   if (event.type === 'sweepDue') {
-    // Of a worker that is silent nobody knows whether its attempt hangs.
+    // Nobody knows whether the attempt of a silent worker hangs.
     return was.live
       .filter((it) => event.now - it.progressAt >= 2 * timeout && event.now - it.heardAt < timeout)
       .map(({ progress }) => progress);
