@@ -8,6 +8,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { usage } from '../src/errors.js';
+import { HAS_PROC } from '../src/system.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { makeCorpus, repeated } from './mapreduce-corpus.js';
 import { measureProcess } from './process-tree.js';
@@ -56,6 +58,7 @@ function methods(corpus: string, files: readonly string[], out: string): readonl
 }
 
 async function measure({ option, progress, signal }: RunContext): Promise<readonly Row[]> {
+  if (!HAS_PROC) throw usage('the benchmark of MapReduce reads /proc: run it on Linux');
   // Under the working directory: a system's directory for temporary files may be in memory.
   const directory = mkdtempSync('bench-mapreduce-');
   try {

@@ -7,12 +7,13 @@ import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { bundle } from '../bundle.js';
-import { ConclaveError, codeOf, messageOf } from '../errors.js';
+import { ConclaveError, codeOf, messageOf, usage } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import { startFailure } from '../host/start-failure.js';
 import { threadsHeader } from '../host/trace-writer.js';
 import { listenAt } from '../redis/listening.js';
 import type { SimAction } from '../sim/actions.js';
+import { HAS_SOCKET_FILES } from '../system.js';
 import {
   type EventBatch,
   firstMessageOf,
@@ -94,6 +95,9 @@ export class LivePage {
 
   /** Rejects with `LISTEN` when the port cannot be opened. */
   static async listen(options: LivePageOptions): Promise<LivePage> {
+    if (options.socket !== undefined && !HAS_SOCKET_FILES) {
+      throw usage('this system has no sockets that are files: use --http-port instead');
+    }
     const page = new LivePage(options);
     await page.#start();
     return page;

@@ -9,8 +9,6 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type AddressInfo, connect } from 'node:net';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { ConclaveError } from '../errors.js';
-import { HAS_SOCKET_FILES } from '../system.js';
 
 export const LOOPBACK = '127.0.0.1';
 const TIMES = { headersMs: 5000, requestMs: 10_000 };
@@ -66,10 +64,6 @@ export class PageServer {
   static async listen(options: PageServerOptions): Promise<PageServer> {
     const it = new PageServer(options);
     const { port, socket } = options;
-    if (socket !== undefined && !HAS_SOCKET_FILES) {
-      const message = 'this system has no sockets that are files: give the page a port instead';
-      throw new ConclaveError('USAGE', message);
-    }
     if (socket !== undefined) await makeRoom(socket);
     await new Promise<void>((resolve, reject) => {
       it.#server.once('error', reject);

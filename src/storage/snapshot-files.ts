@@ -130,7 +130,7 @@ export class StoredSnapshots implements SnapshotFiles {
     if (!this.#names.includes(name)) throw damaged(path, 0, 'the file is missing');
     const file = this.#guard('open', () => this.#files.open(name));
     try {
-      return this.#sourceOf(file, path, sizeBytes);
+      return this.#sourceOf(file, sizeBytes);
     } catch (error) {
       // Windows sets aside no directory in which a file is open.
       file.close();
@@ -138,7 +138,8 @@ export class StoredSnapshots implements SnapshotFiles {
     }
   }
 
-  #sourceOf(file: SegmentFile, path: string, sizeBytes: number) {
+  #sourceOf(file: SegmentFile, sizeBytes: number) {
+    const { path } = file;
     const header = this.#guard('read', () => file.read(0, HEADER_BYTES));
     const blockBytes = checkHeader(path, header, this.#crc);
     const blocks = Math.ceil(sizeBytes / blockBytes);

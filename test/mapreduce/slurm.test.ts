@@ -1,10 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { causeOf, requireSlurm, scriptOf } from '../../src/mapreduce/slurm.js';
 
-test('slurm: the script of a task names the node and what it lacks', (t) => {
+const inShell = { skip: !existsSync('/bin/sh') && 'needs the shell of a node of Slurm, /bin/sh' };
+
+test('slurm: the script of a task names the node and what it lacks', inShell, (t) => {
   const folder = t.testdir({ bin: {} });
   const program = (name: string, text: string): string => {
     writeFileSync(join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });

@@ -66,6 +66,8 @@ test('disk space: blocks are counted in their own size, or the room is unknown',
   await read();
   await read();
   t.equal(asked.asked, 1, 'df is asked once');
+  // Windows has neither such file systems nor df.
+  if (process.platform === 'win32') return;
   const own = await freeBytesReader(t.testdir(), {
     ...SYSTEM,
     statfs: async (path) => {

@@ -59,6 +59,20 @@ test('data lock: a killed process loses it at once, a stopped one keeps it', asy
   await ended;
 });
 
+test('data lock: without /proc, as on macOS, a long path has its socket too', async (t) => {
+  const folder = t.testdir({
+    'mac.cjs': "Object.defineProperty(process, 'platform', { value: 'darwin' });",
+  });
+  const directory = join(folder, 'x'.repeat(120));
+  const command = [process.execPath, '--require', join(folder, 'mac.cjs'), HOLDER, directory];
+  const [first, second] = [await opener(t, command), await opener(t, command)];
+  t.equal(await first.open(), 'held');
+  t.equal(readdirSync(directory).filter((name) => name.endsWith('.sock')).length, 1);
+  t.match(await second.open(), `in use by process ${first.child.pid};`);
+  await killed(first);
+  t.equal(await (await opener(t, command)).open(), 'held');
+});
+
 const noNamespace =
   spawnSync('unshare', ['--pid', '--fork', '--mount-proc', 'true']).status === 0
     ? false

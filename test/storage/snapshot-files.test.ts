@@ -18,6 +18,7 @@ import { openDiskSnapshots } from '../../src/storage/disk-log.js';
 import { NodeFiles } from '../../src/storage/node-files.js';
 import { SimulatedDisk } from '../../src/storage/simulated-disk.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from '../../src/storage/snapshot-files.js';
+import { SYNCS_DIRECTORIES } from '../../src/system.js';
 
 const BLOCK = 64;
 const HEADER = 32;
@@ -98,7 +99,7 @@ test('snapshot files: any size comes back, whole and in pieces, in this life and
 });
 
 test('snapshot files: what was not finished is not there in the next life', async (t) => {
-  const directory = t.testdir();
+  const directory = join(t.testdir({ first: {} }), 'first');
   const snapshots = openDiskSnapshots(directory);
   const file = write(snapshots, bytesOf(3_000_000), 100_000);
   snapshots.create().append(bytesOf(2_000_000));
@@ -107,8 +108,11 @@ test('snapshot files: what was not finished is not there in the next life', asyn
   discarded.discard();
   const folder = join(directory, 'snapshots');
   t.equal(readdirSync(folder).length, 2, 'one that is finished, and one that is not');
-  const next = openDiskSnapshots(directory);
-  t.same(readdirSync(folder), [file.file]);
+  // A life that has ended has no file open: one that is would keep its name on Windows.
+  const left = join(t.testdirName, 'left');
+  fs.cpSync(directory, left, { recursive: true });
+  const next = openDiskSnapshots(left);
+  t.same(readdirSync(join(left, 'snapshots')), [file.file]);
   t.ok(isSame(readAll(next, file), bytesOf(3_000_000)));
   t.not(write(next, bytesOf(1)).file, file.file, 'no name is used twice');
 });
@@ -179,7 +183,7 @@ test('snapshot files: their directory is durable, whichever life made it', async
   };
   syncBuiltinESMExports();
   openDiskSnapshots(directory);
-  t.ok(synced.includes(ino));
+  t.equal(synced.includes(ino), SYNCS_DIRECTORIES);
 });
 
 test('snapshot files: a file that is cut at any byte is reported with its name', async (t) => {
