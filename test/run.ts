@@ -20,11 +20,13 @@ const COMPILED = join(ROOT, 'dist', 'test');
 
 const MINUTE = 60_000;
 /** For how long a test may say nothing: far more than any needs, also on a busy machine. */
-const SILENT_MS = { quick: 5 * MINUTE, system: 5 * MINUTE, long: 60 * MINUTE };
+const SILENT_MS = { quick: 5 * MINUTE, system: 5 * MINUTE, windows: 4 * MINUTE, long: 60 * MINUTE };
 type Suite = keyof typeof SILENT_MS;
 
 function suiteOf(name: string): Suite {
   if (name.endsWith('.system.test.js')) return 'system';
+  // A system test names them, under Wine, and is to hear which of them hung.
+  if (name.endsWith('.windows.test.js')) return 'windows';
   return name.endsWith('.long.test.js') ? 'long' : 'quick';
 }
 

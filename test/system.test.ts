@@ -1,0 +1,48 @@
+/** What keeps the project running on systems on which no test has run. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { ROOT } from './docs/documents.js';
+import { pathsBelow } from './paths-below.js';
+
+const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+const below = (...folders: string[]): string[] =>
+  folders.flatMap((folder) => pathsBelow(join(ROOT, folder)).map((it) => `${folder}/${it}`));
+
+function sourcesWith(pattern: RegExp): string[] {
+  const sources = below('machines', 'actors', 'src').filter((path) => /\.c?ts$/.test(path));
+  return sources.filter((path) => pattern.test(read(path)));
+}
+
+test('systems: one file knows them by their names', async (t) => {
+  t.same(sourcesWith(/'(win32|darwin|linux)'/), ['src/system.ts']);
+});
+
+test('systems: what is renamed or removed may be held by a scanner', async (t) => {
+  // The others remove a socket, and a lock for whose next holder nobody is to wait.
+  const known = ['live/page-server', 'storage/held-files', 'storage/lock-exclusive'];
+  t.same(
+    sourcesWith(/\b(rename|rm|unlink)Sync\((?!.*maxRetries)/),
+    known.map((name) => `src/${name}.ts`),
+    'all others use held-files.ts',
+  );
+});
+
+test('systems: the scripts of the package are commands for cmd.exe too', async (t) => {
+  const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
+  for (const command of Object.values(scripts).flatMap((it) => it.split(' && '))) {
+    t.match(command, /^(node|npm|biome|depcruise)( [\w./:=-]+| "[^"$%`\\]*")*$/, command);
+  }
+});
+
+test('systems: each can check out all files, with the same ends of lines', async (t) => {
+  const folders = ['machines', 'actors', 'src', 'test', 'bench', 'docs', 'build', 'lint'];
+  const paths = below(...folders).map((path) => path.toLowerCase());
+  t.equal(new Set(paths).size, paths.length, 'no two names differ in case only');
+  const refused = /[<>:"|?*\\]|[. ]$|\/(con|prn|aux|nul|com\d|lpt\d)(\.|$)/;
+  t.same(
+    paths.filter((path) => refused.test(path)),
+    [],
+  );
+  t.match(read('.gitattributes'), /^\* text=auto eol=lf$/m);
+});

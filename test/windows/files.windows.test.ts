@@ -1,0 +1,47 @@
+/** Files on Windows: held by others, on drives, under several names. */
+import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { type Test, test } from 'tap';
+import { isSameFile } from '../../src/cli/named-files.js';
+import { writeFileAtomic } from '../../src/storage/atomic-file.js';
+import { DataDirectory } from '../../src/storage/data-directory.js';
+import { removeFile, removeTree, renameFile } from '../../src/storage/held-files.js';
+import { EXCLUSIVE_OPEN } from '../../src/system.js';
+import { moduleUrl } from '../../src/user-module.js';
+
+/** Holds a file as a virus scanner does, until `change` has met that and pauses. */
+function scanned(t: Test, path: string, change: (path: string) => void): void {
+  const fd = openSync(path, EXCLUSIVE_OPEN as number);
+  const pauses = t.capture(Atomics, 'wait', () => closeSync(fd));
+  change(path);
+  t.equal(pauses().length, 1, 'it had to wait');
+  pauses.restore();
+}
+
+test('files: one that a scanner holds is renamed, replaced or removed after that', async (t) => {
+  const folder = t.testdir({ a: 'old', c: '', d: { e: '' } });
+  const at = (name: string) => join(folder, name);
+  scanned(t, at('a'), (path) => renameFile(path, at('b')));
+  scanned(t, at('b'), (path) => writeFileAtomic(path, [Buffer.from('new')]));
+  scanned(t, at('c'), removeFile);
+  scanned(t, at('d/e'), () => removeTree(at('d')));
+  t.same(readdirSync(folder), ['b']);
+  t.equal(readFileSync(at('b'), 'utf8'), 'new');
+});
+
+test('files: a drive that is not there is named', async (t) => {
+  await t.rejects(DataDirectory.open('Q:\\a\\data'), { code: 'STORAGE', message: /ENOENT/ });
+});
+
+test('files: all spellings of a name lead to one', async (t) => {
+  const folder = t.testdir({ 'my app.mjs': '' });
+  const path = join(folder, 'my app.mjs');
+  t.ok(isSameFile(path, path.toUpperCase()));
+  t.ok(isSameFile(join(folder, 'new'), join(folder, 'NEW')));
+  const { href, pathname } = pathToFileURL(path);
+  for (const name of [path, pathname]) t.equal(moduleUrl(name), href, name);
+  const data = await DataDirectory.open(join(folder, 'data'));
+  t.teardown(() => data.close());
+  await t.rejects(DataDirectory.open(join(folder, 'DATA')), { code: 'DATA_LOCKED' });
+});
