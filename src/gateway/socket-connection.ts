@@ -7,21 +7,37 @@ import type { Connection, ConnectionHandler } from './transport.js';
 export class SocketConnection implements Connection {
   /** Set before anything can happen to the socket. */
   handler: ConnectionHandler | undefined;
-  readonly #socket: Socket;
+  #socket: Socket;
   #error: Error | undefined;
 
   constructor(socket: Socket, handler?: ConnectionHandler) {
     this.#socket = socket;
     this.handler = handler;
+    this.use(socket);
+  }
+
+  /** From now on all goes through that socket, which lies over the one before. */
+  use(socket: Socket): void {
+    this.#socket = socket;
     socket.on('data', (bytes) => this.handler?.received(bytes));
     socket.on('drain', () => this.handler?.drained());
     socket.on('error', (error) => {
       this.#error = error;
     });
     socket.once('close', () => {
+      if (socket !== this.#socket) return;
       const isTold = this.#error !== undefined && !ENDINGS.includes(codeOf(this.#error) ?? '');
       this.handler?.closed(isTold ? whyNot(this.#error as Error) : undefined);
     });
+  }
+
+  /**
+   * Where nobody listens, a socket may be given the very port that it dials, and reach itself. Any
+   * end but a reset would keep that port from its server for a minute.
+   */
+  leaveItself(): void {
+    this.#error = Object.assign(new Error('it has reached itself'), { code: 'ECONNREFUSED' });
+    this.#socket.resetAndDestroy();
   }
 
   get waitingBytes(): number {

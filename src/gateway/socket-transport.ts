@@ -44,16 +44,26 @@ export class SocketTransport implements Transport {
   dial(place: Place, handler: ConnectionHandler & { opened(): void }): Connection {
     const { host, port } = place;
     const where = { host, port, noDelay: true, autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS };
-    if (this.#certificates === undefined) {
-      const socket = netConnect(where);
-      socket.once('connect', () => handler.opened());
-      return new SocketConnection(socket, handler);
-    }
-    // A number is no name that a certificate could be chosen by.
-    const servername = isIP(host) === 0 ? { servername: host } : {};
-    const socket = tlsConnect({ ...where, ...servername, ...this.#certificates.credentials });
-    socket.once('secureConnect', () => handler.opened());
-    return new SocketConnection(socket, handler);
+    const socket = netConnect(where);
+    const connection = new SocketConnection(socket, handler);
+    socket.once('connect', () => {
+      if (socket.localPort === port && socket.localAddress === socket.remoteAddress) {
+        connection.leaveItself();
+      } else if (this.#certificates === undefined) handler.opened();
+      else {
+        // A number is no name that a certificate could be chosen by.
+        const servername = isIP(host) === 0 ? { servername: host } : {};
+        const secure = tlsConnect({
+          socket,
+          host,
+          ...servername,
+          ...this.#certificates.credentials,
+        });
+        secure.once('secureConnect', () => handler.opened());
+        connection.use(secure);
+      }
+    });
+    return connection;
   }
 
   async listen(place: Place, accept: Accept): Promise<Listener> {
@@ -90,8 +100,10 @@ export class SocketTransport implements Transport {
     });
     server.prependListener('connection', () => server.setSecureContext(certificates.credentials));
     server.on('secureConnection', (socket) => take(socket, credentialsOf(socket), accept));
-    server.on('tlsClientError', () => {
+    server.on('tlsClientError', (_, socket) => {
       this.#strangerCount++;
+      // Node.js only tells of a handshake that takes too long: silent ones would take all places.
+      socket.destroy();
     });
     return server;
   }

@@ -1,0 +1,44 @@
+/**
+ * A network that belongs to one test file: the file runs once more in namespaces of its own, where
+ * it may change addresses, routes, filters and `/etc/hosts`. Nothing leads out of them, and they
+ * are gone with the last process.
+ */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+
+const INSIDE = '--in-own-network';
+const UNSHARE = ['--map-root-user', '--net', '--mount'];
+const SET_UP = `mount -t tmpfs none /run; touch /run/hosts; mount --bind /run/hosts /etc/hosts
+  ip link set lo up; echo 1 > /proc/sys/net/ipv4/ip_forward`;
+const PROBE = 'ip netns add probe; ip link add type veth; nft add table inet probe';
+const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` };
+const isInside = process.argv.includes(INSIDE);
+
+/** Called before the first test. Returns false in that network, or why there can be none. */
+export function enterOwnNetwork(): string | false {
+  if (isInside) return false;
+  const within = (script: string) => [...UNSHARE, 'sh', '-ec', `${SET_UP}; ${script}`, 'sh'];
+  if (spawnSync('unshare', within(PROBE), { env }).status !== 0) {
+    return 'there are no network namespaces: they need Linux, and the packages iproute2, nftables';
+  }
+  const again = [...within('exec "$@"'), ...process.argv, INSIDE];
+  return process.exit(spawnSync('unshare', again, { env, stdio: 'inherit' }).status ?? 1);
+}
+
+/** Changes that network by commands of the shell. */
+export function configure(script: string): void {
+  if (!isInside) throw new Error("this is the machine's own network");
+  execFileSync('sh', ['-ec', script], { env, stdio: 'pipe' });
+}
+
+/** What names mean from now on, as lines of `/etc/hosts`. */
+export function setHosts(lines: readonly string[]): void {
+  writeFileSync('/run/hosts', `${lines.join('\n')}\n`);
+}
+
+/** These rules of nftables, and no others, judge packets that pass or that end here. */
+export function filter(hook: 'forward' | 'input', rules: readonly string[]): void {
+  const chain = `chain judge { type filter hook ${hook} priority 0; ${rules.join('\n')}\n }`;
+  const seen = 'set seen { type inet_service; flags dynamic; }';
+  configure(`nft -f - <<END\nflush ruleset\ntable inet test {\n${seen}\n${chain}\n}\nEND`);
+}
