@@ -66,6 +66,21 @@ export function appendHeader(effect: Replicate): Uint8Array {
   return headerOf([term, prevIndex, prevTerm, commitIndex, round, runs]);
 }
 
+/**
+ * Says only that the sender of an append leads: the entry before the first, which fits any log, and
+ * no round. So it may overtake whatever was sent before.
+ */
+export function signOfLife(append: Uint8Array): Uint8Array {
+  const [term] = array(splitHeader(append).fields, 6);
+  return headerOf([count(term), 0, 0, 0, 0, []]);
+}
+
+/** Which piece of which snapshot a message has: the same for one that is sent again. */
+export function pieceOf(payload: Uint8Array): string {
+  const { term, lastIndex, offset } = decodeSnapshot(payload);
+  return `${term} ${lastIndex} ${offset}`;
+}
+
 /** What stands before a piece of a snapshot. */
 export function snapshotHeader(
   { term, round, lastIndex, offset }: Extract<RaftEffect, { type: 'sendSnapshot' }>,

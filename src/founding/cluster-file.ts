@@ -2,6 +2,7 @@
  * `cluster.json` in the data directory: the cluster that this server belongs to, or has agreed to
  * found, and who else does. Its own file, `server.json`, says which disk it is.
  */
+import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
 import type { Member } from './introduction.js';
@@ -21,6 +22,12 @@ interface ClusterLayout extends Versioned, Membership {
 
 const FILE = 'cluster.json';
 const VERSION = 1;
+
+/** The same founders with the same disks found the same cluster. */
+export function clusterOf(founders: readonly Member[]): string {
+  const text = JSON.stringify(founders.map(({ name, disk }) => [name, disk]));
+  return createHash('sha256').update(text).digest('hex').slice(0, 16);
+}
 
 /** Undefined: the directory has never been of a cluster. Throws what `readLayoutFile` throws. */
 export function readClusterFile(dataDir: string): ClusterLayout | undefined {

@@ -15,7 +15,7 @@ import type { Place, Transport } from '../gateway/transport.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
 import type { StoreLayout } from '../shards/store-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
-import { type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
+import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
 import {
   decide,
   type Heard,
@@ -57,11 +57,12 @@ export interface Seeker extends JoinOptions {
   readonly tell: (message: string) => void;
 }
 
-const ASK_MS = 2_000;
+/** Enough to give up a dead address of a name, and to reach a far one. */
+const ASK_MS = 4_000;
 /** The others have to agree before somebody is let in. */
 const JOIN_MS = 10_000;
 const AGAIN_MS = 250;
-const TOLD_AFTER = 4;
+const TOLD_AFTER_MS = 750;
 /** To whoever is asked for the first time: who are you? */
 const WHO = { type: 'who' };
 
@@ -125,8 +126,9 @@ class Search {
   readonly #transport: Transport;
   #self: Introduction;
   #told = '';
-  /** What it would tell, and how often it has met that. */
-  #waiting = { message: '', count: 0 };
+  #askedAt = 0;
+  /** What it would tell, and since when. */
+  #waiting = { message: '', since: 0 };
 
   constructor(
     seeker: Seeker,
@@ -180,6 +182,7 @@ class Search {
 
   /** All places, at the same time. */
   async #ask(): Promise<ReadonlyMap<string, Heard>> {
+    this.#askedAt = performance.now();
     const asked = [...this.#places].map(async ([name, place]): Promise<[string, Heard]> => {
       try {
         const answer = await askPlace(this.#transport, place, WHO, ASK_MS);
@@ -233,7 +236,7 @@ class Search {
 
   /** Undefined: it must ask again. */
   async #step(heard: ReadonlyMap<string, Heard>): Promise<Membership | undefined> {
-    const decision = decide(this.#self, heard);
+    const decision = decide(this.#self, heard, clusterOf);
     switch (decision.type) {
       case 'wait':
         this.#tell(`waits for other servers: ${decision.reasons.join('; ')}`);
@@ -275,9 +278,8 @@ class Search {
 
   /** Servers that are started together need a moment to find each other. */
   #tell(message: string): void {
-    const { message: before, count } = this.#waiting;
-    this.#waiting = { message, count: message === before ? count + 1 : 1 };
-    if (message === this.#told || this.#waiting.count < TOLD_AFTER) return;
+    if (message !== this.#waiting.message) this.#waiting = { message, since: this.#askedAt };
+    if (message === this.#told || performance.now() < this.#waiting.since + TOLD_AFTER_MS) return;
     this.#told = message;
     this.#seeker.tell(message);
   }

@@ -4,7 +4,6 @@
  * it agrees before anybody serves. So no partition, no list that differs and no emptied disk can
  * make two.
  */
-import { createHash } from 'node:crypto';
 
 /** A server of a cluster. */
 export interface Member {
@@ -51,8 +50,15 @@ export type Decision =
   /** One line for each reason. */
   | { readonly type: 'wait'; readonly reasons: readonly string[] };
 
+/** The id of the cluster of these: another one with any other name or disk. */
+export type ClusterNamer = (founders: readonly Member[]) => string;
+
 /** `heard` has an answer, or why there is none, for each place of the list, itself included. */
-export function decide(self: Introduction, heard: ReadonlyMap<string, Heard>): Decision {
+export function decide(
+  self: Introduction,
+  heard: ReadonlyMap<string, Heard>,
+  clusterOf: ClusterNamer,
+): Decision {
   const others: [string, Introduction][] = [];
   const reasons: string[] = [];
   for (const [place, it] of heard) {
@@ -81,7 +87,7 @@ export function decide(self: Introduction, heard: ReadonlyMap<string, Heard>): D
     founders.push({ name: other.name, place: at, disk: other.disk });
   }
   if (reasons.length > 0) return { type: 'wait', reasons };
-  return agreement(self, founders, others);
+  return agreement(self, founders, others, clusterOf);
 }
 
 function joining(
@@ -98,6 +104,7 @@ function agreement(
   self: Introduction,
   founders: readonly Member[],
   others: readonly (readonly [string, Introduction])[],
+  clusterOf: ClusterNamer,
 ): Decision {
   const sorted = [...founders].sort((a, b) => (a.name < b.name ? -1 : 1));
   const cluster = clusterOf(sorted);
@@ -120,12 +127,6 @@ function whyApart(self: Introduction, other: Introduction): string | undefined {
     if (own !== its) return `it was started with --${what} ${its}, not ${own}: give both the same`;
   }
   return other.name === null ? 'it has not found itself on its list yet' : undefined;
-}
-
-/** The same founders with the same disks found the same cluster. */
-function clusterOf(founders: readonly Member[]): string {
-  const text = JSON.stringify(founders.map(({ name, disk }) => [name, disk]));
-  return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
 function wait(reason: string): Decision {

@@ -5,9 +5,8 @@
  */
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Relay } from '../host/binding.js';
-import { laneOf } from '../router/lanes.js';
 import { serverAddress, splitAddress } from '../router/server-address.js';
-import type { ServerIdentity } from '../router/server-identity.js';
+import { type ServerIdentity, withTwin } from '../router/server-identity.js';
 import { type Acquaintance, type Identity, refusalOf, strangeDisk, whyNotMeant } from './hello.js';
 import { IncomingConnection } from './incoming-connection.js';
 import { MajorityClock } from './majority-clock.js';
@@ -116,7 +115,7 @@ export class Gateway implements Acquaintance {
     const from = splitAddress(message.from);
     // Who bears the name of his server in his own is called the same there.
     const isWhole = from?.server === serverAddress(this.#options.self.server);
-    peer.lane(laneOf(message.kind)).send(message, isWhole ? from.name : message.from, to.name);
+    peer.send(message, isWhole ? from.name : message.from, to.name);
   }
 
   stats(): GatewayStats {
@@ -153,7 +152,7 @@ export class Gateway implements Acquaintance {
       judge: (hello) =>
         accepted.stranger ??
         refusalOf(hello, self, this) ??
-        this.#whyNot(hello.server, hello.instance, accepted) ??
+        this.#whyNot(hello, accepted) ??
         this.#meet(hello),
       asked: (question) => {
         const { stranger } = accepted;
@@ -177,17 +176,25 @@ export class Gateway implements Acquaintance {
     const known = this.#disks.get(server);
     const isNews = disk !== undefined && (disk.id !== known?.id || disk.life !== known.life);
     if (strange !== undefined || !isNews) return strange;
-    this.#disks.set(server, disk);
-    this.#options.onMet(server, disk);
+    this.#remember(server, disk);
     return undefined;
   }
 
+  #remember(server: string, disk: ServerIdentity): void {
+    this.#disks.set(server, disk);
+    this.#options.onMet(server, disk);
+  }
+
   /** Why this one cannot be the server that he says he is. */
-  #whyNot(server: string, instance: string, accepted: Accepted): string | undefined {
+  #whyNot({ server, instance, disk }: Identity, accepted: Accepted): string | undefined {
     const peer = this.#peers.get(serverAddress(server)) as Peer;
     const why = accepted.whyNotFrom(peer.options.place.host);
     if (why !== undefined) return why;
     if (!peer.hasOther(instance)) return undefined;
+    peer.doubt(() => {
+      const known = this.#disks.get(server);
+      if (known !== undefined && disk !== undefined) this.#remember(server, withTwin(known, disk));
+    });
     return `another server '${server}' is connected: give each a name of its own`;
   }
 

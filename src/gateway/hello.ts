@@ -104,7 +104,8 @@ export function strangeDisk({ server, disk }: Identity, peers: Acquaintance): st
   const why = whyAnother(peers.diskOf(server), disk);
   if (why === undefined) return undefined;
   const what = why === 'disk' ? 'is not the one that it had' : 'is an older copy of its own';
-  const remedy = `if it is to begin anew, call 'servers.forget' on the others`;
+  const orders = `'conclave admin replace ${server} ${server}', in a program 'servers.forget'`;
+  const remedy = `let it begin anew with an empty one (${orders})`;
   return `the data directory of server '${server}' ${what}: put back the right one, or ${remedy}`;
 }
 
@@ -121,7 +122,10 @@ function decode(body: Uint8Array): Readonly<Record<string, unknown>> {
 function isIdentity(it: Readonly<Record<string, unknown>>): boolean {
   const disk = it['disk'] as Partial<ServerIdentity> | null | undefined;
   const hasDisk = disk === undefined || (isText(disk?.id) && Number.isSafeInteger(disk?.life));
-  return hasDisk && [it['cluster'], it['server'], it['instance']].every(isText);
+  const hasMarks = [disk?.marks, disk?.twins].every(
+    (list) => list === undefined || Array.isArray(list),
+  );
+  return hasDisk && hasMarks && [it['cluster'], it['server'], it['instance']].every(isText);
 }
 
 function isText(value: unknown): boolean {

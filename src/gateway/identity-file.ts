@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { ConclaveError } from '../errors.js';
-import type { ServerIdentity } from '../router/server-identity.js';
+import { nextLife, type ServerIdentity } from '../router/server-identity.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
 
 const FILE = 'server.json';
@@ -34,13 +34,13 @@ export class IdentityFile {
       throw new ConclaveError('USAGE', `${message}: use that name, or another directory`);
     }
     const before = found ?? { version: VERSION, server, id: randomUUID(), life: 0, known: {} };
-    this.#layout = { ...before, life: before.life + 1 };
+    this.#layout = { ...before, ...nextLife(before, randomUUID().slice(0, 8)) };
     writeLayoutFile(this.#path, this.#layout);
   }
 
   get identity(): ServerIdentity {
-    const { id, life } = this.#layout;
-    return { id, life };
+    const { id, life, marks = [] } = this.#layout;
+    return { id, life, marks };
   }
 
   get known(): Readonly<Record<string, ServerIdentity>> {
@@ -57,9 +57,9 @@ export class IdentityFile {
 }
 
 function checked(found: Partial<Layout>): Layout {
-  const { version = VERSION, server, id, life, known = {} } = found;
+  const { version = VERSION, server, id, life, marks = [], known = {} } = found;
   if (typeof server !== 'string' || typeof id !== 'string' || !Number.isSafeInteger(life)) {
     throw new Error('it does not say which server it is of');
   }
-  return { version, server, id, life: life as number, known };
+  return { version, server, id, life: life as number, marks, known };
 }

@@ -69,7 +69,10 @@ export class OutgoingLane {
   #onClosed = (): void => {};
   #writer = new MessageWriter();
   #watch = new SenderWatch();
+  /** On this connection; all before it have arrived or are lost. */
   #sentBytes = 0;
+  #arrivedBytes = 0;
+  #earlierBytes = 0;
   /** When a ping left that is not answered, and how much had been sent with it. */
   #ping: { readonly at: number; readonly bytes: number } | undefined;
   #roundTripMicros: number | undefined;
@@ -93,6 +96,16 @@ export class OutgoingLane {
 
   get isUp(): boolean {
     return this.#isUp;
+  }
+
+  /** All that it has ever taken along. */
+  get takenBytes(): number {
+    return this.#earlierBytes + this.#sentBytes + this.#writer.sizeBytes;
+  }
+
+  /** So many of those, from the first on, are known to have arrived, or are lost. */
+  get settledBytes(): number {
+    return this.#earlierBytes + this.#arrivedBytes;
   }
 
   stats(): LaneStats {
@@ -203,7 +216,6 @@ export class OutgoingLane {
     this.#attempts = 0;
     this.#ticksDown = 0;
     this.#watch = new SenderWatch();
-    this.#sentBytes = 0;
     this.#ping = undefined;
     this.#options.onChange(true, undefined);
     this.#pump();
@@ -211,6 +223,7 @@ export class OutgoingLane {
 
   #arrived(bytes: number, unixMicros: number): void {
     this.#watch.arrived(bytes);
+    this.#arrivedBytes = bytes;
     if (this.#ping === undefined || bytes < this.#ping.bytes) return;
     this.#roundTripMicros = this.#options.now() - this.#ping.at;
     this.#clockMicros = unixMicros + this.#roundTripMicros / 2 - Date.now() * 1000;
@@ -266,6 +279,9 @@ export class OutgoingLane {
 
   /** Drops what waits. Names are told anew: another connection knows none. */
   #forget(): void {
+    this.#earlierBytes = this.takenBytes;
+    this.#sentBytes = 0;
+    this.#arrivedBytes = 0;
     this.#droppedCount += this.#waitingCount;
     this.#waitingCount = 0;
     this.#writer = new MessageWriter();

@@ -1,7 +1,10 @@
 /** Another server: a lane out for each kind of haste, and the connections that it has begun. */
+import type { Address, Envelope } from '../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
 import type { IncomingConnection } from './incoming-connection.js';
 import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
+import { RaftRelief } from './raft-relief.js';
+import { SILENT_TICKS } from './watch.js';
 
 export interface PeerOptions extends Omit<OutgoingLaneOptions, 'lane' | 'onChange'> {
   /**
@@ -18,10 +21,18 @@ export interface PeerStats {
   readonly lanes: Readonly<Record<Lane, LaneStats>>;
 }
 
+/** The connections of a process that has died are over well before. */
+const TWIN_TICKS = 2 * (SILENT_TICKS + 1);
+
 export class Peer {
   readonly options: PeerOptions;
   readonly #lanes: Readonly<Record<Lane, OutgoingLane>>;
   readonly #incoming = new Map<Lane, IncomingConnection>();
+  readonly #relief: RaftRelief;
+  /** Another process has come in its name while it had this connection. */
+  #rival:
+    | { readonly of: IncomingConnection; readonly isTwin: () => void; ticks: number }
+    | undefined;
   #isConnected = false;
   #reason: string | undefined;
 
@@ -34,10 +45,12 @@ export class Peer {
         onChange: (_, reason) => this.#changed(reason),
       });
     this.#lanes = { control: lane('control'), log: lane('log'), bulk: lane('bulk') };
+    this.#relief = new RaftRelief(this.#lanes, options.now);
   }
 
-  lane(name: Lane): OutgoingLane {
-    return this.#lanes[name];
+  /** Names are as their own servers know them. */
+  send(message: Envelope, from: Address, to: Address): void {
+    this.#relief.send(message, from, to);
   }
 
   stats(): PeerStats {
@@ -54,6 +67,15 @@ export class Peer {
   /** Whether another process of that name is connected. */
   hasOther(instance: string): boolean {
     return [...this.#incoming.values()].some((incoming) => incoming.instance !== instance);
+  }
+
+  /**
+   * Another process has come in its name. That may be its next life, after a death that nobody has
+   * noticed yet; `isTwin` is called when this one turns out to live on.
+   */
+  doubt(isTwin: () => void): void {
+    const of = this.#incoming.get('control');
+    if (of !== undefined) this.#rival ??= { of, isTwin, ticks: 0 };
   }
 
   /** It has begun a connection, which takes the place of an earlier one. */
@@ -75,6 +97,10 @@ export class Peer {
 
   tick(): void {
     for (const lane of Object.values(this.#lanes)) lane.tick();
+    const rival = this.#rival;
+    if (rival === undefined || ++rival.ticks < TWIN_TICKS) return;
+    this.#rival = undefined;
+    if (this.#incoming.get('control') === rival.of) rival.isTwin();
   }
 
   /** Resolves when all that waited has been sent, or cannot be. */

@@ -117,7 +117,8 @@ export class Fleet {
     const { servers: now = this.#known } = this.#layout;
     for (const { name, place, disk } of now.filter((it) => it.name !== this.#home.name)) {
       const before = this.#known.find((it) => it.name === name);
-      if (before !== undefined && before.disk !== disk) servers.forget(name);
+      // Not before it has come with an empty directory: an old copy would be let in meanwhile.
+      if (before !== undefined && disk !== null && before.disk !== disk) servers.forget(name);
       if (before?.place !== place) servers.add(name, place);
     }
     for (const { name } of this.#known) {
@@ -225,7 +226,10 @@ export class Fleet {
       throw usage('whoever joins says its name, its place and its disk');
     }
     const { placement } = this.#store;
-    await placement.change((layout) => withServer(layout, { name: other, place, disk }));
+    const admit = (layout: StoreLayout) => withServer(layout, { name: other, place, disk });
+    // A refusal needs no majority, which may be just what has lost its disks.
+    admit(placement.current);
+    await placement.change(admit);
     return { cluster, layout: placement.current };
   }
 

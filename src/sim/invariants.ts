@@ -64,6 +64,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S18: ['true snapshots', 'A snapshot is the state at its index.'],
   S46: ['steady time', "A log's time goes on; no wrong clock moves it by more than its bound."],
   S51: ['good clients', 'A client goes to who answers, forgets nothing, and is quiet once closed.'],
+  S52: ['one founding', 'No two servers of one list begin different clusters.'],
   S19: ['equal replicas', 'Replicas that have applied the same are the same.'],
 
   // What shards promise.

@@ -1,4 +1,5 @@
 import { test } from 'tap';
+import { clusterOf } from '../../src/founding/cluster-file.js';
 import {
   type Decision,
   decide,
@@ -26,7 +27,7 @@ const ABC = ['a', 'b', 'c'].map((name) => introduction(name)) as [Introduction, 
 
 /** What the first of them decides when it has heard all. */
 function decided(heard: readonly Heard[], self = heard[0] as Introduction): Decision {
-  return decide(self, new Map(heard.map((it, at) => [LIST[at] as string, it])));
+  return decide(self, new Map(heard.map((it, at) => [LIST[at] as string, it])), clusterOf);
 }
 
 function reasonsOf(decision: Decision): string {

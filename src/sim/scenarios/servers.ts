@@ -3,15 +3,18 @@
  * power, pause and die together, and so does its gateway, the only way to the others, on which
  * messages of different lanes overtake each other. A disk may come back empty, or as it was some
  * time ago: then the others know that it is not the server that they knew, and it stays out.
+ * Beside that, servers found a cluster (`founders.ts`).
  */
 import type { Address, Micros } from '../../../actors/ports.js';
+import { signOfLife } from '../../../actors/raft/wire.js';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import type { Prng } from '../../random/prng.js';
 import { LANES, laneOf } from '../../router/lanes.js';
-import { type ServerIdentity, whyAnother } from '../../router/server-identity.js';
+import { nextLife, type ServerIdentity, whyAnother } from '../../router/server-identity.js';
 import type { DiskCopy } from '../disk.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import type { Simulation } from '../simulation.js';
+import { byMajority, Founders, type FoundingRule, withoutConsent } from './founders.js';
 import { kvScenario } from './kv/kv.js';
 import { zooOf } from './zoo.js';
 
@@ -23,7 +26,9 @@ interface Mutant {
   readonly what: string;
   readonly caughtBy: readonly string[];
   /** What happens to a disk, so that the bug can show. */
-  readonly needs: Loss;
+  readonly needs?: Loss;
+  /** By what founders go in the place of the right rule. */
+  readonly founds?: FoundingRule;
 }
 
 /** What comes back in the place of a disk. */
@@ -40,6 +45,16 @@ const SERVERS_ZOO: Readonly<Record<string, Mutant>> = {
     caughtBy: ['S44', 'S7', 'S13'],
     needs: 'old',
   },
+  'majority-founds': {
+    what: 'most of a list found a cluster without the rest',
+    caughtBy: ['S52'],
+    founds: byMajority,
+  },
+  'founds-without-consent': {
+    what: 'a founder begins before all have written down that they agree',
+    caughtBy: ['S52'],
+    founds: withoutConsent,
+  },
 };
 
 export const serversScenario: Scenario = {
@@ -51,6 +66,8 @@ export const serversScenario: Scenario = {
     'servers: a gateway died',
     'servers: a disk came back empty',
     'servers: a disk came back old',
+    'servers: a cluster was founded',
+    'servers: a sign of life went ahead',
   ],
   start: (world) => new ServersRun(world).run(),
 };
@@ -69,6 +86,7 @@ class ServersRun {
   readonly #forgetful = new Set<Address>();
   /** With what vote each of them has come back. */
   readonly #firstVotes = new Map<Address, string>();
+  readonly #founders: Founders;
   readonly #isBlind: boolean;
   #isOver = false;
 
@@ -77,7 +95,9 @@ class ServersRun {
     const bug = Object.keys(SERVERS_ZOO).find((name) => world.hasBug(name));
     this.#sim = sim;
     this.#random = sim.stream('servers');
-    this.#isBlind = bug !== undefined;
+    const { needs, founds } = SERVERS_ZOO[bug ?? ''] ?? {};
+    this.#isBlind = needs !== undefined;
+    this.#founders = new Founders(sim, world.durationMicros, founds);
     this.#inner = kvScenario.start({ ...world, hasBug: () => false });
     const { actors, network } = this.#inner.faults;
     for (const [at, name] of network.entries()) this.#serverOf.set(name, at % SERVER_COUNT);
@@ -85,7 +105,7 @@ class ServersRun {
       actors.filter((name) => this.#serverOf.get(name) === server),
     ).filter(({ length }) => length > 0);
     for (const server of this.#servers.keys()) {
-      this.#known[server] = { id: `disk ${server}`, life: 1 };
+      this.#known[server] = nextLife({ id: `disk ${server}`, life: 0 }, 'first');
       this.#onDisk[server] = this.#known[server];
     }
     sim.splitLinks((from, to, kind) => {
@@ -94,7 +114,8 @@ class ServersRun {
     });
     sim.invariant('S44', () => this.#forgottenVote());
     this.#planGatewayDeaths();
-    this.#planLoss(world.durationMicros, SERVERS_ZOO[bug ?? '']?.needs);
+    this.#planLoss(world.durationMicros, needs);
+    this.#planSignsOfLife();
   }
 
   run(): ScenarioRun {
@@ -107,11 +128,29 @@ class ServersRun {
         restart: (name) => this.#restart(name),
         doomed: () => (this.#isBlind ? [] : [...this.#forgetful]),
       },
+      isDone: () => inner.isDone() && this.#founders.isDone,
+      describe: () => (this.#founders.isDone ? (inner.describe?.() ?? '') : 'founders still wait'),
       heal: (lost) => {
+        this.#founders.heal();
         this.#isOver = true;
         inner.heal?.(lost);
       },
     };
+  }
+
+  /** What a gateway sends ahead of an append that has to wait: early, or late after all. */
+  #planSignsOfLife(): void {
+    if (this.#random.chance(1, 2)) return;
+    let last: Uint8Array | undefined;
+    this.#sim.watchFlights((flight) => {
+      const { kind, from, to, payload } = flight.envelope;
+      if (kind !== 'raftAppend' || payload === last || !this.#random.chance(1, 8)) return;
+      if (this.#serverOf.get(from) === this.#serverOf.get(to)) return;
+      last = signOfLife(payload);
+      this.#sim.sometimes('servers: a sign of life went ahead');
+      const sign = { ...flight, envelope: { ...flight.envelope, payload: last } };
+      this.#sim.repeat(sign, this.#random.pick([0, 0, 0, 20 * MILLI]));
+    });
   }
 
   /** The replicas live on, but nothing passes between them and other servers for a while. */
@@ -166,8 +205,7 @@ class ServersRun {
       this.#sim.sometimes(`servers: a disk came back ${loss}`);
       for (const name of victims) this.#replaceDisk(name, copies.get(name));
       // It has started once more since the copy, as every server does now and then.
-      const { id, life } = this.#known[server] as ServerIdentity;
-      this.#known[server] = { id, life: life + 2 };
+      this.#known[server] = nextLife(this.#known[server] as ServerIdentity, 'second');
       this.#onDisk[server] = identity;
       const pause = this.#random.uniform(0, SECOND);
       this.#sim.after(pause, () => {
@@ -189,7 +227,7 @@ class ServersRun {
     const actor = this.#sim.actor(name);
     const server = this.#serverOf.get(name) as number;
     const onDisk = this.#onDisk[server];
-    const claimed = onDisk && { id: onDisk.id, life: onDisk.life + 1 };
+    const claimed = onDisk && nextLife(onDisk, `at ${this.#sim.now}`);
     const why = whyAnother(this.#known[server], claimed);
     if (why !== undefined && !this.#isBlind) return;
     if (!actor.isAlive) actor.start();

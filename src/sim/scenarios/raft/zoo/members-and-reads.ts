@@ -240,6 +240,21 @@ export const READ_BUGS: Zoo = {
       },
     },
   },
+  'H4-lease-without-drift': {
+    what: 'a lease lasts a whole time-out, as if all clocks ran alike',
+    caughtBy: ['S29', 'S16', 'S35'],
+    under: { clockDriftPpm: 300_000, leaseReads: true, preVote: true, checkQuorum: true },
+    reducers: {
+      askReads: (c, e) => {
+        const { options } = c;
+        const [next, effects] = right.askReads(
+          { ...c, options: { ...options, clockDriftPpm: 0 } },
+          e,
+        );
+        return [{ ...next, options }, effects];
+      },
+    },
+  },
   'H4-lease-without-answers': {
     what: 'a leader prolongs its lease by itself',
     caughtBy: ['S29', 'S16', 'S35'],

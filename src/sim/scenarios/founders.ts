@@ -1,0 +1,149 @@
+/**
+ * The founding of a cluster, in the scenario `servers`: founders ask each other and act on what
+ * `decide` says, as those of `serve --join` do. Answers are late or lost, pairs are divided, lists
+ * differ, and a founder may die at any moment and come back with its disk or with an empty one.
+ */
+import type { Micros } from '../../../actors/ports.js';
+import {
+  type ClusterNamer,
+  decide,
+  type Heard,
+  type Introduction,
+} from '../../founding/introduction.js';
+import type { Prng } from '../../random/prng.js';
+import type { Simulation } from '../simulation.js';
+
+export type FoundingRule = typeof decide;
+
+/** So many times, about, each founder asks while the faults last. */
+const ROUNDS = 60;
+const ROUND_MICROS_MAX = 250_000;
+const WISHES = { groups: 1, replicas: 3, shards: 16 };
+const UNHEARD = { unheard: 'it does not answer' };
+
+const byDisks: ClusterNamer = (founders) => founders.map(({ disk }) => disk).join('+');
+
+/** A bug: who hears most of its list does without the rest. */
+export const byMajority: FoundingRule = (self, heard, namer) => {
+  const present = new Map([...heard].filter(([, it]) => !('unheard' in it)));
+  return decide(self, 2 * present.size > heard.size ? present : heard, namer);
+};
+
+/** A bug: who agrees begins, whether or not the others have agreed. */
+export const withoutConsent: FoundingRule = (...known) => {
+  const decision = decide(...known);
+  return decision.type === 'agree' ? { ...decision, type: 'found' } : decision;
+};
+
+export class Founders {
+  readonly #sim: Simulation;
+  readonly #random: Prng;
+  readonly #rule: FoundingRule;
+  readonly #roundMicros: Micros;
+  readonly #places: readonly string[];
+  /** What each says of itself; all but `instance` is on its disk. */
+  readonly #founders = new Map<string, Introduction>();
+  /** Whoever is in here hears only the others that are. */
+  #apart = new Set<string>();
+  /** Lists differ, or a disk was emptied: they may have to wait for an operator. */
+  #mayWait = false;
+  #count = 0;
+  #isHealed = false;
+
+  constructor(sim: Simulation, durationMicros: Micros, rule: FoundingRule = decide) {
+    const random = sim.stream('servers.founding');
+    this.#sim = sim;
+    this.#random = random;
+    this.#rule = rule;
+    this.#roundMicros = Math.min(ROUND_MICROS_MAX, 1000 + Math.floor(durationMicros / ROUNDS));
+    this.#places = [...'abcde'.slice(0, random.pick([3, 3, 4, 5]))];
+    this.#mayWait = random.chance(1, 4);
+    for (const place of this.#places) {
+      const isNamed = (it: string) => it === place || !this.#mayWait || random.chance(3, 4);
+      this.#start(this.#empty(place, this.#places.filter(isNamed)));
+    }
+    // A wrong rule is to be seen by its two clusters, not by whom it leaves waiting.
+    this.#mayWait ||= rule !== decide;
+    this.#disturb(random.chance(2, 3));
+  }
+
+  heal(): void {
+    this.#isHealed = true;
+    this.#apart.clear();
+  }
+
+  /** Founders with one list, and the disks that they began with, have their cluster. */
+  get isDone(): boolean {
+    return this.#mayWait || [...this.#founders.values()].every((it) => it.cluster !== null);
+  }
+
+  #empty(place: string, list: readonly string[]): Introduction {
+    const who = { instance: '', disk: `${place}${++this.#count}`, name: place, place };
+    return { ...who, list, wishes: WISHES, consent: null, cluster: null };
+  }
+
+  #at(place: string): Introduction {
+    return this.#founders.get(place) as Introduction;
+  }
+
+  #start(disk: Introduction): void {
+    const place = disk.place as string;
+    this.#founders.set(place, { ...disk, instance: `${++this.#count}` });
+    this.#ask(place);
+  }
+
+  /** Each answers at an instant of its own, and may be another by the time that all have. */
+  #ask(place: string): void {
+    const { list, instance, cluster } = this.#at(place);
+    if (cluster !== null) return;
+    const heard = new Map<string, Heard>();
+    const micros = this.#random.uniform(2, 2 * this.#roundMicros);
+    for (const other of list) {
+      this.#sim.after(this.#random.uniform(0, micros - 1), () => {
+        const isLost = !this.#isHealed && this.#random.chance(1, 10);
+        const isCut = this.#apart.has(place) !== this.#apart.has(other);
+        heard.set(other, isLost || isCut ? UNHEARD : this.#at(other));
+      });
+    }
+    this.#sim.after(micros, () => {
+      if (this.#at(place).instance !== instance) return;
+      this.#act(place, heard);
+      if (!this.#isHealed || !this.#mayWait) this.#ask(place);
+    });
+  }
+
+  #act(place: string, heard: ReadonlyMap<string, Heard>): void {
+    const self = this.#at(place);
+    const decision = this.#rule(self, heard, byDisks);
+    if (decision.type === 'wait') return;
+    const { type, cluster } = decision;
+    // A cluster refuses a founder that comes with another disk.
+    if (type === 'join' && self.consent !== cluster) return;
+    if (type !== 'agree') this.#begins(self, cluster);
+    const written = { consent: cluster, cluster: type === 'agree' ? null : cluster };
+    this.#founders.set(place, { ...self, ...written });
+  }
+
+  #begins({ place, list }: Introduction, cluster: string): void {
+    this.#sim.sometimes('servers: a cluster was founded');
+    for (const other of list) {
+      const its = this.#at(other).cluster;
+      if (its === null || its === cluster) continue;
+      this.#sim.violate('S52', `${place} begins cluster ${cluster}, and ${other} has ${its}`);
+    }
+  }
+
+  #disturb(losesDisks: boolean): void {
+    if (this.#isHealed) return;
+    const random = this.#random;
+    const place = random.pick(this.#places);
+    const fault = random.pick(['divide', 'unite', 'restart', 'wipe', 'wipe'] as const);
+    if (fault === 'divide') this.#apart = new Set(this.#places.filter(() => random.chance(1, 2)));
+    else if (fault === 'unite') this.#apart.clear();
+    else if (fault === 'wipe' && losesDisks) {
+      this.#mayWait = true;
+      this.#start(this.#empty(place, this.#at(place).list));
+    } else this.#start(this.#at(place));
+    this.#sim.after(1 + random.exponential(this.#roundMicros), () => this.#disturb(losesDisks));
+  }
+}
