@@ -18,10 +18,12 @@ export class ServerProcess {
   #isOver = false;
   #waiting: (() => void)[] = [];
 
-  constructor(words: readonly string[], nodeOptions = '') {
+  /** `within` is a command that becomes the one behind it. */
+  constructor(words: readonly string[], nodeOptions = '', within: readonly string[] = []) {
     const env = { ...process.env, CI: '', NODE_OPTIONS: nodeOptions };
     const stdio = ['ignore', 'pipe', 'pipe'] as ['ignore', 'pipe', 'pipe'];
-    const child = spawn(process.execPath, [MAIN, 'serve', ...words], { env, stdio });
+    const [program = '', ...rest] = [...within, process.execPath, MAIN, 'serve', ...words];
+    const child = spawn(program, rest, { env, stdio });
     this.child = child;
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       this.stdout += text;
@@ -42,7 +44,7 @@ export class ServerProcess {
 
   /** Its Redis port, once it serves. */
   get port(): number {
-    return Number(/resp=127\.0\.0\.1:(\d+)/.exec(this.stdout)?.[1] ?? 0);
+    return Number(/resp=[\d.]+:(\d+)/.exec(this.stdout)?.[1] ?? 0);
   }
 
   /** Resolves when it serves. */
@@ -144,8 +146,12 @@ export class Fleet {
 /**
  * One request on a connection of its own, again while nobody leads: for what may be done twice.
  */
-export async function ask(port: number, ...words: string[]): Promise<Shown> {
-  const wire = new WireClient(port);
+export function ask(port: number, ...words: string[]): Promise<Shown> {
+  return askOn(new WireClient(port), words);
+}
+
+/** The same on that connection, which it closes. */
+export async function askOn(wire: WireClient, words: readonly string[]): Promise<Shown> {
   try {
     for (;;) {
       const reply = await wire.ask(...words);

@@ -1,3 +1,10 @@
-/** The test of `kills.system.test.ts`, with a hundred kills. */
-process.env['CONCLAVE_KILLS'] ??= '100';
-await import('./kills.system.test.js');
+/** A hundred kills, with a clock beside them: for a machine that has nothing else to do. */
+import { t as file, test } from 'tap';
+import { killServers } from './kills.js';
+
+file.setTimeout(0);
+
+test('serve --join: no kill loses a write, or stops writes for 3 s', async (t) => {
+  const gaps = await killServers(t, Number(process.env['CONCLAVE_KILLS'] ?? 100));
+  t.ok(Math.max(...gaps) < 3000, `the longest gap: ${Math.max(...gaps)} ms`);
+});

@@ -18,24 +18,29 @@ export function replicaOf(server: string): string {
 }
 
 /** Starts the replica of that server. */
-export function spawnReplica(system: ActorSystem, server: string): Promise<void> {
+export function spawnReplica(
+  system: ActorSystem,
+  server: string,
+  members = { voters: SERVERS.map(replicaOf), learners: [] as string[] },
+): Promise<void> {
   const input: RsmSpawnInput = {
     options: {
       ...DEFAULT_OPTIONS,
       electionMinMicros: 500_000,
       electionMaxMicros: 1_000_000,
       heartbeatMicros: 100_000,
+      // Who is the only voter has nobody to give way to.
+      checkQuorum: members.voters.length > 1,
     },
-    configuration: simpleConfiguration({ voters: SERVERS.map(replicaOf), learners: [] }),
+    configuration: simpleConfiguration(members),
     rsm: { ...DEFAULT_RSM_OPTIONS, epochMicros: Date.now() * 1000 - system.now() },
   };
   return system.spawn({ name: replicaOf(server), module: MODULE, input });
 }
 
 /** A client on a server that may have no replica. */
-export function clientOf(system: ActorSystem) {
+export function clientOf(system: ActorSystem, nodes = SERVERS.map(replicaOf)) {
   const { sessionTtlMicros } = DEFAULT_RSM_OPTIONS;
-  const nodes = SERVERS.map(replicaOf);
   const endpoint = system.endpoint('clerk');
   const client = new RsmEndpoint(endpoint, () => system.now(), { nodes, sessionTtlMicros });
   return { client, clerk: new Clerk(groupRouter(client)) };

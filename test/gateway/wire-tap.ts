@@ -10,18 +10,41 @@ export interface WireTap {
   silence(isSilent: boolean): void;
   /** Ends all connections. */
   cut(): void;
+  /** Towards the port, on a poor link. */
+  passedBytes(): number;
 }
 
-export async function wireTap(t: Test, port: number): Promise<WireTap> {
+/** All connections share it, and are cut whenever `cutBytes` more have passed. */
+export interface PoorLink {
+  readonly bytesPerSecond: number;
+  readonly cutBytes: number;
+}
+
+export async function wireTap(t: Test, port: number, link?: PoorLink): Promise<WireTap> {
   const pairs = new Set<readonly [Socket, Socket]>();
   let isSilent = false;
+  let passedBytes = 0;
+  let freeAt = 0;
+  const crawl = (from: Socket, to: Socket, bytes: Buffer, poor: PoorLink): void => {
+    const now = performance.now();
+    freeAt = Math.max(now, freeAt) + (1000 * bytes.length) / poor.bytesPerSecond;
+    from.pause();
+    setTimeout(() => {
+      passedBytes += bytes.length;
+      if (passedBytes % poor.cutBytes < bytes.length) cut();
+      else to.write(bytes);
+      from.resume();
+    }, freeAt - now);
+  };
   const server = createServer((near) => {
     const far = connect({ port, host: '127.0.0.1', noDelay: true });
     const pair = [near, far] as const;
     pairs.add(pair);
     for (const [from, to] of [pair, [far, near] as const]) {
       from.on('data', (bytes) => {
-        if (!isSilent) to.write(bytes);
+        if (isSilent) return;
+        if (link !== undefined && from === near) crawl(from, to, bytes, link);
+        else to.write(bytes);
       });
       from.on('error', () => {});
       from.on('close', () => {
@@ -40,6 +63,7 @@ export async function wireTap(t: Test, port: number): Promise<WireTap> {
   return {
     port: await listening(t, server),
     cut,
+    passedBytes: () => passedBytes,
     silence: (on) => {
       isSilent = on;
       if (!on) cut();

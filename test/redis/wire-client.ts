@@ -21,8 +21,8 @@ export class WireClient {
   #waiting: (() => void)[] = [];
   isClosed = false;
 
-  constructor(port: number) {
-    this.socket = connect({ port, host: '127.0.0.1', noDelay: true });
+  constructor(port: number, host = '127.0.0.1') {
+    this.socket = connect({ port, host, noDelay: true });
     this.socket.on('data', (chunk) => {
       this.#text += chunk.toString('latin1');
       this.#tell();

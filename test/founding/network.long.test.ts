@@ -1,0 +1,84 @@
+/** What a network does to a store, with a clock beside it: for a machine that is otherwise idle. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { t as file, test } from 'tap';
+import { NO_OPENSSL } from '../gateway/certificates.js';
+import { enterOwnNetwork } from '../own-network.js';
+import { until } from './fleet.js';
+import { Machines } from './machines.js';
+import { Writers } from './writers.js';
+
+const skip = enterOwnNetwork() || NO_OPENSSL;
+file.setTimeout(0);
+
+const VALUE = 'v'.repeat(4 * 2 ** 20);
+const CUTS = [
+  { what: 'between a leader and a follower, for a minute', ways: ['ac', 'ca'], ms: 60_000 },
+  { what: 'from a leader to a follower only', ways: ['ac'], ms: 6_000 },
+  { what: 'from a follower to its leader only', ways: ['ca'], ms: 6_000 },
+] as const;
+
+async function msOf(done: Promise<unknown>): Promise<number> {
+  const start = performance.now();
+  await done;
+  return Math.round(performance.now() - start);
+}
+
+for (const { what, ways, ms } of CUTS) {
+  test(`network: packets vanish ${what}`, { skip }, async (t) => {
+    const machines = new Machines(t);
+    await machines.startAll();
+    const status = String(await machines.ask('b', 'CONCLAVE.STATUS'));
+    const [node = ''] = /g1n\d@a/.exec(status) ?? [];
+    t.equal(await machines.ask('b', 'CONCLAVE.ADMIN', 'transfer', '1', node), 'OK');
+    const writers = new Writers();
+    for (const name of ['a', 'b'] as const) void writers.write(await machines.connect(name));
+    await writers.progress();
+    const offices = await machines.offices('b');
+    const a = machines.get('a');
+    a.stderr = '';
+    machines.cut(...ways);
+    const noticed = await msOf(a.until(() => /server c.*cannot be reached/.test(a.stderr)));
+    t.ok(noticed < 2000, `noticed after ${noticed} ms`);
+    await pause(ms);
+    machines.cut();
+    const again = await msOf(until(() => machines.reaches('a', 'c')));
+    t.ok(again < 5000, `connected ${again} ms after the repair`);
+    await writers.progress();
+    t.same(await writers.lost((...words) => machines.ask('c', ...words)), []);
+    t.same(writers.failures, []);
+    t.ok(writers.gapMs < 750, `the longest gap in writes: ${writers.gapMs} ms`);
+    t.same(await machines.offices('b'), offices, 'the leader has stayed in office');
+  });
+}
+
+test('network: long values, a move and a snapshot at 100 Mbit/s depose nobody', {
+  skip,
+}, async (t) => {
+  const machines = new Machines(t, '--groups', '2', '--shards', '4');
+  await machines.startAll();
+  const admin = (...words: string[]) => machines.ask('a', 'CONCLAVE.ADMIN', ...words);
+  const status = async () => String(await machines.ask('a', 'CONCLAVE.STATUS'));
+  // Both lead from one machine: the heartbeats of each are behind the entries of the other.
+  for (const [node, gid = ''] of (await status()).matchAll(/g(\d)n\d@a/g)) {
+    t.equal(await admin('transfer', gid, node), 'OK');
+  }
+  const keys = Array.from({ length: 8 }, (_, at) => `key-${at}`);
+  const write = () => Promise.all(keys.map((key) => machines.ask('a', 'SET', key, VALUE)));
+  await machines.get('c').end('SIGTERM');
+  await write();
+  for (const gid of ['1', '2']) t.equal(await admin('snapshot', gid), 'OK');
+  const offices = await machines.offices('a');
+  machines.limit(100);
+  const [written, moved] = await Promise.all([
+    write(),
+    admin('move', '0,1,2,3', '2'),
+    machines.start('c').ready(),
+  ]);
+  t.same(new Set([...written, moved]), new Set(['OK']));
+  await until(async () => {
+    const groups: { replicas: { commitIndex: number }[] }[] = JSON.parse(await status()).groups;
+    return groups.every((it) => new Set(it.replicas.map((one) => one.commitIndex)).size === 1);
+  });
+  t.same(await machines.offices('a'), offices);
+  for (const key of keys) t.equal(await machines.ask('c', 'STRLEN', key), VALUE.length);
+});

@@ -1,0 +1,56 @@
+/**
+ * One store on three machines whose packets vanish, one fault after the other. How long anything
+ * takes, and that no leader changes, is for a quiet machine: `network.long.test.ts`.
+ */
+import { t as file, test } from 'tap';
+import { NO_OPENSSL } from '../gateway/certificates.js';
+import { enterOwnNetwork } from '../own-network.js';
+import { until } from './fleet.js';
+import { Machines, NAMES } from './machines.js';
+import { Writers } from './writers.js';
+
+const skip = enterOwnNetwork() || NO_OPENSSL;
+file.setTimeout(0);
+
+test('network: three machines', { skip }, async (t) => {
+  const machines = new Machines(t);
+
+  await t.test('founders that are divided say for whom they wait, and found one', async (t) => {
+    machines.cut('ac', 'ca', 'bc', 'cb');
+    const started = machines.startAll();
+    const [a, c] = [machines.get('a'), machines.get('c')];
+    await a.until(() => /waits for .*c\.test:6370: it does not answer/.test(a.stderr));
+    await c.until(() => /waits for .*a\.test.*b\.test/.test(c.stderr));
+    t.same(
+      NAMES.map((name) => machines.get(name).port),
+      [0, 0, 0],
+      'not even the majority serves',
+    );
+    machines.cut();
+    await started;
+    await machines.ask('a', 'SET', 'key', 'value');
+    t.equal(await machines.ask('c', 'GET', 'key'), 'value');
+  });
+
+  for (const ways of [['ac', 'ca'], ['ac']] as const) {
+    await t.test(`writes go on while packets vanish: ${ways.join(', ')}`, async (t) => {
+      const writers = new Writers();
+      const wire = await machines.connect('b');
+      void writers.write(wire);
+      machines.cut(...ways);
+      await until(async () => !(await machines.reaches('a', 'c')));
+      await until(async () => !(await machines.reaches('c', 'a')));
+      await writers.progress();
+      machines.cut();
+      await until(() => machines.reaches('c', 'a'));
+      wire.close();
+      t.same(await writers.lost((...words) => machines.ask('c', ...words)), []);
+    });
+  }
+
+  await t.test('all get new addresses behind their names while they run', async (t) => {
+    machines.renumber(77);
+    for (const name of NAMES) t.equal(await machines.ask(name, 'SET', name, 'moved'), 'OK');
+    t.equal(await machines.ask('b', 'GET', 'key'), 'value');
+  });
+});

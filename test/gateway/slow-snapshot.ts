@@ -1,0 +1,48 @@
+/** A replica that needs a snapshot, behind a link of 10 Mbit/s that is cut again and again. */
+import { join } from 'node:path';
+import type { Test } from 'tap';
+import { Replicas } from '../../src/rsm/replicas.js';
+import { until } from '../founding/fleet.js';
+import { serverOf } from './pair.js';
+import { clientOf, replicaOf, spawnReplica } from './replica.js';
+import { wireTap } from './wire-tap.js';
+
+export const BYTES_PER_SECOND = 1_250_000;
+const VALUE = 'v'.repeat(500_000);
+
+/**
+ * Resolves with the bytes that have passed, once it has arrived. No connection lives for more than
+ * `cutBytes`: a transfer that began anew each time would never end.
+ */
+export async function sendSnapshot(
+  t: Test,
+  { sizeBytes, cutBytes }: { readonly sizeBytes: number; readonly cutBytes: number },
+): Promise<number> {
+  const folder = t.testdir();
+  const [leader, learner] = [replicaOf('a'), replicaOf('b')];
+  const members = { voters: [leader], learners: [learner] };
+  const a = await serverOf(t, 'a', { dataDir: join(folder, 'a') });
+  const b = await serverOf(t, 'b', { dataDir: join(folder, 'b'), peers: { a: a.place } });
+  const [here, there] = [a, b].map(({ system }) => {
+    return new Replicas(system, { isDurable: true, groups: () => [] });
+  }) as [Replicas, Replicas];
+  await spawnReplica(a.system, 'a', members);
+  const { clerk } = clientOf(a.system, [leader]);
+  for (let at = 0; at < sizeBytes; at += VALUE.length) await clerk.put(`key-${at}`, VALUE);
+  clerk.close();
+  await here.snapshot([leader]);
+  // A new life has begun no transfer of an earlier, smaller snapshot.
+  await here.restart(leader);
+  await spawnReplica(b.system, 'b', members);
+  const link = { bytesPerSecond: BYTES_PER_SECOND, cutBytes };
+  const tap = await wireTap(t, b.system.servers.port, link);
+  a.system.servers.add('b', `127.0.0.1:${tap.port}`);
+  await until(() =>
+    there.status(learner).then(
+      (it) => it.snapshotIndex > 0,
+      () => false,
+    ),
+  );
+  t.ok(tap.passedBytes() > sizeBytes, `${tap.passedBytes()} bytes have passed`);
+  return tap.passedBytes();
+}
