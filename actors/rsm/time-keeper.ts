@@ -155,7 +155,11 @@ export class TimeKeeper {
   #hear(timeMicros: number): void {
     this.#heardMicros = timeMicros;
     const isOwn = this.#leads && this.#clock.isSure;
-    if (!isOwn) this.#clock.hear(timeMicros, this.#ownMicros);
+    // What the machine's clock confirms has not come late: its leader reckons so, if behind this
+    // replica. To lead with the own reckoning later would end that leader's locks early.
+    const isFresh = this.#clock.isSure && Math.abs(this.#shownMicros - timeMicros) < SET_MICROS;
+    if (!isOwn && isFresh) this.#clock.set(timeMicros, this.#ownMicros);
+    else if (!isOwn) this.#clock.hear(timeMicros, this.#ownMicros);
     else if (timeMicros > this.#clock.at(this.#ownMicros, this.#shownMicros)) {
       this.#clock.set(timeMicros, this.#ownMicros);
     }

@@ -170,6 +170,30 @@ test('time: a follower is sure of it when the log has kept pace with its own clo
   t.end();
 });
 
+test('time: a lock of a leader whose reckoning had fallen behind does not end early', (t) => {
+  const first = new Replica(NOON);
+  first.propose();
+  const slow = new Replica(NOON, first.log);
+  const pass = (seconds: number): void => {
+    for (const it of [first, slow]) it.pass(seconds * SECOND);
+  };
+  // Each entry is applied later than the one before, as on a machine that is too busy.
+  for (const lateSeconds of [0, 0.75, 1.5]) {
+    pass(11);
+    first.propose();
+    pass(lateSeconds);
+    slow.follow();
+  }
+  first.keeper.resigned();
+  pass(0.5);
+  t.ok(slow.lock(3 * SECOND));
+  const { timeMicros } = first.follow().state;
+  pass(2);
+  first.propose();
+  t.equal(first.state.timeMicros - timeMicros, 2 * SECOND);
+  t.end();
+});
+
 test('time: only a leader says what a clock shows', (t) => {
   t.throws(() => checkEntry(encodeClock(NOON, 0)), /entry of kind 3/);
   const inner = new Replicated(new KvMachine(), new Sessions(DAY));
