@@ -7,7 +7,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
 import type { Address, Envelope, Micros, RecordArchive } from '../../actors/ports.js';
-import type { StoredSnapshots } from '../storage/snapshot-files.js';
+import type { SnapshotFiles } from '../../actors/raft/snapshot-store.js';
 import type { Endpoint } from './endpoint.js';
 
 /** What an actor's own ports may use of their host. */
@@ -53,8 +53,8 @@ export interface ThreadContext {
   unixMs(): number;
   /** What the actor has written; undefined when nobody can read it again. */
   readonly archive: RecordArchive | undefined;
-  /** The actor's large snapshots; undefined when it has no directory. Throws `STORAGE`. */
-  openSnapshots(): StoredSnapshots | undefined;
+  /** The actor's large snapshots; undefined: all are in its log. Throws `STORAGE`. */
+  openSnapshots(): SnapshotFiles | undefined;
 }
 
 /** The name of a module's `ActorBinding`, unless another is given. */

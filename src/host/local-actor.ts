@@ -10,6 +10,7 @@ import { PendingRequests } from '../router/pending-requests.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
+import { MemorySnapshots } from '../storage/memory-snapshots.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import { TokenSequences } from '../storage/token-sequences.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
@@ -98,7 +99,9 @@ export class LocalActor implements Mailbox, Resident {
         // A recording keeps the records, and gives them to the actor all at once.
         archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
         openSnapshots: () => {
-          if (seat.storageDir === undefined) return undefined;
+          if (seat.storageDir === undefined) {
+            return options.isRecorded ? undefined : new MemorySnapshots();
+          }
           return openDiskSnapshots(seat.storageDir, options.fsync && !this.#hasStarted);
         },
       },
