@@ -107,7 +107,8 @@ const NIL = Uint8Array.of(NULL);
 export function encodeReply(reply: Reply): Uint8Array {
   if (reply === 'OK') return OK;
   if (reply === null) return NIL;
-  const writer = new ByteWriter(reply instanceof Uint8Array ? 5 + reply.length : 16);
+  const guessedBytes = Array.isArray(reply) ? 64 : 16;
+  const writer = new ByteWriter(reply instanceof Uint8Array ? 5 + reply.length : guessedBytes);
   writeReply(writer, reply);
   return writer.finish();
 }

@@ -101,6 +101,8 @@ export class ScriptEngine {
   readonly #base: Image;
   /** By source; the last used is the last. */
   readonly #compiled = new Map<string, Compiled>();
+  /** Mostly the same script comes again, and to compare it costs less than to look it up. */
+  #last: { readonly source: Uint8Array; readonly compiled: Compiled | ErrorReply } | undefined;
   readonly #loaded = new Map<string, Loaded>();
   readonly #tables: ReadOnlyTables;
   readonly #registration: Registration;
@@ -220,7 +222,10 @@ export class ScriptEngine {
   }
 
   #compile(source: Uint8Array): Compiled | ErrorReply {
-    return remembered(this.#compiled, source, () => this.#compileAnew(source));
+    if (this.#last !== undefined && isSame(this.#last.source, source)) return this.#last.compiled;
+    const compiled = remembered(this.#compiled, source, () => this.#compileAnew(source));
+    this.#last = { source: new Uint8Array(source), compiled };
+    return compiled;
   }
 
   #load(source: Uint8Array): Loaded | ErrorReply {
@@ -273,6 +278,12 @@ export class ScriptEngine {
       return { error: `ERR Error compiling script (new function): ${message}` };
     }
   }
+}
+
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false;
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
 }
 
 function notRegistered(words: string): ErrorReply {

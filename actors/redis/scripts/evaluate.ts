@@ -134,6 +134,7 @@ class KeyspaceCalls implements ScriptCalls {
     if (spec.kind === 'write') this.#hasWritten = true;
     // These look at all keys.
     if (spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);
+    if (spec.kind === 'read') return this.#surroundings.run(argv, ++this.#count);
     const { sizeBytes } = this.#databases;
     const reply = this.#surroundings.run(argv, ++this.#count);
     caller.charge(Math.max(0, this.#databases.sizeBytes - sizeBytes));
