@@ -26,12 +26,15 @@ interface Options {
 /** How long ago or how often a key was used says nothing here. */
 function optionsOf(call: Call): Options | ErrorReply {
   let [isReplacing, isAbsolute] = [false, false];
+  let usage: string | undefined;
   for (let at = 4; at < call.argv.length; at++) {
     const option = call.option(at);
     const hasMore = at + 1 < call.argv.length;
     if (option === 'replace') isReplacing = true;
     else if (option === 'absttl') isAbsolute = true;
     else if (hasMore && (option === 'idletime' || option === 'freq')) {
+      usage ??= option;
+      if (usage !== option) return SYNTAX_ERROR;
       const given = call.integer(++at);
       if (isRefusal(given)) return given;
       if (option === 'idletime' && given < 0) return invalidValue('IDLETIME', 'must be >= 0');

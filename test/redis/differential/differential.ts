@@ -201,6 +201,10 @@ function latin1Of(bytes: Uint8Array): string {
 }
 
 function areNear(a: Value, b: Value, tolerance: number): boolean {
+  // Beyond 2^53 a time of ours is kept to half a second.
+  if (typeof a === 'bigint' && typeof b === 'bigint') {
+    return Math.abs(Number(a - b)) <= tolerance + 512;
+  }
   return typeof a === 'number' && typeof b === 'number' && a > 0 && Math.abs(a - b) <= tolerance;
 }
 
