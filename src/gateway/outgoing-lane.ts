@@ -27,6 +27,8 @@ const PAUSES = [0, 0, 1, 2, 3];
 const PATIENCE_TICKS = 5;
 /** An attempt that has come to nothing after so many ticks is over: 5 s. */
 const DIAL_TICKS_MAX = 15;
+/** A ping tells the other's clock to within half of its round trip: a slower one tells little. */
+const SLOW_PING_MICROS = 500_000;
 
 const ENDED = 'it has ended the connection';
 const UNANSWERED = `${ENDED} without an answer: start both with certificates, or neither`;
@@ -226,15 +228,19 @@ export class OutgoingLane {
     this.#arrivedBytes = bytes;
     if (this.#ping === undefined || bytes < this.#ping.bytes) return;
     this.#roundTripMicros = this.#options.now() - this.#ping.at;
-    this.#clockMicros = unixMicros + this.#roundTripMicros / 2 - Date.now() * 1000;
+    const clockMicros = unixMicros + this.#roundTripMicros / 2 - Date.now() * 1000;
+    const isBeyondDoubt = Math.abs(clockMicros - (this.#clockMicros ?? 0)) > this.#roundTripMicros;
+    if (this.#roundTripMicros < SLOW_PING_MICROS || isBeyondDoubt) this.#clockMicros = clockMicros;
     this.#ping = undefined;
   }
 
   #watchOver(): void {
     const verdict = this.#watch.tick(this.#sentBytes);
+    // Round trip and clock are those of this lane, on which a busy follower never pauses.
+    const isMeasuring = this.#options.lane === 'control' && this.#ping === undefined;
     if (verdict === 'silent') {
       this.#end('nothing has come from it for too long');
-    } else if (verdict === 'ping' && this.#writer.sizeBytes === 0) {
+    } else if ((verdict === 'ping' || isMeasuring) && this.#writer.sizeBytes === 0) {
       // Never between two pieces of a message: what waits is sent now, and answered as well.
       this.#write([frameOf(PING)]);
       this.#ping = { at: this.#options.now(), bytes: this.#sentBytes };

@@ -25,6 +25,7 @@ class FarEnd {
   readonly changes: (string | boolean)[] = [];
   pings = 0;
   dials = 0;
+  now = 0;
   isTaking = true;
   #waiting: Uint8Array[] = [];
   #receivedBytes = 0;
@@ -39,7 +40,7 @@ class FarEnd {
       place: { host: 'b', port: 1 },
       self: { ...IDENTITY, server: 'a', instance: '1' },
       transport: { dial: (_, handler) => this.#dial(handler) } as Transport,
-      now: () => 0,
+      now: () => this.now,
       judge: () => undefined,
       onChange: (isUp, reason) => this.changes.push(reason ?? isUp),
     });
@@ -184,6 +185,23 @@ test('lane: one that is limited sends pieces, and nothing between two of them', 
   far.tick(5);
   t.ok(far.pings >= 4, 'when all has arrived it pings');
   t.end();
+});
+
+test('lane: control measures also while it is busy, and no clock by a slow ping', async (t) => {
+  const far = new FarEnd('control');
+  far.open();
+  far.take();
+  const pingOf = async (micros: number) => {
+    far.lane.send(message(1), 'me', 'you');
+    await microtasks();
+    far.lane.tick();
+    far.now += micros;
+    far.take();
+    return far.lane.stats();
+  };
+  const { roundTripMicros, clockMicros } = await pingOf(300);
+  t.equal(roundTripMicros, 300);
+  t.has(await pingOf(60_000_000), { roundTripMicros: 60_000_000, clockMicros });
 });
 
 test('lane: it dials again, at first at once, and then with pauses', (t) => {
