@@ -6,7 +6,7 @@ import { Fleet, freePorts, ServerProcess, until } from './fleet.js';
 file.setTimeout(0);
 
 test('serve --health-port: alive all the time, ready while it has a majority', async (t) => {
-  const fleet = await Fleet.of(t, ['a', 'b', 'c']);
+  const fleet = await Fleet.of(t, ['a', 'b', 'c'], '--election', '900', '--heartbeat', '150');
   const [health] = await freePorts(1);
   const get = async (path: string, method = 'GET') => {
     const answer = await fetch(`http://127.0.0.1:${health}${path}`, { method });
@@ -32,7 +32,6 @@ test('serve --health-port: alive all the time, ready while it has a majority', a
     status = (await admin('status')).stdout;
     return /^b .* serves +[\d.]+ ms +-?[\d.]+ ms +c\d@b/m.test(status);
   });
-  t.comment(status);
   t.match(status, /^c .* away .*\nc cannot be reached: /m);
   t.match(status, /^b +control +up .*\n +log +up +[1-9].*\n +bulk +up .*\nc +control +down/m);
 

@@ -25,6 +25,7 @@ test('live page: replicas by server, and a server that dies and is back', inChro
   const replica = (server: string, how = '') =>
     page.locator(`.node[data-actor^="g1"][data-actor$="@${server}"]${how}`);
   for (const name of ['a', 'b', 'c']) await replica(name, ':is(.leader, .follower)').waitFor();
+  t.match(await page.locator('[data-do="loss"]').getAttribute('title'), /the real network/);
 
   await replica('b').click();
   await page.keyboard.press('k');

@@ -78,9 +78,10 @@ export class ActionsBar implements View {
   #greyOut({ player }: App): void {
     const refusal = player.refusalOf('kill');
     for (const control of this.#element.querySelectorAll<HTMLElement>('[data-do]')) {
-      const isClock = control.dataset['do'] === 'time out';
-      const why = isClock ? player.refusalOf('jump') : refusal;
-      if (why === undefined || control.dataset['do'] === 'link') continue;
+      const label = control.dataset['do'] ?? '';
+      const isOfLinks = /^(cut|mend|delay|loss|isolate|split|heal)\b/.test(label);
+      const why = player.refusalOf(label === 'time out' ? 'jump' : isOfLinks ? 'cut' : 'kill');
+      if (why === undefined || label === 'link') continue;
       control.setAttribute('aria-disabled', 'true');
       control.title = why;
     }
