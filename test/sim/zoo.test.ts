@@ -37,7 +37,7 @@ test('zoo: no bug of any zoo is in what runs a system', (t) => {
   const bugs = SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs));
   t.ok(bugs.length > 50);
   for (const file of reached) {
-    if (file.includes('zoo') || file.includes('/sim/')) t.fail(file);
+    if (/zoo|\/sim\//.test(file.slice(DIST.length))) t.fail(file);
     const text = readFileSync(file, 'utf8');
     const found = bugs.filter((bug) => text.includes(`'${bug}'`));
     if (found.length > 0) t.fail(`${file} names ${found}`);

@@ -5,8 +5,6 @@
  */
 
 import type { Observation } from '../../../actors/actor.js';
-import { coordinatorActor } from '../../../actors/mapreduce/coordinator-actor.js';
-import { mrWorkerActor } from '../../../actors/mapreduce/mr-worker-actor.js';
 import {
   decodeJobStatusResult,
   encodeClientNews,
@@ -30,6 +28,8 @@ import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { judgeCoordinator, workerObserver } from './mapreduce-steps/observers.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
 import { judgeJob } from './mapreduce-verdict.js';
+import { coordinatorIn, MAPREDUCE_ZOO, workerIn } from './mapreduce-zoo.js';
+import { zooOf } from './zoo.js';
 
 const COORDINATOR = 'coordinator';
 const CLIENT = 'client';
@@ -42,16 +42,7 @@ export const mapReduceScenario: Scenario = {
   name: 'mapreduce',
   description: 'A MapReduce job whose workers, network, attempts and map output fail.',
   defaultNodes: 5,
-  bugs: {
-    'reads-unchecked': 'a reduce takes map output that is missing or damaged for empty',
-    'reports-before-rename': 'a worker reports the output of a reduce before it is whole',
-    'commits-early': 'the client commits what it has when it first hears of the reduce phase',
-  },
-  caughtBy: {
-    'reads-unchecked': ['S24'],
-    'reports-before-rename': ['S25'],
-    'commits-early': ['S24'],
-  },
+  ...zooOf(MAPREDUCE_ZOO),
   start: (world) => new MapReduceRun(world, false).run(),
 };
 
@@ -141,7 +132,7 @@ class MapReduceRun {
         this.#checkStep(observation.before, observation.after);
         judgeCoordinator(sim, observation);
       };
-      sim.spawn(COORDINATOR, { definition: coordinatorActor }, { input, observe });
+      sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
     }
     const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
     for (const name of workers) this.#spawnWorker(name);
@@ -208,7 +199,7 @@ class MapReduceRun {
     this.#workers.push(name);
     this.#world.sim.spawn(
       name,
-      { definition: mrWorkerActor },
+      { definition: workerIn(this.#world) },
       {
         input: { coordinator: COORDINATOR },
         ports: (context) => ({ tasks: simTasks(context, this.#tasks) }),

@@ -113,7 +113,7 @@ export class KvSimClient {
       if (this.#open > 0) sim.sometimes('kv: a client closed while some waited');
       this.#client.close();
       this.demand();
-      if (this.#open > 0) this.#fail(`is closed, and ${this.#open} wait`);
+      if (this.#open > 0) this.#blame(`is closed, and ${this.#open} wait`);
     });
   }
 
@@ -134,7 +134,7 @@ export class KvSimClient {
     return {
       now: () => sim.now,
       request: (to, kind, correlation, payload) => {
-        if (this.#isClosed) this.#fail(`is closed, and asks ${to}`);
+        if (this.#isClosed) this.#blame(`is closed, and asks ${to}`);
         this.#asked.set(correlation, to);
         const timeoutMicros = this.#plan.requestMicros;
         this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
@@ -161,10 +161,10 @@ export class KvSimClient {
     const tell = () =>
       payload ? client.answered(request, from, payload) : client.noReply(request);
     if (this.#isClosed || !(client instanceof RsmClient)) tell();
-    else this.#fail(checkRoute(client, { from, payload }, tell));
+    else this.#blame(checkRoute(client, { from, payload }, tell));
   }
 
-  #fail(wrong: string | undefined): void {
+  #blame(wrong: string | undefined): void {
     if (wrong !== undefined) this.#world.sim.violate('kv.S51', `${this.name} ${wrong}`);
   }
 
@@ -241,7 +241,7 @@ export class KvSimClient {
     const { sim, oracle } = this.#world;
     if (outcome.ok) return call.judge({ ...outcome, calledAt });
     const isTrue = (outcome.error === 'closed') === this.#isClosed && outcome.error !== 'tooLarge';
-    if (!isTrue) this.#fail(`is told '${outcome.error}'`);
+    if (!isTrue) this.#blame(`is told '${outcome.error}'`);
     sim.sometimes(`kv: outcome ${outcome.error}`);
     if (!outcome.isUnknown && call.value !== undefined) oracle.refused(this.name, call.value);
     return outcome.isUnknown ? null : { ok: false, error: outcome.error };

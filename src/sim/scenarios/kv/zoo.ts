@@ -169,6 +169,14 @@ class SureClient extends RsmClient {
   }
 }
 
+/** Does not listen to who says where the leader is. */
+class DeafClient extends RsmClient {
+  protected override decode(payload: Uint8Array): ReturnType<RsmClient['decode']> {
+    const answer = super.decode(payload);
+    return answer.status === 'notLeader' ? { ...answer, leader: null } : answer;
+  }
+}
+
 function ofRaft(name: string): Partial<RaftReducers> {
   return RAFT_ZOO[name]?.reducers ?? {};
 }
@@ -309,6 +317,11 @@ export const KV_ZOO: Readonly<Record<string, Mutant>> = {
     what: 'a client that waits no longer takes it that nothing happened',
     caughtBy: ['S14'],
     client: SureClient,
+  },
+  'leader-hint-ignored': {
+    what: 'a client that is told who leads goes on asking one node after the other',
+    caughtBy: ['S51'],
+    client: DeafClient,
   },
   'I15-version-not-judged': {
     what: 'the version of a put is not looked at when it is applied',

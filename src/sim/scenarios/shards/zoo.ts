@@ -136,6 +136,16 @@ class UnsortedController extends WatchedController {
   }
 }
 
+/** Moves the first of the shards that it is asked to move, and says that it is done. */
+class LazyController extends WatchedController {
+  protected override next(
+    ...[newest, change]: Parameters<ControllerMachine['next']>
+  ): ReturnType<ControllerMachine['next']> {
+    if (change.type !== 'move') return super.next(newest, change);
+    return super.next(newest, { ...change, shards: change.shards.slice(0, 1) });
+  }
+}
+
 /** Hears that a shard is elsewhere, and asks the same group again. */
 class StubbornClient extends ShardedClient {
   protected override follow(): void {}
@@ -176,6 +186,11 @@ export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
     what: 'a new owner does not wait until the source has deleted its copy',
     caughtBy: ['S22'],
     parts: { group: ForgettingGroup },
+  },
+  'J9-moved-in-part': {
+    what: 'the controller moves only the first of several shards',
+    caughtBy: ['S50'],
+    parts: { controller: LazyController },
   },
   'J11-promised-as-done': {
     what: 'a group says that a configuration is true while its shards are on their way',

@@ -1,0 +1,65 @@
+/** The bugs of the scenario `mapreduce`. Those of the charts leave a job's output as it is. */
+import { coordinatorActor } from '../../../actors/mapreduce/coordinator-actor.js';
+import { mrWorkerActor } from '../../../actors/mapreduce/mr-worker-actor.js';
+import type { JobEffect } from '../../../machines/mapreduce/effects.js';
+import { jobMachine } from '../../../machines/mapreduce/job.js';
+import type { JobContext, JobEvent } from '../../../machines/mapreduce/job-state.js';
+import { mrWorkerMachine } from '../../../machines/mapreduce/mr-worker.js';
+import { answerProgress, loseWorker } from '../../../machines/mapreduce/workers.js';
+import { reducerFor } from '../../../machines/reducer.js';
+import type { World } from '../scenario.js';
+
+export const MAPREDUCE_ZOO = {
+  'reads-unchecked': {
+    what: 'a reduce takes map output that is missing or damaged for empty',
+    caughtBy: ['S24'],
+  },
+  'reports-before-rename': {
+    what: 'a worker reports the output of a reduce before it is whole',
+    caughtBy: ['S25'],
+  },
+  'commits-early': {
+    what: 'the client commits what it has when it first hears of the reduce phase',
+    caughtBy: ['S24'],
+  },
+  'buries-the-next-life': {
+    what: "late news of a worker's death are taken for news of its present life",
+    caughtBy: ['S47'],
+  },
+  'progress-unnoted': {
+    what: 'an attempt is told to go on, and its time-out does not count anew',
+    caughtBy: ['S48'],
+  },
+  'any-attempt-is-mine': {
+    what: 'a worker takes late news of an attempt that it gave up for news of the next',
+    caughtBy: ['S49'],
+  },
+};
+
+const on = reducerFor<JobContext, JobEvent, JobEffect>();
+
+const buryAnyLife = on('workerLost', (context, event) => {
+  const { worker } = event.worker;
+  const { incarnation } = context.workers[worker] ?? event.worker;
+  return loseWorker(context, { ...event, worker: { worker, incarnation } });
+});
+
+const noteNoProgress = on('progressReported', (context, event) => {
+  const [next, effects] = answerProgress(context, event);
+  return [next.tally === context.tally ? context : next, effects];
+});
+
+export function coordinatorIn(world: World): typeof coordinatorActor {
+  const actions = {
+    ...(world.hasBug('buries-the-next-life') && { loseWorker: buryAnyLife }),
+    ...(world.hasBug('progress-unnoted') && { answerProgress: noteNoProgress }),
+  };
+  if (Object.keys(actions).length === 0) return coordinatorActor;
+  return { ...coordinatorActor, machine: jobMachine.provide({ actions }) };
+}
+
+export function workerIn(world: World): typeof mrWorkerActor {
+  if (!world.hasBug('any-attempt-is-mine')) return mrWorkerActor;
+  const guards = { isCurrentAttempt: () => true };
+  return { ...mrWorkerActor, machine: mrWorkerMachine.provide({ guards }) };
+}
