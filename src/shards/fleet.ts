@@ -82,7 +82,10 @@ export class Fleet {
       this.#connected.add(server);
       void this.#learnFrom(server);
     } else this.#connected.delete(server);
-    for (const node of nodesOn(this.#layout, server)) this.#turn(node, isConnected);
+    for (const node of nodesOn(this.#layout, server)) {
+      if (isConnected) void this.#awaitReplica(server, node);
+      else this.#turn(node, false);
+    }
   }
 
   /**
@@ -208,6 +211,23 @@ export class Fleet {
         // It has just begun, perhaps.
         await pause(AGAIN_MS);
       }
+    }
+  }
+
+  /**
+   * A server is connected before its replicas have booted, and what is sent to them until then is
+   * lost: a client in search of a leader would wait there for its whole time-out. So a replica is
+   * taken for dead until it has answered.
+   */
+  async #awaitReplica(server: string, node: string): Promise<void> {
+    const { replicas } = this.#store;
+    const isAwaited = () => !this.#isClosed && this.#connected.has(server) && replicas.isDead(node);
+    while (isAwaited() && nodesOn(this.#layout, server).includes(node)) {
+      replicas.status(node).then(
+        () => isAwaited() && this.#turn(node, true),
+        () => {},
+      );
+      await pause(AGAIN_MS);
     }
   }
 
