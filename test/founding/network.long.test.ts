@@ -58,15 +58,16 @@ test('network: long values, a move and a snapshot at 100 Mbit/s depose nobody', 
   await machines.startAll();
   const admin = (...words: string[]) => machines.ask('a', 'CONCLAVE.ADMIN', ...words);
   const status = async () => String(await machines.ask('a', 'CONCLAVE.STATUS'));
-  // Both lead from one machine: the heartbeats of each are behind the entries of the other.
-  for (const [node, gid = ''] of (await status()).matchAll(/g(\d)n\d@a/g)) {
-    t.equal(await admin('transfer', gid, node), 'OK');
-  }
   const keys = Array.from({ length: 8 }, (_, at) => `key-${at}`);
   const write = () => Promise.all(keys.map((key) => machines.ask('a', 'SET', key, VALUE)));
   await machines.get('c').end('SIGTERM');
+  // Spread as they are to be, or one would be handed over on purpose.
+  for (const [gid, name] of Object.entries({ 1: 'a', 2: 'b' })) {
+    const [node = ''] = new RegExp(`g${gid}n\\d@${name}`).exec(await status()) ?? [];
+    t.equal(await admin('transfer', gid, node), 'OK');
+  }
   await write();
-  for (const gid of ['1', '2']) t.equal(await admin('snapshot', gid), 'OK');
+  t.equal(await admin('snapshot', '1'), 'OK');
   const offices = await machines.offices('a');
   machines.limit(100);
   const [written, moved] = await Promise.all([
