@@ -30,7 +30,13 @@ export async function sendSnapshot(
   const { clerk } = clientOf(a.system, [leader]);
   for (let at = 0; at < sizeBytes; at += VALUE.length) await clerk.put(`key-${at}`, VALUE);
   clerk.close();
-  await here.snapshot([leader]);
+  // It is written on, also when whoever asked for it has lost patience.
+  await until(() =>
+    here.snapshot([leader]).then(
+      () => true,
+      () => false,
+    ),
+  );
   // A new life has begun no transfer of an earlier, smaller snapshot.
   await here.restart(leader);
   await spawnReplica(b.system, 'b', members);
