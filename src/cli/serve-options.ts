@@ -141,7 +141,7 @@ export const serveOptions = {
     min: 50,
     max: 60_000,
     initial: undefined,
-    shown: '300, or 750 with --join',
+    shown: '300, or 600 with --join',
   }),
   heartbeat: integer('--heartbeat <ms>', {
     text: 'how often a leader is heard from',

@@ -46,7 +46,7 @@ for (const { what, ways, ms } of CUTS) {
     await writers.progress();
     t.same(await writers.lost((...words) => machines.ask('c', ...words)), []);
     t.same(writers.failures, []);
-    t.ok(writers.gapMs < 750, `the longest gap in writes: ${writers.gapMs} ms`);
+    t.ok(writers.gapMs < 600, `the longest gap in writes: ${writers.gapMs} ms`);
     t.same(await machines.offices('b'), offices, 'the leader has stayed in office');
   });
 }
