@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
 import { SCENARIOS } from '../../src/sim/index.js';
+import { slashed } from '../../src/system.js';
 
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -27,13 +28,13 @@ function reachedFrom(entries: readonly string[]): ReadonlySet<string> {
       if (existsSync(imported)) reached.add(imported);
     }
   }
-  return reached;
+  return new Set([...reached].map(slashed));
 }
 
 test('zoo: no bug of any zoo is in what runs a system', (t) => {
   const reached = reachedFrom(PRODUCTION);
   t.ok(reached.size > 100, `${reached.size} files`);
-  t.ok(reached.has(join(DIST, 'machines/raft/election.js')));
+  t.ok(reached.has(slashed(join(DIST, 'machines/raft/election.js'))));
   const bugs = SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs));
   t.ok(bugs.length > 50);
   for (const file of reached) {

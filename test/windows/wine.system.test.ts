@@ -46,7 +46,9 @@ test(
   'windows: npm start runs the demo through cmd.exe, and its checks hold',
   options,
   async (t) => {
-    succeeds(t, await wine.node([NPM, 'start', '--', '--json']), /^ {2}"ok": true/m);
+    // A test that says nothing for long counts as hung.
+    t.teardown(wine.listen(() => t.comment('the demo goes on')));
+    succeeds(t, await wine.node([NPM, 'start']), /^\d+ checks held; /m);
   },
 );
 

@@ -8,6 +8,8 @@ import {
   openSync,
   readFileSync,
   rmSync,
+  unwatchFile,
+  watchFile,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -50,6 +52,8 @@ export interface WineRun {
 
 export class Wine {
   readonly #prefix = mkdtempSync(join(tmpdir(), 'conclave-wine-'));
+  /** Node.js for Windows cannot write to a pipe of Linux. */
+  readonly #output = join(this.#prefix, 'output');
   /** Nothing else of this process: no display, and no paths that npm has set. */
   readonly #env = {
     PATH: process.env['PATH'],
@@ -73,6 +77,12 @@ export class Wine {
     return this.#run('wine', [join(BIN, 'node.exe'), ...args], cwd);
   }
 
+  /** Calls `heard` when a program has printed more, until what this returns is called. */
+  listen(heard: () => void): () => void {
+    watchFile(this.#output, heard);
+    return () => unwatchFile(this.#output, heard);
+  }
+
   /** Ends all that still runs in it. */
   async close(): Promise<void> {
     for (const order of ['--kill', '--wait']) await this.#run('wineserver', [order]);
@@ -80,8 +90,8 @@ export class Wine {
   }
 
   async #run(command: string, args: readonly string[], cwd = ROOT): Promise<WineRun> {
-    // Node.js for Windows cannot write to a pipe of Linux. What goes on running keeps its file.
-    const path = join(this.#prefix, 'output');
+    const path = this.#output;
+    // What goes on running keeps the file that it has.
     rmSync(path, { force: true });
     const fd = openSync(path, 'a');
     const child = spawn(command, args, { cwd, env: this.#env, stdio: ['ignore', fd, fd] });
