@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { causeOf, requireSlurm, scriptOf } from '../../src/mapreduce/slurm.js';
 
-const inShell = { skip: !existsSync('/bin/sh') && 'needs the shell of a node of Slurm, /bin/sh' };
+const inShell = { skip: process.platform === 'win32' && 'needs the /bin/sh of a node of Slurm' };
 
 test('slurm: the script of a task names the node and what it lacks', inShell, (t) => {
   const folder = t.testdir({ bin: {} });
