@@ -15,13 +15,14 @@ import { type Column, renderTable } from './table.js';
 
 export async function runMapReduce(invocation: MapReduceInvocation): Promise<ExitCode> {
   const { operands, output, signal } = invocation;
-  const { on, onOptions, task: _task, number, job, ...values } = invocation.values;
+  const { on, onOptions, resume, task: _task, number, job, ...values } = invocation.values;
   if (number !== undefined || job !== undefined) {
     throw new ConclaveError('USAGE', '--number and --job need --task map or --task reduce');
   }
   if (onOptions.length > 0 && on !== 'slurm' && on !== 'kubernetes') {
     throw new ConclaveError('USAGE', '--on-option needs --on slurm or --on kubernetes');
   }
+  if (resume && on !== 'slurm') throw new ConclaveError('USAGE', '--resume needs --on slurm');
   const [app = '', ...inputs] = operands;
   if (on === 'elsewhere') return await planOnly({ ...values, app, inputs, signal }, output);
   if (on === 'kubernetes') {
@@ -54,7 +55,7 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
     },
   };
   const report = await (on === 'slurm'
-    ? runOnSlurm({ ...options, onOptions, signal })
+    ? runOnSlurm({ ...options, onOptions, resume, signal })
     : mapReduce(options));
   progress.stop();
   output.report(report);

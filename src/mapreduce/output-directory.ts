@@ -23,6 +23,8 @@ const LOCK = `${PREFIX}lock`;
 const COMMIT_FILE = 'commit.json';
 /** Stands as long as others run the job's tasks: no lock of a process tells of them. */
 export const PLAN_FILE = 'plan.json';
+/** Beside the plan: nobody runs its tasks any more, and another job may remove it. */
+export const FAILED_FILE = 'failed';
 const OUTPUT_NAME = /^mr-out-\d+$/;
 
 export function outputName(partition: number): string {
@@ -174,7 +176,7 @@ function unfinished(out: string, directory: string): string {
 /** What earlier jobs left whose processes are gone: this one holds the lock. */
 function removeLeftovers(out: string): void {
   for (const directory of jobsIn(out)) {
-    if (existsSync(join(directory, PLAN_FILE))) {
+    if (existsSync(join(directory, PLAN_FILE)) && !existsSync(join(directory, FAILED_FILE))) {
       throw new ConclaveError('OUTPUT', unfinished(out, directory));
     }
     if (existsSync(join(directory, COMMIT_FILE))) finishCommit(out, directory);

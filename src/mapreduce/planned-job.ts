@@ -4,6 +4,7 @@
  *
  *     plan.json              all that a task must know; stands until the output does
  *     arrays.json, logs/     what a batch system calls its arrays, and what their processes say
+ *     failed                 in place of arrays.json: the results wait for the job to be resumed
  *     notes/                 what tasks have to tell whoever waits for the job
  *     due/                   an empty file for each reduce that has no result yet
  *     map-3.1f0c…/           what one process at that task writes
@@ -37,10 +38,16 @@ import type { SkippedRecord } from '../../machines/mapreduce/messages.js';
 import { ConclaveError, codeOf, messageOf } from '../errors.js';
 import { packageVersion } from '../package-version.js';
 import { syncFile, TEMPORARY_SUFFIX, writeFileAtomic } from '../storage/atomic-file.js';
-import { removeFile, renameDirectory } from '../storage/held-files.js';
+import { removeFile, renameDirectory, renameFile } from '../storage/held-files.js';
 import type { JobPlan } from './job-plan.js';
 import type { MapReduceReport } from './options.js';
-import { directoryOfJob, jobsIn, PLAN_FILE, removeIfEmpty } from './output-directory.js';
+import {
+  directoryOfJob,
+  FAILED_FILE,
+  jobsIn,
+  PLAN_FILE,
+  removeIfEmpty,
+} from './output-directory.js';
 
 const REPORT_FILE = 'report.json';
 const RESULT_FILE = 'result.json';
@@ -56,6 +63,8 @@ export interface Plan {
   readonly version: string;
   /** What was asked for, to know the same command again. */
   readonly request: string;
+  /** What it reads, to know whether that has changed (`sourcesOf`). */
+  readonly sources: string | undefined;
   /** Somebody waits for the report, and removes it. */
   readonly isAwaited: boolean;
   /** The output directory was made for this job. */
@@ -83,8 +92,7 @@ export interface TaskResult {
 
 export type Arrays = Readonly<Partial<Record<TaskKind, string>>>;
 
-interface StoredReport {
-  readonly request: string;
+interface StoredReport extends Pick<Plan, 'request' | 'sources'> {
   readonly report: MapReduceReport;
 }
 
@@ -97,7 +105,7 @@ export class PlannedJob {
   /** Leaves the plan's directory to whoever runs its tasks. */
   static create(
     { spec, tasks, output, appName, inputsCount }: JobPlan,
-    about: Pick<Plan, 'request' | 'isAwaited'>,
+    about: Pick<Plan, 'request' | 'sources' | 'isAwaited'>,
   ): PlannedJob {
     const more = { version: packageVersion(), madeOut: output.wasMade };
     const plan = { ...more, ...about, appName, inputsCount, spec, tasks };
@@ -121,12 +129,12 @@ export class PlannedJob {
   }
 
   /** Takes the report of a job that was over before anybody waited for it. */
-  static takeReport(out: string, request: string): MapReduceReport | undefined {
+  static takeReport(out: string, request: string): StoredReport | undefined {
     for (const directory of jobsIn(resolve(out))) {
       const stored = readJson<StoredReport>(join(directory, REPORT_FILE));
       if (stored?.request !== request || existsSync(join(directory, PLAN_FILE))) continue;
       removeDirectory(directory);
-      return stored.report;
+      return stored;
     }
     return undefined;
   }
@@ -249,7 +257,8 @@ export class PlannedJob {
   /** The output stands: only the report remains, for who waits for it. */
   end(report: MapReduceReport): void {
     if (this.plan.isAwaited) {
-      const stored: StoredReport = { request: this.plan.request, report };
+      const { request, sources } = this.plan;
+      const stored: StoredReport = { request, sources, report };
       writeFileAtomic(join(this.directory, REPORT_FILE), [Buffer.from(JSON.stringify(stored))]);
     }
     removeFile(join(this.directory, PLAN_FILE));
@@ -259,6 +268,23 @@ export class PlannedJob {
       removeDirectory(join(this.directory, name));
     }
     if (!this.plan.isAwaited) this.remove();
+  }
+
+  get hasFailed(): boolean {
+    return existsSync(join(this.directory, FAILED_FILE));
+  }
+
+  /** Its arrays are over, its results stay. By a rename, for a quota may be why. */
+  fail(): void {
+    if (this.hasFailed) return;
+    renameFile(join(this.directory, ARRAYS_FILE), join(this.directory, FAILED_FILE));
+  }
+
+  /** Makes a failed job one of which nothing is submitted. */
+  resume(): void {
+    for (const name of this.#names(LOGS)) removeFile(join(this.directory, LOGS, name));
+    this.arrays = {};
+    removeFile(join(this.directory, FAILED_FILE));
   }
 
   /** Gives up the job, with all that it has done. */

@@ -6,9 +6,9 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError, messageOf } from '../errors.js';
 import type { MapReduceOptions, MapReduceReport } from './options.js';
-import { planElsewhere, requestOf } from './plan-elsewhere.js';
+import { planElsewhere, requestOf, sourcesOf } from './plan-elsewhere.js';
 import { PlannedJob } from './planned-job.js';
 import { commit, sizeOf } from './planned-output.js';
 import { LATE_MS, LOOK_MS, onceSeen } from './seen-late.js';
@@ -16,6 +16,7 @@ import {
   cancel,
   causeOf,
   elementsOf,
+  isStuck,
   logOf,
   requireSlurm,
   type SlurmState,
@@ -32,54 +33,105 @@ const ASK_MS_MAX = 15_000;
 export interface SlurmJobOptions extends MapReduceOptions {
   /** Options for `sbatch`, one word each. */
   readonly onOptions: readonly string[];
+  /** Go on with the results of the same job that has failed, if there is one. */
+  readonly resume: boolean;
   readonly signal: AbortSignal;
 }
 
 /**
  * Resolves with the report once the output stands. Rejects as `mapReduce` does; the arrays are then
- * cancelled and nothing is left. Only when the terminal was closed does the job go on.
+ * cancelled, and only the results of a job that may be resumed are left. When the terminal was
+ * closed the job goes on.
  */
 export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceReport> {
+  const { onOptions, resume, ...asked } = options;
   const { signal, onEvent = () => {} } = options;
   const beganMs = performance.now();
   await requireSlurm();
-  const out = options.out ?? 'mr-out';
-  const request = requestOf(options);
-  const report = PlannedJob.takeReport(out, request);
+  const report = earlierReport(asked);
   if (report !== undefined) {
     onEvent({ level: 'warn', message: 'the job had ended before this command was back' });
     return report;
   }
-  const found = PlannedJob.find(out);
-  const isKnown = found?.plan.request === request;
-  const job = isKnown ? found : await planElsewhere(options, true);
-  if (isKnown) onEvent({ level: 'warn', message: 'takes up the job that runs already' });
+  const known = knownJob(asked, resume);
+  const job = known ?? (await planElsewhere(asked, true));
   try {
     await submitAll(job, options);
     const watched = new SlurmJob(job, options);
     const ended = await watched.end();
-    return isKnown ? ended : watched.timed(ended, beganMs);
+    return known === undefined ? watched.timed(ended, beganMs) : ended;
   } catch (error) {
     // The terminal was closed; whoever comes back finds the job running.
     if (signal.aborted && (signal.reason as Error).cause === 'SIGHUP') throw error;
     await cancel(Object.values(job.arrays)).catch((cause: Error) => {
       onEvent({ level: 'warn', message: `the arrays were not cancelled: ${cause.message}` });
     });
+    const isWorthKeeping = job.plan.sources !== undefined && job.done('map').size > 0;
+    if (isWorthKeeping && !signal.aborted && !job.isOver) throw kept(job, error);
     job.remove();
     throw error;
   }
 }
 
+/** The report of the same job, unless its output has gone or is to be replaced. */
+function earlierReport(options: MapReduceOptions): MapReduceReport | undefined {
+  const stored = PlannedJob.takeReport(options.out ?? 'mr-out', requestOf(options));
+  if (stored === undefined || !stored.report.files.every((file) => existsSync(file)))
+    return undefined;
+  return options.force === true && hasChanged(stored.sources, options) ? undefined : stored.report;
+}
+
+function hasChanged(sources: string | undefined, options: MapReduceOptions): boolean {
+  return sources === undefined || sources !== sourcesOf(options);
+}
+
+/** The job to go on with. One that has failed only if asked: nobody sees what a module imports. */
+function knownJob(options: MapReduceOptions, resume: boolean): PlannedJob | undefined {
+  const job = PlannedJob.find(options.out ?? 'mr-out');
+  if (job === undefined) return undefined;
+  const isSame = job.plan.request === requestOf(options);
+  if (!job.hasFailed) {
+    if (!isSame) return undefined;
+    options.onEvent?.({ level: 'warn', message: 'takes up the job that runs already' });
+    return job;
+  }
+  if (!resume) return undefined;
+  if (!isSame || hasChanged(job.plan.sources, options)) {
+    const why = isSame
+      ? 'its input, its module or Conclave has changed'
+      : 'the command differs in more than --on-option and --workers';
+    const message = `cannot resume the job in ${job.out}: ${why}; without --resume it starts anew`;
+    throw new ConclaveError('USAGE', message);
+  }
+  job.resume();
+  options.onEvent?.({ level: 'warn', message: `goes on with ${mapsOf(job)} done` });
+  return job;
+}
+
+/** Keeps the results of a job, and adds that to its error. */
+function kept(job: PlannedJob, cause: unknown): ConclaveError {
+  job.fail();
+  const code = cause instanceof ConclaveError ? cause.code : 'JOB_FAILED';
+  const message = `${messageOf(cause)} (--resume goes on with ${mapsOf(job)} done)`;
+  return new ConclaveError(code, message, { cause });
+}
+
+function mapsOf(job: PlannedJob): string {
+  return `${job.done('map').size} of ${job.countOf('map')} maps`;
+}
+
 /** Submits what has not been. */
 async function submitAll(job: PlannedJob, options: SlurmJobOptions): Promise<void> {
   const { onOptions: more, workers: processes, onEvent = () => {} } = options;
-  const { map, reduce } = job.arrays;
-  if (map !== undefined && reduce !== undefined) return;
-  const maps = map ?? (await submit(job, 'map', { more, processes }));
-  job.arrays = { map: maps };
-  const reduces = await submit(job, 'reduce', { more, processes, after: maps });
-  job.arrays = { map: maps, reduce: reduces };
-  onEvent({ level: 'info', message: `the maps are job ${maps}, the reduces job ${reduces}` });
+  let { arrays } = job;
+  for (const kind of ['map', 'reduce'] as const) {
+    if (arrays[kind] !== undefined || arrays.reduce !== undefined) continue;
+    const id = await submit(job, kind, { more, processes, after: arrays.map });
+    if (id === undefined) continue;
+    arrays = { ...arrays, [kind]: id };
+    job.arrays = arrays;
+    onEvent({ level: 'info', message: `the ${kind}s are job ${id}` });
+  }
 }
 
 class SlurmJob {
@@ -92,6 +144,7 @@ class SlurmJob {
   #completeSinceMs: number | undefined;
   /** Since when a process is over whose results are not to be seen. */
   readonly #missingSinceMs = new Map<string, number>();
+  readonly #toldReasons = new Set<string>();
 
   constructor(job: PlannedJob, options: SlurmJobOptions) {
     this.#job = job;
@@ -131,7 +184,7 @@ class SlurmJob {
   /** The job is over. Whoever has the report reads the output next, on this machine. */
   async #report(): Promise<MapReduceReport> {
     const { plan, out, directory } = this.#job;
-    const look = () => PlannedJob.takeReport(out, plan.request) ?? !existsSync(directory);
+    const look = () => PlannedJob.takeReport(out, plan.request)?.report ?? !existsSync(directory);
     const report = await onceSeen(look, this.#options);
     if (report === undefined || report === true) {
       throw new ConclaveError('INTERRUPTED', 'another command has ended the job');
@@ -176,6 +229,12 @@ class SlurmJob {
     const id = this.#job.arrays[kind];
     const states = id === undefined ? undefined : await this.#statesOf(id);
     if (states === undefined) return;
+    for (const { reason } of states.filter(isStuck)) {
+      if (this.#toldReasons.has(reason)) continue;
+      this.#toldReasons.add(reason);
+      const message = `Slurm holds back ${kind}s: ${reason}; see scontrol show job ${id}`;
+      this.#options.onEvent?.({ level: 'warn', message });
+    }
     const alive = new Set(states.filter((it) => !it.isOver).map(({ element }) => element));
     const known = new Map(states.map((state) => [state.element, state]));
     const done = this.#job.done(kind);

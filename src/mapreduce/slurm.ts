@@ -21,7 +21,7 @@ export interface SlurmOptions {
   /** At most so many processes at once. */
   readonly processes: number | undefined;
   /** The array that this one waits for. */
-  readonly after?: string;
+  readonly after?: string | undefined;
 }
 
 /** What Slurm says of one process of an array. */
@@ -40,28 +40,50 @@ export function elementsOf(tasks: number): number {
   return Math.min(tasks, ARRAY_MAX);
 }
 
-/** Submits a phase, and resolves with the id of its array. */
+/** The processes that have a task without a result, as `0-3,7`. */
+export function dueElements(tasks: number, done: ReadonlySet<number>): string {
+  const due = new Set<number>();
+  for (let task = 0; task < tasks; task++) if (!done.has(task)) due.add(task % ARRAY_MAX);
+  const ranges: string[] = [];
+  for (let last = 0; last < ARRAY_MAX; last++) {
+    if (!due.has(last)) continue;
+    const first = last;
+    while (due.has(last + 1)) last++;
+    ranges.push(first === last ? `${first}` : `${first}-${last}`);
+  }
+  return ranges.join();
+}
+
+/** Submits what is left of a phase, if anything, and resolves with the id of its array. */
 export async function submit(
   job: PlannedJob,
   kind: TaskKind,
   { more, processes, after }: SlurmOptions,
-): Promise<string> {
+): Promise<string | undefined> {
   mkdirSync(join(job.directory, LOGS), { recursive: true });
-  const elements = elementsOf(job.countOf(kind));
+  const elements = dueElements(job.countOf(kind), job.done(kind));
+  if (elements === '') return undefined;
+  const [awaited] = after?.split(';') ?? [];
   const words = [
     '--parsable',
     `--job-name=conclave-${kind}`,
-    `--array=0-${elements - 1}${processes === undefined ? '' : `%${processes}`}`,
+    `--array=${elements}${processes === undefined ? '' : `%${processes}`}`,
     `--output=${join(job.directory, LOGS).replaceAll('%', '%%')}/${kind}-%a`,
     // After the loss of a node.
     '--requeue',
-    ...(after === undefined ? [] : [`--dependency=afterok:${after}`, '--kill-on-invalid-dep=yes']),
+    ...(awaited === undefined
+      ? []
+      : [`--dependency=afterok:${awaited}`, '--kill-on-invalid-dep=yes']),
     ...more,
   ];
   const script = scriptOf(job, kind, { node: process.execPath, main: MAIN });
-  const id = await run('sbatch', words, script);
-  // With several clusters, their name follows.
-  return id.trim().split(';')[0] ?? '';
+  return (await run('sbatch', words, script)).trim();
+}
+
+/** An id is `7`, or `7;far` on another cluster: here that number is another job's. */
+function addressOf(id: string): readonly string[] {
+  const [number = '', cluster] = id.split(';');
+  return cluster === undefined ? [number] : [number, `--clusters=${cluster}`];
 }
 
 /**
@@ -100,14 +122,15 @@ function quoted(text: string): string {
 /** What Slurm still knows of an array; of what is over it forgets all after some minutes. */
 export async function statesOf(id: string): Promise<readonly SlurmState[]> {
   const format = '--format=%K|%T|%r|%N';
-  const words = ['--array', '--states=all', '--noheader', `--jobs=${id}`, format];
+  const [number, ...where] = addressOf(id);
+  const words = ['--array', '--states=all', '--noheader', `--jobs=${number}`, ...where, format];
   const text = await run('squeue', words).catch((error: unknown) => {
     if (error instanceof ConclaveError && /invalid job id/i.test(error.message)) return '';
     throw error;
   });
   return text
     .split('\n')
-    .filter((line) => line !== '')
+    .filter((line) => line.includes('|'))
     .map((line) => {
       const [element, state = '', reason = '', node = ''] = line.trim().split('|');
       return { element: Number(element), isOver: OVER.has(state), state, reason, node };
@@ -121,7 +144,14 @@ const OVER = new Set([
 ]);
 
 export async function cancel(ids: readonly string[]): Promise<void> {
-  if (ids.length > 0) await run('scancel', ids);
+  await Promise.all(ids.map((id) => run('scancel', addressOf(id))));
+}
+
+/** Whether it waits for what does not come by itself: it is held, or asks for too much. */
+export function isStuck({ state, reason }: SlurmState): boolean {
+  return (
+    state === 'PENDING' && /held|hold|^Partition|PerJob|^Invalid|^BadConstraints/i.test(reason)
+  );
 }
 
 /** What a process of an array has said; undefined: its log is not to be seen. */

@@ -161,6 +161,30 @@ test('mapreduce --on slurm: what goes wrong is one line with its cause', { skip 
   t.same(readdirSync(cwd).sort(), ['bad.mjs', 'in'], 'nothing is left');
 });
 
+test('mapreduce --on slurm: --resume runs what a failed job has left', { skip }, async (t) => {
+  const slurm = await cluster(t);
+  const app = `import fs from 'node:fs';
+export function map(file, contents, emit) { fs.appendFileSync('maps', 'x'); emit('a', 1); }
+export const reduce = () => fs.readFileSync('needed', 'utf8');`;
+  const cwd = workshop(t, { ...BOOKS, 'app.mjs': app });
+  const job = 'mapreduce ./app.mjs in/a.txt --reduces 1 --max-attempts 1 --on slurm'.split(' ');
+  const here = { cwd, env: slurm.env };
+  const stderr = /^error: node n.*needed.*--resume goes on with 1 of 1 maps done\)\n$/;
+  t.match(await conclave(job, here), { code: 1, stderr });
+  writeFileSync(join(cwd, 'needed'), 'there');
+  const resumed = await conclave([...job, '--resume', '--on-option', '--hold'], {
+    ...here,
+    onStderr: (text) => {
+      const id = /JobHeldUser; see scontrol show job (\d+)\n/.exec(text)?.[1];
+      if (id !== undefined) slurm.ask('scontrol', 'release', id);
+    },
+  });
+  t.match(resumed, { code: 0, stderr: /^goes on .*\nSlurm holds back reduces: .*\n$/ });
+  t.same(readdirSync(join(cwd, 'mr-out')), ['mr-out-0']);
+  t.same(outputOf(join(cwd, 'mr-out')), ['a there']);
+  t.equal(readFileSync(join(cwd, 'maps'), 'utf8'), 'x');
+});
+
 /** Its map does that, after which the reduce finds its node as the test wants it. */
 const doing = (what: string) => `import fs from 'node:fs';
 export async function map(file, contents, emit) { ${what}; emit('a', 1); }

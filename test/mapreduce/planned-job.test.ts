@@ -1,7 +1,9 @@
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { syncBuiltinESMExports } from 'node:module';
+import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
+import { planJob } from '../../src/mapreduce/job-plan.js';
 import { planElsewhere } from '../../src/mapreduce/plan-elsewhere.js';
 import { PlannedJob, type TaskResult } from '../../src/mapreduce/planned-job.js';
 import { commit } from '../../src/mapreduce/planned-output.js';
@@ -25,6 +27,19 @@ function finish(job: PlannedJob, kind: 'map' | 'reduce', text: string): boolean 
   const about = { attempt: 'm0.1', attempts: 1, retries: 0, skipped: [], host: text };
   return job.publish(kind, 0, attempt, { ...about, file: 'file', sections, counters: COUNTERS });
 }
+
+test('planned job: a machine with very many cores needs no --workers', async (t) => {
+  const { folder } = await planned(t);
+  const { restore } = t.capture(os, 'availableParallelism', () => 256);
+  syncBuiltinESMExports();
+  t.teardown(() => {
+    restore();
+    syncBuiltinESMExports();
+  });
+  const plan = await planJob({ app: 'wc', inputs: [join(folder, 'in.txt')], out: folder });
+  plan.output.close();
+  t.equal(plan.workersCount, 64);
+});
 
 test('planned job: of two processes that end a task one has made its result', async (t) => {
   const { job } = await planned(t);
@@ -56,7 +71,7 @@ test('planned job: a commit that was cut short is finished, and leaves the repor
   t.equal(await commit(job, AT_ONCE), undefined, 'once');
   t.ok(job.isOver);
   t.equal(PlannedJob.takeReport(out, 'another request'), undefined);
-  t.match(PlannedJob.takeReport(out, job.plan.request), { files: [join(out, 'mr-out-0')] });
+  t.match(PlannedJob.takeReport(out, job.plan.request)?.report, { files: [join(out, 'mr-out-0')] });
   t.same(readdirSync(out), ['mr-out-0']);
   t.notOk(existsSync(job.directory));
 });

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { causeOf, requireSlurm, scriptOf } from '../../src/mapreduce/slurm.js';
+import { causeOf, dueElements, requireSlurm, scriptOf } from '../../src/mapreduce/slurm.js';
 
 const inShell = { skip: process.platform === 'win32' && 'needs the /bin/sh of a node of Slurm' };
 
@@ -28,6 +28,13 @@ test('slurm: the script of a task names the node and what it lacks', inShell, (t
   const ran = run('/bin/echo', '/bin/sh').stdout.match(/(?<=it's )--number \d+/g);
   t.same(ran, ['--number 1', '--number 1001'], 'each process has its share of many tasks');
   t.end();
+});
+
+test('slurm: an array has the processes that have something to do', async (t) => {
+  t.equal(dueElements(2500, new Set()), '0-999');
+  t.equal(dueElements(6, new Set([0, 4])), '1-3,5');
+  t.equal(dueElements(1002, new Set([0, 1, 1001])), '0,2-999');
+  t.equal(dueElements(1, new Set([0])), '');
 });
 
 test('slurm: a machine without its commands is told so', async (t) => {

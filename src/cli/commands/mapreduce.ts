@@ -96,6 +96,10 @@ const options = {
       'kubernetes: claim=<volume>, mount=<path> and, if need be, image=<name>',
     shown: 'none',
   }),
+  resume: toggle(
+    '--resume',
+    'with slurm: go on with the finished tasks of the job that has failed',
+  ),
   task: oneOf('--task <phase>', {
     text: 'run one task, map or reduce, of the job that is planned in --out, instead of a job',
     words: ['map', 'reduce'],

@@ -1,0 +1,88 @@
+/** What the command makes of an earlier job, with a Slurm that notes what it is asked. */
+import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Test, test } from 'tap';
+import { planElsewhere, sourcesOf } from '../../src/mapreduce/plan-elsewhere.js';
+import { runPlannedTask } from '../../src/mapreduce/planned-task.js';
+import { statesOf } from '../../src/mapreduce/slurm.js';
+import { runOnSlurm, type SlurmJobOptions } from '../../src/mapreduce/slurm-job.js';
+
+const inShell = { skip: !existsSync('/bin/sh') && 'needs /bin/sh for the commands of Slurm' };
+const { signal } = new AbortController();
+const REFUSED = { code: 'REFUSED' };
+
+/** Takes maps, as job 7 of another cluster, and refuses reduces. */
+const COMMAND = `#!/bin/sh
+echo "\${0##*/} $*" >> "\${0%/*}/asked"
+case $* in *conclave-reduce*) exit 1 ;; *conclave-map*) echo '7;far' ;; esac`;
+
+/** A job of two maps and a reduce, of which so many have run. */
+async function begun(t: Test, count: number) {
+  const folder = t.testdir({ in: { a: 'a', b: 'b' } });
+  for (const name of ['sbatch', 'squeue', 'scancel']) {
+    writeFileSync(join(folder, name), COMMAND, { mode: 0o755 });
+  }
+  const { PATH } = process.env;
+  process.env['PATH'] = folder;
+  t.teardown(() => void Object.assign(process.env, { PATH }));
+  const options = { app: 'wc', inputs: [join(folder, 'in')], out: join(folder, 'out'), reduces: 1 };
+  const job = await planElsewhere(options, true);
+  for (const [i, kind] of (['map', 'map', 'reduce'] as const).slice(0, count).entries()) {
+    await runPlannedTask(job, { kind, index: i % 2, signal, onRetry() {}, onSlow() {} });
+  }
+  const run = (more: Partial<SlurmJobOptions> = {}) => {
+    return runOnSlurm({ ...options, onOptions: [], resume: false, signal, ...more });
+  };
+  const change = () => appendFileSync(join(folder, 'in', 'a'), ' more');
+  return { job, run, change, asked: () => readFileSync(join(folder, 'asked'), 'utf8') };
+}
+
+test('slurm job: finished maps are kept, for the same job alone', inShell, async (t) => {
+  const { job, run, change, asked } = await begun(t, 1);
+  const kept = { ...REFUSED, message: /--resume goes on with 1 of 2 maps done/ };
+  await t.rejects(run(), kept);
+  await t.rejects(run({ resume: true, workers: 3, onOptions: ['--mem=1G'] }), kept);
+  t.match(asked(), /conclave-map --array=1%3 .* --mem=1G$/m);
+  await t.rejects(run({ resume: true, reduces: 2 }), { message: /the command differs/ });
+  change();
+  await t.rejects(run({ resume: true }), { message: /has changed/ });
+  t.same([...job.done('map')], [0]);
+  await t.rejects(run(), REFUSED);
+  t.match(asked(), 'conclave-map --array=0-1 ');
+  t.notOk(existsSync(job.directory));
+});
+
+test('slurm job: a changed module and a further file are other sources', async (t) => {
+  const folder = t.testdir({ in: { a: 'a' }, 'app.mjs': '' });
+  const options = { app: join(folder, 'app.mjs'), inputs: [join(folder, 'in')] };
+  for (const name of ['app.mjs', 'in/b']) {
+    const before = sourcesOf(options);
+    appendFileSync(join(folder, name), ';');
+    t.not(sourcesOf(options), before);
+  }
+  t.equal(sourcesOf({ ...options, inputs: ['/dev/stdin'] }), undefined);
+});
+
+test('slurm job: the report of one that ended unwatched', inShell, async (t) => {
+  await t.test('is given', async (t) => {
+    const { job, run } = await begun(t, 3);
+    t.match(await run({ force: true }), { jobId: job.plan.spec.jobId });
+  });
+  await t.test('does not stand for other input', async (t) => {
+    const { run, change } = await begun(t, 3);
+    change();
+    await t.rejects(run({ force: true }), REFUSED);
+  });
+  await t.test('does not stand for output that has gone', async (t) => {
+    const { job, run } = await begun(t, 3);
+    rmSync(join(job.out, 'mr-out-0'));
+    await t.rejects(run(), REFUSED);
+  });
+});
+
+test('slurm job: one on another cluster is watched and cancelled there', inShell, async (t) => {
+  const { run, asked } = await begun(t, 0);
+  await t.rejects(run(), REFUSED);
+  await statesOf('7;far');
+  t.match(asked(), /afterok:7 .*\nscancel 7 --clusters=far\nsqueue .*--jobs=7 --clusters=far /);
+});
