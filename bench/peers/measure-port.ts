@@ -118,6 +118,7 @@ export async function measurePort(context: RunContext): Promise<readonly Row[]> 
 async function warmUp(system: System, directory: string, context: RunContext): Promise<void> {
   const operations = context.option('warm-up');
   if (operations === 0) return;
+  context.progress(`${system.name}: warm-up`);
   for (const load of WARM_UP) await ask(system, { ...load, operations }, directory, context);
 }
 
@@ -163,6 +164,7 @@ async function measureLoad(
   const name = `${system.name}: ${labelOf(load)}`;
   const rows: Row[] = [{ name, unit: 'operations/s', value: figures.perSecond }];
   const { p50, p99 } = figures;
+  context.progress(`${name}: ${Math.round(figures.perSecond)} a second, p50 ${p50} ms`);
   if (p50 !== undefined) rows.push({ name: `${name}, p50`, unit: 'ms', value: p50 });
   if (p99 !== undefined) rows.push({ name: `${name}, p99`, unit: 'ms', value: p99 });
   return rows;
