@@ -17,14 +17,11 @@ const STATIC_START = 1024;
 const SCRATCH_BYTES = 2 * 1024 * 1024;
 /** Names that are used again and again, at the beginning of the scratch. */
 const NAMES_BYTES = 64 * 1024;
-/**
- * Where a name stands depends on the scripts before. The steps of `strlen` and `memcpy` must not,
- * and they depend on alignment: replicas would end a script that takes too many at other places.
- */
-const NAME_ALIGNMENT = 16;
 const LENGTH_BYTES = 16;
 /** The longest error: what a script says may be quoted there. */
 const WORDS_MAX = 200;
+/** What a script can make the host keep in its heap. */
+const TEXT_BYTES_MAX = 100_000_000;
 const STEPS_UNBOUNDED = 2 ** 31 - 1;
 /** A step takes some 3 ns; what the host does is counted by how long it takes. */
 const STEPS_OF_CALL = 50;
@@ -63,6 +60,8 @@ export class Lua {
   readonly #stackTop: number;
   readonly #names = new Map<string, number>();
   #namesEnd: number;
+  #nameAlignment = 1;
+  #textBytes = 0;
   readonly #scratch: number;
 
   constructor(module: WasmModule) {
@@ -175,10 +174,10 @@ export class Lua {
     return this.api.steps.value;
   }
 
-  /** Work that the host does for a script counts too. */
-  charge(steps: number): void {
+  /** Work that the host does for a script counts too; `reserve` must be left after it. */
+  charge(steps: number, reserve = 0): void {
     const left = this.api.steps.value - steps;
-    if (left < 0) throw new LuaLimit(TOO_MANY_STEPS);
+    if (left < reserve) throw new LuaLimit(TOO_MANY_STEPS);
     this.api.steps.value = left;
   }
 
@@ -210,11 +209,12 @@ export class Lua {
     const used = this.#words[this.#heapEnd] as number;
     this.#bytes.set(fixed, STATIC_START);
     this.#bytes.set(heap, this.#heapStart);
-    const end = this.#heapStart + heap.byteLength;
+    const end = this.#heapStart + heap.length;
     if (used > end) this.#bytes.fill(0, end, used);
     this.state = this.#main;
     this.api.stackRestore(this.#stackTop);
     this.api.depth.value = 0;
+    this.#textBytes = 0;
   }
 
   // ---- strings: a character for each byte
@@ -224,12 +224,21 @@ export class Lua {
     const known = this.#names.get(text);
     if (known !== undefined) return known;
     const address = this.#namesEnd;
-    this.#namesEnd += Math.ceil((text.length + 1) / NAME_ALIGNMENT) * NAME_ALIGNMENT;
+    this.#namesEnd += Math.ceil((text.length + 1) / this.#nameAlignment) * this.#nameAlignment;
     if (this.#namesEnd > this.#scratch) throw new Error('no room for another name');
     this.#bytes.set(bytesOf(text), address);
     this.#bytes[address + text.length] = 0;
     this.#names.set(text, address);
     return address;
+  }
+
+  /**
+   * The last names before scripts run. Where later ones stand depends on the scripts before, so
+   * they are aligned: `strlen` and `memcpy` must take the same steps on all replicas.
+   */
+  settleNames(texts: readonly string[]): void {
+    for (const text of texts) this.name(text);
+    this.#nameAlignment = 16;
   }
 
   /** The string there, as a view: until anything else is done. A number becomes a string. */
@@ -240,13 +249,14 @@ export class Lua {
 
   text(at: number): string {
     const bytes = this.bytes(at);
-    // It also bounds what a script can make the host keep in its heap.
-    this.charge(bytes.byteLength);
+    this.charge(bytes.length >>> 1);
+    this.#textBytes += bytes.length;
+    if (this.#textBytes > TEXT_BYTES_MAX) throw new LuaLimit(TOO_MUCH_MEMORY);
     return stringOf(bytes);
   }
 
   pushBytes(bytes: Uint8Array): void {
-    const length = bytes.byteLength;
+    const length = bytes.length;
     this.charge(length >>> 4);
     const isShort = length <= SCRATCH_BYTES;
     const address = isShort ? this.#scratch : this.#allocate(length);

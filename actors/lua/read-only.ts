@@ -28,6 +28,10 @@ export class ReadOnlyTables {
   readonly #lua: Lua;
   /** By the address of what stands for a table: the number of the real one in the registry. */
   readonly #real = new Map<number, number>();
+  /** The same for what `seal` made. In a memory without them other tables have their addresses. */
+  readonly #sealed = new Map<number, number>();
+  /** Whether the memory in use has those. */
+  hasSealed = false;
   readonly #refuse: number;
 
   constructor(lua: Lua) {
@@ -53,13 +57,18 @@ export class ReadOnlyTables {
 
   /** The table on top of the stack becomes read-only, and to read what it lacks is an error. */
   seal(): void {
+    this.hasSealed = true;
+    this.#refuseMissing();
+    this.#replace();
+  }
+
+  #refuseMissing(): void {
     const lua = this.#lua;
     lua.api.lua_createtable(lua.state, 0, 1);
     lua.pushFunction(lua.register([refuseMissing]));
     lua.setField(-2, '__index');
     this.#hideMetatable();
     lua.api.lua_setmetatable(lua.state, -2);
-    this.#replace();
   }
 
   /** Scripts find their globals in the table that has this number in the registry. */
@@ -83,7 +92,8 @@ export class ReadOnlyTables {
     lua.setField(-2, '__newindex');
     api.lua_setmetatable(state, -2);
     api.lua_pushvalue(state, -2);
-    this.#real.set(api.lua_topointer(state, -2), api.luaL_ref(state, REGISTRY));
+    const known = this.hasSealed ? this.#sealed : this.#real;
+    known.set(api.lua_topointer(state, -2), api.luaL_ref(state, REGISTRY));
     api.lua_remove(state, -2);
   }
 
@@ -110,9 +120,10 @@ export class ReadOnlyTables {
     const lua = this.#lua;
     const { api, state } = lua;
     api.lua_pushvalue(state, GLOBALS);
+    this.#refuseMissing();
     api.lua_pushvalue(state, -1);
     const globals = api.luaL_ref(state, REGISTRY);
-    this.seal();
+    this.#replace();
     api.lua_replace(state, GLOBALS);
     api.lua_rawgeti(state, REGISTRY, globals);
     api.lua_pushvalue(state, GLOBALS);
@@ -131,7 +142,7 @@ export class ReadOnlyTables {
     }
     for (const [library, names] of Object.entries(CHANGING)) {
       this.#override(library, names, (original) => (it) => {
-        return this.#real.has(addressOf(it)) ? refuseQuietly(it) : original(it);
+        return this.#realOf(it) === undefined ? original(it) : refuseQuietly(it);
       });
     }
     // It gives `next` to the loop, which then has a real table already.
@@ -155,8 +166,13 @@ export class ReadOnlyTables {
     lua.pop();
   }
 
+  #realOf(lua: Lua): number | undefined {
+    const address = addressOf(lua);
+    return this.#real.get(address) ?? (this.hasSealed ? this.#sealed.get(address) : undefined);
+  }
+
   #look(lua: Lua, original: LuaFunction): number {
-    const real = this.#real.get(addressOf(lua));
+    const real = this.#realOf(lua);
     if (real !== undefined) {
       lua.api.lua_rawgeti(lua.state, REGISTRY, real);
       lua.api.lua_replace(lua.state, 1);

@@ -142,7 +142,7 @@ export class ShardDatabases implements Databases {
   }
 
   flush(): void {
-    for (const space of this.#used) if (space.index < DATABASES) space.flush();
+    for (const space of this.#used) if (space.index !== LIBRARIES_DATABASE) space.flush();
   }
 
   swap(a: number, b: number, nowMs: number): void {

@@ -2,6 +2,9 @@
  * Executes scripts in Lua. Each begins with the same memory, which has the compiled script and
  * nothing of any run before: so all replicas come to the same result, whatever they executed, and
  * one engine serves all keyspaces of a thread. It is made when the first script comes.
+ *
+ * That memory, to the byte, and what counts as a step are part of the log's format: they decide the
+ * order of `pairs`, and what a script has written when it meets its bound.
  */
 import { stringOf } from '../../codec/byte-strings.js';
 import { sha1 } from '../../codec/sha1.js';
@@ -24,10 +27,10 @@ import { readLibraryHead, readShebang } from './shebang.js';
 import { onOneLine, ReplyReader } from './values.js';
 
 /**
- * A few nanoseconds each, together some tenths of a second: a replica stands still meanwhile. The
- * longest script of Redis's own tests takes 85 million.
+ * A few nanoseconds each: a replica stands still meanwhile. A script may call commands for so many,
+ * and work on its reply for as many again: the longest of Redis's own tests takes 85 million.
  */
-const STEPS_MAX = 100_000_000;
+const STEPS_MAX = 50_000_000;
 /** An image has some 60 KB. */
 const COMPILED_MAX = 64;
 
@@ -99,6 +102,7 @@ export class ScriptEngine {
   readonly #globals: number;
   readonly #handler: number;
   readonly #base: Image;
+  readonly #libraryBase: Image;
   /** By source; the last used is the last. */
   readonly #compiled = new Map<string, Compiled>();
   /** Mostly the same script comes again, and to compare it costs less than to look it up. */
@@ -118,14 +122,16 @@ export class ScriptEngine {
     this.#json.open(lua);
     openMsgpack(lua);
     openStruct(lua);
-    this.#redis = new RedisApi(lua);
+    this.#redis = new RedisApi(lua, stepsMax);
     this.#redis.open();
     this.#handler = makeHandler(lua);
     this.#tables = new ReadOnlyTables(lua);
     this.#globals = this.#tables.protect();
-    this.#registration = new Registration(lua, this.#tables);
     lua.api.lua_settop(lua.state, 0);
     this.#base = lua.capture();
+    lua.settleNames([CHUNK, 'KEYS', 'ARGV', 'ok', 'err']);
+    this.#registration = new Registration(lua, this.#tables);
+    this.#libraryBase = lua.capture();
   }
 
   /** The name that Redis gives the script, or why it cannot be compiled. */
@@ -153,8 +159,9 @@ export class ScriptEngine {
     this.#json.reset();
     this.#random.seed(script.random);
     this.#redis.begin(script.calls, isReading, lack);
+    this.#tables.hasSealed = script.functionName !== undefined;
     lua.restore(compiled.image);
-    lua.steps = this.#stepsMax;
+    lua.steps = 2 * this.#stepsMax;
     try {
       return this.#execute(compiled, script);
     } catch (error) {
@@ -166,18 +173,19 @@ export class ScriptEngine {
   #execute({ name, number }: Compiled, { keys, args, functionName }: ScriptRun): Reply {
     const lua = this.#lua;
     const { api, state } = lua;
-    api.lua_rawgeti(state, REGISTRY, this.#handler);
-    api.lua_rawgeti(state, REGISTRY, number);
     // A function is given what a script finds among the globals.
     const isScript = functionName === undefined;
-    if (isScript) api.lua_rawgeti(state, REGISTRY, this.#globals);
-    this.#pushWords(keys);
-    this.#pushWords(args);
     if (isScript) {
-      lua.setField(-3, 'ARGV');
+      api.lua_rawgeti(state, REGISTRY, this.#globals);
+      this.#pushWords(keys);
       lua.setField(-2, 'KEYS');
+      this.#pushWords(args);
+      lua.setField(-2, 'ARGV');
       lua.pop();
     }
+    api.lua_rawgeti(state, REGISTRY, this.#handler);
+    api.lua_rawgeti(state, REGISTRY, number);
+    if (!isScript) for (const words of [keys, args]) this.#pushWords(words);
     if (api.lua_pcall(state, isScript ? 0 : 2, 1, 1) !== 0) return this.#errorOf(name);
     return new ReplyReader(lua, this.#redis.version).read();
   }
@@ -236,7 +244,8 @@ export class ScriptEngine {
     const lua = this.#lua;
     const head = readLibraryHead(source);
     if (typeof head === 'string') return { error: `ERR ${head}` };
-    lua.restore(this.#base);
+    this.#tables.hasSealed = true;
+    lua.restore(this.#libraryBase);
     lua.steps = this.#stepsMax;
     try {
       if (!lua.load(head.source, LIBRARY_CHUNK)) {

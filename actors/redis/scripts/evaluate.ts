@@ -5,7 +5,7 @@
  */
 import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import type { Call } from '../call.js';
-import { type CommandSpec, commandOf, hasArity, keysOf } from '../commands.js';
+import { type CommandSpec, commandOf, hasArity, keysOf, SESSION_WORDS } from '../commands.js';
 import type { Databases } from '../databases.js';
 import { NO_FUNCTION, wrongArity } from '../errors.js';
 import type { ErrorReply, Publication, Reply } from '../reply.js';
@@ -121,16 +121,16 @@ class KeyspaceCalls implements ScriptCalls {
         : UNKNOWN;
     }
     if (!hasArity(spec, argv)) return WRONG_WORDS;
-    if (spec.flags.includes('noscript') || spec.group === 'scripting') return NOT_ALLOWED;
-    // It could bring a script, and the engine is in the middle of this one.
-    if (spec.name === 'conclave.session') return NOT_ALLOWED;
+    const inner = spec.name === 'conclave.session' ? commandOf(argv.slice(SESSION_WORDS)) : spec;
+    // The engine is in the middle of this script.
+    if (spec.flags.includes('noscript') || inner?.group === 'scripting') return NOT_ALLOWED;
     if (PUBLISHES.has(spec.name)) return this.#publish(spec, argv, caller);
     if (spec.kind !== 'read' && spec.kind !== 'write') return this.#answer(spec, argv);
     if (spec.kind === 'write' && caller.isReading) return NO_WRITES;
     if (!this.#isHere(spec, argv)) return OTHER_SHARD;
     // As in Redis: to stop a script that has written would leave half of it.
     const lack = this.#hasWritten ? undefined : caller.lack;
-    if (lack !== undefined && spec.flags.includes('denyoom')) return lack;
+    if (lack !== undefined && inner?.flags.includes('denyoom')) return lack;
     if (spec.kind === 'write') this.#hasWritten = true;
     // These look at all keys.
     if (spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);

@@ -46,8 +46,11 @@ export class RedisApi implements Caller {
   /** The place of `string.format`. */
   #format = 0;
   readonly #lua: Lua;
+  readonly #reserve: number;
 
-  constructor(lua: Lua) {
+  /** `reserve`: the last steps of a script, in which it calls no command. */
+  constructor(lua: Lua, reserve: number) {
+    this.#reserve = reserve;
     this.#lua = lua;
   }
 
@@ -60,7 +63,7 @@ export class RedisApi implements Caller {
   }
 
   charge(steps: number): void {
-    this.#lua.charge(steps);
+    this.#lua.charge(steps, this.#reserve);
   }
 
   open(): void {
@@ -73,6 +76,7 @@ export class RedisApi implements Caller {
       error_reply: errorReply,
       status_reply: statusReply,
       sha1hex,
+      log,
       setresp: (it) => this.#setVersion(it),
       set_repl: setReplication,
       replicate_commands: pushTrue,
@@ -83,7 +87,7 @@ export class RedisApi implements Caller {
       },
       debug: () => 0,
     });
-    setCommonFields(lua);
+    setConstants(lua);
     lua.pop();
   }
 
@@ -101,7 +105,7 @@ export class RedisApi implements Caller {
 
   #execute(argv: Argv): Reply {
     let sizeBytes = 0;
-    for (const { byteLength } of argv) sizeBytes += byteLength;
+    for (const { length } of argv) sizeBytes += length;
     this.charge(STEPS_OF_CALL + argv.length + Math.floor(sizeBytes / BYTES_OF_STEP));
     return (this.#calls as ScriptCalls).execute(argv, this);
   }
@@ -131,8 +135,7 @@ export class RedisApi implements Caller {
 }
 
 /** What the table on top of the stack has for scripts and for libraries that are being loaded. */
-export function setCommonFields(lua: Lua): void {
-  lua.setFunctions({ log });
+export function setConstants(lua: Lua): void {
   for (const [name, value] of Object.entries(CONSTANTS)) {
     if (typeof value === 'number') lua.pushNumber(value);
     else lua.pushText(value);
@@ -196,7 +199,7 @@ const sha1hex: LuaFunction = (lua) => {
 };
 
 /** All replicas execute a script, and again after a restart: it writes to no log. */
-const log: LuaFunction = (lua) => {
+export const log: LuaFunction = (lua) => {
   if (lua.top < 2) return raise(lua, 'ERR redis.log() requires two arguments or more.');
   if (lua.api.lua_isnumber(lua.state, 1) === 0) {
     return raise(lua, 'ERR First argument must be a number (log level).');

@@ -5,7 +5,7 @@
 import type { Lua } from '../../lua/lua.js';
 import { REGISTRY, TYPE } from '../../lua/lua-api.js';
 import type { ReadOnlyTables } from '../../lua/read-only.js';
-import { raise, setCommonFields } from './redis-api.js';
+import { log, raise, setConstants } from './redis-api.js';
 import { BAD_NAME, FLAGS, isName } from './shebang.js';
 
 export interface Registered {
@@ -30,8 +30,8 @@ export class Registration {
     const { api, state } = lua;
     api.lua_createtable(state, 0, 1);
     api.lua_createtable(state, 0, 0);
-    lua.setFunctions({ register_function: (it) => this.#register(it) });
-    setCommonFields(lua);
+    lua.setFunctions({ register_function: (it) => this.#register(it), log });
+    setConstants(lua);
     tables.seal();
     lua.setField(-2, 'redis');
     tables.seal();

@@ -1,0 +1,57 @@
+/**
+ * A log has scripts, not what they wrote: a later version must write the same. The values here are
+ * those of the first version that had scripts. If one differs, the change is wrong, not the value.
+ */
+import { test } from 'tap';
+import { encodePart, PARTS_DATABASE } from '../../../../actors/redis/request.js';
+import { newEngine } from '../../../../src/redis/script-engine.js';
+import { ALONE, ScriptServer } from './script-server.js';
+
+const WRITTEN = [
+  ["for i = 1, 1e9 do redis.call('SET', 'n', i) end", '139701'],
+  [
+    "for i = 1, 1e9 do redis.call('SET', 'n', cjson.encode({ i, ('x'):rep(i % 9) })) end",
+    '[69404,"xxxxx"]',
+  ],
+  ["while true do redis.pcall('NOSUCH') redis.call('INCR', 'n') end", '70337'],
+  [
+    "while true do cmsgpack.unpack(cmsgpack.pack({ 'text', 1.5 })) redis.call('INCR', 'n') end",
+    '52209',
+  ],
+  [
+    "redis.call('SET', 'n', tostring({}) .. ' ' .. collectgarbage('count'))",
+    'table: 0x40e5e0 21.66796875',
+  ],
+  ["redis.call('CONCLAVE.SESSION', 'me', 1, 'SET', 'n', 'once')", 'once'],
+] as const;
+
+test('scripts: those of an earlier log write what they wrote then', (t) => {
+  for (const [script, value] of WRITTEN) {
+    const server = new ScriptServer();
+    server.eval(script, ['n'], ['a']);
+    t.equal(server.do(['GET', 'n']), value, script);
+  }
+  t.end();
+});
+
+test('scripts: beyond its steps for commands a script may still reply', (t) => {
+  const engine = newEngine(100_000);
+  const server = new ScriptServer({ scripts: { ...ALONE, engine: () => engine } });
+  const long = 'redis.sha1hex(ARGV[1])';
+  const args = ['x'.repeat(60_000)];
+  t.equal(server.eval(`${long} return 7`, [], args), 7);
+  t.match(server.eval(`${long} redis.pcall('SET', 'n', 1)`, [], args), { err: /too many steps/ });
+  t.equal(server.do(['GET', 'n']), null);
+  t.end();
+});
+
+test('redis: a long value that FLUSHALL had cut off is not stored when the log is read', (t) => {
+  const server = new ScriptServer();
+  const part = encodePart({ id: Uint8Array.of(1), length: 2, offset: 0, bytes: Uint8Array.of(1) });
+  server.machine.apply(part, { index: 0, timeMicros: server.timeMicros });
+  const parts = server.machine.databases.at(PARTS_DATABASE);
+  t.equal(parts.size, 1);
+  server.do(['FLUSHALL']);
+  t.equal(parts.size, 0);
+  t.end();
+});
