@@ -176,6 +176,7 @@ export class Lua {
 
   /** Work that the host does for a script counts too; `reserve` must be left after it. */
   charge(steps: number, reserve = 0): void {
+    if (steps === 0) return;
     const left = this.api.steps.value - steps;
     if (left < reserve) throw new LuaLimit(TOO_MANY_STEPS);
     this.api.steps.value = left;

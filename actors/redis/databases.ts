@@ -121,7 +121,9 @@ export class ShardDatabases implements Databases {
   }
 
   get sizeBytes(): number {
-    return this.#sum(({ sizeBytes }) => sizeBytes);
+    let sum = 0;
+    for (const space of this.#used) sum += space.sizeBytes;
+    return sum;
   }
 
   get memoryUse(): MemoryUse {

@@ -9,6 +9,7 @@ const DEPTH_MAX = 500;
 const TOO_DEEP: ErrorReply = { error: 'ERR reached lua stack limit' };
 /** Tables that share their parts make a reply of any size out of little memory. */
 const STEPS_OF_ITEM = 50;
+const SHORT_ITEMS = 8;
 
 /** An error is a table with the field `err`. */
 export function pushError(lua: Lua, words: string): void {
@@ -102,11 +103,24 @@ export class ReplyReader {
 
   #string(): Uint8Array {
     const bytes = this.#lua.bytes(-1);
-    this.#sizeBytes += bytes.byteLength;
+    this.#sizeBytes += bytes.length;
     return this.#sizeBytes > REPLY_BYTES_MAX ? new Uint8Array() : bytes.slice();
   }
 
+  /** Most tables are, and to see that costs less than to ask for each field with a meaning. */
+  #isShortList(): boolean {
+    const lua = this.#lua;
+    lua.api.lua_pushnil(lua.state);
+    for (let left = SHORT_ITEMS; lua.api.lua_next(lua.state, -2) !== 0; left--) {
+      const goesOn = left > 0 && lua.type(-2) === TYPE.number;
+      lua.pop(goesOn ? 1 : 2);
+      if (!goesOn) return false;
+    }
+    return true;
+  }
+
   #table(depth: number): Reply {
+    if (this.#isShortList()) return this.#items(depth + 1);
     const error = this.#field('err', TYPE.string, () => this.#lua.text(-1));
     if (error !== undefined) return { error: onOneLine(error) };
     const status = this.#field('ok', TYPE.string, () => this.#lua.text(-1));
