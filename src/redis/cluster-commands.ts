@@ -29,7 +29,10 @@ const ONLY_GROUP = 1;
 
 function nodesFor({ client, services }: LocalCall): readonly ClusterNode[] {
   const { cluster } = services;
-  if (cluster === undefined) return [];
+  if (cluster === undefined) {
+    const id = clusterNodeId(ONLY_GROUP);
+    return [{ id, ...addressFor(client, services), isMyself: true, ranges: [[0, SLOTS - 1]] }];
+  }
   const { groups, leaders } = cluster;
   if (leaders !== undefined) {
     const own = { address: addressFor(client, services), isAway: false };

@@ -177,7 +177,7 @@ export class Execution<D extends ClientServices = PortServices> {
 
   /** Executed by the port, or for want of that by the store: what needs the keys of a slot. */
   #local(client: ClientState, spec: CommandSpec, argv: Argv): Step {
-    const refused = this.#services.cluster ? undefined : refusalWithoutCluster(spec, argv);
+    const refused = refusalWithoutCluster(this.#services, spec, argv);
     if (refused !== undefined) return refused;
     if (isHelp(spec, wordAt(argv, 1))) return helpOf(spec);
     if (spec.name === 'script') return this.#services.scripts.execute(argv);

@@ -6,6 +6,7 @@ import { NO_SUCH_DATABASE } from '../../actors/redis/errors.js';
 import type { ErrorReply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import { refusal, wordAt } from './local-command.js';
+import type { ClientServices } from './port-services.js';
 
 const REFUSALS: Readonly<Record<string, ErrorReply>> = {
   select: refusal('ERR SELECT is not allowed in cluster mode'),
@@ -33,8 +34,15 @@ const NO_CLUSTER = refusal('ERR This instance has cluster support disabled');
 /** Keys have slots in any store, and with several groups it matters which. */
 const ABOUT_KEYS = new Set(['keyslot', 'countkeysinslot', 'getkeysinslot']);
 
-/** Clients that find out by themselves would take any other answer for that of a cluster. */
-export function refusalWithoutCluster({ group }: CommandSpec, argv: Argv): ErrorReply | undefined {
-  if (group !== 'cluster') return undefined;
+/**
+ * Clients that find out by themselves would take any other answer for that of a cluster. With
+ * several groups they may: the port says `CROSSSLOT`, like a cluster of one node.
+ */
+export function refusalWithoutCluster(
+  { cluster, input }: ClientServices,
+  { group }: CommandSpec,
+  argv: Argv,
+): ErrorReply | undefined {
+  if (group !== 'cluster' || cluster || input.about.hasSeveralGroups) return undefined;
   return ABOUT_KEYS.has(wordAt(argv, 1).toLowerCase()) ? undefined : NO_CLUSTER;
 }

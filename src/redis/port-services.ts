@@ -51,7 +51,7 @@ export interface ConnectedClient {
 /** For connections and what they are asked. */
 export interface ClientServices {
   readonly input: Pick<PortThreadInput, 'times' | 'passwordDigest'> & {
-    readonly about: Pick<PortFacts, 'version'>;
+    readonly about: Pick<PortFacts, 'version' | 'hasSeveralGroups'>;
   };
   readonly counters: PortCounters;
   readonly clients: ReadonlyMap<number, ConnectedClient>;

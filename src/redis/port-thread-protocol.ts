@@ -61,6 +61,8 @@ export interface PortFacts {
   readonly fsync: boolean;
   readonly dataDir: string | null;
   readonly shards: number;
+  /** When the server was started. */
+  readonly hasSeveralGroups?: boolean;
   /** What the data may take in all replicas together. */
   readonly maxMemoryBytes: number;
 }

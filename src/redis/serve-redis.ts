@@ -366,6 +366,7 @@ export class RedisServer {
         fsync,
         dataDir: dataDir ?? null,
         shards: this.#store.shards,
+        hasSeveralGroups: this.#store.groups.length > 1,
         maxMemoryBytes: this.#options.maxMemory,
       },
     };

@@ -124,7 +124,9 @@ test('port: the commands of a connection', async (t) => {
   t.match(await client.ask('COMMAND', 'INFO', 'get'), [['get', 2, ['readonly', 'fast'], 1, 1, 1]]);
   t.same(await client.ask('COMMAND', 'GETKEYS', 'MSET', 'a', '1', 'b', '2'), ['a', 'b']);
   t.equal(await client.ask('CLUSTER', 'KEYSLOT', 'foo{bar}'), 5061);
-  t.match(await client.ask('CLUSTER', 'SLOTS'), { message: /cluster support disabled/ });
+  t.match(await client.ask('CLUSTER', 'SLOTS'), [[0, 16_383, ['127.0.0.1', server.port]]]);
+  t.match(await client.ask('CLUSTER', 'INFO'), /^cluster_enabled:0\r\ncluster_state:ok\r\n/);
+  t.equal(await client.ask('READONLY'), 'OK');
   t.equal(await client.ask('WAIT', '2', '0'), 2);
   const status = JSON.parse(String(await client.ask('CONCLAVE.STATUS')));
   t.match(status, { groups: [{ group: 1, replicas: [{ node: 'g1n1' }, {}, {}] }, { group: 2 }] });
