@@ -4,7 +4,8 @@
  */
 
 /** Everything that the simulator and the page run; the thread router and the hosts are not. */
-const PURE = '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz))/';
+const PURE =
+  '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz))/|^src/founding/introduction[.]';
 const NOT_PURE =
   '^src/(router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|held-files|sync-thread|sync-worker|write-behind)[.])';
 
