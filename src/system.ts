@@ -24,6 +24,15 @@ export const MAY_IGNORE_CASE = isWindows || isMac;
 /** Users know globs from their shell: case counts, and `\` makes a sign plain text. */
 export const HAS_SHELL_GLOBS = !isWindows;
 
+/** What a volume has at its top though nobody has put it there. Most users may not read it. */
+export const OF_VOLUME: readonly string[] = [
+  ...['lost+found', '.snapshot', '.zfs'],
+  ...['System Volume Information', '$RECYCLE.BIN', '$Recycle.Bin'],
+  ...['.fseventsd', '.Spotlight-V100', '.TemporaryItems', '.Trashes'],
+];
+/** What Finder and Explorer leave in a folder that they have shown. */
+export const OF_DESKTOP: readonly string[] = ['.DS_Store', 'desktop.ini', 'Thumbs.db'];
+
 /** A path as a user types it, with `/` between its folders. */
 export function slashed(path: string): string {
   return isWindows ? path.replaceAll('\\', '/') : path;

@@ -16,7 +16,7 @@ import {
 import { basename, dirname, resolve } from 'node:path';
 import { globSync, isDynamicPattern } from 'tinyglobby';
 import { ConclaveError, messageOf } from '../errors.js';
-import { HAS_SHELL_GLOBS, MAY_IGNORE_CASE, slashed } from '../system.js';
+import { HAS_SHELL_GLOBS, MAY_IGNORE_CASE, OF_VOLUME, slashed } from '../system.js';
 import { isNameOfJob } from './output-directory.js';
 
 export interface InputFile {
@@ -168,7 +168,7 @@ class InputFinder {
 
   #entriesOf(reached: string, path: string): Entry[] {
     if (this.#isOutput(path)) return [];
-    const names = namesIn(reached, path).filter((name) => !name.startsWith('.'));
+    const names = namesIn(reached, path).filter((name) => !isHidden(name));
     return names.map((name) => {
       const entry = {
         reached: reached.endsWith('/') ? `${reached}${name}` : `${reached}/${name}`,
@@ -232,6 +232,10 @@ function requireUtf8Name(reached: string, path: string): void {
 /** On Windows a directory may lead elsewhere and not call itself a link, as a mounted drive. */
 function isLink(path: string): boolean {
   return lstatSync(path).isSymbolicLink() || dirname(realPath(path)) !== realPath(dirname(path));
+}
+
+function isHidden(name: string): boolean {
+  return name.startsWith('.') || OF_VOLUME.includes(name);
 }
 
 function namesIn(reached: string, path: string): string[] {

@@ -5,6 +5,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ConclaveError } from '../errors.js';
+import { ACTORS } from '../storage/data-directory.js';
 import { freeBytesReader } from '../storage/disk-room.js';
 import { isShort } from './shortage.js';
 
@@ -50,10 +51,13 @@ export function diskSpaceOf(dataDir: string): Promise<DiskSpace> {
 }
 
 async function reserveOf(dataDir: string): Promise<number> {
-  const names = await readdir(dataDir, { recursive: true });
+  if (!(await readdir(dataDir)).includes(ACTORS)) return RESERVE_BYTES_MIN;
+  // Beside them may be what belongs to the volume, and cannot be read.
+  const actors = join(dataDir, ACTORS);
+  const names = await readdir(actors, { recursive: true });
   // What is temporary has its room already, or is thrown away.
   const lasting = names.filter((name) => !name.endsWith('.tmp'));
-  const sizes = await Promise.all(lasting.map((name) => fileBytes(join(dataDir, name))));
+  const sizes = await Promise.all(lasting.map((name) => fileBytes(join(actors, name))));
   const usedBytes = sizes.reduce((sum, size) => sum + size, 0);
   return Math.max(RESERVE_BYTES_MIN, usedBytes);
 }

@@ -8,6 +8,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Address } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
+import { OF_DESKTOP, OF_VOLUME } from '../system.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
 import { removeTree } from './held-files.js';
 import { makeDirectories } from './make-directories.js';
@@ -17,13 +18,13 @@ import { holdDirectory, isLockName } from './process-lock.js';
 export const DATA_VERSION = 1;
 
 const VERSION_FILE = 'conclave-data.json';
-const ACTORS = 'actors';
+export const ACTORS = 'actors';
 /** Encoded names up to this length are used as they are; file systems allow 255 bytes. */
 const NAME_LENGTH_MAX = 160;
 /** Most programs of Windows can neither copy nor remove what has such a name. */
 const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/;
-/** What Finder and Explorer leave in a folder that they have shown. */
-const OF_DESKTOP = ['.DS_Store', 'desktop.ini', 'Thumbs.db'];
+/** A directory with nothing else is empty. */
+const OF_SYSTEM = [...OF_VOLUME, ...OF_DESKTOP];
 
 export class DataDirectory {
   readonly path: string;
@@ -112,7 +113,7 @@ export function directoryNameOf(name: Address): string {
 
 function checkVersion(directory: string): void {
   const path = join(directory, VERSION_FILE);
-  const names = readdirSync(directory).filter((name) => !OF_DESKTOP.includes(name));
+  const names = readdirSync(directory).filter((name) => !OF_SYSTEM.includes(name));
   if (names.includes(VERSION_FILE)) {
     const version = readVersion(path);
     if (version === DATA_VERSION) return;

@@ -1,0 +1,31 @@
+/** The top of a mounted volume, which is never quite empty. */
+import { readdirSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { findInputs } from '../../src/mapreduce/inputs.js';
+import { diskSpaceOf } from '../../src/rsm/disk-space.js';
+import { DataDirectory } from '../../src/storage/data-directory.js';
+
+const VOLUME = { 'lost+found': { '#12': '' }, 'System Volume Information': {}, '.Trashes': {} };
+
+test('volume: it becomes a data directory, whose reserve is for the data alone', async (t) => {
+  const top = t.testdir(VOLUME);
+  (await DataDirectory.open(top)).close();
+  const { reserveBytes } = await diskSpaceOf(top);
+  truncateSync(join(top, 'lost+found', '#12'), reserveBytes + 1);
+  t.equal((await diskSpaceOf(top)).reserveBytes, reserveBytes);
+});
+
+test("volume: one with somebody's files is refused, and stays as it is", async (t) => {
+  const top = t.testdir({ ...VOLUME, '.profile': '' });
+  const before = readdirSync(top);
+  await t.rejects(DataDirectory.open(top), { code: 'DATA_VERSION' });
+  t.same(readdirSync(top), before);
+});
+
+test('volume: a job reads its own folders only if they are named', async (t) => {
+  const cwd = t.testdir({ top: { ...VOLUME, 'a.txt': '' } });
+  const found = (arg: string) => findInputs([arg], { cwd, out: 'out' }).map((it) => it.file);
+  t.same(found('top'), ['top/a.txt']);
+  t.same(found('top/lost+found'), ['top/lost+found/#12']);
+});
