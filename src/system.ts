@@ -21,6 +21,8 @@ export const WRITE_THROUGH = isWindows ? 0x04000000 : constants.O_DSYNC;
 
 /** Names that differ in case only are mostly one file. */
 export const MAY_IGNORE_CASE = isWindows || isMac;
+/** A directory may lead elsewhere and not call itself a link, as a mounted drive. */
+export const HIDES_LINKS = isWindows;
 /** Users know globs from their shell: case counts, and `\` makes a sign plain text. */
 export const HAS_SHELL_GLOBS = !isWindows;
 

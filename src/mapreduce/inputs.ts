@@ -16,7 +16,7 @@ import {
 import { basename, dirname, resolve } from 'node:path';
 import { globSync, isDynamicPattern } from 'tinyglobby';
 import { ConclaveError, messageOf } from '../errors.js';
-import { HAS_SHELL_GLOBS, MAY_IGNORE_CASE, OF_VOLUME, slashed } from '../system.js';
+import { HAS_SHELL_GLOBS, HIDES_LINKS, MAY_IGNORE_CASE, OF_VOLUME, slashed } from '../system.js';
 import { isNameOfJob } from './output-directory.js';
 
 export interface InputFile {
@@ -229,9 +229,9 @@ function requireUtf8Name(reached: string, path: string): void {
   throw new ConclaveError('INPUT', `cannot read ${reached}: its name is not UTF-8; rename it`);
 }
 
-/** On Windows a directory may lead elsewhere and not call itself a link, as a mounted drive. */
 function isLink(path: string): boolean {
-  return lstatSync(path).isSymbolicLink() || dirname(realPath(path)) !== realPath(dirname(path));
+  if (lstatSync(path).isSymbolicLink()) return true;
+  return HIDES_LINKS && dirname(realPath(path)) !== realPath(dirname(path));
 }
 
 function isHidden(name: string): boolean {
