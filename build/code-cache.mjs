@@ -31,9 +31,13 @@ const recorder = (name) => `
   const script = new Script(wrapped(readFileSync(code, 'latin1')), { filename: code });
   script.runInThisContext()(exports, require, module, code, __dirname);
   setTimeout(() => {
-    const part = file + '.' + require('node:worker_threads').threadId + '.part';
+    const part = [file, process.pid, require('node:worker_threads').threadId, 'part'].join('.');
     writeFileSync(part, script.createCachedData());
-    renameSync(part, file + '.new');
+    try {
+      renameSync(part, file + '.new');
+    } catch {
+      // Windows refuses while another thread puts its own there, which is as good.
+    }
   }, ${RUN_MS}).unref();
 `;
 
@@ -73,4 +77,7 @@ try {
 for (const name of names) {
   const file = `${BUNDLES}${name}`;
   if (existsSync(`${file}.new`)) renameSync(`${file}.new`, `${file}.cache`);
+}
+for (const name of readdirSync(BUNDLES)) {
+  if (name.endsWith('.part')) rmSync(BUNDLES + name);
 }
