@@ -117,6 +117,12 @@ test('raft: seed 67, no old snapshot is kept for a follower that is gone (L12)',
   t.end();
 });
 
+test('raft: seed 1215, a leader that is no voter asks a whole quorum (S45)', (t) => {
+  const options = { scenario: 'raft', seed: 1215, nodes: 6, durationMicros: 3_000_000 };
+  t.same(simulate(options).violations, []);
+  t.end();
+});
+
 test('raft: who leads again is not confirmed by answers to its earlier term (S16, H3)', (t) => {
   // A follower's refusal bore the round of the old message, and the new term: a leader that had
   // slept through its deposition answered a read at once.

@@ -85,6 +85,8 @@ function checkChosen(
   const late = asked.find((id) => !has(id));
   if (late !== undefined) return `S45: [${reserve}] are in reserve, and ${late} is late`;
   const { voters, outgoing } = configurationOf(is);
-  if (outgoing.length > 0 || asked.length === Math.floor(voters.length / 2)) return undefined;
+  // A leader that is being removed does not count itself.
+  const needed = Math.floor(voters.length / 2) + Number(!voters.includes(is.id));
+  if (outgoing.length > 0 || asked.length === needed) return undefined;
   return `S45: of ${voters.length} voters [${asked}] are asked`;
 }
