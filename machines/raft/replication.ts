@@ -228,7 +228,7 @@ function beginTransfer(context: RaftContext, to: NodeId, progress: Progress): Se
 
 /**
  * Who has long been silent may be gone for good, and its snapshot would fill the leader's memory or
- * disk for ever. It is offered the latest one, which it needs anyway should it come back (L12).
+ * disk for ever. It is offered the latest one, which it needs anyway should it come back (F18).
  */
 export function renewTransfers(context: RaftContext, now: Micros): Result {
   const lastIndex = context.log.snapshot.index;

@@ -280,6 +280,7 @@ export class SimDisk {
       const found = [...log.records()];
       this.#log = log;
       if (log.log.tornBytes() > 0) this.#kernel.sometimes('disk: torn tail');
+      if (log.log.hasDebris()) this.#kernel.violate('disk.recovery', 'a torn tail is left');
       return found;
     } catch (error) {
       this.#disk.crash('process');

@@ -215,10 +215,7 @@ export class SegmentedLog implements ActorLog {
     return (this.#segments[0] as OpenSegment).header.firstSequence;
   }
 
-  /**
-   * Where the last batch known to be durable begins in the last segment: damage before it can be
-   * told from a torn write. For tests with faults.
-   */
+  /** Where the last durable batch begins: damage before it is no torn write. For tests. */
   lastBatchOffset(): number {
     this.#ready();
     return this.#lastOffset;
@@ -228,6 +225,11 @@ export class SegmentedLog implements ActorLog {
   tornBytes(): number {
     this.#ready();
     return this.#tornBytes;
+  }
+
+  /** Whether recovery has left something of a torn tail where the log goes on. For tests. */
+  hasDebris(): boolean {
+    return this.#file?.read(this.#offset, this.#tornBytes).some(Boolean) === true;
   }
 
   stats(): LogStats {

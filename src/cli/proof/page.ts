@@ -226,7 +226,7 @@ const METHOD = [
   '',
   '    npm start -- sim --seeds 1..1000 --json > seeds.json',
   '    npm start -- sim --seeds 1..200 --coverage --json > coverage.json',
-  '    npm start -- sim --zoo all --json > zoo.json',
+  '    npm start -- sim --zoo all --duration 10 --json > zoo.json',
   '    npm run mutants -- --count 500 --seeds 400 --json mutants.json',
   '    npm start -- proof seeds.json coverage.json zoo.json mutants.json --out docs/proof.md',
 ].join('\n');

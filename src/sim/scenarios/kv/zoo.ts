@@ -281,7 +281,7 @@ export const KV_ZOO: Readonly<Record<string, Mutant>> = {
   },
   'I7-time-stands-still': {
     what: 'after a leader whose clock was ahead nothing ends until the other clocks have caught up',
-    caughtBy: ['L12'],
+    caughtBy: ['S46', 'L12'],
     parts: { service: WallClockRsm },
   },
   'I7-wrong-clock-counts': {

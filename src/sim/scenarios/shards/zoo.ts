@@ -187,7 +187,7 @@ export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
     caughtBy: ['S22'],
     parts: { group: ForgettingGroup },
   },
-  'J9-moved-in-part': {
+  'J19-moved-in-part': {
     what: 'the controller moves only the first of several shards',
     caughtBy: ['S50'],
     parts: { controller: LazyController },

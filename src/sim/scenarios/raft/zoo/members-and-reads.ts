@@ -175,7 +175,10 @@ export const SNAPSHOT_BUGS: Zoo = {
             return [id, it.transfer === null ? it : { ...it, transfer }] as const;
           }),
         }));
-        return [anew, effects];
+        const released = (next.leader?.progress ?? [])
+          .filter(([, it]) => it.transfer !== null && it.transfer.lastIndex < transfer.lastIndex)
+          .map(([to]) => ({ type: 'releaseSnapshot', to }) as const);
+        return released.length === 0 ? [next, effects] : [anew, [...effects, ...released]];
       },
     },
   },

@@ -28,7 +28,7 @@ export const WORLD_BUGS: Zoo = {
       },
     },
   },
-  'F14-snapshot-kept-for-the-dead': {
+  'F18-snapshot-kept-for-the-dead': {
     what: 'a leader keeps an old snapshot for ever for a follower that never answers',
     caughtBy: ['L12'],
     reducers: {
