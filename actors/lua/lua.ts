@@ -49,6 +49,8 @@ export class Lua {
   readonly api: LuaApi;
   /** The coroutine that runs. */
   state: State;
+  /** For the work of the host alone; when they are used up it takes of `steps`. */
+  hostSteps = 0;
   readonly #main: State;
   readonly #bytes: Uint8Array;
   readonly #words: Int32Array;
@@ -176,10 +178,11 @@ export class Lua {
 
   /** Work that the host does for a script counts too; `reserve` must be left after it. */
   charge(steps: number, reserve = 0): void {
-    if (steps === 0) return;
-    const left = this.api.steps.value - steps;
+    this.hostSteps -= steps;
+    if (this.hostSteps >= reserve) return;
+    const left = this.steps + this.hostSteps;
     if (left < reserve) throw new LuaLimit(TOO_MANY_STEPS);
-    this.api.steps.value = left;
+    if (this.hostSteps < 0) [this.steps, this.hostSteps] = [left, 0];
   }
 
   /** An exception that came out of the module: a limit, or what is wrong with this program. */
@@ -216,6 +219,7 @@ export class Lua {
     this.api.stackRestore(this.#stackTop);
     this.api.depth.value = 0;
     this.#textBytes = 0;
+    this.hostSteps = 0;
   }
 
   // ---- strings: a character for each byte

@@ -27,8 +27,9 @@ import { readLibraryHead, readShebang } from './shebang.js';
 import { onOneLine, ReplyReader } from './values.js';
 
 /**
- * A few nanoseconds each: a replica stands still meanwhile. A script may call commands for so many,
- * and work on its reply for as many again: the longest of Redis's own tests takes 85 million.
+ * A few nanoseconds each: a replica stands still meanwhile, for less than an election's time.
+ * Libraries such as `cmsgpack` have as many again, which a test of Redis's needs. But no command is
+ * called once both together have taken so many.
  */
 const STEPS_MAX = 50_000_000;
 /** An image has some 60 KB. */
@@ -161,7 +162,8 @@ export class ScriptEngine {
     this.#redis.begin(script.calls, isReading, lack);
     this.#tables.hasSealed = script.functionName !== undefined;
     lua.restore(compiled.image);
-    lua.steps = 2 * this.#stepsMax;
+    lua.steps = this.#stepsMax;
+    lua.hostSteps = this.#stepsMax;
     try {
       return this.#execute(compiled, script);
     } catch (error) {

@@ -42,6 +42,8 @@ test('scripts: beyond its steps for commands a script may still reply', (t) => {
   t.equal(server.eval(`${long} return 7`, [], args), 7);
   t.match(server.eval(`${long} redis.pcall('SET', 'n', 1)`, [], args), { err: /too many steps/ });
   t.equal(server.do(['GET', 'n']), null);
+  t.equal(server.eval('for i = 1, 3e4 do end return 7'), 7);
+  t.match(server.eval('for i = 1, 1e5 do end'), { err: /too many steps/ }, 'a loop has no more');
   t.end();
 });
 
