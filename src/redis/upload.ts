@@ -22,6 +22,9 @@ const SEVERAL_SHARDS = refusal(
   'ERR a value above 1 MiB needs a command on keys of one shard; nothing was executed',
 );
 
+/** After a part other clients have the log for as long as the part had it, up to this. */
+const PAUSE_MS_MAX = 20;
+
 /** All words together, but for the long ones. */
 export function plainBytes(argv: Argv): number {
   let sizeBytes = 0;
@@ -44,6 +47,7 @@ export class Upload {
   readonly #store: Pick<StoreLink, 'ask'>;
   readonly #client: ClientState;
   readonly #asked: StoreRequest;
+  readonly #loop: EventLoop;
   readonly #command: Command;
   readonly #words: readonly Word[];
   #done: (reply: Reply) => void = () => {};
@@ -67,6 +71,7 @@ export class Upload {
     this.#store = store;
     this.#client = client;
     this.#asked = asked;
+    this.#loop = loop;
     const command = asked.request as Command;
     this.#words = command.argv.flatMap((bytes, place) => {
       return bytes.length > LONG_WORD_BYTES ? [{ place, id: newId(loop), bytes }] : [];
@@ -95,10 +100,12 @@ export class Upload {
     }
     const bytes = word.bytes.subarray(offset, offset + PART_BYTES);
     const { byteLength: length } = word.bytes;
+    const beganMs = this.#loop.elapsedMs();
     this.#ask([encodePart({ id: word.id, length, offset, bytes })], (reply) => {
       const next = offset + bytes.length;
+      const pauseMs = Math.min(PAUSE_MS_MAX, this.#loop.elapsedMs() - beganMs);
       if (reply !== undefined && isError(reply)) this.#done(withoutEffect(reply.error));
-      else if (next < length) this.#send(at, next);
+      else if (next < length) this.#loop.after(pauseMs, () => this.#send(at, next));
       else this.#send(at + 1, 0);
     });
   }
