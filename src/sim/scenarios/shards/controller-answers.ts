@@ -123,6 +123,7 @@ export class ControllerAnswers {
       case 'change':
         return this.#judgeChange(command.change, result, step);
       case 'load':
+        if (!result.ok) return 'a report is never refused';
         if (step.before.complete !== step.before.newest.number) return undefined;
         return this.#loads.reported(command, step.before.newest, step.after.newest);
       case 'place': {

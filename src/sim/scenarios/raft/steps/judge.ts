@@ -107,6 +107,7 @@ function checkRegions({ was, is }: JudgedStep, { value }: RaftSnapshot): string 
   const asked = leader === null || leader.change === null ? 'settled' : 'catchingUp';
   const members = configurationOf(is).outgoing.length > 0 ? 'joint' : asked;
   const isRight =
+    (role !== 'preCandidate' || is.options.preVote) &&
     membership === members &&
     snapshot === (incoming === null ? 'none' : 'receiving') &&
     isHandedOn === (leader !== null && leader.transfer !== null);

@@ -14,6 +14,7 @@ type Answer = Extract<RaftEffect, { type: 'answerReads' }>;
 export function checkReads(step: JudgedStep, effect: Answer, memory: Memory): string | undefined {
   const { was, is } = step;
   const { index, waiters, by } = effect;
+  if (waiters.length === 0) return 'S35: a read that nobody has asked for';
   if (index > is.commitIndex) return `S35: a read at ${index}, ${is.commitIndex} is committed`;
   if (!hasCommitted(is))
     return `S35: a read before anything of term ${is.currentTerm} is committed`;
@@ -74,6 +75,10 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
   for (const [round, at] of leader.rounds) {
     if (!confirms(was, round, memory)) break;
     leaseFrom = at;
+  }
+  const kept = is.leader.rounds[0]?.[0];
+  if (was !== is && kept !== undefined && confirms(was, kept, memory)) {
+    return `S26: round ${kept} is kept, which a quorum has answered`;
   }
   if (was === is || is.leader.leaseFrom === leaseFrom) return undefined;
   return `S35: a lease from ${is.leader.leaseFrom}, the quorum was asked at ${leaseFrom}`;
