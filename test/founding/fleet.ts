@@ -162,19 +162,27 @@ export async function askOn(wire: WireClient, words: readonly string[]): Promise
   }
 }
 
-/** Ports that nobody had a moment ago. */
+/** Below those that a kernel gives away, as it may while their server is not running. */
+const PORTS = { first: 21_000, count: 11_000 };
+let portTurn = Math.floor(Math.random() * PORTS.count);
+
+/** Nobody listens at them, and no earlier call has given them. */
 export async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer();
-      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-      return server;
-    }),
-  );
-  return servers.map((server) => {
-    const { port } = server.address() as { port: number };
-    server.close();
-    return port;
+  const ports: number[] = [];
+  while (ports.length < count) {
+    const port = PORTS.first + (portTurn++ % PORTS.count);
+    if (await isFree(port)) ports.push(port);
+  }
+  return ports;
+}
+
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const server = createServer().once('error', (error: NodeJS.ErrnoException) => {
+      if (error.code === 'EADDRINUSE' || error.code === 'EACCES') resolve(false);
+      else reject(error);
+    });
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
   });
 }
 
