@@ -25,14 +25,19 @@ export function enterOwnNetwork(): string | false {
   return process.exit(spawnSync('unshare', again, { env, stdio: 'inherit' }).status ?? 1);
 }
 
+function assertInside(): void {
+  if (!isInside) throw new Error("this is the machine's own network");
+}
+
 /** Changes that network by commands of the shell. */
 export function configure(script: string): void {
-  if (!isInside) throw new Error("this is the machine's own network");
+  assertInside();
   execFileSync('sh', ['-ec', script], { env, stdio: 'pipe' });
 }
 
 /** What names mean from now on, as lines of `/etc/hosts`. */
 export function setHosts(lines: readonly string[]): void {
+  assertInside();
   writeFileSync('/run/hosts', `${lines.join('\n')}\n`);
 }
 

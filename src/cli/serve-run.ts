@@ -15,6 +15,7 @@ import {
   type RedisServerOptions,
   startServer,
 } from '../redis/serve-redis.js';
+import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../shards/sharded-system.js';
 import { slashed } from '../system.js';
 import type { ExitCode } from './command.js';
 import { type HealthPort, openHealthPort } from './health-port.js';
@@ -103,8 +104,9 @@ function serverOptions(values: Values): RedisServerOptions {
     throw usage('--http-port and --http-socket exclude each other');
   }
   if (memory && data !== undefined) throw usage('--memory and --data exclude each other');
-  if (heartbeat !== undefined && election !== undefined && heartbeat >= election) {
-    throw usage('--heartbeat must be shorter than --election: a third of it, or less');
+  const electionMs = election ?? (join === undefined ? ELECTION_MS : ELECTION_BETWEEN_MS)[0];
+  if (heartbeat !== undefined && heartbeat >= electionMs) {
+    throw usage(`--heartbeat must be shorter than --election (${electionMs}): a third, or less`);
   }
   const password = passwordIn(values.passwordFile);
   const dataDir = memory ? undefined : (data ?? DATA);

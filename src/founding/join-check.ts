@@ -10,7 +10,7 @@ import { parsePlace } from '../gateway/place.js';
 import { checkedName } from '../gateway/servers.js';
 import type { JoinOptions } from './found-or-join.js';
 
-const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
 
 /** Throws `USAGE`, and `INPUT` for certificates. */
 export function checkJoinOptions({ join: list = [], name, advertise, certs }: JoinOptions): void {

@@ -57,9 +57,9 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
 }
 
 /** Where many threads share few cores some wait long; a leader is to survive that. */
-const ELECTION_MS = [300, 600] as const;
+export const ELECTION_MS = [300, 600] as const;
 /** A network has worse moments than a machine; yet two rounds, after a split vote, fit into 3 s. */
-const ELECTION_BETWEEN_MS = [600, 1_200] as const;
+export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
 const HEARTBEAT_BETWEEN_MS = 100;
 
 /** Throws `USAGE`. */
