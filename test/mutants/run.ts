@@ -96,11 +96,18 @@ async function judgeAll(
   const { json } = values;
   const isResumed = values.resume && json !== undefined && existsSync(json);
   const before = readResults(isResumed ? json : undefined);
-  const results: Result[] = [];
+  // All stand there from the beginning: a file without those at large would flatter the score.
+  const results = new Map<string, Result>(
+    chosen.map((mutant) => {
+      return [mutant.id, { runs: 0, reached: 0, differed: 0, ...before.get(mutant.id), mutant }];
+    }),
+  );
   const keep = (result: Result): void => {
     // What does not load nobody would have shipped.
-    if (result.caught?.invariant !== 'at load') results.push(result);
-    if (json !== undefined) writeFileSync(json, `${JSON.stringify(results, null, 1)}\n`);
+    if (result.caught?.invariant === 'at load') results.delete(result.mutant.id);
+    else results.set(result.mutant.id, result);
+    if (json !== undefined)
+      writeFileSync(json, `${JSON.stringify([...results.values()], null, 1)}\n`);
   };
   const open: Mutant[] = [];
   for (const mutant of chosen) {
@@ -130,7 +137,7 @@ async function judgeAll(
     },
   });
   await campaign.run(open);
-  return results;
+  return [...results.values()];
 }
 
 async function main(): Promise<void> {
