@@ -225,7 +225,7 @@ const METHOD = [
   'The same in pieces, where a machine has no hour to spare:',
   '',
   '    npm start -- sim --seeds 1..1000 --json > seeds.json',
-  '    npm start -- sim --seeds 1..200 --coverage --json > coverage.json',
+  '    npm start -- sim --seeds 1..200 --duration 10 --coverage --json > coverage.json',
   '    npm start -- sim --zoo all --duration 10 --json > zoo.json',
   '    npm run mutants -- --count 500 --seeds 400 --json mutants.json',
   '    npm start -- proof seeds.json coverage.json zoo.json mutants.json --out docs/proof.md',
