@@ -21,15 +21,18 @@ class Seeker {
 
   constructor(t: Test, dataDir: string, options: JoinOptions) {
     const ending = new AbortController();
-    t.teardown(() => ending.abort());
     const tell = (message: string): void => {
       this.told.push(message);
       for (const go of this.#waiting.splice(0)) go();
     };
     const { signal } = ending;
     this.found = foundOrJoin({ ...options, dataDir, wishes: WISHES, signal, tell });
-    this.found.catch(() => {});
-    void this.found.then((membership) => answerAs(t, membership, options)).catch(() => {});
+    const lobby = this.found.then((it) => answerAs(it, options)).catch(() => undefined);
+    // The test may end while the lobby opens.
+    t.teardown(async () => {
+      ending.abort();
+      (await lobby)?.close();
+    });
   }
 
   /** Resolves with the first line that has it. */
@@ -43,11 +46,10 @@ class Seeker {
 }
 
 /** Its gateway, which would run by then, tells the others that it has begun. */
-async function answerAs(t: Test, { cluster, name }: Membership, options: JoinOptions) {
+function answerAs({ cluster, name }: Membership, options: JoinOptions) {
   const answer = introductionOf(cluster, name, '');
   const transport = new SocketTransport(undefined);
-  const lobby = await openLobby(transport, listenPlace(options), async () => answer);
-  t.teardown(() => lobby.close());
+  return openLobby(transport, listenPlace(options), async () => answer);
 }
 
 test('founding: two that have found each other belong to one cluster', async (t) => {
