@@ -1,12 +1,12 @@
 /**
  * Mutants that change nothing anybody could observe, each with the reason. They stand in
- * `explained.json` beside the sources of this file:
+ * `explained/` beside the sources of this file, a file for each area:
  *
  *     { "machines/raft/append.ts": { "0a1b2c3d": ["the changed line", "why it is as good"] } }
  *
  * An id is of the lines before and after: who changes the line has to look at it again.
  */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Mutant } from './mutant.js';
 
@@ -14,11 +14,12 @@ import type { Mutant } from './mutant.js';
 export type Explained = ReadonlyMap<string, string>;
 
 export function readExplained(root: string): Explained {
-  const text = readFileSync(join(root, 'test/mutants/explained.json'), 'utf8');
-  const files = JSON.parse(text) as Record<string, Record<string, [string, string]>>;
-  return new Map(
-    Object.values(files).flatMap((of) => Object.entries(of).map(([id, [, why]]) => [id, why])),
-  );
+  const folder = join(root, 'test/mutants/explained');
+  const files = readdirSync(folder).flatMap((name) => {
+    const text = readFileSync(join(folder, name), 'utf8');
+    return Object.values(JSON.parse(text) as Record<string, Record<string, [string, string]>>);
+  });
+  return new Map(files.flatMap((of) => Object.entries(of).map(([id, [, why]]) => [id, why])));
 }
 
 /** Explanations of what does not exist any more. */

@@ -6,7 +6,7 @@
  *     npm run mutants -- --only machines/raft --list
  *
  * A survivor shows a missing invariant, a missing scenario, or code that does nothing; or it is as
- * good as the original: then `explained.json` says why.
+ * good as the original: then `explained/` says why.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
