@@ -109,12 +109,14 @@ test('proof: wrong changes that nobody noticed are named, and why', (t) => {
     { mutant, caught: { invariant: 'S1' }, runs: 3, reached: 9 },
     { mutant, caught: { invariant: 'S2' }, runs: 5, reached: 9 },
     { mutant, caught: { invariant: 'watchdog.events' }, runs: 90, reached: 9 },
+    { mutant: { ...mutant, harmless: 'a wording' }, isPassedOver: true },
     { mutant, runs: 400, reached: 0 },
     { mutant, explained: 'It is as good.', runs: 0, reached: 0 },
   ];
   writeFileSync(file, JSON.stringify(judged));
   const { mutants = null } = readDocuments([file]);
   t.match(mutants, { total: 5, caught: 3, explained: 1, endless: 1, medianSeeds: 5 });
+  t.same(mutants?.passedOver, [['a wording', 1]]);
   const page = proofPage({ ...EVIDENCE, mutants });
   t.match(page, '| Wrong changes by rule caught | 3 of 5 (60.0 %) |');
   t.match(

@@ -134,19 +134,22 @@ export class Campaign {
     return runsFor(file, this.#options.seeds, this.#options.durationMicros);
   }
 
+  /** The seed that has caught it before, if that is one of its own. */
+  #knownRun({ id, file }: Mutant): Run | undefined {
+    const caught = this.#options.known.get(id)?.caught;
+    return caught && this.#runsFor(file).find((it) => isSameRun(it, caught));
+  }
+
   /** The seeds that have caught them before, each with all of its own. */
   #beginWithKnown(group: Group): void {
     const tasks = new Map<string, Task & { readonly suspects: Suspect[] }>();
     for (const suspect of group.suspects) {
-      const caught = this.#options.known.get(suspect.mutant.id)?.caught;
-      if (caught === undefined) continue;
-      const { scenario, seed, durationMicros } = caught;
+      const run = this.#knownRun(suspect.mutant);
+      if (run === undefined) continue;
+      const { scenario, seed } = run;
       const task = tasks.get(`${scenario} ${seed}`);
       if (task !== undefined) task.suspects.push(suspect);
-      else {
-        const run = { scenario, seed, durationMicros };
-        tasks.set(`${scenario} ${seed}`, { group, run, suspects: [suspect] });
-      }
+      else tasks.set(`${scenario} ${seed}`, { group, run, suspects: [suspect] });
     }
     group.waiting.push(...tasks.values());
   }
@@ -219,7 +222,8 @@ export class Campaign {
       const outcome = await thread.judge({ run, parties: partiesOf(open) });
       if (outcome.isUnclean) return this.#again(run, open);
       if (outcome.spoilt !== undefined) this.#options.onSpoilt(run, outcome.spoilt);
-      for (const it of open) note(it, outcome);
+      // A known seed comes out of turn, and counts when its turn has come.
+      if (group.runs.includes(run)) for (const it of open) note(it, outcome);
       outcome.verdicts.forEach(hear);
       return true;
     } catch (error) {
@@ -259,10 +263,12 @@ export class Campaign {
     let run: Run | undefined;
     try {
       await thread.loaded();
-      for (run of this.#runsFor(mutant.file).slice(suspect.runs, seeds)) {
+      const known = this.#knownRun(mutant);
+      const next = this.#runsFor(mutant.file).slice(suspect.runs, seeds);
+      for (run of known === undefined ? next : [known, ...next]) {
         if (this.#options.signal.aborted) break;
         const outcome = await thread.judge({ run, parties: [[number]] });
-        note(suspect, outcome);
+        if (run !== known) note(suspect, outcome);
         const failure = outcome.verdicts[0]?.failure;
         if (failure !== undefined) return this.#end(suspect, { ...run, ...failure });
       }
@@ -282,10 +288,9 @@ export class Campaign {
     const { mutant, reached, differed, conduct } = suspect;
     // Its turn had not come when the time was over.
     if (suspect.runs === 0 && caught === undefined) return;
-    const known = this.#options.known.get(mutant.id);
-    // It took so many seeds to find the one that was tried first now.
-    const isKnown = caught !== undefined && isSameRun(caught, known?.caught);
-    const runs = isKnown ? (known?.runs ?? suspect.runs) : suspect.runs;
+    // The place of that seed among its own, also if it was tried first.
+    const place = this.#runsFor(mutant.file).findIndex((it) => isSameRun(it, caught));
+    const runs = place < 0 ? suspect.runs : place + 1;
     this.#options.onResult({ mutant, runs, reached, differed, conduct, ...(caught && { caught }) });
   }
 }

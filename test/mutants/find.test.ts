@@ -7,12 +7,13 @@ import type { Rule } from './mutant.js';
 import { readSources } from './sources.js';
 
 /** The changes that rules make in a source, as `before → after`, by rule. */
-function changesOf(source: string): (rule: Rule) => readonly string[] {
+function changesOf(source: string): (rule: Rule | 'harmless') => readonly string[] {
   const folder = mkdtempSync(join(tmpdir(), 'conclave-rules-'));
   try {
     writeFileSync(join(folder, 'source.ts'), `${source}\n`);
     const found = findMutants(readSources(folder, ['source.ts']));
-    return (rule) => found.filter((it) => it.rule === rule).map(({ after }) => after);
+    return (rule) =>
+      found.filter((it) => (it.harmless ? 'harmless' : it.rule) === rule).map(({ after }) => after);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -49,6 +50,26 @@ export class Counter {
   t.same(of('effect'), [
     `return [next, says ? [{ type: 'send', after: 'now' }] : []];`,
     'return [next, says ? [first] : []];',
+  ]);
+  t.end();
+});
+
+test('mutants: the form of a change tells that it is harmless, and not of its neighbours', (t) => {
+  const of = changesOf(`
+export function wait(now, deadline, index, old) {
+  use(now < deadline);
+  use(index < LOG_BYTES_MAX);
+  use(deadline > 0, index < TRIES_MAX, index < termAt(1), old ? 'now' : 'later');
+  if (old) logger.log('late');
+  use(old ? 'too late' : '');
+}`);
+  t.same(of('harmless'), [
+    'use(now <= deadline);',
+    'use(index <= LOG_BYTES_MAX);',
+    `if (false) logger.log('late');`,
+    `if (true) logger.log('late');`,
+    `use(true ? 'too late' : '');`,
+    `use(false ? 'too late' : '');`,
   ]);
   t.end();
 });

@@ -1,5 +1,6 @@
 /** Walks through a file and asks each rule for the wrong changes that it makes there. */
 import ts from 'typescript';
+import { harmlessKind } from './harmless.js';
 import { type Change, type Found, type Mutant, nameChanges } from './mutant.js';
 import { isPure } from './purity.js';
 import { changeCharts } from './rules/charts.js';
@@ -41,7 +42,8 @@ function mutantsOf(name: string, file: ts.SourceFile, checker: ts.TypeChecker): 
       const key = `${start} ${end} ${form} ${text}`;
       if (text === textOf(node) || changes.has(key)) return;
       const kind = { isStatic: isStatic(node), isPure: form !== 'statement' && isPure(node) };
-      changes.set(key, { rule, start, end, form, text, ...kind });
+      const harmless = harmlessKind(node, rule);
+      changes.set(key, { rule, start, end, form, text, ...kind, ...(harmless && { harmless }) });
     },
   };
   const visit = (node: ts.Node): void => {

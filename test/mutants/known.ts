@@ -15,7 +15,7 @@ const TOOL = fileURLToPath(new URL('.', import.meta.url));
 const KEPT = fileURLToPath(new URL('../../mutants.json', import.meta.url));
 
 /** The files of this tool that decide which mutants there are. */
-const FINDERS = ['{find,mutant,purity,sources}.js', 'rules/*.js'];
+const FINDERS = ['{find,harmless,mutant,purity,sources}.js', 'rules/*.js'];
 
 interface Kept {
   readonly hash: string;

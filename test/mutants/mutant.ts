@@ -44,10 +44,12 @@ export interface Mutant extends Change {
   readonly isStatic: boolean;
   /** Both can be evaluated, one after the other, and only one of them counts. */
   readonly isPure: boolean;
+  /** Its kind, if its form says that it is no wrong change (`harmless.ts`). */
+  readonly harmless?: string;
 }
 
 /** A change before it has a name. */
-export type Found = Change & Pick<Mutant, 'isStatic' | 'isPure'>;
+export type Found = Change & Pick<Mutant, 'isStatic' | 'isPure' | 'harmless'>;
 
 const SHOWN_MAX = 300;
 

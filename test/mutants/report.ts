@@ -19,6 +19,8 @@ export interface Result {
 export interface Totals {
   /** How many mutants there are in all. */
   readonly possible: number;
+  /** Harmless ones that the draw passed over. */
+  readonly passed: number;
   /** Explanations of mutants that do not exist any more. */
   readonly stale: readonly string[];
   readonly seconds: number;
@@ -40,7 +42,7 @@ export function lineOf({ mutant, caught, runs, reached, differed }: Result): str
 }
 
 export function reportOf(results: readonly Result[], totals: Totals): string {
-  const { possible, stale, seconds } = totals;
+  const { possible, passed, stale, seconds } = totals;
   const caught = results.filter((it) => it.caught !== undefined);
   const explained = results.filter((it) => it.explained !== undefined);
   const open = results.filter((it) => it.caught === undefined && it.explained === undefined);
@@ -55,6 +57,7 @@ export function reportOf(results: readonly Result[], totals: Totals): string {
     `  ${open.length - unreached.length} survived`,
     `  ${unreached.length} that no seed reached`,
     `  ${explained.length} explained: nobody could observe them`,
+    ...(passed > 0 ? [`  the draw passed over ${passed} that are harmless by their form`] : []),
     ...(stale.length > 0 ? [`  explanations without a mutant: ${stale.join(', ')}`] : []),
   ].join('\n');
 }

@@ -33,7 +33,8 @@ const HELP = `npm run mutants -- [options]
   --jobs N         threads (one for each processor)
   --json FILE      keeps the results there, after each mutant
   --resume         goes on where that file ends: no seed runs a mutant again
-  --known FILE     results of an earlier run: the seed that caught a mutant there comes first
+  --known FILE     results of earlier runs, one or more: the seed that caught a mutant comes first
+  --harmless       only those that the draw passes over, because their form says they do no harm
   --list           only names the mutants
   --verbose        a line for each mutant, also for those that are caught
 `;
@@ -51,7 +52,8 @@ const { values } = parseArgs({
     jobs: { type: 'string', default: `${availableParallelism()}` },
     json: { type: 'string' },
     resume: { type: 'boolean', default: false },
-    known: { type: 'string' },
+    known: { type: 'string', multiple: true, default: [] },
+    harmless: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -91,6 +93,7 @@ function readResults(file: string | undefined): ReadonlyMap<string, Result> {
 
 async function judgeAll(
   chosen: readonly Mutant[],
+  passed: readonly Mutant[],
   explained: Explained,
 ): Promise<readonly Result[]> {
   const { json } = values;
@@ -106,8 +109,9 @@ async function judgeAll(
     // What does not load nobody would have shipped.
     if (result.caught?.invariant === 'at load') results.delete(result.mutant.id);
     else results.set(result.mutant.id, result);
-    if (json !== undefined)
-      writeFileSync(json, `${JSON.stringify([...results.values()], null, 1)}\n`);
+    if (json === undefined) return;
+    const all = [...results.values(), ...passed.map((mutant) => ({ mutant, isPassedOver: true }))];
+    writeFileSync(json, `${JSON.stringify(all, null, 1)}\n`);
   };
   const open: Mutant[] = [];
   for (const mutant of chosen) {
@@ -121,7 +125,9 @@ async function judgeAll(
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => end.abort());
   setTimeout(() => end.abort(), Math.min(2 ** 31 - 1, numberOf('minutes') * 60_000)).unref();
   const campaign = new Campaign({
-    known: readResults(values.known),
+    known: new Map(
+      values.known.flatMap((it) => [...readResults(it)]).filter(([, it]) => it.caught),
+    ),
     begun: before,
     signal: end.signal,
     root: ROOT,
@@ -145,19 +151,23 @@ async function main(): Promise<void> {
   const started = performance.now();
   const all = knownMutants(ROOT);
   const explained = readExplained(ROOT);
-  const chosen = choose(all);
+  const isNamed = values.mutant !== '';
+  const order = choose(all);
+  const isMeant = (it: Mutant) => isNamed || (it.harmless !== undefined) === values.harmless;
+  const chosen = order.filter(isMeant);
   if (values.list) {
     for (const { id, file, line, rule, before, after } of chosen) {
       say(`${id}  ${file}:${line}  ${rule}\n    - ${before}\n    + ${after}`);
     }
     return say(`${chosen.length} mutants of ${all.length}`);
   }
-  const isNamed = values.mutant !== '';
   const drawn = isNamed ? chosen : chosen.slice(0, numberOf('count'));
-  const results = await judgeAll(drawn, isNamed ? new Map() : explained);
+  const way = order.slice(0, order.indexOf(drawn.at(-1) as Mutant) + 1);
+  const passed = values.harmless ? [] : way.filter((it) => !isMeant(it));
+  const results = await judgeAll(drawn, passed, isNamed ? new Map() : explained);
   const seconds = (performance.now() - started) / 1000;
   const stale = staleOf(explained, all);
-  say(reportOf(results, { possible: all.length, stale, seconds }));
+  say(reportOf(results, { possible: all.length, passed: passed.length, stale, seconds }));
 }
 
 await main();

@@ -56,6 +56,8 @@ export interface Mutants {
   readonly explained: number;
   /** Half of those that were caught took at most so many seeds. */
   readonly medianSeeds: number;
+  /** Changes that are harmless by their form: they are not among the total. */
+  readonly passedOver: readonly (readonly [kind: string, count: number])[];
   readonly survivors: readonly Survivor[];
 }
 

@@ -10,7 +10,11 @@ export interface Judged {
     readonly rule: string;
     readonly before: string;
     readonly after: string;
+    /** Its kind, if its form says that it is no wrong change. */
+    readonly harmless?: string;
   };
+  /** It is harmless, and was not judged. */
+  readonly isPassedOver?: boolean;
   /** Undefined: no seed noticed it. */
   readonly caught?: { readonly invariant: string };
   /** Why nobody could notice it. */
@@ -23,7 +27,10 @@ export interface Judged {
 
 const ENDLESS = ['watchdog.events', 'lost'];
 
-export function mutantsOf(judged: readonly Judged[]): Mutants {
+export function mutantsOf(all: readonly Judged[]): Mutants {
+  const judged = all.filter((it) => it.isPassedOver !== true);
+  const kinds = all.flatMap((it) => (it.isPassedOver === true ? (it.mutant.harmless ?? []) : []));
+  const countOf = (kind: string) => kinds.filter((it) => it === kind).length;
   const caught = judged.filter((it) => it.caught !== undefined);
   const seeds = caught.map(({ runs }) => runs).sort((a, b) => a - b);
   return {
@@ -32,6 +39,7 @@ export function mutantsOf(judged: readonly Judged[]): Mutants {
     endless: caught.filter((it) => ENDLESS.includes(it.caught?.invariant ?? '')).length,
     explained: judged.filter((it) => it.explained !== undefined).length,
     medianSeeds: seeds[Math.floor(seeds.length / 2)] ?? 0,
+    passedOver: [...new Set(kinds)].sort().map((kind) => [kind, countOf(kind)]),
     survivors: judged.filter((it) => it.caught === undefined).map(survivorOf),
   };
 }

@@ -165,13 +165,29 @@ function mutants(found: Mutants | null): string {
     `Of ${formatCount(total)} changes, drawn by a seed, the simulator caught`,
     `${formatCount(caught)} (${percent(caught, total)}), half of these within`,
     `${plural(medianSeeds, 'seed')}, and ${endless} only by a run that did not end in its time.`,
-    `Of the others ${explained} have a reason why no run could tell them from the original;`,
+    `Of the others ${explained} have a reason why no run tells them from the original;`,
     `they do not count as caught. ${survivors.length - explained} are open: each needs more`,
     'seeds, an invariant, a scenario, or such a reason.',
   );
-  if (rows.length === 0) return title + told;
+  const head = `${title}${told}\n\n${leftOut(found)}`;
+  if (rows.length === 0) return head;
   const titles = ['Place', 'Rule', 'Before', 'After', 'Why nobody noticed'];
-  return `${title}${told}\n\n${table(titles, rows)}`;
+  return `${head}\n\nThese were not caught:\n\n${table(titles, rows)}`;
+}
+
+function leftOut({ passedOver }: Mutants): string {
+  const never = paragraph(
+    'The rules change no type, no `throw` and no check that only throws, no call of the logger, no',
+    'description, no invariant, and no file that only lists or shows (`test/mutants/sources.ts`).',
+  );
+  if (passedOver.length === 0) return never;
+  const count = passedOver.reduce((sum, [, it]) => sum + it, 0);
+  const told = paragraph(
+    `The draw also passed over ${plural(count, 'change')} by form alone, without a run`,
+    '(`test/mutants/harmless.ts`). They count nowhere above.',
+  );
+  const rows = passedOver.map(([kind, it]) => [kind, formatCount(it)]);
+  return `${never}\n\n${told}\n\n${table(['Taken as harmless', 'Changes'], rows)}`;
 }
 
 function coverage({ coverage: { batches, report } }: Evidence): string {
