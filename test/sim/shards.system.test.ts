@@ -1,4 +1,6 @@
 import { t as file, test } from 'tap';
+import { drawPlan } from '../../src/sim/scenarios/shards/plan.js';
+import { shardsScenarioWith } from '../../src/sim/scenarios/shards/shards.js';
 import { simulate } from '../../src/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
@@ -10,6 +12,9 @@ const DURATION_MICROS = 3_000_000;
 
 /** States of a move that this many seeds reach; a batch that does not has lost its power. */
 const REACHED = ['pulling', 'installing', 'claiming', 'offered', 'frozen', 'deleting'];
+
+/** Every group has three replicas. */
+const FULL = shardsScenarioWith((world) => ({ ...drawPlan(world), replicated: undefined }));
 
 function run(seed: number, bug?: string) {
   return simulate({ scenario: 'shards', seed, nodes: 3, durationMicros: DURATION_MICROS, bug });
@@ -24,14 +29,14 @@ test('shards: groups are found whose members have changed meanwhile', (t) => {
   // Seed 11: what a leader had asked was not asked of the new members. Seed 14: a client kept to
   // those that had been members. Seed 39: a group had left, with shards to give.
   for (const seed of [11, 14, 39]) {
-    const { violations } = simulate({ scenario: 'shards', seed, durationMicros: 5_000_000 });
+    const { violations } = simulate({ scenario: FULL, seed, durationMicros: 5_000_000 });
     t.same(violations, [], `SEED=${seed}`);
   }
   t.end();
 });
 
 test('shards: who could not join under faults joins after them, and clients are answered', (t) => {
-  const options = { scenario: 'shards', seed: 795, nodes: 3, durationMicros: 10_000_000 };
+  const options = { scenario: FULL, seed: 795, nodes: 3, durationMicros: 10_000_000 };
   t.same(simulate(options).violations, [], 'SEED=795');
   t.end();
 });

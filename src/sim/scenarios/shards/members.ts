@@ -11,6 +11,7 @@ import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
+import type { ShardsPlan } from './plan.js';
 
 const MILLI = 1000;
 const CHANGE_MICROS = 3000 * MILLI;
@@ -21,6 +22,13 @@ export interface Replicas {
   readonly gid: GroupId;
   readonly names: readonly string[];
   readonly voters: number;
+}
+
+export function replicasOf(gid: GroupId, { replicated = gid, spares }: ShardsPlan): Replicas {
+  const voters = replicated === gid ? 3 : 1;
+  const length = voters + (gid === 0 || voters === 1 ? 0 : spares);
+  const names = Array.from({ length }, (_, at) => `${gid === 0 ? 'c' : `g${gid}n`}${at + 1}`);
+  return { gid, names, voters };
 }
 
 export class MembersOperator {

@@ -28,13 +28,18 @@ export interface ShardsPlan {
   /** Replicas of each group that are no members yet; then members change all the time. */
   readonly spares: number;
   /**
+   * The one group (0: the controller) with three replicas; the others have one. Most of a run's
+   * time goes into Raft, and a move needs little of that to go wrong. Undefined: all have three.
+   */
+  readonly replicated?: number | undefined;
+  /**
    * How many groups have shards at the beginning; only who drives the run changes that. Undefined:
    * operators come who change the configuration all the time.
    */
   readonly joined?: number;
 }
 
-export function drawPlan({ random, sim }: World): ShardsPlan {
+export function drawPlan({ random, sim, nodes }: World): ShardsPlan {
   const shards = random.pick([3, 6, 10] as const);
   const options = drawOptions(random);
   const rsm = {
@@ -57,7 +62,9 @@ export function drawPlan({ random, sim }: World): ShardsPlan {
   const bytesPerSecond = random.pick([2000, 50_000, DEFAULT_MOVER.bytesPerSecond] as const);
   const history = random.chance(1, 2) ? { historyMin: 1, pendingMax: random.uniform(1, 4) } : {};
   const pace = random.pick([SMALL_SLICES, DEFAULT_PACE] as const);
-  const plan = { shards, options, rsm, load, clients, spares, history, pace };
+  const sizes = sim.stream('shards.sizes');
+  const replicated = sizes.chance(1, 6) ? undefined : sizes.uniform(0, nodes);
+  const plan = { shards, options, rsm, load, clients, spares, history, pace, replicated };
   return withReserve({ ...plan, mover: { ...mover, bytesPerSecond } }, sim);
 }
 

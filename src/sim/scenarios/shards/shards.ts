@@ -1,5 +1,5 @@
 /**
- * The scenario `shards`: a controller of three replicas and three or four groups of three, under
+ * The scenario `shards`: a controller and three or four groups, of three replicas or of one, under
  * all faults, while groups join, leave and change their members, shards are moved by hand and by
  * load, and clients use the store. A model executes each shard's operations in the order in which
  * its owners did; after the faults every shard must be where the newest configuration says, and
@@ -27,7 +27,7 @@ import { RaftOracle } from '../raft/oracle.js';
 import { stateIn } from '../raft/service.js';
 import { zooOf } from '../zoo.js';
 import { SimShardedClient, shardOf } from './client.js';
-import { MembersOperator, type Replicas, votersOf } from './members.js';
+import { MembersOperator, type Replicas, replicasOf, votersOf } from './members.js';
 import { OldSteps } from './old-steps.js';
 import { controllerClient, ShardOperator } from './operator.js';
 import { ShardsOracle } from './oracle.js';
@@ -39,7 +39,6 @@ import { partsOf, SHARDS_ZOO } from './zoo.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
-const REPLICAS = 3;
 /** Faults stop; within this many election time-outs all is where it belongs (L8, L9). */
 const RECOVERY_TIMEOUTS = 60;
 
@@ -102,13 +101,7 @@ class ShardsRun {
     const { shards, options, rsm, load } = plan;
     this.#world = world;
     this.#plan = plan;
-    this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => {
-      const names = Array.from(
-        { length: REPLICAS + (gid === 0 ? 0 : plan.spares) },
-        (_, at) => `${gid === 0 ? 'c' : `g${gid}n`}${at + 1}`,
-      );
-      return { gid, names, voters: REPLICAS };
-    });
+    this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => replicasOf(gid, plan));
     this.#overview = new Overview(this.#members.slice(1).map(specOf), emptyConfiguration(shards));
     this.#oracle = new ShardsOracle(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
     this.#parts = partsOf(Object.keys(SHARDS_ZOO).find((name) => world.hasBug(name)));
@@ -120,7 +113,7 @@ class ShardsRun {
     if (plan.joined !== undefined) this.#visitor = this.#makeVisitor(plan.joined);
     if (plan.joined === undefined) this.#repeatOld();
     if (plan.joined === undefined) this.#clients[1]?.closeSometime();
-    if (plan.spares > 0) this.#changer = this.#makeChanger();
+    if (plan.spares > 0 && plan.replicated !== 0) this.#changer = this.#makeChanger();
     sim.invariant('shards.crashes', () => this.#noteCrashes());
   }
 
@@ -141,7 +134,7 @@ class ShardsRun {
         actors: this.#names,
         network: [...this.#names, ...this.#clients.map(({ name }) => name), 'op1', 'op2'],
         expendable: this.#plan.options.preVote
-          ? this.#members.map(({ names }) => names[2] as string)
+          ? this.#members.flatMap(({ names }) => names.slice(2, 3))
           : [],
       },
       heal: (lost) => this.#heal(lost),
@@ -240,7 +233,8 @@ class ShardsRun {
     const { sessionTtlMicros } = this.#plan.rsm;
     const settings = { controllers: this.#controllers, sessionTtlMicros };
     const client = controllerClient('addresses', sim, settings);
-    return new MembersOperator(sim, client, this.#members.slice(1));
+    const groups = this.#members.filter(({ names, voters }) => names.length > voters);
+    return new MembersOperator(sim, client, groups);
   }
 
   #makeVisitor(joined: number): ShardVisitor {
