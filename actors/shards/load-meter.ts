@@ -17,7 +17,7 @@ export class LoadMeter {
   readonly #machine: GroupMachine;
   readonly #options: LoadOptions;
   /** The configuration in which it counts. */
-  #number = 0;
+  #number: number | undefined;
   #since: Micros = 0;
   #before: readonly number[] = [];
 
@@ -32,7 +32,7 @@ export class LoadMeter {
     const { configuration, isSettled, slots } = this.#machine;
     const { number } = configuration;
     if (loadMicros === 0 || !isSettled) {
-      this.#number = 0;
+      this.#number = undefined;
       return undefined;
     }
     const micros = now - this.#since;
@@ -52,6 +52,6 @@ export class LoadMeter {
 
   /** Somebody else has led meanwhile. */
   reset(): void {
-    this.#number = 0;
+    this.#number = undefined;
   }
 }
