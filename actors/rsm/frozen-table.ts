@@ -35,6 +35,7 @@ const BLOCK_SLOTS = 1024;
 const SLOTS_PER_ENTRY_MAX = 4;
 
 export class FrozenTable<V> {
+  readonly #blockSlots: number;
   readonly #slots = new StepwiseMap<number>();
   /** By the number of the block, in that order. */
   #blocks = new Map<number, Block<V>>();
@@ -43,7 +44,8 @@ export class FrozenTable<V> {
   /** Those that are under way on these entries. */
   #walks: Walk<V>[] = [];
 
-  constructor() {
+  constructor(blockSlots = BLOCK_SLOTS) {
+    this.#blockSlots = blockSlots;
     this.#blocks.set(0, this.#last);
   }
 
@@ -54,6 +56,16 @@ export class FrozenTable<V> {
   /** What the keys take of the heap, about. */
   get heapBytes(): number {
     return this.#slots.heapBytes;
+  }
+
+  /** How full each block is; for the simulator. */
+  get fill(): readonly (readonly [count: number, slots: number])[] {
+    return [...this.#blocks.values()].map(({ count, entries }) => [count, entries.length]);
+  }
+
+  /** Entries that are kept aside for walks; for the simulator. */
+  get keptCount(): number {
+    return this.#walks.reduce((sum, { kept }) => sum + kept.size, 0);
   }
 
   get(key: string): V | undefined {
@@ -123,14 +135,14 @@ export class FrozenTable<V> {
         walk.kept.delete(slot);
         if (entry !== undefined) yield entry;
       }
-      walk.next = first + BLOCK_SLOTS;
+      walk.next = first + this.#blockSlots;
       if (blocks === this.#blocks) this.#closeHoles(block);
       if (walk.next >= walk.end) break;
     }
   }
 
   #blockOf(slot: number): Block<V> {
-    return this.#blocks.get(Math.floor(slot / BLOCK_SLOTS)) as Block<V>;
+    return this.#blocks.get(Math.floor(slot / this.#blockSlots)) as Block<V>;
   }
 
   #entryAt(slot: number): Entry<V> | undefined {
@@ -140,9 +152,9 @@ export class FrozenTable<V> {
 
   /** Returns its slot. */
   #add(entry: Entry<V>): number {
-    if (this.#last.entries.length === BLOCK_SLOTS) {
-      this.#last = { first: this.#last.first + BLOCK_SLOTS, entries: [], count: 0 };
-      this.#blocks.set(this.#last.first / BLOCK_SLOTS, this.#last);
+    if (this.#last.entries.length === this.#blockSlots) {
+      this.#last = { first: this.#last.first + this.#blockSlots, entries: [], count: 0 };
+      this.#blocks.set(this.#last.first / this.#blockSlots, this.#last);
     }
     const { first, entries } = this.#last;
     this.#last.count++;
@@ -151,22 +163,21 @@ export class FrozenTable<V> {
 
   #keep(slot: number): void {
     for (const { next, end, kept } of this.#walks) {
-      const entry = this.#entryAt(slot);
       const isNeeded = slot >= next && slot < end && !kept.has(slot);
-      if (isNeeded && entry !== undefined) kept.set(slot, entry);
+      if (isNeeded) kept.set(slot, this.#entryAt(slot) as Entry<V>);
     }
   }
 
   /** If there are many, and no walk still needs to know what stood where. */
   #closeHoles(block: Block<V>): void {
     const { first, entries, count } = block;
-    if (count * SLOTS_PER_ENTRY_MAX > entries.length || entries.length === 0) return;
-    const isOver = ({ next, end }: Walk<V>) => next >= first + BLOCK_SLOTS || end <= first;
+    if (count * SLOTS_PER_ENTRY_MAX > entries.length) return;
+    const isOver = ({ next, end }: Walk<V>) => next >= first + this.#blockSlots || end <= first;
     if (!this.#walks.every(isOver)) return;
     block.entries = entries.filter((entry) => entry !== undefined);
     for (const [at, entry] of block.entries.entries()) {
       this.#slots.set((entry as Entry<V>)[0], first + at);
     }
-    if (count === 0 && block !== this.#last) this.#blocks.delete(first / BLOCK_SLOTS);
+    if (count === 0 && block !== this.#last) this.#blocks.delete(first / this.#blockSlots);
   }
 }

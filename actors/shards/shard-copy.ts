@@ -13,14 +13,24 @@ import type { Replicated } from '../rsm/replicated.js';
 import type { ApplyContext } from '../rsm/state-machine.js';
 import type { Chunk, StepResult, WantedChunk } from './group-commands.js';
 
-/** Chunks that may be asked for again, because an answer was lost. */
-const KEPT_CHUNKS = 64;
-/** One piece of content: a value may be larger than an entry of the log. */
-const CONTENT_BYTES_MAX = 1024 * 1024;
-/** A chunk of entries has at most about this many bytes, or one entry. */
-const ENTRIES_BYTES = 256 * 1024;
-/** A new owner that does not keep up with what is written has to begin anew. */
-const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+export interface CopyLimits {
+  /** Chunks that may be asked for again, because an answer was lost. */
+  readonly keptChunks: number;
+  /** One piece of content: a value may be larger than an entry of the log. */
+  readonly contentBytesMax: number;
+  /** A chunk of entries has at most about this many bytes, or one entry. */
+  readonly entriesBytes: number;
+  /** A new owner that does not keep up with what is written has to begin anew. */
+  readonly waitingBytesMax: number;
+}
+
+const LIMITS: CopyLimits = {
+  keptChunks: 64,
+  contentBytesMax: 1024 * 1024,
+  entriesBytes: 256 * 1024,
+  waitingBytesMax: 64 * 1024 * 1024,
+};
+
 /** Stands for an entry that says nothing but the time. */
 const NO_ENTRY = new Uint8Array();
 
@@ -28,6 +38,7 @@ export class ShardCopy {
   readonly id: number;
   /** That of the content when the copy was begun: Unix time may be set meanwhile. */
   readonly offsetMicros: number;
+  readonly #limits: CopyLimits;
   readonly #content: Iterator<Uint8Array>;
   /** What is left of the piece that came from there last. */
   #piece: Uint8Array = NO_ENTRY;
@@ -40,8 +51,9 @@ export class ShardCopy {
   readonly #kept: Chunk[] = [];
   #count = 0;
 
-  constructor(id: number, content: Replicated) {
+  constructor(id: number, content: Replicated, limits = LIMITS) {
     this.id = id;
+    this.#limits = limits;
     this.offsetMicros = content.offsetMicros;
     const state = content.snapshot();
     this.#content = (state instanceof Uint8Array ? [state] : state)[Symbol.iterator]();
@@ -54,7 +66,7 @@ export class ShardCopy {
   }
 
   get isTooLong(): boolean {
-    return this.#waitingBytes > WAITING_BYTES_MAX;
+    return this.#waitingBytes > this.#limits.waitingBytesMax;
   }
 
   /** An entry is being executed, or time passes without one. */
@@ -95,7 +107,7 @@ export class ShardCopy {
     let count = 0;
     let sizeBytes = 0;
     for (const { length } of this.#entries) {
-      if (count > 0 && sizeBytes + length > ENTRIES_BYTES) break;
+      if (count > 0 && sizeBytes + length > this.#limits.entriesBytes) break;
       sizeBytes += length;
       count++;
     }
@@ -108,7 +120,7 @@ export class ShardCopy {
   #keep(kind: Chunk['kind'], bytes: Uint8Array): Chunk {
     const chunk: Chunk = { copy: this.id, at: this.#count++, kind, bytes };
     this.#kept.push(chunk);
-    if (this.#kept.length > KEPT_CHUNKS) this.#kept.shift();
+    if (this.#kept.length > this.#limits.keptChunks) this.#kept.shift();
     return chunk;
   }
 
@@ -118,8 +130,8 @@ export class ShardCopy {
       if (done === true) return undefined;
       this.#piece = value;
     }
-    const bytes = this.#piece.subarray(0, CONTENT_BYTES_MAX);
-    this.#piece = this.#piece.subarray(CONTENT_BYTES_MAX);
+    const bytes = this.#piece.subarray(0, this.#limits.contentBytesMax);
+    this.#piece = this.#piece.subarray(this.#limits.contentBytesMax);
     return bytes;
   }
 }

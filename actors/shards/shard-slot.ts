@@ -14,7 +14,7 @@ import type {
   Whole,
 } from '../rsm/state-machine.js';
 import type { Chunk, NextChunk, StepResult, WantedChunk } from './group-commands.js';
-import { ShardCopy } from './shard-copy.js';
+import { type CopyLimits, ShardCopy } from './shard-copy.js';
 
 /** Numbers of copies that one entry of the log has: each is given once, whoever leads. */
 const COPIES_PER_ENTRY = 1024;
@@ -38,6 +38,12 @@ export class ShardSlot {
   /** For its new owner; no part of the replicated state. */
   #copy: ShardCopy | undefined;
   #lastCopy = 0;
+  readonly #copyLimits: CopyLimits | undefined;
+
+  /** `copyLimits`: the simulator has small ones. */
+  constructor(copyLimits?: CopyLimits) {
+    this.#copyLimits = copyLimits;
+  }
 
   get state(): ShardState {
     return this.#state;
@@ -79,7 +85,7 @@ export class ShardSlot {
     if (this.content === undefined || this.#copy?.isFresh === true) return;
     this.dropCopy();
     this.#lastCopy = Math.max(this.#lastCopy + 1, index * COPIES_PER_ENTRY);
-    this.#copy = new ShardCopy(this.#lastCopy, this.content);
+    this.#copy = new ShardCopy(this.#lastCopy, this.content, this.#copyLimits);
   }
 
   /** An entry is being executed, or time passes without one. */

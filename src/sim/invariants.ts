@@ -77,6 +77,12 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'The controller does what it is asked, or says why not; load moves what helps.',
   ],
 
+  // What parts of the store promise, each by itself.
+  S70: ['true tables', 'A table is a map, a walk shows it as it was, and its holes are closed.'],
+  S71: ['dutiful service', 'A replica answers, proposes and takes snapshots when it must, only.'],
+  S72: ['true groups', "A shard's stage, content and time are what its group's log makes them."],
+  S73: ['paced moves', 'A leader asks for each step of a move once, in its time, within limits.'],
+
   // What a MapReduce job promises.
   S24: ['right result', 'The result of a job is that of a sequential run.'],
   S25: ['whole output', 'Nobody sees output that is not whole.'],

@@ -6,6 +6,12 @@ const RSM = ['kv', 'redis', 'kv', 'redis', 'kv', 'servers', 'shards'];
 /** The Redis port has a sharded store behind it. */
 const SHARDS = ['shards', 'shards', 'shards', 'redis'];
 
+/** A file's drills have most of its seeds: they cost a twentieth of a cluster's. */
+function drilled(names: readonly string[], clusters: readonly string[]): readonly string[] {
+  const drills = Array.from({ length: 12 }, (_, at) => `drills/${names[at % names.length]}`);
+  return clusters.flatMap((cluster) => [...drills, cluster]);
+}
+
 /** The first that fits. A scenario that stands there twice runs twice as many seeds. */
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
   [/^machines\/raft\//, RAFT],
@@ -13,9 +19,17 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^actors\/raft\//, RAFT],
   [/^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],
-  [/^machines\/shards\//, SHARDS],
-  [/^actors\/shards\//, SHARDS],
-  [/^(machines|actors)\/rsm\//, RSM],
+  [/\/shards\/(sharded-client|shard-queue|store-map|traffic)/, drilled(['routing'], SHARDS)],
+  [/\/shards\/shard-move/, drilled(['move'], SHARDS)],
+  [/\/shards\/(mover|peers|pace|load-meter)|\/patience/, drilled(['mover'], SHARDS)],
+  [/\/shards\/group-commands/, drilled(['group', 'move', 'routing'], SHARDS)],
+  [/\/shards\/(group|shard)/, drilled(['group', 'copy'], SHARDS)],
+  [/\/shards\//, drilled(['controller'], SHARDS)],
+  [/\/rsm\/(frozen-table|stepwise-map|closing)/, drilled(['tables'], RSM)],
+  [/\/rsm\/(client|requests)/, drilled(['client'], RSM)],
+  [/\/rsm\/(time-keeper|log-clock)/, drilled(['clocks'], RSM)],
+  [/\/rsm\/(replicated|sessions|log-time|wire)/, drilled(['sessions', 'sessions', 'service'], RSM)],
+  [/\/rsm\//, drilled(['service', 'slices', 'service', 'single'], RSM)],
   [/^machines\//, ['raft', 'mapreduce', 'exactly-once', 'pipeline']],
 ];
 

@@ -13,6 +13,7 @@ const BUILDERS = [
   /\/zoo(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^(kv|shards)\/(replica|judged-rsm|operations|old-steps|members|operator)\.ts$/,
+  /^drills\//,
   /^redis\/(anything\.ts$|port\/)/,
 ];
 

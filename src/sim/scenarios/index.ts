@@ -1,6 +1,7 @@
 /** The scenarios by name. `swarm` draws one of them by the seed: append, so that seeds stay. */
 import { ConclaveError } from '../../errors.js';
 import type { Scenario } from '../scenario.js';
+import { drillsScenario, SINGLE_DRILLS } from './drills/drills.js';
 import { exactlyOnce } from './exactly-once.js';
 import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
@@ -23,6 +24,7 @@ export const SCENARIOS: readonly Scenario[] = [
   redisScenario,
   shardsScenario,
   serversScenario,
+  drillsScenario,
 ];
 
 /** Scenarios that no seed of a swarm draws: to play with, and a variant of one that it draws. */
@@ -41,7 +43,7 @@ const ALIASES: ReadonlyMap<string, string> = new Map([['kv-chaos', 'kv']]);
 /** Throws a `ConclaveError` USAGE that names what there is. */
 export function findScenario(name: string): Scenario {
   const meant = ALIASES.get(name) ?? name;
-  const scenario = [...SCENARIOS, ...LABS].find((candidate) => candidate.name === meant);
+  const scenario = [...SCENARIOS, ...LABS, ...SINGLE_DRILLS].find((it) => it.name === meant);
   if (scenario === undefined) {
     const known = ['swarm', ...[...SCENARIOS, ...LABS].map(({ name }) => name)].join(', ');
     throw new ConclaveError('USAGE', `there is no scenario '${name}'; there are ${known}`);

@@ -19,6 +19,7 @@ import type { Change } from '../../../../machines/shards/changes.js';
 import {
   type GroupId,
   type GroupSpec,
+  NOBODY,
   type ShardConfiguration,
   WEIGHT_MAX,
 } from '../../../../machines/shards/configuration.js';
@@ -39,7 +40,7 @@ export interface ControllerStep {
   readonly limits: { readonly historyMin?: number; readonly pendingMax?: number };
 }
 
-/** What a change must come to; without `owners` any balance will do (S23). */
+/** What a change must come to; without `owners` the shards are balanced. */
 type Wanted =
   | ControllerError
   | { readonly groups: readonly GroupSpec[]; readonly owners?: readonly GroupId[] };
@@ -92,9 +93,12 @@ export class ControllerAnswers {
     }
     if (query.type === 'servers') {
       const { gid } = query;
-      return (
-        !this.#takesPart(gid, complete) || isEqual(decodeServers(result), this.#servers.get(gid))
-      );
+      const said = decodeServers(result);
+      if (this.#takesPart(gid, complete)) return isEqual(said, this.#servers.get(gid));
+      // Once all shards are in their places it keeps nothing but its history.
+      const kept = this.#groups.slice(oldest).flat();
+      const last = kept.findLast((it) => it.gid === gid);
+      return complete < newest || isEqual(said, last?.servers ?? []);
     }
     if (query.type === 'progress') {
       const settled = [...this.#settled].sort(([a], [b]) => a - b);
@@ -122,10 +126,12 @@ export class ControllerAnswers {
     switch (command.type) {
       case 'change':
         return this.#judgeChange(command.change, result, step);
-      case 'load':
-        if (!result.ok) return 'a report is never refused';
-        if (step.before.complete !== step.before.newest.number) return undefined;
-        return this.#loads.reported(command, step.before.newest, step.after.newest);
+      case 'load': {
+        const [was, is] = [step.before.newest, step.after.newest];
+        if (!result.ok || result.isNew !== (is !== was)) return 'that is not what it has done';
+        if (step.before.complete !== was.number) return undefined;
+        return this.#loads.reported(command, was, is);
+      }
       case 'place': {
         const isNext = command.placement.number === this.#placement.number + 1;
         if (isNext) this.#placement = command.placement;
@@ -134,8 +140,9 @@ export class ControllerAnswers {
       }
       case 'settled': {
         const { gid, number } = command;
-        this.#settled.set(gid, Math.max(number, this.#settled.get(gid) ?? 0));
-        return undefined;
+        if (number > (this.#settled.get(gid) ?? 0)) this.#settled.set(gid, number);
+        const { complete } = step.after;
+        return result.ok && result.number === complete ? undefined : `${complete} is complete`;
       }
     }
   }
@@ -161,7 +168,8 @@ export class ControllerAnswers {
       return isRefused ? undefined : `it is to be refused as ${wanted}`;
     }
     const number = newest.number + Number(isNew);
-    const made = { number, groups: wanted.groups, owners: wanted.owners ?? after.newest.owners };
+    const { owners = balanced(newest.owners, wanted.groups) } = wanted;
+    const made = { number, groups: wanted.groups, owners };
     const isDone = isEqual(result, { ok: true, number, isNew }) && isEqual(after.newest, made);
     return isDone ? undefined : `it is to make ${JSON.stringify(made)}`;
   }
@@ -216,13 +224,35 @@ function wantedOf(change: Change, newest: ShardConfiguration): Wanted {
     case 'set': {
       const made = change.configuration;
       if (made.number !== newest.number + 1) return 'superseded';
+      const gids = made.groups.length > 0 ? made.groups.map(({ gid }) => gid) : [NOBODY];
       const isWhole =
         made.owners.length === owners.length &&
-        made.owners.every((owner) => made.groups.some(({ gid }) => gid === owner)) &&
+        made.owners.every((owner) => gids.includes(owner)) &&
         made.groups.every((it, at) => isSound(it) && it.gid > (made.groups[at - 1]?.gid ?? 0));
       return isWhole ? made : 'invalid';
     }
   }
+}
+
+/**
+ * Which of the best assignments it must be (S23): a log is executed again by later versions. A
+ * share is rounded up first for who keeps a shard by it, then for who is owed most.
+ */
+function balanced(owners: readonly GroupId[], groups: readonly GroupSpec[]): readonly GroupId[] {
+  const sum = groups.reduce((total, { weight }) => total + weight, 0);
+  const claims = groups.flatMap(({ gid, weight }) => {
+    const has = owners.filter((it) => it === gid).length;
+    return Array.from({ length: Math.ceil((owners.length * weight) / sum) }, (_, at) => {
+      const owed = owners.length * weight - at * sum;
+      return { gid, rank: owed >= sum || at < has ? owed + sum : owed };
+    });
+  });
+  const granted = claims.sort((a, b) => b.rank - a.rank).slice(0, owners.length);
+  const places = granted.map(({ gid }) => gid).sort((a, b) => a - b);
+  const kept = owners.map((it) =>
+    places.includes(it) ? places.splice(places.indexOf(it), 1) : [],
+  );
+  return kept.map(([owner]) => owner ?? places.shift() ?? NOBODY);
 }
 
 function isSound({ gid, weight, servers }: GroupSpec): boolean {

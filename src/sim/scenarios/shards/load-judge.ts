@@ -8,6 +8,8 @@ import type { GroupId, ShardConfiguration } from '../../../../machines/shards/co
 /** Stated here again, so that a slip in the controller's own constants is seen. */
 const REPORTS = 3;
 const TOO_BUSY = 1.25;
+const STILL_BUSY = 1.1;
+const MOVES_MAX = 8;
 const WORTH_WHILE = 0.05;
 
 export class LoadJudge {
@@ -38,8 +40,8 @@ export class LoadJudge {
       return count === 1 ? rate : Math.round((known + rate) / 2);
     });
     const isKnown = before.groups.every((it) => (this.#counts.get(it.gid) ?? 0) >= REPORTS);
-    const isRight =
-      hasMoved === (isKnown && this.#isWorth(before)) && this.#isRelief(before, after);
+    const wanted = isKnown ? this.#relieved(before) : before.owners;
+    const isRight = `${after.owners}` === `${wanted}` && this.#isRelief(before, after);
     return isRight
       ? undefined
       : `at the rates [${this.#rates}], [${before.owners}] became [${after.owners}]`;
@@ -52,17 +54,25 @@ export class LoadJudge {
     );
   }
 
-  #isWorth(configuration: ShardConfiguration): boolean {
-    const { groups, owners } = configuration;
-    const loads = this.#loadsIn(configuration, owners);
+  /** Again and again the shard goes that evens out the busiest and the idlest group the most. */
+  #relieved(configuration: ShardConfiguration): readonly GroupId[] {
+    let { groups, owners } = configuration;
     const mean = sumOf(this.#rates) / sumOf(groups.map(({ weight }) => weight));
-    const most = Math.max(...loads);
-    if (most <= TOO_BUSY * mean) return false;
-    const [busiest, idlest] = [loads.indexOf(most), loads.indexOf(Math.min(...loads))];
-    return owners.some((_, shard) => {
-      const next = this.#loadsIn(configuration, owners.with(shard, groups[idlest]?.gid ?? 0));
-      return Math.max(next[busiest] ?? 0, next[idlest] ?? 0) <= most - WORTH_WHILE * mean;
-    });
+    for (let moves = 0; moves < MOVES_MAX; moves++) {
+      const loads = this.#loadsIn(configuration, owners);
+      const most = Math.max(...loads);
+      if (most <= (moves === 0 ? TOO_BUSY : STILL_BUSY) * mean) break;
+      const [busiest, idlest] = [loads.indexOf(most), loads.indexOf(Math.min(...loads))];
+      const moved = (shard: number) => owners.with(shard, groups[idlest]?.gid ?? 0);
+      const peaks = owners.map((owner, shard) => {
+        if (owner !== groups[busiest]?.gid) return most;
+        const next = this.#loadsIn(configuration, moved(shard));
+        return Math.max(next[busiest] ?? 0, next[idlest] ?? 0);
+      });
+      if (Math.min(...peaks) > most - WORTH_WHILE * mean) break;
+      owners = moved(peaks.indexOf(Math.min(...peaks)));
+    }
+    return owners;
   }
 
   /** No idle shard has moved, and the highest load that has changed is lower. */

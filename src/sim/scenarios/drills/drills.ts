@@ -1,0 +1,75 @@
+/**
+ * The scenario `drills`: each part of the store alone (`drill.ts`). A whole cluster hardly comes to
+ * a part's limits, and hides its slips: what is asked twice or too late still comes true.
+ */
+import type { Scenario, ScenarioRun, World } from '../../scenario.js';
+import { zooOf } from '../zoo.js';
+import { ClientDrill } from './client.js';
+import { ClocksDrill } from './clocks.js';
+import { ControllerDrill } from './controller.js';
+import { CopyDrill } from './copy.js';
+import { Broken, type Drill, Ground, SECOND } from './drill.js';
+import { GroupDrill } from './group.js';
+import { MoveDrill } from './move.js';
+import { MoverDrill } from './mover.js';
+import { ServiceDrill } from './service.js';
+import { SessionsDrill } from './sessions.js';
+import { SingleDrill } from './single.js';
+import { SlicesDrill } from './slices.js';
+import { TablesDrill } from './tables.js';
+import { DRILLS_ZOO } from './zoo.js';
+
+/** `moves`: in one round. */
+type Row = readonly [name: string, invariant: string, moves: number, new (ground: Ground) => Drill];
+
+const DRILLS: readonly Row[] = [
+  ['tables', 'S70', 80, TablesDrill],
+  ['sessions', 'S15', 120, SessionsDrill],
+  ['clocks', 'S46', 200, ClocksDrill],
+  ['service', 'S71', 150, ServiceDrill],
+  ['slices', 'S71', 60, SlicesDrill],
+  ['single', 'S71', 5, SingleDrill],
+  ['client', 'S51', 150, ClientDrill],
+  ['controller', 'S50', 50, ControllerDrill],
+  ['group', 'S72', 120, GroupDrill],
+  ['copy', 'S22', 100, CopyDrill],
+  ['move', 'S73', 120, MoveDrill],
+  ['mover', 'S73', 120, MoverDrill],
+];
+
+/** Each drill has a round, with a new part, in so much of a run's time. */
+const ROUND_MICROS = 2 * SECOND;
+
+export const drillsScenario: Scenario = {
+  name: 'drills',
+  description: 'Each part of the store alone, at its limits, against plain rules.',
+  defaultNodes: 1,
+  ...zooOf(DRILLS_ZOO),
+  start: (world) => start(world, DRILLS),
+};
+
+/** `drills/client`: the same rounds that this drill has in that seed of `drills`. */
+export const SINGLE_DRILLS: readonly Scenario[] = DRILLS.map((row) => {
+  return { ...drillsScenario, name: `drills/${row[0]}`, start: (world) => start(world, [row]) };
+});
+
+function start(world: World, rows: readonly Row[]): ScenarioRun {
+  const { sim, durationMicros } = world;
+  const wrong = Object.entries(DRILLS_ZOO).find(([name]) => world.hasBug(name))?.[1].part;
+  for (const [name, invariant, moves, Kind] of rows) {
+    const ground = new Ground(sim.stream(`drills.${name}`), wrong);
+    const round = (): void => {
+      try {
+        ground.play(new Kind(ground), moves);
+      } catch (error) {
+        if (error instanceof Broken)
+          sim.violate(`drills.${invariant}`, `${name}: ${error.message}`);
+        else sim.violate('drills.S28', `${name}: ${error}`);
+      }
+      if (sim.now + ROUND_MICROS < durationMicros) sim.after(ROUND_MICROS, round);
+    };
+    sim.after(0, round);
+  }
+  const faults = { actors: [], servers: [], network: [], classes: [] };
+  return { faults, livenessMicros: 0, isDone: () => true };
+}
