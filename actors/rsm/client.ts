@@ -114,8 +114,8 @@ export class RsmClient {
   /** Whoever asked waits no longer. What is on its way may still be executed. */
   giveUp(request: Request): void {
     if (request.isOver) return;
-    const { batch, isUnknown } = request;
-    const wasSent = isUnknown || batch !== undefined;
+    const { batch } = request;
+    const wasSent = batch !== undefined;
     request.end({ ok: false, error: 'timeout', isUnknown: wasSent });
     // Those that were waiting for room in the window.
     if (wasSent && this.#waiting.once.length > 0) this.#wantFlush();
@@ -127,7 +127,6 @@ export class RsmClient {
   /** Sends what was gathered, one batch for each kind. */
   flush(): void {
     this.#isFlushWanted = false;
-    if (this.#isClosed) return;
     this.#submit('read', undefined);
     this.#submit('plain', undefined);
     if (this.#waiting.once.length === 0) return;
@@ -196,7 +195,6 @@ export class RsmClient {
 
   /** Everybody who waits is told; nothing is sent any more. */
   close(): void {
-    if (this.#isClosed) return;
     this.#isClosed = true;
     const { once, plain, read } = this.#waiting;
     this.#waiting = { once: [], plain: [], read: [] };

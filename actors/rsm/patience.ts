@@ -25,11 +25,10 @@ export class Patience {
   /** No answer came within that time. */
   missed(waitedMicros: Micros): void {
     const doubled = Math.min(2 * waitedMicros, LONGEST_MICROS);
-    if (doubled > this.#micros) this.#micros = doubled;
+    this.#micros = Math.max(this.#micros, doubled);
   }
 
   answered(): void {
-    if (this.#micros === this.#shortest) return;
     this.#micros = Math.max(this.#shortest, Math.floor(SHARE_KEPT * this.#micros));
   }
 }

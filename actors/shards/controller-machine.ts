@@ -195,9 +195,7 @@ export class ControllerMachine implements StateMachine {
   #readdressLeft(change: Extract<Change, { type: 'readdress' }>): boolean {
     const { gid } = change;
     const latest = this.#history.findLast((it) => groupIn(it, gid) !== undefined);
-    if (latest === undefined || latest === this.newest || latest.number < this.#complete) {
-      return false;
-    }
+    if (latest === undefined || latest.number < this.#complete) return false;
     const result = changed(latest, change);
     if (result.ok) this.#left.set(gid, change.servers);
     return result.ok;
@@ -230,8 +228,8 @@ export class ControllerMachine implements StateMachine {
   }
 
   #settle(gid: GroupId, number: number): Uint8Array {
-    const isKnown = this.#history.some(({ groups }) => groups.some((it) => it.gid === gid));
-    if (isKnown && number <= this.newest.number && number > (this.#settled.get(gid) ?? 0)) {
+    // What a stranger says is forgotten at once.
+    if (number <= this.newest.number && number > (this.#settled.get(gid) ?? 0)) {
       this.#settled.set(gid, number);
       this.#advance();
     }
@@ -254,8 +252,7 @@ export class ControllerMachine implements StateMachine {
 
   #forget(): void {
     const needed = Math.min(this.#complete, this.newest.number - this.#historyMin + 1);
-    const spare = needed - this.oldest;
-    if (spare > 0) this.#history.splice(0, spare);
+    this.#history.splice(0, Math.max(0, needed - this.oldest));
     for (const gid of this.#settled.keys()) {
       const takesPart = this.#history.some((it) => {
         return it.number >= this.#complete && it.groups.some((group) => group.gid === gid);

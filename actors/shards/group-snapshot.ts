@@ -98,7 +98,7 @@ export function groupRestoring(
   const read = (reader: ByteReader): boolean => {
     if (head === undefined) {
       head = readHead(reader, slots);
-      return slots.length > 0;
+      return true;
     }
     const length = reader.u32();
     if (length !== END) take(head, reader.raw(length));
@@ -111,7 +111,7 @@ export function groupRestoring(
   };
   return {
     take: (bytes) => {
-      if (head === undefined || shard < slots.length) units.take(bytes, read);
+      if (shard < slots.length) units.take(bytes, read);
     },
     end: () => {
       if (head === undefined || shard < slots.length) {

@@ -31,10 +31,7 @@ export class LoadMeter {
     const { loadMicros, idleRate } = this.#options;
     const { configuration, isSettled, slots } = this.#machine;
     const { number } = configuration;
-    if (loadMicros === 0 || !isSettled) {
-      this.#number = undefined;
-      return undefined;
-    }
+    if (loadMicros === 0 || !isSettled) return undefined;
     const micros = now - this.#since;
     if (this.#number === number && micros < loadMicros) return undefined;
     const counts = slots.map(({ operations }) => operations);

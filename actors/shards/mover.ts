@@ -76,7 +76,7 @@ export class Mover implements LeaderWork {
   readonly #askedAt = new Map<GroupId, Micros>();
   #isAsking = false;
   #pollAt: Micros = 0;
-  #proposedAt: Micros = Number.NEGATIVE_INFINITY;
+  #proposeAt: Micros = 0;
   #reported = -1;
   #isReporting = false;
   #entries: Uint8Array[] = [];
@@ -106,7 +106,6 @@ export class Mover implements LeaderWork {
   elected(): void {
     this.#leads = true;
     this.#pollAt = 0;
-    this.#proposedAt = Number.NEGATIVE_INFINITY;
     this.#reported = -1;
   }
 
@@ -156,8 +155,8 @@ export class Mover implements LeaderWork {
   #follow(number: number): void {
     if (this.#machine.isSettled) this.#forgetMoves();
     if (this.#next !== undefined && this.#next.number > number) {
-      if (this.#now < this.#proposedAt + this.#options.retryMicros) return;
-      this.#proposedAt = this.#now;
+      if (this.#now < this.#proposeAt) return;
+      this.#proposeAt = this.#now + this.#options.retryMicros;
       this.#propose([encodeConfigure(this.#next)]);
       return;
     }
@@ -183,7 +182,7 @@ export class Mover implements LeaderWork {
         return;
       }
       this.#next = found.configuration;
-      this.#proposedAt = Number.NEGATIVE_INFINITY;
+      this.#proposeAt = 0;
       this.#wake();
     });
   }
@@ -238,10 +237,7 @@ export class Mover implements LeaderWork {
     const waiting: ShardMove[] = [];
     for (const [shard, slot] of slots.entries()) {
       const { value } = slot.state;
-      if (value !== 'pulling' && value !== 'installing' && value !== 'claiming') {
-        this.#moves.delete(shard);
-        continue;
-      }
+      if (value !== 'pulling' && value !== 'installing' && value !== 'claiming') continue;
       const move = this.#moveOf(shard, configuration.number);
       this.#locate(slot.state.context.peer);
       if (value === 'claiming' || value === 'installing' || move.hasBegun) {

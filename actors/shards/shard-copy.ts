@@ -85,11 +85,9 @@ export class ShardCopy {
     return this.#keep(isEnd ? 'entriesEnd' : 'entries', bytes);
   }
 
-  /** What still holds its content as it was lets it go. */
+  /** What still holds its content as it was lets it go. It is asked no more afterwards. */
   drop(): void {
     this.#content.return?.();
-    this.#piece = NO_ENTRY;
-    this.#ahead = undefined;
   }
 
   #contentAt(at: number): Chunk | StepResult {

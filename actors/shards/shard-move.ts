@@ -68,7 +68,6 @@ export class ShardMove {
   readonly #came = new Map<number, Chunk>();
   /** All of the content has been proposed. */
   #isWhole = false;
-  #isEnded = false;
   /** Chunks of what was executed since, and the size of the latest. */
   #rounds = 0;
   #restBytes = 0;
@@ -112,10 +111,8 @@ export class ShardMove {
     this.#isAsking = true;
     this.host.ask('plain', command, (result) => {
       this.#isAsking = false;
-      if (result !== undefined && decodeStepResult(result) === 'done') {
-        this.#askAt = 0;
-        done(result);
-      } else this.#pause();
+      if (result !== undefined && decodeStepResult(result) === 'done') done(result);
+      else this.#pause();
     });
   }
 
@@ -162,7 +159,7 @@ export class ShardMove {
       while (this.#nextAsked < applied + windowChunks) this.#askFor(this.#nextAsked++, true);
       return;
     }
-    if (this.#isEnded || this.#isAsking || applied < this.#nextProposed) return;
+    if (this.#isAsking || applied < this.#nextProposed) return;
     if (this.#isFrozen || !this.#mayFreeze(now)) this.#askForRest();
     else {
       const next = { copy: this.#copy, at: this.#nextProposed };
@@ -195,7 +192,6 @@ export class ShardMove {
     this.#came.clear();
     this.#nextAsked = this.#applied;
     this.#nextProposed = this.#applied;
-    this.#isEnded = false;
   }
 
   /** The source has lost the copy, with its leader. */
@@ -253,10 +249,9 @@ export class ShardMove {
     else if (kind !== 'content') {
       this.#rounds++;
       this.#restBytes = bytes.length;
-      this.#isEnded = kind === 'entriesEnd';
     }
     this.host.propose(encodeChunk(this.of, chunk));
-    this.proposed(this.#isEnded);
+    this.proposed(kind === 'entriesEnd');
   }
 
   /** A seam for the simulator: what is proposed is not committed (J6). */

@@ -35,6 +35,7 @@ export function relieve(
   groups: readonly GroupSpec[],
   rates: readonly number[],
 ): readonly GroupId[] {
+  if (groups.length === 0) return owners;
   const parts = groups.map(({ gid, weight }): Part => ({ gid, weight, rate: 0 }));
   for (const [shard, owner] of owners.entries()) {
     const part = parts.find(({ gid }) => gid === owner);
@@ -45,9 +46,11 @@ export function relieve(
   const next = [...owners];
   let isBegun = false;
   for (let moves = 0; moves < MOVES_MAX; moves++) {
-    const [busiest, idlest] = extremes(parts);
+    // Among equals, the one with the lowest number.
+    const busiest = parts.reduce((most, it) => (loadOf(it) > loadOf(most) ? it : most));
+    const idlest = parts.reduce((least, it) => (loadOf(it) < loadOf(least) ? it : least));
     const share = isBegun ? ENOUGH_SHARE : BEGIN_SHARE;
-    if (busiest === undefined || idlest === undefined || loadOf(busiest) <= share * mean) break;
+    if (loadOf(busiest) <= share * mean) break;
     const move = best(next, rates, busiest, idlest);
     if (move === undefined || move.busier > loadOf(busiest) - GAIN_SHARE * mean) break;
     const rate = rates[move.shard] ?? 0;
@@ -63,17 +66,6 @@ function loadOf({ rate, weight }: Part): number {
   return rate / weight;
 }
 
-/** The busiest and the idlest; among equals, the one with the lowest number. */
-function extremes(parts: readonly Part[]): readonly [Part | undefined, Part | undefined] {
-  let [busiest] = parts;
-  let [idlest] = parts;
-  for (const part of parts) {
-    if (busiest !== undefined && loadOf(part) > loadOf(busiest)) busiest = part;
-    if (idlest !== undefined && loadOf(part) < loadOf(idlest)) idlest = part;
-  }
-  return [busiest, idlest];
-}
-
 function best(
   owners: readonly GroupId[],
   rates: readonly number[],
@@ -83,7 +75,7 @@ function best(
   let found: Move | undefined;
   for (const [shard, owner] of owners.entries()) {
     const rate = rates[shard] ?? 0;
-    if (owner !== from.gid || rate === 0) continue;
+    if (owner !== from.gid) continue;
     const busier = Math.max((from.rate - rate) / from.weight, (to.rate + rate) / to.weight);
     if (found === undefined || busier < found.busier) found = { shard, busier };
   }

@@ -48,12 +48,9 @@ function partsOf(owners: readonly GroupId[], groups: readonly GroupSpec[]): read
     const shards = owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
     return { gid, shards, floor, rest: share % sum, target: floor };
   });
-  let places = owners.length - parts.reduce((total, { floor }) => total + floor, 0);
+  const places = owners.length - parts.reduce((total, { floor }) => total + floor, 0);
   const order = parts.filter(({ rest }) => rest > 0).sort(byClaim);
-  for (const part of order.slice(0, places)) {
-    part.target++;
-    places--;
-  }
+  for (const part of order.slice(0, places)) part.target++;
   return parts;
 }
 
@@ -61,14 +58,4 @@ function partsOf(owners: readonly GroupId[], groups: readonly GroupSpec[]): read
 function byClaim(a: Part, b: Part): number {
   const keeps = Number(b.shards.length > b.floor) - Number(a.shards.length > a.floor);
   return keeps || b.rest - a.rest || a.gid - b.gid;
-}
-
-/** Whether every group has its share, rounded down or up. */
-export function isBalanced(owners: readonly GroupId[], groups: readonly GroupSpec[]): boolean {
-  const sum = groups.reduce((total, { weight }) => total + weight, 0);
-  return groups.every(({ gid, weight }) => {
-    const count = owners.filter((owner) => owner === gid).length;
-    const share = owners.length * weight;
-    return Math.abs(count * sum - share) < sum;
-  });
 }

@@ -1,7 +1,7 @@
 /** The tests of the shard controller: 10 shards, 3 servers, a network that delivers. */
 import { ControllerMachine } from '../../../actors/shards/controller-machine.js';
 import type { ShardConfiguration } from '../../../machines/shards/configuration.js';
-import { isBalanced } from '../../../machines/shards/rebalance.js';
+import { isBalanced } from '../../../src/sim/scenarios/shards/balance.js';
 import { kvTest } from '../kv/kv-bed.js';
 import type { KvLab } from '../kv/kv-lab.js';
 import { awaited, type Script, sleep } from '../script.js';

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
 import { type GroupSpec, NOBODY } from '../../../machines/shards/configuration.js';
-import { isBalanced, rebalance } from '../../../machines/shards/rebalance.js';
+import { rebalance } from '../../../machines/shards/rebalance.js';
+import { isBalanced } from '../../../src/sim/scenarios/shards/balance.js';
 
 const RUNS = 1000;
 

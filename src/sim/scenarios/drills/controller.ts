@@ -24,6 +24,12 @@ import { ControllerOracle } from '../shards/controller-oracle.js';
 import { oddChanges } from '../shards/odd-changes.js';
 import { Broken, type Drill, type Ground, type Move } from './drill.js';
 
+const RATES = [
+  [1, 1],
+  [0, 1],
+  [0, 4],
+  [0, 50],
+] as const;
 const GIDS = [1, 2, 3, 4, GROUP_ID_MAX];
 
 export class ControllerDrill implements Drill {
@@ -40,7 +46,8 @@ export class ControllerDrill implements Drill {
     [3, () => this.#change(this.#ground.oneOf(undefined, ...oddChanges(this.#machine.newest)))],
     [5, () => this.#settle(this.#ground.oneOf(...GIDS), this.#anyNumber())],
     [3, () => this.#settleAll()],
-    [6, () => this.#report()],
+    [4, () => this.#leaveAndMove()],
+    [5, () => this.#report()],
     [2, () => this.#place()],
     [8, () => this.#query()],
     [4, () => this.#restore()],
@@ -48,8 +55,8 @@ export class ControllerDrill implements Drill {
 
   constructor(ground: Ground) {
     this.#ground = ground;
-    const [historyMin, pendingMax] = [ground.oneOf(1, 2, 5), ground.oneOf(1, 3, 8)];
-    this.#limits = { shards: ground.oneOf(1, 4, 6, 12, 30), historyMin, pendingMax };
+    const [historyMin, pendingMax] = [ground.oneOf(1, 2, 5), ground.oneOf(2, 8, 8)];
+    this.#limits = { shards: ground.oneOf(1, 6, 8, 12, 20, 40), historyMin, pendingMax };
     this.#machine = new ControllerMachine(this.#limits);
     this.#spare = new ControllerMachine(this.#limits);
     this.#oracle = new ControllerOracle({
@@ -75,6 +82,12 @@ export class ControllerDrill implements Drill {
     );
     const last = gids.length > GROUPS_MAX ? 'invalid' : 'unknownGroup';
     ground.same(errors, ['invalid', 'invalid', last], 'the answer to nonsense');
+    const stranger = this.#specOf(99);
+    for (const flaw of [{ gid: 0 }, { weight: 0 }, { servers: [] }]) {
+      const groups = [{ ...stranger, ...flaw }, stranger, stranger];
+      const error = errorOf(machine.apply(wire.encodeChange({ type: 'join', groups })));
+      ground.same(error, 'invalid', 'the first of two reasons');
+    }
     machine.apply(wire.encodeSettled(ground.oneOf(...GIDS), machine.newest.number + 1));
     ground.same(machine.snapshot(), before, 'its state after nonsense');
     const { decodeChanged, decodePlacement, decodeProgress, decodeServers } = wire;
@@ -169,20 +182,28 @@ export class ControllerDrill implements Drill {
     for (const gid of GIDS) this.#settle(gid, this.#machine.newest.number);
   }
 
+  /** A group changes its members while it still has shards to hand over. */
+  #leaveAndMove(): void {
+    const { gid } = this.#ground.takeOne([...this.#machine.newest.groups]) ?? { gid: 1 };
+    this.#change({ type: 'leave', gids: [gid], isEmptyAllowed: false });
+    this.#change({ type: 'readdress', gid, servers: ['moved'] });
+  }
+
   /** Small rates, so that loads are equal, or just at a threshold. */
   #report(): void {
     const ground = this.#ground;
-    const { newest } = this.#machine;
-    const most = ground.oneOf(1, 4, 4, 50);
-    const drawn = newest.owners.map(() => ground.random.uniform(0, most));
-    const isCalm = newest.number === this.#machine.complete;
-    for (let left = isCalm ? ground.oneOf(1, 3) : 1; left > 0; left--) {
-      for (const { gid } of newest.groups) {
+    if (ground.oneIn(2)) this.#settleAll();
+    const { newest, complete } = this.#machine;
+    const [least, most] = ground.random.pick(RATES);
+    const drawn = newest.owners.map(() => ground.random.uniform(least, most));
+    const usual = ground.oneOf(newest.number, complete);
+    for (let left = ground.oneOf(1, 3, 3); left > 0; left--) {
+      for (const { gid } of newest.groups.length > 0 ? newest.groups : [{ gid: 1 }]) {
         const shards = shardsOf(newest, gid);
         const count = newest.owners.filter((it) => it === gid).length;
         ground.same(shards.length, count, 'the count of its shards');
         const rates = shards.flatMap((it) => (drawn[it] ? [[it, drawn[it]] as const] : []));
-        const number = ground.oneIn(10) ? this.#anyNumber() : newest.number;
+        const number = ground.oneIn(30) ? this.#anyNumber() : usual;
         if (number > newest.number) continue;
         this.#apply({ type: 'load', gid, number, rates }, wire.encodeLoad(gid, number, rates));
       }

@@ -281,6 +281,8 @@ export class GroupDrill implements Drill {
     for (const slot of this.#machine.slots) {
       if (slot.content) ground.same(probeOf(slot.content).reusedCount, large, 'what is reused');
     }
+    // What stands behind the last shard is passed over.
+    if (ground.oneIn(4)) pieces.push(new Uint8Array(40));
     if (ground.oneIn(2)) [this.#machine, this.#spare] = [this.#spare, this.#machine];
     if (ground.oneIn(2)) this.#machine.restore(joined(pieces));
     else {

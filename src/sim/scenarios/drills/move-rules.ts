@@ -69,7 +69,6 @@ export class MoveRules {
       this.#restsUntil = this.now + RETRY;
     } else if (type === 'freeze') {
       this.#isFrozen = true;
-      this.#restsUntil = 0;
       if (chunk) this.#came(chunk);
       else this.#askForRest();
     } else if (chunk) {

@@ -101,6 +101,7 @@ export class Probe implements StateMachine {
   #note(call: string, context: ApplyContext, what: number): void {
     this.calls.push([call, { ...context }]);
     this.fold = Math.imul(this.fold ^ what, 31) ^ (context.index + context.timeMicros);
+    this.fold ^= context.offsetMicros ?? 0;
     if (this.isDueAt(context.timeMicros)) this.due = 0;
   }
 }

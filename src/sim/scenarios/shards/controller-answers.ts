@@ -24,6 +24,7 @@ import {
   WEIGHT_MAX,
 } from '../../../../machines/shards/configuration.js';
 import { hashOf } from '../../../trace/hash.js';
+import { balanced } from './balance.js';
 import { LoadJudge } from './load-judge.js';
 
 export interface ControllerState {
@@ -232,27 +233,6 @@ function wantedOf(change: Change, newest: ShardConfiguration): Wanted {
       return isWhole ? made : 'invalid';
     }
   }
-}
-
-/**
- * Which of the best assignments it must be (S23): a log is executed again by later versions. A
- * share is rounded up first for who keeps a shard by it, then for who is owed most.
- */
-function balanced(owners: readonly GroupId[], groups: readonly GroupSpec[]): readonly GroupId[] {
-  const sum = groups.reduce((total, { weight }) => total + weight, 0);
-  const claims = groups.flatMap(({ gid, weight }) => {
-    const has = owners.filter((it) => it === gid).length;
-    return Array.from({ length: Math.ceil((owners.length * weight) / sum) }, (_, at) => {
-      const owed = owners.length * weight - at * sum;
-      return { gid, rank: owed >= sum || at < has ? owed + sum : owed };
-    });
-  });
-  const granted = claims.sort((a, b) => b.rank - a.rank).slice(0, owners.length);
-  const places = granted.map(({ gid }) => gid).sort((a, b) => a - b);
-  const kept = owners.map((it) =>
-    places.includes(it) ? places.splice(places.indexOf(it), 1) : [],
-  );
-  return kept.map(([owner]) => owner ?? places.shift() ?? NOBODY);
 }
 
 function isSound({ gid, weight, servers }: GroupSpec): boolean {

@@ -9,11 +9,10 @@ import {
 } from '../../../../actors/shards/controller-commands.js';
 import {
   type GroupId,
-  type GroupSpec,
   groupIn,
   type ShardConfiguration,
 } from '../../../../machines/shards/configuration.js';
-import { isBalanced } from '../../../../machines/shards/rebalance.js';
+import { fewestMoves, isBalanced } from './balance.js';
 import {
   ControllerAnswers,
   type ControllerState,
@@ -139,20 +138,4 @@ export class ControllerOracle {
       }
     }
   }
-}
-
-/** What is not kept by anybody in the best case. */
-function fewestMoves(owners: readonly GroupId[], groups: readonly GroupSpec[]): number {
-  const sum = groups.reduce((total, { weight }) => total + weight, 0);
-  let places = owners.length;
-  let kept = 0;
-  let above = 0;
-  for (const { gid, weight } of groups) {
-    const share = (owners.length * weight) / sum;
-    const has = owners.filter((owner) => owner === gid).length;
-    places -= Math.floor(share);
-    kept += Math.min(has, Math.floor(share));
-    if (has > Math.floor(share) && !Number.isInteger(share)) above++;
-  }
-  return owners.length - kept - Math.min(above, places);
 }
