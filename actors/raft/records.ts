@@ -103,7 +103,7 @@ function endOfRecord(log: LogCache, first: number, last: number): number {
   let end = first;
   log.forEach(first, last, (index, entry) => {
     bytes += entry.byteLength;
-    if (index === first || bytes <= RECORD_BYTES) end = index;
+    if (bytes <= RECORD_BYTES) end = index;
   });
   return end;
 }

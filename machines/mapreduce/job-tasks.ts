@@ -69,7 +69,7 @@ export function changeTask(
     next = { ...next, failure: describeFailure(after, splits) };
   }
   const isNewlyDone = after.value === 'done' && before.value !== 'done';
-  return isNewlyDone && kind === 'map' && hasOtherOutput(after) ? changeEpoch(next) : next;
+  return isNewlyDone && hasOtherOutput(after) ? changeEpoch(next) : next;
 }
 
 function replaceTask(

@@ -134,7 +134,7 @@ function outdated(
 /** The leader counts itself only now. */
 export function countOwnDisk(context: PipelineContext, { upTo }: Event<'persisted'>): Result {
   const durable = { ...context, durableIndex: upTo - 1 };
-  return context.followers.length === 0 ? [durable, []] : commitTo(durable, majorityIndex);
+  return commitTo(durable, majorityIndex);
 }
 
 /** Repeats all that is unacknowledged, and tells the commit index to followers that lag. */
@@ -163,7 +163,7 @@ function replicate(context: PipelineContext, { even = false } = {}): Result {
     effects.push({ type: 'replicate', to, epoch, cut, first: nextIndex, last, commitIndex });
     return [to, { matchIndex, nextIndex: Math.max(nextIndex, last + 1), cut }];
   });
-  return effects.length === 0 ? [context, effects] : [{ ...context, followers }, effects];
+  return [{ ...context, followers }, effects];
 }
 
 function commitTo(

@@ -54,6 +54,8 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S42: ['office handed on', 'Office goes to who has the whole log; nothing is proposed meanwhile.'],
   S43: ['ready voters', 'New voters have caught up; a joint configuration is left at once.'],
   S44: ['no vote forgotten', 'Who comes back without its disk, or with an older one, never votes.'],
+  S53: ['true ports', 'What enters and leaves a node is what its machine hears and decides.'],
+  S54: ['thrift', 'A node sets no needless timer, and lets go only of what it has.'],
   S45: ['lean quorum', 'Who answers first makes the quorum; the others are in reserve.'],
 
   // What clients and replicas of a store are promised.
@@ -109,6 +111,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   'pipeline.majority': ['majority', 'What is committed is on the disks of a majority.'],
   'pipeline.matching': ['matching', "A follower's log is the beginning of its leader's."],
   'pipeline.one-value': ['one value', 'An index is applied with one value, whoever applies it.'],
+  'pipeline.step': ['right steps', 'A replica takes, sends and commits all that it may, once.'],
   'pipeline.order': ['order', 'No entry is applied before those below it.'],
   'pipeline.acknowledged': ['acknowledged', 'What was acknowledged at an index is there.'],
 

@@ -144,6 +144,7 @@ export class PreparedRun {
         if (usual === undefined) throw new RangeError(`no setting '${name}' is declared`);
         return (settings?.[name] ?? usual) as T;
       },
+      isCalm: this.#options.isCalm === true,
       hasBug: (name) => {
         if (!Object.hasOwn(scenario.bugs, name)) {
           throw new RangeError(`no bug '${name}' is declared`);

@@ -14,6 +14,8 @@ import type { Histories } from './history.js';
 import type { Simulation } from './simulation.js';
 
 export interface World {
+  /** The run has no faults. */
+  readonly isCalm?: boolean;
   readonly sim: Simulation;
   /** How large the system is to be; at least 1. */
   readonly nodes: number;

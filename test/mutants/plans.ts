@@ -15,7 +15,6 @@ function drilled(names: readonly string[], clusters: readonly string[]): readonl
 /** The first that fits. A scenario that stands there twice runs twice as many seeds. */
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
   [/^machines\/raft\//, RAFT],
-  [/^actors\/raft\/paced-service/, RSM],
   [/^actors\/raft\//, RAFT],
   [/^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],

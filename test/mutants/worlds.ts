@@ -14,6 +14,7 @@ const BUILDERS = [
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^(kv|shards)\/(replica|judged-rsm|operations|old-steps|members|operator)\.ts$/,
   /^drills\//,
+  /^raft\/shell\/(judged-pace|replies)\.ts$/,
   /^redis\/(anything\.ts$|port\/)/,
 ];
 

@@ -109,8 +109,8 @@ test('raft: seed 6960, two snapshots are finished before the node hears of the f
   t.end();
 });
 
-test('raft: seed 67, no old snapshot is kept for a follower that is gone (L12)', (t) => {
-  const options = { scenario: 'raft', seed: 67, durationMicros: 2_000_000 };
+test('raft: seed 16, no old snapshot is kept for a follower that is gone (L12)', (t) => {
+  const options = { scenario: 'raft', seed: 16, durationMicros: 2_000_000 };
   t.same(simulate(options).violations, []);
   const bug = 'F18-snapshot-kept-for-the-dead';
   t.match(simulate({ ...options, bug }).violations, [{ invariant: 'raft.L12' }]);

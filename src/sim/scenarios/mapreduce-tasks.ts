@@ -50,6 +50,7 @@ interface Draws {
 }
 
 const STEPS = 4;
+const COUNTS = ['pairs', 'bytes', 'records'] as const;
 
 /** Long enough for a worker to report, and to be given the next task. */
 const LATE_MICROS_MAX = 20_000;
@@ -207,7 +208,10 @@ class Run {
   }
 
   #at(step: number): Progress {
-    return { bytes: Math.trunc((this.#bytes() * step) / STEPS), records: step, pairs: step };
+    const all = { bytes: Math.trunc((this.#bytes() * step) / STEPS), records: step, pairs: step };
+    // In some later attempts only one count grows: within a long record, say.
+    const only = COUNTS[this.#attempt.attempt - 2];
+    return only === undefined ? all : { bytes: 0, records: 0, pairs: 0, [only]: all[only] };
   }
 
   #map(attempt: MapAttempt): Outcome {

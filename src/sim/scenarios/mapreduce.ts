@@ -24,6 +24,7 @@ import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../s
 import type { Endpoint } from '../simulation.js';
 import { drawJob, type SimJob } from './mapreduce-app.js';
 import { SimFiles } from './mapreduce-files.js';
+import { startOutages } from './mapreduce-outages.js';
 import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { judgeCoordinator, workerObserver } from './mapreduce-steps/observers.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
@@ -135,6 +136,7 @@ class MapReduceRun {
       sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
     }
     const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
+    const endOutages = startOutages(this.#world, COORDINATOR, workers);
     for (const name of workers) this.#spawnWorker(name);
     sim.invariant('mapreduce.early-exit', () => this.#checkExits());
     this.#drawWhim();
@@ -158,7 +160,10 @@ class MapReduceRun {
           classes: FAULT_CLASSES.filter((it) => it !== 'clock'),
         }),
       },
-      heal: (lost) => this.#heal(lost),
+      heal: (lost) => {
+        endOutages();
+        this.#heal(lost);
+      },
       livenessMicros: 900 * SECOND,
       isDone: () => this.#isDone(),
       describe: () => this.#describe(),

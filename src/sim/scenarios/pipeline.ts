@@ -3,6 +3,8 @@
  * restarts from its disk at any instant. What a client was told stands at its index for ever. The
  * leader is fixed, so that things get done only while it lives: it is never lost for good.
  */
+
+import type { Observation } from '../../../actors/actor.js';
 import { LogCache } from '../../../actors/log-cache.js';
 import type { ReplicaInput, ReplicaPorts, Waiter } from '../../../actors/pipeline/replica-actor.js';
 import type { Address, Micros } from '../../../actors/ports.js';
@@ -10,6 +12,7 @@ import type { PipelineContext } from '../../../machines/pipeline/messages.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import { ProposingClient } from './pipeline-client.js';
 import { DurableLog, textOf } from './pipeline-logs.js';
+import { checkPipelineStep } from './pipeline-steps.js';
 import { BUGS, definitionWith } from './pipeline-zoo.js';
 
 const SECOND: Micros = 1_000_000;
@@ -65,7 +68,11 @@ class PipelineRun {
         replicas: this.#replicas,
         heartbeatMicros: HEARTBEAT_MICROS,
       };
-      sim.spawn(id, { definition, ports: () => this.#ports(id) }, { input });
+      const observe = (step: Observation): void => {
+        const wrong = checkPipelineStep(step);
+        if (wrong !== undefined) sim.violate('pipeline.step', `${id} ${wrong}`);
+      };
+      sim.spawn(id, { definition, ports: () => this.#ports(id) }, { input, observe });
     }
     sim.invariant('pipeline.majority', () => this.#checkDisks());
     sim.invariant('pipeline.matching', () => this.#checkLogs());

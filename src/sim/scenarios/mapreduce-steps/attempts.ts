@@ -30,7 +30,11 @@ export function checkAttempts(step: JobStep): string | undefined {
 }
 
 /** Whether the first attempt at a task is overdue, or so slow that another would be done sooner. */
-function needsSecond(job: JobContext, { kind, index, live }: TaskContext, now: number): boolean {
+export function needsSecond(
+  job: JobContext,
+  { kind, index, live }: TaskContext,
+  now: number,
+): boolean {
   const { progressAt, startedAt, progress } = live[0] as LiveAttempt;
   const { taskTimeoutMicros } = job.spec;
   if (now - progressAt >= taskTimeoutMicros) return true;
@@ -146,10 +150,14 @@ function checkProgress({ event, was, is }: JobStep): string | undefined {
   // While its thread starts, and once it has, it cannot have done anything.
   const isStart = call.progress.isStarting === true || before.progress.isStarting === true;
   const isFurther = isStart
-    ? before.progress.records === 0
+    ? counts.every((it) => before.progress[it] === 0)
     : counts.some((it) => call.progress[it] > before.progress[it]);
   const known = isFurther ? call.progress : before.progress;
+  // With the same counts only the record in hand may have gone on.
+  const isSame = counts.every((it) => call.progress[it] === known[it]);
+  const record = known.record ?? (isSame ? call.progress.record : undefined);
   const isRight =
+    after.progress.record?.offset === record?.offset &&
     after.heardAt === now &&
     after.progressAt === (isFurther ? now : before.progressAt) &&
     counts.every((it) => after.progress[it] === known[it]);

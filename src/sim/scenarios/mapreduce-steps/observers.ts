@@ -5,6 +5,8 @@ import type { Simulation } from '../../simulation.js';
 import { checkEvent, checkWorker, type MrWorkerSnapshot } from '../mapreduce-checks.js';
 import { checkAttempts } from './attempts.js';
 import { checkCalls } from './calls.js';
+import { checkChoices } from './choices.js';
+import { checkNotes } from './notes.js';
 import type { JobStep } from './step.js';
 import { WorkerJudge } from './worker.js';
 
@@ -16,7 +18,8 @@ export function judgeCoordinator(sim: Simulation, observation: Observation): voi
   const wrong = checkEvent(before, event, after);
   if (wrong !== undefined) sim.violate('mapreduce.coordinator', wrong);
   const step = { event, effects, was: before.context, is: after.context } as JobStep;
-  report(sim, checkCalls(step) ?? checkAttempts(step), 'coordinator');
+  const found = checkCalls(step) ?? checkAttempts(step) ?? checkChoices(step) ?? checkNotes(step);
+  report(sim, found, 'coordinator');
 }
 
 export function workerObserver(sim: Simulation, name: string): (it: Observation) => void {

@@ -20,6 +20,7 @@ import { hashBytes } from './state-hash.js';
 const MILLI = 1000;
 const TIMEOUT_MICROS = 500 * MILLI;
 const ADMIN_MICROS = 1500 * MILLI;
+const BULK = { count: 140, bytes: 20_000, last: [...Array(12).fill(300_000), 1_100_000, 100] };
 
 export interface LoadPlan {
   /** Mean time between two operations of a client; 0: there are no clients. */
@@ -31,6 +32,8 @@ export interface LoadPlan {
   readonly commandBytes: number;
   /** Now and then up to so many proposals come at once; by default none do. */
   readonly burstMax?: number;
+  /** Each client proposes many large commands, then a few huge ones at once, and no more. */
+  readonly hasBulk?: boolean;
   /** Mean time between two requests of the operator. */
   readonly adminMicros?: number;
   /** The operator asks for what cannot be, too, and for what nobody changes. */
@@ -90,6 +93,7 @@ export class RaftClient {
       if (this.#isOver) return;
       const isRead = random.below(100) < this.#plan.readsPercent;
       if (isRead) this.read();
+      else if (this.#plan.hasBulk === true) this.#proposeBulk();
       else this.#proposeSome();
       this.#next();
     });
@@ -107,10 +111,22 @@ export class RaftClient {
     }
   }
 
+  #proposeBulk(): void {
+    if (this.#leader === undefined) this.propose();
+    else if (this.#admitted.length < BULK.count) this.propose(BULK.bytes);
+    else {
+      // Held up, so that they come in one turn.
+      const { sim } = this.#world;
+      const leader = this.#leader;
+      sim.pause(leader);
+      sim.after(10 * MILLI, () => sim.resume(leader));
+      for (const bytes of BULK.last) this.propose(bytes);
+      this.stop();
+    }
+  }
+
   /** One proposal at the node that is taken for the leader. */
-  propose(): void {
-    const { random } = this.#world;
-    const size = 8 + random.below(this.#plan.commandBytes + 1);
+  propose(size = 8 + this.#world.random.below(this.#plan.commandBytes + 1)): void {
     const payload = new Uint8Array(size);
     const id = (this.#correlation + 1) * 16 + this.name.charCodeAt(this.name.length - 1) - 48;
     new DataView(payload.buffer).setFloat64(0, id);
@@ -210,11 +226,16 @@ export class RaftOperator {
     const { sim, random } = this.#world;
     sim.after(1 + random.exponential(this.#plan.adminMicros ?? ADMIN_MICROS), () => {
       if (this.#isOver) return;
-      const request = this.#draw();
-      if (request !== undefined) this.#ask(request);
+      this.act();
       if (this.#plan.asksNonsense === true) this.#ask(random.pick(NONSENSE));
       this.#next();
     });
+  }
+
+  /** One request, now. */
+  act(): void {
+    const request = this.#draw();
+    if (request !== undefined) this.#ask(request);
   }
 
   #draw(): AdminRequest | undefined {

@@ -374,9 +374,13 @@ export class RaftOracle implements DurableWatcher {
     // After most events of a system with several groups.
     if (this.#touched.length + this.#dropped.length === 0 && this.#wrong === undefined) return;
     while (this.#touched.length > 0) {
-      const { name, applied } = this.#touched.pop() as Watched;
+      const { name, applied, service } = this.#touched.pop() as Watched;
       const context = this.contextOf(name);
-      if (context === undefined || context.commitIndex === applied) continue;
+      if (context === undefined) continue;
+      if (service && service.ledTerm !== (context.leader === null ? 0 : context.currentTerm)) {
+        this.fail('S53', `the service of ${name} is not told of its office`);
+      }
+      if (context.commitIndex === applied) continue;
       this.fail('S10', `${name} has committed ${context.commitIndex} and applied ${applied}`);
     }
     if (this.#dropped.length > 0) for (const judge of this.#dropped.splice(0)) judge();

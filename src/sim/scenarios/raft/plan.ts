@@ -30,6 +30,8 @@ export interface RaftPlan {
   readonly losesMembers?: boolean;
   /** Old messages come again when much has happened since. */
   readonly repeatsOld?: boolean;
+  /** See `noise.ts`. */
+  readonly isNoisy?: boolean;
   /** One direction of a link is cut for good, if the members can do without it. */
   readonly isSevered?: boolean;
 }

@@ -11,6 +11,7 @@ import { zooOf } from '../zoo.js';
 import { Ambushes, type Step } from './ambushes.js';
 import { RaftClient, RaftOperator } from './clients.js';
 import { drawLosses, type Losses } from './losses.js';
+import { Noise } from './noise.js';
 import { OldMail } from './old-mail.js';
 import { RaftOracle } from './oracle.js';
 import { drawPlan, NODES_MAX, type RaftPlan } from './plan.js';
@@ -19,13 +20,14 @@ import { RARE_STATES } from './rare-states.js';
 import { Recovery } from './recovery.js';
 import { slowSomeDisks, withReserve } from './reserve.js';
 import { oracleService, wholeStateIn } from './service.js';
+import { judgedNode } from './shell/judged-node.js';
 import { RaftVisitor } from './visitor.js';
 import { withWorld } from './worlds.js';
 import { RAFT_ZOO, raftDefinition } from './zoo/zoo.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
-  const plan = withWorld(drawn, world.sim);
+  const plan = withWorld(drawn, world);
   const under = RAFT_ZOO[bugOf(world) ?? '']?.under;
   return under === undefined ? plan : { ...plan, options: { ...plan.options, ...under } };
 });
@@ -58,6 +60,7 @@ class RaftRun {
   readonly #operator: RaftOperator | undefined;
   readonly #plot: PlotRun | undefined;
   readonly #oldMail: OldMail | undefined;
+  readonly #noise: Noise | undefined;
   readonly #losses: Losses;
   #recovery: Recovery | undefined;
   #visitor: RaftVisitor | undefined;
@@ -85,6 +88,8 @@ class RaftRun {
     });
     if (plan.plot !== undefined) this.#plot = new PlotRun(sim, plan.plot, this.#ambushes.tools);
     if (plan.repeatsOld === true) this.#oldMail = new OldMail(sim, this.#names);
+    if (plan.isNoisy === true)
+      this.#noise = new Noise(sim, this.#names, () => this.#operator?.act());
     const bug = bugOf(world);
     for (const name of this.#names) {
       this.#spawn(name, members.includes(name) ? configuration : NO_MEMBERS, bug);
@@ -133,7 +138,7 @@ class RaftRun {
     const { definition, files } = raftDefinition(bug);
     sim.spawn(
       name,
-      { definition },
+      { definition: judgedNode(definition, this.#oracle, name) },
       {
         input: { options, configuration },
         ports: oracleService(this.#oracle, service),
@@ -148,6 +153,7 @@ class RaftRun {
     this.#ambushes.look(step);
     this.#plot?.look(step);
     this.#oldMail?.look(step);
+    this.#noise?.look(step);
   }
 
   #leads(name: string): boolean {
@@ -159,6 +165,7 @@ class RaftRun {
     this.#ambushes.stop();
     this.#plot?.stop();
     this.#oldMail?.stop();
+    this.#noise?.stop();
     this.#operator?.stop();
     for (const client of this.#clients) client.stop();
     const { severed } = this.#losses;

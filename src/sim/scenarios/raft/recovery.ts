@@ -272,6 +272,7 @@ export class Recovery {
     const isBusy = unsynced.length > 0 || incoming !== null || sim.actor(id).heldCount > 0;
     // The latest snapshot is one.
     if (sim.disk(id).openSnapshotFiles > 1) return true;
+    if (this.#parts.oracle.of(id).service?.files.hasLeftovers === true) return true;
     return isBusy || reads > 0 || isLong;
   }
 }

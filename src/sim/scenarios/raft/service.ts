@@ -4,14 +4,17 @@
  */
 import { decode, encode } from '../../../../actors/codec/positional.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
-import { type RaftService, raftPorts } from '../../../../actors/raft/raft-actor.js';
-import type { SimPorts } from '../../sim-ports.js';
+import type { RaftService } from '../../../../actors/raft/raft-actor.js';
+import { SnapshotStore, type StoredSnapshot } from '../../../../actors/raft/snapshot-store.js';
+import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { smallLog } from '../small-log.js';
 import type { RaftOracle } from './oracle.js';
+import { JudgedFiles } from './shell/judged-files.js';
+import { JudgedPace } from './shell/judged-pace.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 
 /** Small, so that the large ones of a run are files of several blocks, and cost little. */
-const RECORD_BYTES_MAX = 5000;
+export const RECORD_BYTES_MAX = 5000;
 const BLOCK_BYTES = 6 * 1024;
 const SLICE_BYTES = 4000;
 const PIECE_BYTES = 25_000;
@@ -29,6 +32,8 @@ export interface ServicePlan {
   readonly pieceBytes?: number;
   /** Each node waits for some entries more, its own number of them. */
   readonly isUneven?: boolean;
+  /** It gets what is committed in slices, as on threads. */
+  readonly isPaced?: boolean;
 }
 
 /** When that node takes a snapshot. */
@@ -60,67 +65,114 @@ export function wholeStateIn(bytes: Uint8Array): number {
 }
 
 export function oracleService(oracle: RaftOracle, plan: ServicePlan): SimPorts {
-  const filler = new Uint8Array(plan.snapshotBytes);
   const { pieceBytes = PIECE_BYTES } = plan;
-  return ({ name, incarnation, complete, openSnapshots, archive, after }) => {
-    const files = openSnapshots(BLOCK_BYTES);
-    const ports = raftPorts(
-      {
-        apply: (index, term, command) => service.apply(index, term, command),
-        restore: (index, term, bytes) => service.restore(index, term, bytes),
-      },
-      { files, recordBytesMax: RECORD_BYTES_MAX, pieceBytes },
-      smallLog(archive),
-    );
-    const author = nameBytes(name);
-    const every = snapshotEvery(plan, name);
-    let state = 0;
-    let appliedAt = 0;
-    let snapshotAt = 0;
-    let isTaking = false;
-    const finish = (index: number, bytes: SnapshotTaken['bytes']): void => {
-      isTaking = false;
-      complete('service', { type: 'snapshotTaken', index, bytes });
-    };
-    /** A large state goes to disk over a while, as it does on threads. */
-    const take = (): void => {
-      const isDue = every > 0 && appliedAt - snapshotAt >= every;
-      if (!isDue || isTaking) return;
-      const index = appliedAt;
-      snapshotAt = index;
-      const mark = foldEntry(state, incarnation, author) & 0xff;
-      const bytes = encode([state, mark, filler.fill(mark)]);
-      const writer = bytes.byteLength > RECORD_BYTES_MAX ? ports.snapshots.begin() : undefined;
-      if (writer === undefined) {
-        finish(index, bytes);
-        return;
-      }
-      isTaking = true;
-      const slice = (at: number): void => {
-        const end = at + SLICE_BYTES;
-        writer.append(bytes.subarray(at, end));
-        if (end < bytes.byteLength) after(SLICE_MICROS, () => slice(end));
-        else {
-          finish(index, writer.finish());
-          take();
-        }
-      };
-      after(SLICE_MICROS, () => slice(0));
-    };
+  return (context) => {
+    const { name, incarnation } = context;
+    const report = (detail: string) => oracle.fail('S53', `${detail} (${name})`);
+    const files = new JudgedFiles(context.openSnapshots(BLOCK_BYTES), report);
+    const log = smallLog(context.archive);
+    const snapshots = new SnapshotStore({ files, recordBytesMax: RECORD_BYTES_MAX, pieceBytes });
+    const own = new HashService({ oracle, plan, context, snapshots }, files);
+    oracle.of(name).service = own;
+    const pace =
+      plan.isPaced === true ? new JudgedPace({ service: own, log, context, report }) : undefined;
+    const next = pace ?? own;
+    // The oracle hears of everything as the node hands it over.
     const service: RaftService = {
       apply: (index, term, command) => {
-        state = foldEntry(state, index, command);
-        appliedAt = index;
         oracle.applied(name, incarnation, { index, term, command });
-        take();
+        next.apply(index, term, command);
       },
-      restore: (index, _term, bytes) => {
-        state = wholeStateIn(bytes);
-        appliedAt = index;
-        snapshotAt = index;
-        oracle.restored(name, incarnation, index, state);
+      restore: (index, term, bytes) => {
+        oracle.restored(name, incarnation, index, wholeStateIn(bytes));
+        if (pace === undefined) own.restore(index, term, bytes);
+        else pace.restoreFrom(index, term, (snapshots.latest as StoredSnapshot).source);
       },
+      elected: (term) => next.elected(term),
+      resigned: () => next.resigned(),
     };
-    return ports;
+    return { log, snapshots, service };
   };
+}
+
+interface Parts {
+  readonly oracle: RaftOracle;
+  readonly plan: ServicePlan;
+  readonly context: SimPortContext;
+  readonly snapshots: SnapshotStore;
+}
+
+class HashService implements RaftService {
+  readonly files: JudgedFiles;
+  ledTerm = 0;
+  readonly #parts: Parts;
+  readonly #every: number;
+  #state = 0;
+  #appliedAt = 0;
+  #snapshotAt = 0;
+  #isTaking = false;
+
+  constructor(parts: Parts, files: JudgedFiles) {
+    this.files = files;
+    this.#parts = parts;
+    this.#every = snapshotEvery(parts.plan, parts.context.name);
+  }
+
+  apply(index: number, term: number, command: Uint8Array | null): void {
+    this.#reach(index, term, foldEntry(this.#state, index, command));
+    this.#take();
+  }
+
+  restore(index: number, term: number, bytes: Uint8Array): void {
+    this.#reach(index, term, wholeStateIn(bytes));
+    this.#snapshotAt = index;
+  }
+
+  elected(term: number): void {
+    this.ledTerm = term;
+  }
+
+  resigned(): void {
+    this.ledTerm = 0;
+  }
+
+  #reach(index: number, term: number, state: number): void {
+    const { oracle, context } = this.#parts;
+    this.#state = state;
+    this.#appliedAt = index;
+    const known = oracle.ledgerAt(index);
+    if (known?.term === term && known.state === state) return;
+    oracle.fail('S53', `the service of ${context.name} gets something else at ${index}`);
+  }
+
+  /** A large state goes to disk over a while, as it does on threads. */
+  #take(): void {
+    const index = this.#appliedAt;
+    if (this.#every === 0 || index - this.#snapshotAt < this.#every || this.#isTaking) return;
+    const { plan, context, snapshots } = this.#parts;
+    this.#snapshotAt = index;
+    const mark = foldEntry(this.#state, context.incarnation, nameBytes(context.name)) & 0xff;
+    const bytes = encode([this.#state, mark, new Uint8Array(plan.snapshotBytes).fill(mark)]);
+    const writer = bytes.byteLength > RECORD_BYTES_MAX ? snapshots.begin() : undefined;
+    if (writer === undefined) {
+      this.#finish(index, bytes);
+      return;
+    }
+    this.#isTaking = true;
+    const slice = (at: number): void => {
+      const end = at + SLICE_BYTES;
+      writer.append(bytes.subarray(at, end));
+      if (end < bytes.byteLength) context.after(SLICE_MICROS, () => slice(end));
+      else {
+        this.#finish(index, writer.finish());
+        this.#take();
+      }
+    };
+    context.after(SLICE_MICROS, () => slice(0));
+  }
+
+  #finish(index: number, bytes: SnapshotTaken['bytes']): void {
+    this.#isTaking = false;
+    this.#parts.context.complete('service', { type: 'snapshotTaken', index, bytes });
+  }
 }

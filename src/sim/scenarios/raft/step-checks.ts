@@ -5,6 +5,7 @@ import type { RaftContext } from '../../../../machines/raft/state.js';
 import type { Step } from './ambushes.js';
 import type { DurableView } from './durable-view.js';
 import type { RaftOracle } from './oracle.js';
+import { lastTermOf } from './steps/step.js';
 
 /** What is wrong, with the invariant's number, or undefined. */
 export function checkStep({ before, after }: Step, view: DurableView): string | undefined {
@@ -17,10 +18,17 @@ export function checkStep({ before, after }: Step, view: DurableView): string | 
   return before === undefined ? checkBoot(context, view) : checkDelta(before, after);
 }
 
-/** A life begins with all that the one before has on disk: it may have been acknowledged (S13). */
-function checkBoot({ log }: RaftContext, view: DurableView): string | undefined {
+/** A life begins with just what its disk has: it may have been acknowledged (S13). */
+function checkBoot(
+  { log, currentTerm, votedFor }: RaftContext,
+  view: DurableView,
+): string | undefined {
   const { lastIndex } = log;
-  if (lastIndex >= view.lastIndex && log.snapshot.index >= view.snapshotIndex) return undefined;
+  if (currentTerm === view.currentTerm && votedFor !== view.votedFor) {
+    return `S8: it begins with a vote for ${votedFor}, its disk has one for ${view.votedFor}`;
+  }
+  const isSameEnd = lastIndex === view.lastIndex && lastTermOf(log) === view.lastTerm;
+  if (isSameEnd && log.snapshot.index === view.snapshotIndex) return undefined;
   const own = `${log.snapshot.index} … ${lastIndex}`;
   return `S13: it begins with ${own}, its disk has ${view.snapshotIndex} … ${view.lastIndex}`;
 }

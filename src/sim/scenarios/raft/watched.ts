@@ -23,6 +23,8 @@ export interface Watched {
   /** After and before the latest step of its latest life. */
   snapshot: RaftSnapshot | undefined;
   before: RaftSnapshot | undefined;
+  /** What its service knows, where that tells: the term that the node leads, 0 for none. */
+  service?: { readonly ledTerm: number; readonly files: { readonly hasLeftovers: boolean } };
   applied: number;
   state: number;
 }

@@ -2,8 +2,7 @@
  * Which world a seed lives in, beside what its plan draws: whether it has a plot, whether old
  * messages come again, and whether one direction of a link is cut for good.
  */
-import type { FaultClass } from '../../scenario.js';
-import type { Simulation } from '../../simulation.js';
+import type { FaultClass, World } from '../../scenario.js';
 import type { RaftPlan } from './plan.js';
 import { PLOTS, type PlotName } from './plots.js';
 
@@ -26,6 +25,19 @@ function withSnapshots({ service, options, ...plan }: RaftPlan): RaftPlan {
 /** Nobody deposes a leader that works. */
 function withLoyalty({ options, ...plan }: RaftPlan): RaftPlan {
   return { ...plan, options: { ...options, preVote: true, checkQuorum: true } };
+}
+
+/** Megabytes in a command, a turn and the log: the bounds of records, events and marks are met. */
+function withBulk({ load, options, service, ...plan }: RaftPlan): RaftPlan {
+  const rewrittenBytesMax = options.rewrittenBytesMax === 0 ? 0 : MUCH_BYTES;
+  return {
+    ...plan,
+    options: { ...options, uncommittedBytesMax: MUCH_BYTES, rewrittenBytesMax },
+    service: { ...service, snapshotEvery: 290, isPaced: true },
+    load: { ...load, paceMicros: 5 * MILLI, readsPercent: 0, burstMax: 1, hasBulk: true },
+    classes: ['timers'],
+    ambushes: [],
+  };
 }
 
 /** The settings without which a plot could not happen. */
@@ -81,7 +93,7 @@ export function withPlot(plan: RaftPlan, plot: PlotName): RaftPlan {
  * Drawn from a stream of its own, so that nothing else moves that a seed draws. The stream's name
  * is one that gives nothing to the seeds that tests know by the bugs that they found.
  */
-export function withWorld(given: RaftPlan, sim: Simulation): RaftPlan {
+export function withWorld(given: RaftPlan, { sim, nodes }: World): RaftPlan {
   const random = sim.stream('plan.extra.58');
   if (random.chance(1, 4)) return given;
   const { load, options, service, ...rest } = given;
@@ -99,15 +111,20 @@ export function withWorld(given: RaftPlan, sim: Simulation): RaftPlan {
   const pieceBytes = isLarge ? 10_000 : random.pick([50, MUCH_BYTES] as const);
   // A plot takes its time, and most seeds leave it that.
   const classes = hasPlot && random.chance(3, 4) ? FAULTS_BESIDE : undefined;
+  const isNoisy = random.chance(1, 2);
+  const isPaced = random.chance(1, 2);
   const plan = {
     ...rest,
     ...(classes && { classes }),
     load: { ...load, burstMax, asksNonsense },
     options: { ...options, uncommittedBytesMax },
-    service: { ...service, pieceBytes, isUneven },
+    service: { ...service, pieceBytes, isUneven, isPaced },
     losesMembers,
     repeatsOld,
     isSevered,
+    isNoisy,
   };
+  // Each node more has all these bytes to hash.
+  if (nodes === 1 && random.chance(1, 6)) return withBulk(plan);
   return hasPlot ? withPlot(plan, plot) : plan;
 }

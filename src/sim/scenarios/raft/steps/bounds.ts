@@ -2,10 +2,7 @@
  * S26: what a node keeps to know its bounds is true, and a leader refuses work when a bound is
  * reached, and only then.
  */
-import { bytesOf, type JudgedStep } from './step.js';
-
-/** Two estimates of the same bytes differ by their rounding. */
-const ROUNDING_BYTES = 2;
+import { bytesOf, type JudgedStep, ROUNDING_BYTES } from './step.js';
 
 export function checkBusy({ event, was, effects }: JudgedStep): string | undefined {
   const { leader, log, commitIndex, options } = was;

@@ -96,6 +96,7 @@ export function checkCount(step: JudgedStep): string | undefined {
     return is.votes.length === votes.size ? undefined : `S33: of [${[...votes]}], [${is.votes}]`;
   }
   if (role !== 'candidate' || event.type !== 'persisted') return undefined;
+  if (is.termToken !== null && is.votes.includes(is.id)) return 'S33: its vote counts unwritten';
   const isNoted = is.termToken !== null || is.votes.includes(is.id);
   return isNoted ? undefined : 'S33: its vote for itself is on disk, and does not count';
 }
@@ -139,6 +140,9 @@ export function checkCampaign(step: JudgedStep, memory: Memory): string | undefi
   if (event.type === 'electionTimer' && waited < electionMinMicros) {
     return `S32: it campaigns again after ${waited} µs`;
   }
+  const isEarly =
+    was.electionMicros === null || now < was.electionDeadline || was.termToken !== null;
+  if (event.type === 'electionTimer' && isEarly) return 'S32: it campaigns before its time';
   const isAsking = was.options.preVote && event.type === 'electionTimer';
   if (isAsking && role !== 'preCandidate' && !isAgreed(configurationOf(was), isSelf)) {
     return 'S32: it campaigns without having asked for pre-votes';
@@ -156,6 +160,8 @@ function checkPatience({ event, now, was, wasRole, is }: JudgedStep, memory: Mem
     if (is.electionMicros !== stretched) {
       return `S32: a time-out of ${is.electionMicros} µs, ${stretched} were drawn`;
     }
+    const rest = is.electionDeadline - was.electionDeadline;
+    if (rest !== stretched - shortestSilence(was, now)) return `S32: it waits ${rest} µs more`;
   }
   if (was.termToken !== null || !mayStand(was)) {
     memory.patientSince = now;
@@ -174,6 +180,10 @@ function checkQuestions(
   isTransfer: boolean,
 ): string | undefined {
   memory.waitsFrom(now);
+  // Its own vote counts when that is on the disk; a pre-vote needs none.
+  if (`${is.votes}` !== (role === 'candidate' ? '' : is.id) || is.leaderId !== null) {
+    return `S33: it begins to ask with the votes [${is.votes}], and follows ${is.leaderId}`;
+  }
   const type = role === 'candidate' ? 'requestVote' : 'preVote';
   const { voters, outgoing } = configurationOf(was);
   for (const id of new Set([...voters, ...outgoing])) {

@@ -145,8 +145,14 @@ export function checkInstall(step: JudgedStep, event: Install, memory: Memory): 
 }
 
 /** Entries behind the snapshot stay if the log agrees with it, and go if not (thesis §5.3). */
-function checkRest({ was, is }: JudgedStep, { lastIndex, lastTerm }: Install): string | undefined {
+function checkRest(
+  { was, is, effects }: JudgedStep,
+  { lastIndex, lastTerm }: Install,
+): string | undefined {
   const stays = termOf(was.log, lastIndex) === lastTerm;
+  if (effects.some((it) => it.type === 'persistSnapshot' && it.isReset === stays)) {
+    return `S41: its disk is to ${stays ? 'keep' : 'drop'} what is behind ${lastIndex}`;
+  }
   const end = stays ? was.log.lastIndex : lastIndex;
   if (is.log.lastIndex === end) return undefined;
   return `S41: behind the snapshot at ${lastIndex} the log ends at ${is.log.lastIndex}, not ${end}`;

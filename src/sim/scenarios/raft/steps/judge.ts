@@ -26,12 +26,15 @@ import {
 import { Outbox } from './outbox.js';
 import { checkPieces } from './pieces.js';
 import { checkLease, checkOwed, checkReads } from './reading.js';
-import { checkRace, checkReserve } from './reserve.js';
+import { checkDeadline, checkRequest, checkStatus } from './requests.js';
+import { checkRace, checkReserve, checkStart } from './reserve.js';
 import { checkBeat, checkKept, checkReplicate, checkWaiting } from './sending.js';
+import { checkGrowth, checkTail } from './sizes.js';
 import { configurationOf, type JudgedStep } from './step.js';
 import { checkTerms } from './terms.js';
-import { checkFirstTimer, checkPatience, checkTimers } from './timers.js';
-import { checkDurable, checkForgotten, checkWrites } from './writing.js';
+import { checkNeeded, checkSteady } from './thrift.js';
+import { checkBoot, checkFirstTimer, checkPatience, checkTimers } from './timers.js';
+import { checkDurable, checkForgotten, checkTaken, checkWrites } from './writing.js';
 
 export class StepJudge {
   readonly #view: DurableView;
@@ -54,7 +57,7 @@ export class StepJudge {
       this.#memory = new Memory(is, now, isAwaited);
       this.#outbox = new Outbox();
       for (const it of effects) this.#memory.perform(it as RaftEffect, now);
-      return isAwaited ? undefined : checkFirstTimer(is, now);
+      return checkBoot(is, now, this.#memory) ?? (isAwaited ? undefined : checkFirstTimer(is, now));
     }
     const was = (before as RaftSnapshot).context;
     const step: JudgedStep = {
@@ -71,7 +74,10 @@ export class StepJudge {
     const wrong =
       checkTerms(step) ?? checkEvent(step, memory) ?? checkRegions(step, after as RaftSnapshot);
     if (wrong !== undefined) return wrong;
+    // What does harm is told first.
+    let waste = checkSteady(step, before as RaftSnapshot, after as RaftSnapshot);
     for (const it of step.effects) {
+      waste ??= checkNeeded(step, it, memory) ?? checkSizes(step, it);
       memory.perform(it, now);
       this.#outbox.expect(it);
       const wrongEffect = checkEffect(step, it, memory);
@@ -84,7 +90,7 @@ export class StepJudge {
     }
     const wrongEnd = checkAfter(step, memory);
     memory.lead(step);
-    return wrongEnd;
+    return wrongEnd ?? waste;
   }
 
   /** Whether that follower is offered that snapshot because it has long been silent. */
@@ -145,8 +151,17 @@ function checkEvent(step: JudgedStep, memory: Memory): string | undefined {
         checkOffice(step, memory) ??
         checkBeat(step) ??
         checkKept(step, memory) ??
-        checkAwaited(step)
+        checkAwaited(step) ??
+        checkDeadline(step) ??
+        checkStart(step)
       );
+    case 'transferRequested':
+    case 'changeRequested':
+      return checkRequest(step, event);
+    case 'statusRequested':
+      return checkStatus(step);
+    case 'snapshotTaken':
+      return checkTaken(step, event.index);
     case 'propose':
     case 'readsRequested':
       return checkBusy(step);
@@ -175,6 +190,11 @@ function checkEffect(step: JudgedStep, effect: RaftEffect, memory: Memory): stri
     default:
       return undefined;
   }
+}
+
+function checkSizes(step: JudgedStep, effect: RaftEffect): string | undefined {
+  if (effect.type === 'persistEntries') return checkGrowth(step, effect);
+  return effect.type === 'persistSnapshot' ? checkTail(step, effect) : undefined;
 }
 
 /** What must hold of any step. */

@@ -62,7 +62,26 @@ export function checkAnswered(
   if (after.heardAt !== now || after.round !== Math.max(before.round, event.round)) {
     return `S34: ${event.from} answered round ${event.round}, and ${after.round} was noted`;
   }
+  if (before.mode === 'snapshot') return checkCaughtUp(was, event, before, after);
   return event.type === 'appendResult' ? checkNext(was, event, before, after) : undefined;
+}
+
+/** A snapshot is sent until the follower can go on with the log, from just behind what it has. */
+function checkCaughtUp(
+  { log }: RaftContext,
+  event: EventOf<'appendResult'> | EventOf<'snapshotResult'>,
+  { transfer }: Progress,
+  { mode, matchIndex, nextIndex, transfer: next }: Progress,
+): string | undefined {
+  const fits = matchIndex + 1 >= log.firstIndex;
+  const isOver =
+    event.type === 'appendResult'
+      ? event.isSuccess && fits
+      : event.isDone && matchIndex >= (transfer?.lastIndex ?? 0);
+  const isRight = isOver
+    ? nextIndex === matchIndex + 1 && mode === (fits ? 'probe' : 'snapshot')
+    : next?.lastIndex === transfer?.lastIndex;
+  return isRight ? undefined : `S41: ${event.from} has ${matchIndex}: ${mode} from ${nextIndex}`;
 }
 
 function toldBy(event: EventOf<'appendResult'> | EventOf<'snapshotResult'>): number {
@@ -77,7 +96,6 @@ function checkNext(
   before: Progress,
   after: Progress,
 ): string | undefined {
-  if (before.mode === 'snapshot') return undefined;
   const { from, isSuccess, rejectedIndex, conflictIndex, conflictTerm } = event;
   if (isSuccess) {
     if (after.nextIndex < before.nextIndex) return `S40: ${from} agrees, and is sent less`;

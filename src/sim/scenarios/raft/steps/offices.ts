@@ -61,12 +61,15 @@ export function checkTransfer({ event, now, was, is, effects }: JudgedStep): str
 
 /** Each request has one answer, and a good one only when it has come true. */
 export function checkOutcome(
-  { was, is }: JudgedStep,
+  { event, was, is }: JudgedStep,
   { waiter, outcome }: EffectOf<'answerAdmin'>,
   memory: Memory,
 ): string | undefined {
   if (!memory.requests.delete(waiter)) return 'S43: an operator is answered twice';
-  const change = was.leader?.change;
+  if (event.type === 'transferRequested' && outcome.ok && event.target !== is.id) {
+    return `S42: done, it says, and ${event.target} does not lead`;
+  }
+  const change = event.type === 'changeRequested' ? event : was.leader?.change;
   if (!outcome.ok || change == null || change.waiter !== waiter) return undefined;
   const { voters, learners, outgoing } = configurationOf(is);
   const isTrue =
@@ -107,7 +110,7 @@ export function checkRefused(
   { term, leader, error }: EffectOf<'refuse'>,
 ): string | undefined {
   const isLeader = was.leader !== null && is.leader !== null;
-  const isKnown = leader === is.leaderId || leader === null;
+  const isKnown = leader === (was.leader !== null && !isLeader ? null : is.leaderId);
   if ((term === is.currentTerm || term === was.currentTerm) && isKnown) {
     return isLeader === (error === 'busy') ? undefined : `S42: a leader's refusal: ${error}`;
   }

@@ -60,6 +60,16 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
       ? checkAlone(is)
       : `S35: its term begins at ${startIndex}`;
   }
+  const begun = is.leader.rounds.at(-1);
+  if (begun !== undefined && begun[0] > leader.round && begun[1] !== now) {
+    return `S35: round ${begun[0]} begins at ${now}, not at ${begun[1]}`;
+  }
+  const isLonger = is.leader.leaseFrom !== leader.leaseFrom && !('from' in event);
+  // Without an answer: it leads alone, or new members have made a quorum of old answers.
+  const oldest = leader.rounds[0]?.[0] ?? leader.round + 1;
+  if (isLonger && !confirms(was, oldest, memory) && !confirms(is, oldest, memory)) {
+    return `S35: ${event.type} prolongs its lease`;
+  }
   if (event.type === 'readsRequested') {
     const { leaseReads, checkQuorum, clockDriftPpm: drift, electionMinMicros } = options;
     const share = (1_000_000 - drift) / (1_000_000 + drift);
@@ -70,6 +80,7 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
     return reads === mayRead ? undefined : `S35: a lease until ${end}, and it is ${now}`;
   }
   const isOther = was.log.configurations !== is.log.configurations;
+  if (event.type === 'heartbeatTimer' && !isOther) return checkAlone(is);
   if (event.type !== 'appendResult' || isOther) return undefined;
   let { leaseFrom } = leader;
   for (const [round, at] of leader.rounds) {
@@ -84,10 +95,10 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
   return `S35: a lease from ${is.leader.leaseFrom}, the quorum was asked at ${leaseFrom}`;
 }
 
-/** Whoever needs no other voter is confirmed by the step that elects it. */
+/** Whoever needs no other voter is confirmed by the step that begins a round. */
 function checkAlone(is: RaftContext): string | undefined {
   const isAlone = isAgreed(configurationOf(is), (id) => id === is.id);
-  if (!isAlone || is.leader?.leaseFrom !== null) return undefined;
+  if (!isAlone || is.leader?.rounds.length === 0) return undefined;
   return 'S35: it leads nobody else who votes, and waits for answers';
 }
 
@@ -96,6 +107,7 @@ export function checkOwed({ event, was, is }: JudgedStep, memory: Memory): strin
   if (memory.reads.size === 0) return undefined;
   const { leader } = is;
   if (leader === null) return `S35: ${memory.reads.size} reads are forgotten with the office`;
+  if (leader.early.length > 0 && hasCommitted(is)) return 'S35: reads wait for a commit that was';
   const [first] = leader.reads;
   const isNews = event.type === 'appendResult' && was.log.configurations === is.log.configurations;
   if (isNews && first !== undefined && was !== is && confirms(is, first.round, memory)) {

@@ -32,12 +32,29 @@ export function checkReserve({ was, is, effects }: JudgedStep, memory: Memory): 
   if (awaited === null || reserve.length === 0 || is.leader === null) return undefined;
   const has = reaches(was, awaited, memory);
   const isDone = isAgreed(configurationOf(was), (id) => !reserve.includes(id) && has(id));
-  if (isDone) return is.leader.reserve === reserve ? undefined : 'S45: the reserve has gone';
+  if (isDone) {
+    if (is.leader.reserve !== reserve) return 'S45: the reserve has gone';
+    // The quorum may still fail at what is under way.
+    const isOpen = is.leader.reads.length > 0 || is.commitIndex < is.log.lastIndex;
+    return isOpen === (is.leader.awaited !== null) ? undefined : 'S45: a timer too many or few';
+  }
   const isAsked = (id: NodeId) => effects.some((it) => 'to' in it && it.to === id);
-  const isRight = is.leader.reserve.length === 0 && reserve.every(isAsked);
+  const isRight =
+    is.leader.race?.lastIndex === is.commitIndex &&
+    is.leader.reserve.length === 0 &&
+    reserve.every(isAsked);
   return isRight
     ? undefined
     : `S45: no quorum has ${awaited.lastIndex}, and [${reserve}] are not asked`;
+}
+
+/** Each heartbeat begins a race for what comes after it. */
+export function checkStart({ is: { leader, log, options } }: JudgedStep): string | undefined {
+  if (leader === null) return undefined;
+  const { race, reserve, round } = leader;
+  const isBegun = race?.lastIndex === log.lastIndex && race.round === round;
+  const isRight = reserve.length === 0 && (options.reserveMicros === 0 ? race === null : isBegun);
+  return isRight ? undefined : `S45: a heartbeat begins the race ${JSON.stringify(race)}`;
 }
 
 /** What is committed, and the latest round that a quorum has answered. */

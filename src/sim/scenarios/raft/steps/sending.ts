@@ -8,7 +8,14 @@ import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { LeaderState, Progress, RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { bytesOf, type JudgedStep, progressIn, shortestSilence, termOf } from './step.js';
+import {
+  bytesOf,
+  type JudgedStep,
+  progressIn,
+  ROUNDING_BYTES,
+  shortestSilence,
+  termOf,
+} from './step.js';
 
 type Replicate = Extract<RaftEffect, { type: 'replicate' }>;
 
@@ -44,6 +51,7 @@ function checkPlace(step: JudgedStep, effect: Replicate): string | undefined {
   }
   if (end !== Math.max(last, prevIndex)) return `with terms up to ${end}`;
   if (last - prevIndex > entriesIn(is.options.appendBytesMax)) return 'they are too many';
+  if (isOverfull(step, effect)) return 'they are too large';
   if (last >= first && last < is.log.lastIndex && hasRoom(step, effect)) return 'more would fit';
   if (!fitsAny && (commitIndex < was.commitIndex || commitIndex > is.commitIndex)) {
     return `${commitIndex} is committed, it says, and has committed ${is.commitIndex}`;
@@ -51,6 +59,17 @@ function checkPlace(step: JudgedStep, effect: Replicate): string | undefined {
   const earliest = was.leader !== null && was.currentTerm === term ? was.leader.round : 0;
   const isNow = round >= earliest && (is.leader === null || round <= is.leader.round);
   return isNow ? undefined : `the round is ${round}`;
+}
+
+/** For a message, or for the window. One entry always fits. */
+function isOverfull({ event, was, is }: JudgedStep, { to, first, last }: Replicate): boolean {
+  if (last < first || (is.log !== was.log && event.type !== 'propose')) return false;
+  const { log, options } = is;
+  if (last > first && bytesOf(log, first, last) > options.appendBytesMax + ROUNDING_BYTES)
+    return true;
+  const progress = progressIn(is, to);
+  if (progress?.mode !== 'replicate' || last === progress.matchIndex + 1) return false;
+  return bytesOf(log, progress.matchIndex + 1, last) > options.windowBytes + ROUNDING_BYTES;
 }
 
 /** At most so many entries have so many bytes: none has fewer than a length and a kind. */

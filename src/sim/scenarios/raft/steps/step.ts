@@ -70,6 +70,9 @@ function bytesUpTo({ sizes }: LogMetadata, index: Index): number {
   return fromBytes;
 }
 
+/** Two estimates of the same bytes differ by their rounding. */
+export const ROUNDING_BYTES = 2;
+
 export function bytesOf(log: LogMetadata, first: Index, last: Index): number {
   return bytesUpTo(log, last) - bytesUpTo(log, first - 1);
 }

@@ -6,7 +6,7 @@
 
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { configurationOf, type JudgedStep } from './step.js';
+import { configurationOf, type JudgedStep, shortestSilence } from './step.js';
 
 export function checkTimers(step: JudgedStep, memory: Memory): string | undefined {
   const { was, wasRole, is, role, now } = step;
@@ -33,6 +33,13 @@ export function checkTimers(step: JudgedStep, memory: Memory): string | undefine
   const { electionMinMicros, electionMaxMicros } = is.options;
   const least = memory.waitsSince + electionMinMicros;
   if (is.electionDeadline < least) return `S39: its time-out is over before ${least}`;
+  const isLed = step.event.type === 'appendEntries' && step.event.term === is.currentTerm;
+  if (
+    isLed &&
+    (is.votersSyncMicros > 0 || is.electionDeadline !== now + shortestSilence(is, now))
+  ) {
+    return `S39: it has heard its leader at ${now}, and waits until ${is.electionDeadline}`;
+  }
   const most = memory.patientSince + electionMaxMicros;
   if (is.electionDeadline <= most || memory.isStretched(is)) return undefined;
   return `S39: its time-out is over at ${is.electionDeadline} only, not by ${most}`;
@@ -55,4 +62,20 @@ export function checkFirstTimer(is: RaftContext, now: number): string | undefine
   return is.electionDeadline === now + micros
     ? undefined
     : `S39: it is to stand after ${micros} µs`;
+}
+
+/** A life begins with a timer for its time-out, and is loyal only to a lease that it may owe. */
+export function checkBoot(is: RaftContext, now: number, memory: Memory): string | undefined {
+  const { electionDeadline, electionMicros, contactAt } = is;
+  const { election } = memory.timers;
+  if (
+    electionMicros !== electionDeadline - now ||
+    election !== Math.max(electionDeadline, now + 1)
+  ) {
+    return `S39: its first time-out is over at ${electionDeadline}, its timer at ${election}`;
+  }
+  const isBound = memory.heardAt === now;
+  if (isBound === (contactAt !== null) || !configurationOf(is).voters.includes(is.id))
+    return undefined;
+  return `S32: it begins as if it had ${isBound ? 'never' : 'just'} heard a leader`;
 }

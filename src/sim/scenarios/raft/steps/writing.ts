@@ -84,12 +84,25 @@ function checkSnapshot(
   if (log.firstIndex !== firstIndex) {
     return `S38: with a snapshot at ${snapshot.index} the log begins at ${log.firstIndex}`;
   }
+  // Only its last record makes it one; of a log that it replaces only what is committed stays true.
+  const durableIndex = Math.min(was.durableIndex, isReset ? was.commitIndex : was.log.lastIndex);
+  const isAwaited =
+    is.unsynced.at(-1)?.token === token && is.unsyncedSnapshots.at(-1)?.token === token;
+  if (!isAwaited || is.durableIndex !== durableIndex) {
+    return `S38: until write ${token} its disk has ${durableIndex}, not ${is.durableIndex}`;
+  }
   const at = written.findLastIndex(([first]) => first <= next);
   const needed = (writesTail ? firstToken : written[at]?.[1]) ?? 0;
   snapshots.push({ index: snapshot.index, token, needed });
   if (writesTail) written.splice(0, written.length, [next, firstToken]);
   else if (at > 0) written.splice(0, at);
   return undefined;
+}
+
+/** A snapshot of the service is written, or let go if there is as new a one. */
+export function checkTaken({ was, effects }: JudgedStep, index: number): string | undefined {
+  const due = index > was.log.snapshot.index ? 'persistSnapshot' : 'discardSnapshot';
+  return effects.some(({ type }) => type === due) ? undefined : `S38: no ${due} at ${index}`;
 }
 
 /** The latest snapshot that is on disk lets go what is before it, whatever is under way. */

@@ -36,6 +36,28 @@ function cutAfter(context: RaftContext, end: number): RaftContext {
 }
 
 export const CONDUCT_BUGS: Zoo = {
+  'turn-hears-one-answer': {
+    what: 'of the answers that come in one turn a leader hears only the first',
+    caughtBy: ['S53'],
+    definition: (node) => ({
+      ...node,
+      receive: (...turn) => {
+        const events = node.receive(...turn);
+        const first = events.find(({ type }) => type === 'appendResult');
+        return events.filter((it) => it.type !== 'appendResult' || it === first);
+      },
+    }),
+  },
+  'timer-for-each-heartbeat': {
+    what: 'a follower sets its timer anew whenever it hears its leader',
+    caughtBy: ['S54'],
+    reducers: {
+      acceptAppend: (context, event) => {
+        const isLed = event.term === context.currentTerm;
+        return right.acceptAppend(isLed ? { ...context, electionTimerAt: null } : context, event);
+      },
+    },
+  },
   'A10-office-half-taken': {
     what: 'a node leads and takes another for the leader',
     caughtBy: ['S28'],

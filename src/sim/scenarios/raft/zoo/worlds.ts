@@ -7,7 +7,7 @@ import { inOffice, right, type Zoo } from './mutant.js';
 export const WORLD_BUGS: Zoo = {
   'D10-change-without-end': {
     what: 'a change of members waits for its new voters for ever',
-    caughtBy: ['L6'],
+    caughtBy: ['L6', 'S43'],
     reducers: {
       beat: (c, e) => {
         const patient = inOffice(c, ({ change }) => ({

@@ -1,0 +1,38 @@
+/**
+ * What the network does to a job beside chaos: calls of long ago come again, also those of lives
+ * that are over; and a worker is out of reach for about as long as its patience lasts.
+ */
+import type { World } from '../scenario.js';
+import { Echoes } from './echoes.js';
+
+const SECOND = 1_000_000;
+
+/** Returns what ends it. Half of the seeds have none of it. */
+export function startOutages(
+  { sim, isCalm }: World,
+  coordinator: string,
+  workers: readonly string[],
+): () => void {
+  const random = sim.stream('mapreduce.outages');
+  if (isCalm === true || random.chance(1, 2)) return () => {};
+  let isOver = false;
+  const echoes = new Echoes(sim, [coordinator, ...workers]);
+  echoes.soundEvery(SECOND / 4);
+  // Beats and questions overtake each other.
+  sim.splitLinks((_from, _to, kind) => Number(kind.startsWith('taskProgress')));
+  for (const worker of workers.slice(1)) {
+    const atMicros = random.pick([0, random.below(10 * SECOND)]);
+    const fate = random.below(4);
+    // The coordinator may hear of its death before it hears of it.
+    const strike = (): void => {
+      if (isOver || fate === 0) return;
+      sim.clog(worker, coordinator, sim.now + random.uniform(5 * SECOND, 25 * SECOND));
+    };
+    if (atMicros === 0) strike();
+    else sim.after(atMicros, strike);
+  }
+  return () => {
+    isOver = true;
+    echoes.stop();
+  };
+}

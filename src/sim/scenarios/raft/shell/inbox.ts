@@ -1,0 +1,83 @@
+/**
+ * S53, the way in: a machine hears all that its mailbox holds, once and in order, in as few events
+ * as say the same. What is of another protocol it does not hear; nor what does not decode, and of
+ * that the log tells.
+ */
+import { forEachPacked } from '../../../../../actors/log-cache.js';
+import type { Envelope, Input } from '../../../../../actors/ports.js';
+import { type Caller, decodeAdminRequest } from '../../../../../actors/raft/clients.js';
+import { decodeMessage } from '../../../../../actors/raft/wire.js';
+import type { EventOf, RaftEvent } from '../../../../../machines/raft/messages.js';
+import { isSameData } from './same-data.js';
+
+/** Proposals of so many bytes fill an event. */
+const EVENT_BYTES = 4 << 20;
+
+/** What a node has made of its mailbox. */
+export interface Reading {
+  readonly events: readonly RaftEvent[];
+  readonly now: number;
+  readonly warnings: number;
+}
+
+export function checkInbox(inputs: readonly Input[], reading: Reading): string | undefined {
+  const { events, now, warnings } = reading;
+  const letters = inputs.flatMap((it) => (it.type === 'message' ? it.envelope : []));
+  const told: RaftEvent[] = [];
+  let unreadable = 0;
+  for (const it of letters) {
+    try {
+      const event = it.kind === 'raftAdmin' ? decodeAdminRequest(it, now) : decodeMessage(it, now);
+      if (event !== undefined) join(told, event);
+    } catch {
+      unreadable++;
+    }
+  }
+  if (warnings !== unreadable) return `${warnings} warnings of ${unreadable} unreadable messages`;
+  const heard = events.filter((it) => 'from' in it || 'waiter' in it);
+  if (!isSameData(heard, told)) return `it is told [${told.map((it) => it.type)}], and hears else`;
+  const readers = letters.filter(({ kind }) => kind === 'raftRead').map(callerOf);
+  const reads = events.flatMap((it) => (it.type === 'readsRequested' ? [it.waiters] : []));
+  if (!isSameData(reads, readers.length > 0 ? [readers] : [])) return 'other reads were asked for';
+  return checkProposals(
+    letters.filter(({ kind }) => kind === 'raftPropose'),
+    events.filter((it) => it.type === 'propose'),
+  );
+}
+
+/** Agreements of a follower, one after the other in one term, say what the best of them says. */
+function join(told: RaftEvent[], event: RaftEvent): void {
+  if (event.type === 'appendResult' && event.isSuccess) {
+    const at = told.findLastIndex((it) => it.type === event.type && it.from === event.from);
+    const last = told[at] as EventOf<'appendResult'> | undefined;
+    if (last?.isSuccess === true && last.term === event.term) {
+      const round = Math.max(last.round, event.round);
+      told[at] = { ...(last.matchIndex > event.matchIndex ? last : event), round };
+      return;
+    }
+  }
+  told.push(event);
+}
+
+function checkProposals(
+  left: Envelope[],
+  events: readonly EventOf<'propose'>[],
+): string | undefined {
+  for (const { count, entries, waiters } of events) {
+    const own = left.splice(0, count);
+    const sizes = own.map(({ payload }) => payload.length);
+    const packed: number[] = [];
+    forEachPacked(entries, (entry) => packed.push(entry.length - 1));
+    if (count === 0 || !isSameData([waiters, packed], [own.map(callerOf), sizes])) {
+      return `${count} proposals that nobody has made`;
+    }
+    const bytes = sizes.reduce((sum, it) => sum + it, 0);
+    const isOverfull = bytes - (sizes.at(-1) as number) >= EVENT_BYTES;
+    if (isOverfull || (left.length > 0 && bytes < EVENT_BYTES)) return `${bytes} bytes in an event`;
+  }
+  return left.length === 0 ? undefined : `${left.length} proposals are not heard`;
+}
+
+function callerOf({ from, correlation }: Envelope): Caller {
+  return { client: from, correlation };
+}

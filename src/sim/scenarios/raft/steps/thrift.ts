@@ -1,0 +1,68 @@
+/**
+ * S54: a node does no needless work. It sets no timer that runs already or has nothing to wait for,
+ * lets go only of what it has, and takes the usual step without XState's interpreter.
+ */
+import type { RaftEffect } from '../../../../../machines/raft/effects.js';
+import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
+import type { Memory } from './memory.js';
+import { type JudgedStep, progressIn } from './step.js';
+
+/** Before the effect is performed. */
+export function checkNeeded(
+  step: JudgedStep,
+  effect: RaftEffect,
+  memory: Memory,
+): string | undefined {
+  if (isNeeded(step, effect, memory)) return undefined;
+  return `S54: after ${step.event.type} nothing calls for ${JSON.stringify(effect)}`;
+}
+
+function isNeeded(step: JudgedStep, effect: RaftEffect, { timers }: Memory): boolean {
+  const { event, was, is, now } = step;
+  switch (effect.type) {
+    case 'setTimer': {
+      const at = timers[effect.timer];
+      if (effect.timer === 'reserve') return at === undefined && isAwaited(step);
+      return at === undefined || now + effect.delayMicros < at;
+    }
+    case 'cancelTimer':
+      return timers[effect.timer] !== undefined || effect.timer === 'heartbeat';
+    case 'dropChunks':
+      return was.incoming !== null;
+    case 'releaseSnapshot':
+      // A step that ends the office, or changes the members, may have begun a transfer first.
+      return (
+        progressIn(was, effect.to)?.transfer != null ||
+        step.effects.some((it) => it.type === 'sendSnapshot' && it.to === effect.to)
+      );
+    case 'apply':
+      return effect.first <= effect.last;
+    case 'refuse':
+      return effect.waiters.length > 0;
+    case 'send':
+      return effect.to !== is.id;
+    case 'discardSnapshot':
+      return event.type === 'snapshotTaken' && event.index <= was.log.snapshot.index;
+    default:
+      return true;
+  }
+}
+
+/** Entries or a round are kept from the reserve; its timer's own step is judged by S45. */
+function isAwaited({ event, was, is }: JudgedStep): boolean {
+  const { leader, log } = is;
+  if (leader === null || leader.round !== was.leader?.round) return true;
+  if (event.type === 'reserveTimer') return true;
+  return leader.reserve.some((id) => (progressIn(is, id)?.nextIndex ?? 0) <= log.lastIndex);
+}
+
+/** The interpreter makes a new value of the states; `machines/steady-step.ts` keeps the old. */
+export function checkSteady(
+  { event, was, is }: JudgedStep,
+  before: RaftSnapshot,
+  after: RaftSnapshot,
+): string | undefined {
+  if (before === after || event.type !== 'propose') return undefined;
+  const isSteady = before.value === after.value && was !== is;
+  return isSteady ? undefined : 'S54: a proposal has the states of the chart made anew';
+}
