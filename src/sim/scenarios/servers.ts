@@ -164,6 +164,8 @@ class ServersRun {
         this.#sim.sometimes('servers: a gateway died');
         this.#eachWay(server, (from, to) => this.#sim.network.cut(from, to));
         this.#sim.after(micros, () => {
+          // All was healed with the end of the faults: what is cut since then is so for ever.
+          if (this.#isOver) return;
           this.#eachWay(server, (from, to) => this.#sim.network.mend(from, to));
         });
         again();

@@ -196,6 +196,8 @@ export class ShardOperator {
     this.#client.ask(kind, bytes, (outcome) => {
       this.#open--;
       if (outcome.ok) then?.(outcome.result);
+      // Its session has ended. That may have been the join for which all clients wait.
+      else if (this.#isOver) this.#ask(kind, bytes, then);
     });
   }
 
