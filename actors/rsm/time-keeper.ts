@@ -118,7 +118,8 @@ export class TimeKeeper {
 
   /** Whether somebody has set the machine's clock, and the log does not know. */
   get wasSet(): boolean {
-    if (!this.#clock.isSure || this.#read !== undefined) return false;
+    if (this.#read !== undefined) return false;
+    // Also where it is not sure: by a clock that it cannot believe, no time would ever pass.
     return Math.abs(this.#shownMicros - this.now()) >= SET_MICROS;
   }
 

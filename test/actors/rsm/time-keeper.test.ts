@@ -194,6 +194,17 @@ test('time: a lock of a leader whose reckoning had fallen behind does not end ea
   t.end();
 });
 
+test('time: a new leader whose clock is far off says so unasked, and time goes on', (t) => {
+  const first = new Replica(NOON);
+  first.propose();
+  t.notOk(new Replica(NOON + HOUR, first.log).keeper.wasSet, 'an hour may have passed');
+  const next = new Replica(NOON - HOUR, first.log);
+  t.ok(next.keeper.wasSet);
+  next.propose();
+  t.equal(next.pass(5 * SECOND).keeper.now(), NOON + 5 * SECOND);
+  t.end();
+});
+
 test('time: only a leader says what a clock shows', (t) => {
   t.throws(() => checkEntry(encodeClock(NOON, 0)), /entry of kind 3/);
   const inner = new Replicated(new KvMachine(), new Sessions(DAY));

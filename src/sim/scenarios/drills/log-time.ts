@@ -72,7 +72,7 @@ export class TimeRules {
   }
 
   get wasSet(): boolean {
-    return this.#mark.isSure && !this.told?.read && !isNear(this.shown, this.now);
+    return !this.told?.read && !isNear(this.shown, this.now);
   }
 
   /** Somebody sets the machine's clock, or the machine has slept. */

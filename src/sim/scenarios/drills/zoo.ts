@@ -33,6 +33,15 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
       }
     },
   },
+  'time-stands-still': {
+    what: 'A new leader whose clock is far off keeps that to itself, and no lock ends.',
+    caughtBy: ['S46'],
+    part: class extends TimeKeeper {
+      override get wasSet(): boolean {
+        return super.wasSet && this.silentMicros > 0;
+      }
+    },
+  },
   'snapshot-while-behind': {
     what: 'A replica takes a snapshot of a state that has not caught up.',
     caughtBy: ['S71'],
