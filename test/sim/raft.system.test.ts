@@ -145,3 +145,10 @@ test('raft: a seed is a run: the same trace hash in the first and a later run', 
   t.not(run(6).traceHash, first);
   t.end();
 });
+
+test('raft: seeds 30265 and 1597, sizes are rounded (S40) and a service lags (L5)', (t) => {
+  for (const seed of [30265, 1597]) {
+    t.same(simulate({ scenario: 'raft', seed, durationMicros: 1_000_000 }).violations, []);
+  }
+  t.end();
+});

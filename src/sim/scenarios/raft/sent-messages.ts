@@ -127,11 +127,16 @@ export class SentMessages {
     this.#oracle.fail('S12', `${name} acknowledged ${place}, its disk has another entry there`);
   }
 
-  #checkTransfer({ name }: Watched, to: string, message: MessageOf<'installSnapshot'>): void {
+  #checkTransfer(
+    { name, service }: Watched,
+    to: string,
+    message: MessageOf<'installSnapshot'>,
+  ): void {
     const { term, offset, lastIndex } = message;
     const context = this.#oracle.contextOf(name);
     if (offset > 0 || context?.currentTerm !== term) return;
-    const { committed } = this.#oracle;
+    // A service that is behind goes on taking snapshots when nothing new is committed.
+    const committed = service?.appliedAt ?? this.#oracle.committed;
     if (this.#oracle.of(name).judge.isRenewed(to, lastIndex)) this.#transfers.forget(name, to);
     const wrong = this.#transfers.begun(context, { to, lastIndex, committed });
     if (wrong !== undefined) this.#oracle.fail('L5', wrong);

@@ -108,7 +108,7 @@ class HashService implements RaftService {
   readonly #parts: Parts;
   readonly #every: number;
   #state = 0;
-  #appliedAt = 0;
+  appliedAt = 0;
   #snapshotAt = 0;
   #isTaking = false;
 
@@ -139,7 +139,7 @@ class HashService implements RaftService {
   #reach(index: number, term: number, state: number): void {
     const { oracle, context } = this.#parts;
     this.#state = state;
-    this.#appliedAt = index;
+    this.appliedAt = index;
     const known = oracle.ledgerAt(index);
     if (known?.term === term && known.state === state) return;
     oracle.fail('S53', `the service of ${context.name} gets something else at ${index}`);
@@ -147,7 +147,7 @@ class HashService implements RaftService {
 
   /** A large state goes to disk over a while, as it does on threads. */
   #take(): void {
-    const index = this.#appliedAt;
+    const index = this.appliedAt;
     if (this.#every === 0 || index - this.#snapshotAt < this.#every || this.#isTaking) return;
     const { plan, context, snapshots } = this.#parts;
     this.#snapshotAt = index;

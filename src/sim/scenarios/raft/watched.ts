@@ -24,7 +24,11 @@ export interface Watched {
   snapshot: RaftSnapshot | undefined;
   before: RaftSnapshot | undefined;
   /** What its service knows, where that tells: the term that the node leads, 0 for none. */
-  service?: { readonly ledTerm: number; readonly files: { readonly hasLeftovers: boolean } };
+  service?: {
+    readonly ledTerm: number;
+    readonly appliedAt: number;
+    readonly files: { readonly hasLeftovers: boolean };
+  };
   applied: number;
   state: number;
 }

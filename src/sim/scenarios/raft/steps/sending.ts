@@ -84,7 +84,7 @@ function entriesIn(bytes: number): number {
 function hasRoom({ event, was, is, effects }: JudgedStep, { to, first, last }: Replicate): boolean {
   // Sizes are estimates: those of the log as it was when that was sent.
   if (is.log !== was.log && event.type !== 'propose') return false;
-  if (bytesOf(is.log, first, last + 1) > is.options.appendBytesMax) return false;
+  if (bytesOf(is.log, first, last + 1) + ROUNDING_BYTES > is.options.appendBytesMax) return false;
   return (
     progressIn(is, to)?.mode === 'probe' ||
     effects.some((it) => it.type === 'replicate' && it.to === to && it.first === last + 1)
