@@ -27,7 +27,10 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/\/rsm\/(frozen-table|stepwise-map|closing)/, drilled(['tables'], RSM)],
   [/\/rsm\/(client|requests)/, drilled(['client'], RSM)],
   [/\/rsm\/(time-keeper|log-clock)/, drilled(['clocks'], RSM)],
-  [/\/rsm\/(replicated|sessions|log-time|wire)/, drilled(['sessions', 'sessions', 'service'], RSM)],
+  [
+    /\/rsm\/(replicated|sessions|log-time|wire)/,
+    drilled(['sessions', 'service', 'sessions', 'group'], RSM),
+  ],
   [/\/rsm\//, drilled(['service', 'slices', 'service', 'single'], RSM)],
   [/^machines\//, ['raft', 'mapreduce', 'exactly-once', 'pipeline']],
 ];

@@ -22,7 +22,7 @@ import {
 import { isMeant } from '../shards/controller-answers.js';
 import { ControllerOracle } from '../shards/controller-oracle.js';
 import { oddChanges } from '../shards/odd-changes.js';
-import { Broken, type Drill, type Ground, type Move } from './drill.js';
+import { Broken, type Drill, type Ground, type Move, sumOf } from './drill.js';
 
 const RATES = [
   [1, 1],
@@ -196,6 +196,8 @@ export class ControllerDrill implements Drill {
     const { newest, complete } = this.#machine;
     const [least, most] = ground.random.pick(RATES);
     const drawn = newest.owners.map(() => ground.random.uniform(least, most));
+    // One hot shard among cool ones: to move those gains little.
+    if (ground.oneIn(3)) drawn[0] = Math.max(0, ground.oneOf(40, 60, 80) - sumOf(drawn.slice(1)));
     const usual = ground.oneOf(newest.number, complete);
     for (let left = ground.oneOf(1, 3, 3); left > 0; left--) {
       for (const { gid } of newest.groups.length > 0 ? newest.groups : [{ gid: 1 }]) {

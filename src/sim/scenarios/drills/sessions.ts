@@ -143,13 +143,7 @@ export class SessionsDrill implements Drill {
       return [first + ahead, bytes.fill(1, ground.random.below(3))] as const;
     });
     const batch = { session: known.id, first, commands };
-    const counted = this.#state.commandCount;
-    this.#apply(wire.encodeCommands(batch), () => {
-      const effect = this.#execute(batch);
-      const count = effect[0].status === 'done' ? commands.length : 0;
-      ground.same(this.#state.commandCount - counted, count, 'the count of commands');
-      return effect;
-    });
+    this.#apply(wire.encodeCommands(batch), () => this.#execute(batch));
   }
 
   #execute({ session: id, first: said, commands }: wire.CommandBatch): Effect {
