@@ -30,7 +30,7 @@ const STEPS_OF_JUMP = 500;
 /** The bound on steps or depth was met: no code of the script hears of it. */
 export class LuaLimit extends Error {}
 
-const TOO_MANY_STEPS = 'it takes too many steps';
+export const TOO_MANY_STEPS = 'it takes too many steps';
 const TOO_MUCH_MEMORY = 'it takes too much memory';
 
 /** What `longjmp` throws: an error of Lua's on its way to whoever catches it. */

@@ -9,6 +9,7 @@ import {
   KEY_TOO_LONG,
   LIMITS,
   NO_ROOM,
+  NOT_A_REQUEST,
   NOT_OF_KEYS,
   REPLY_BYTES_MAX,
   REPLY_TOO_LONG,
@@ -119,6 +120,31 @@ export class RequestExecution {
     if (typeof index !== 'number') return index;
     this.#index = index;
     return 'OK';
+  }
+
+  /**
+   * A script as a query, within so many steps: its reply, in an array. Null: it came to a write or
+   * published, which only an entry of the log does.
+   */
+  trial(argv: Argv, steps: number): Reply {
+    const spec = commandOf(argv);
+    if (spec?.group !== 'scripting' || spec.kind === 'connection') return NOT_A_REQUEST;
+    const refusal = hasArity(spec, argv) ? tooLong(argv) : wrongArity(spec.name);
+    if (refusal !== undefined) return refusal;
+    let isWriting = false;
+    const publish = (): ErrorReply => {
+      isWriting = true;
+      return WRITES;
+    };
+    const run = (inner: Argv, count: number): Reply => {
+      return commandOf(inner)?.kind === 'write' ? publish() : this.run(inner, count);
+    };
+    const place = { databases: this.#databases, index: this.#index };
+    const call = new Call(argv, place, this.#times, this.#random);
+    const { unixMicros } = this.#times;
+    const surroundings = { scripts: this.#scripts, lack: undefined, unixMicros, run, publish };
+    const reply = evaluate(call, spec, { ...surroundings, steps });
+    return isWriting ? null : [reply];
   }
 
   #once(call: Call, draw: number): Reply {

@@ -147,6 +147,7 @@ export class RedisMachine implements StateMachine {
     }
     // Those are answered before, as what they are.
     if ('part' in request || 'range' in request) return WRITES;
+    if ('trial' in request) return execution.trial(request.trial, request.steps);
     if ('multi' in request) return execution.withPublished(execution.transact(request));
     return 'versions' in request ? execution.versions(request.versions) : this.#statistics();
   }

@@ -65,6 +65,7 @@ export type Request = (
   | Pick<Command, 'argv' | 'isWide' | 'parted'>
   | { readonly part: Part }
   | { readonly range: Range }
+  | { readonly trial: Argv; readonly steps: number }
   | Transaction
   | { readonly versions: Argv }
   | { readonly statistics: true }
@@ -89,6 +90,7 @@ const PART = 7;
 const WIDE_COMMAND = 8;
 const RANGE = 9;
 const LACKING_COMMAND = 10;
+const TRIAL = 11;
 
 /** A command or a query of one command. */
 export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = false): Uint8Array {
@@ -120,6 +122,14 @@ export function commandBytes(command: Omit<Command, 'random'>): number {
 export function encodeLacking({ argv, random, database = 0 }: Command, lack: Lack): Uint8Array {
   const writer = new ByteWriter(7 + argvBytes(argv)).u8(LACKING_COMMAND).u32(random);
   writer.u8(database).u8(LACKS.indexOf(lack));
+  for (const word of argv) writer.bytes(word);
+  return writer.finish();
+}
+
+/** A query: what a script does within so many steps (`RequestExecution.trial`). */
+export function encodeTrial({ argv, random, database = 0 }: Command, steps: number): Uint8Array {
+  const writer = new ByteWriter(10 + argvBytes(argv)).u8(TRIAL).u32(random);
+  writer.u8(database).u32(steps);
   for (const word of argv) writer.bytes(word);
   return writer.finish();
 }
@@ -198,6 +208,10 @@ export function decodeRequest(bytes: Uint8Array): Request {
       const [database, lack] = [databaseIn(reader), LACKS[reader.u8()]];
       if (lack === undefined) throw new MalformedMessage('a lack of no known kind');
       return { argv: wordsOf(reader), random, database, lack };
+    }
+    case TRIAL: {
+      const [database, steps] = [databaseIn(reader), reader.u32()];
+      return { trial: wordsOf(reader), steps, random, database };
     }
     case VERSIONS_IN: {
       const database = databaseIn(reader);

@@ -24,6 +24,7 @@ import { lackOf } from './lack.js';
 import { ALL_SHARDS, CROSS_SLOT, Placement, SEVERAL } from './placement.js';
 import type { ClientServices } from './port-services.js';
 import { scanShards } from './scan-shards.js';
+import type { SlowScripts } from './slow-scripts.js';
 import { isSound, spreadOverAll, spreadOverKeys } from './spread.js';
 import { type AnyRequest, type Step, StoreRequest } from './store-request.js';
 import { isLong, plainBytes, Upload } from './upload.js';
@@ -50,18 +51,26 @@ function mayHaveScript({ group, name }: CommandSpec): boolean {
 export class Asking {
   readonly #services: ClientServices;
   readonly #placement: Placement;
+  readonly #slow: SlowScripts;
   readonly #loop: EventLoop;
 
-  constructor(services: ClientServices, loop: EventLoop) {
+  constructor(services: ClientServices, slow: SlowScripts, loop: EventLoop) {
     this.#services = services;
     this.#placement = new Placement(services);
+    this.#slow = slow;
     this.#loop = loop;
   }
 
   command(client: ClientState, spec: CommandSpec, argv: Argv): Step {
     const step = this.#command(client, spec, argv);
-    if (!isLong(argv) || !(step instanceof StoreRequest) || step.isRead) return step;
-    return Upload.later(this.#services.store, client, step, this.#loop);
+    if (!(step instanceof StoreRequest)) return step;
+    if (isLong(argv)) {
+      return step.isRead ? step : Upload.later(this.#services.store, client, step, this.#loop);
+    }
+    // What is short of room, or comes alone for its size, is left to the log.
+    const { request } = step;
+    const isTried = this.#slow.tries(spec) && !(request instanceof Uint8Array) && !request.isWide;
+    return isTried ? this.#slow.execute(spec, step) : step;
   }
 
   #command(client: ClientState, spec: CommandSpec, given: Argv): Step {

@@ -5,8 +5,10 @@ const CODES_MAX = 128;
 
 export class ErrorCounts {
   readonly #counts = new Map<string, number>();
+  total = 0;
 
   add(words: string): void {
+    this.total++;
     const [code = ''] = words.split(' ', 1);
     const count = this.#counts.get(code);
     if (count !== undefined || this.#counts.size < CODES_MAX)
@@ -15,6 +17,7 @@ export class ErrorCounts {
 
   clear(): void {
     this.#counts.clear();
+    this.total = 0;
   }
 
   entries(): readonly (readonly [code: string, count: number])[] {

@@ -6,19 +6,12 @@
 import {
   type CommandSpec,
   commandOf,
-  hasArity,
   keysOf,
   refusalOfWords,
   SLOTS,
   shardOf,
 } from '../../actors/redis/commands.js';
-import {
-  commandTooLong,
-  LIMITS,
-  NO_ROOM,
-  valueTooLong,
-  wrongArity,
-} from '../../actors/redis/errors.js';
+import { commandTooLong, LIMITS, NO_ROOM, valueTooLong } from '../../actors/redis/errors.js';
 import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
@@ -35,6 +28,7 @@ import { noteCommand, noteReads } from './onlookers.js';
 import { Placement } from './placement.js';
 import type { ClientServices, PortServices } from './port-services.js';
 import { isLoad } from './script-texts.js';
+import { isKill, SlowScripts } from './slow-scripts.js';
 import { isRequest, type Step, StoreRequest } from './store-request.js';
 import { isLong } from './upload.js';
 
@@ -94,11 +88,11 @@ function notWhileSubscribed(spec: CommandSpec, argv: Argv): ErrorReply {
 const NO_AUTH = refusal('NOAUTH Authentication required.');
 const EXEC_ABORT = refusal('EXECABORT Transaction discarded because of previous errors.');
 
-/** As Redis has it: an EXEC with words behind it ends the transaction. */
-function abandon(client: ClientState, { name }: CommandSpec): ErrorReply {
+/** As Redis has it: an EXEC that is refused ends the transaction. */
+function abandon(client: ClientState, { error }: ErrorReply): ErrorReply {
   client.collected = undefined;
   client.watched = [];
-  const words = wrongArity(name).error.slice('ERR '.length);
+  const words = error.replace(/^ERR /, '');
   return refusal(`EXECABORT Transaction discarded because of: ${words}`);
 }
 
@@ -109,19 +103,21 @@ export class Execution<D extends ClientServices = PortServices> {
   readonly #commands: PortCommands<D>;
   readonly #loop: EventLoop;
   readonly #asking: Asking;
+  readonly #slow: SlowScripts;
 
   constructor(services: D, commands: PortCommands<D>, loop = THREAD_LOOP) {
     this.#services = services;
     this.#commands = commands;
     this.#loop = loop;
     this.#placement = new Placement(services);
-    this.#asking = new Asking(services, loop);
+    this.#slow = new SlowScripts(services, loop);
+    this.#asking = new Asking(services, this.#slow, loop);
   }
 
   /** It is executed when nothing else of the client is. */
   isAlone({ collected }: ClientState, spec: CommandSpec | undefined, argv: Argv): boolean {
     if (spec === undefined) return false;
-    if (isLong(argv)) return true;
+    if (isLong(argv) || this.#slow.tries(spec)) return true;
     if (spec.name === 'client') return wordAt(argv, 1).toLowerCase() === 'reply';
     // What the client may do next depends on what it has subscribed to.
     if (spec.name === 'exec') return collected?.isHeard === true || collected?.isSelecting === true;
@@ -131,7 +127,7 @@ export class Execution<D extends ClientServices = PortServices> {
   execute(client: ClientState, spec: CommandSpec | undefined, argv: Argv): Step {
     const refused = this.#refusalOf(client, spec, argv);
     if (refused !== undefined || spec === undefined) {
-      if (spec?.name === 'exec' && !hasArity(spec, argv)) return abandon(client, spec);
+      if (spec?.name === 'exec') return abandon(client, refused as ErrorReply);
       if (client.collected !== undefined) client.collected.isAborted = true;
       return refused as ErrorReply;
     }
@@ -158,6 +154,8 @@ export class Execution<D extends ClientServices = PortServices> {
       return notWhileSubscribed(spec, argv);
     }
     if (client.collected !== undefined && isNeverCollected(spec, argv)) return NOT_IN_TRANSACTION;
+    const busy = this.#slow.refusalOf(spec, argv);
+    if (busy !== undefined) return busy;
     const { cluster } = this.#services;
     const notInCluster = cluster === undefined ? undefined : refusalInCluster(spec, argv);
     if (notInCluster !== undefined || !isGrowing(argv, spec)) return notInCluster;
@@ -180,6 +178,7 @@ export class Execution<D extends ClientServices = PortServices> {
     const refused = refusalWithoutCluster(this.#services, spec, argv);
     if (refused !== undefined) return refused;
     if (isHelp(spec, wordAt(argv, 1))) return helpOf(spec);
+    if (isKill(spec, argv)) return this.#slow.kill(spec);
     if (spec.name === 'script') return this.#services.scripts.execute(argv);
     if (spec.name === 'function') return this.#asking.libraries(spec, argv);
     if (isOfSlot(spec, argv)) {

@@ -7,7 +7,6 @@
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import { sha1 } from '../../actors/codec/sha1.js';
 import { commandOf, SESSION_WORDS } from '../../actors/redis/commands.js';
-import { NOT_BUSY } from '../../actors/redis/errors.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import { refusal, wordAt } from './local-command.js';
@@ -63,7 +62,7 @@ export class ScriptTexts {
     return text === undefined ? argv : [name, text, ...argv.slice(2)];
   }
 
-  /** `SCRIPT …` */
+  /** `SCRIPT EXISTS`, `FLUSH` and `LOAD`. */
   execute(argv: Argv): Step {
     switch (wordAt(argv, 1).toLowerCase()) {
       case 'exists':
@@ -74,10 +73,8 @@ export class ScriptTexts {
         this.#names.clear();
         this.#sizeBytes = 0;
         return 'OK';
-      case 'load':
-        return this.#load(argv);
       default:
-        return NOT_BUSY;
+        return this.#load(argv);
     }
   }
 

@@ -55,13 +55,14 @@ const SECTIONS: Readonly<Record<string, Section>> = {
     ['aof_enabled', input.about.dataDir === null ? 0 : 1],
     ...spaceFields(space),
   ],
-  Stats: ({ counters, subscriptions }) => [
+  Stats: ({ counters, subscriptions, errors }) => [
     ['total_connections_received', counters.connections],
     ['total_commands_processed', counters.commands],
     ['total_net_input_bytes', counters.inputBytes],
     ['total_net_output_bytes', counters.outputBytes],
     ['rejected_connections', counters.refusedConnections],
     ['cut_connections', counters.cutConnections],
+    ['total_error_replies', errors.total],
     ['pubsub_channels', subscriptions.count('channel')],
     ['pubsub_patterns', subscriptions.count('pattern')],
     ['pubsubshard_channels', subscriptions.count('shard')],

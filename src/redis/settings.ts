@@ -11,7 +11,7 @@ export class Settings {
   outputLimit: OutputLimit = DEFAULT_OUTPUT_LIMIT;
   /** Which events of keys are published (`actors/redis/key-events.ts`). */
   keyEvents = 0;
-  /** Kept for clients that set it. Scripts end by their steps, and nobody is told `BUSY`. */
+  /** When others are told `BUSY` of a script that has not written (`slow-scripts.ts`). */
   busyThresholdMs = 5000;
 
   isBeyondMemory(usedBytes: number): boolean {

@@ -2,21 +2,16 @@
  * A command with long words, on its way to the store: the words go first, in parts, each of which
  * is an entry of the log like any other; then the command, which has no effect before.
  */
-import {
-  encodePipeline,
-  ON_ALL_SHARDS,
-  type Pipelined,
-  repliesIn,
-} from '../../actors/redis/pipeline.js';
-import { decodeReply, isError, type Reply } from '../../actors/redis/reply.js';
+import { isError, type Reply } from '../../actors/redis/reply.js';
 import { type Argv, type Command, encodePart, type Parted } from '../../actors/redis/request.js';
 import type { EventLoop } from '../event-loop.js';
+import { askAlone } from './ask-alone.js';
 import type { ClientState } from './client-state.js';
 import { Later } from './later.js';
 import { LONG_WORD_BYTES, PART_BYTES } from './limits.js';
 import { refusal } from './local-command.js';
 import type { StoreLink } from './store-link.js';
-import { StoreRequest } from './store-request.js';
+import type { StoreRequest } from './store-request.js';
 
 const SEVERAL_SHARDS = refusal(
   'ERR a value above 1 MiB needs a command on keys of one shard; nothing was executed',
@@ -101,7 +96,9 @@ export class Upload {
     const bytes = word.bytes.subarray(offset, offset + PART_BYTES);
     const { byteLength: length } = word.bytes;
     const beganMs = this.#loop.elapsedMs();
-    this.#ask([encodePart({ id: word.id, length, offset, bytes })], (reply) => {
+    const request = encodePart({ id: word.id, length, offset, bytes });
+    const asked = { shard: this.#asked.shard, apart: undefined };
+    askAlone(this.#store, { asked, kind: 'write', request }, (reply) => {
       const next = offset + bytes.length;
       const pauseMs = Math.min(PAUSE_MS_MAX, this.#loop.elapsedMs() - beganMs);
       if (reply !== undefined && isError(reply)) this.#done(withoutEffect(reply.error));
@@ -110,26 +107,11 @@ export class Upload {
     });
   }
 
-  /** `isApart`: no group has all shards, and it was not executed. */
-  #execute(isApart = false): void {
-    const { apart, finish } = this.#asked;
-    const isOnAll = apart !== undefined && !isApart;
-    const pipeline = isOnAll ? [ON_ALL_SHARDS, this.#command] : [this.#command];
-    this.#ask(pipeline, (reply) => {
-      if (reply !== undefined) this.#done(finish === undefined ? reply : finish(reply));
-      else if (apart?.() instanceof StoreRequest) this.#execute(true);
-      else this.#done(SEVERAL_SHARDS);
-    });
-  }
-
-  /** Undefined: nobody could execute it. */
-  #ask(pipeline: readonly Pipelined[], done: (reply: Reply | undefined) => void): void {
-    this.#store.ask(this.#asked.shard, 'write', encodePipeline(pipeline), (answer) => {
-      if ('error' in answer) done(refusal(answer.error));
-      else {
-        const [reply] = repliesIn(answer.result);
-        done(reply && decodeReply(reply));
-      }
+  #execute(): void {
+    const asked = this.#asked;
+    askAlone(this.#store, { asked, kind: 'write', request: this.#command }, (reply) => {
+      if (reply === undefined) this.#done(SEVERAL_SHARDS);
+      else this.#done(asked.finish === undefined ? reply : asked.finish(reply));
     });
   }
 }

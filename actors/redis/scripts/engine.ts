@@ -91,6 +91,8 @@ export interface ScriptRun {
   readonly calls: ScriptCalls;
   /** It may not write. */
   readonly isReading: boolean;
+  /** Of a trial, which is no entry of the log; default: the bound. */
+  readonly steps?: number | undefined;
 }
 
 export class ScriptEngine {
@@ -162,7 +164,7 @@ export class ScriptEngine {
     this.#redis.begin(script.calls, isReading, lack);
     this.#tables.hasSealed = script.functionName !== undefined;
     lua.restore(compiled.image);
-    lua.steps = this.#stepsMax;
+    lua.steps = script.steps ?? this.#stepsMax;
     lua.hostSteps = this.#stepsMax;
     try {
       return this.#execute(compiled, script);

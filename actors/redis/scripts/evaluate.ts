@@ -31,6 +31,8 @@ export interface Surroundings {
   readonly unixMicros: number;
   /** See `ScriptRun.lack`. */
   readonly lack: ErrorReply | undefined;
+  /** See `ScriptRun.steps`. */
+  readonly steps?: number | undefined;
   /** An error that is to be replied, when it is too much. */
   readonly publish: (publication: Publication) => ErrorReply | undefined;
   /** `count`: another number for each command. */
@@ -88,6 +90,7 @@ export function evaluate(call: Call, spec: CommandSpec, surroundings: Surroundin
     source,
     functionName,
     lack: surroundings.lack,
+    steps: surroundings.steps,
     keys: call.argv.slice(WORDS_BEFORE_KEYS, end),
     args: call.argv.slice(end),
     random: call.random,

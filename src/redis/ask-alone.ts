@@ -1,0 +1,38 @@
+/** Asks the store for one command outside of a run, while its client waits for nothing else. */
+import {
+  encodePipeline,
+  ON_ALL_SHARDS,
+  type Pipelined,
+  repliesIn,
+} from '../../actors/redis/pipeline.js';
+import { decodeReply, type Reply } from '../../actors/redis/reply.js';
+import { refusal } from './local-command.js';
+import type { AskKind, StoreLink } from './store-link.js';
+import { StoreRequest } from './store-request.js';
+
+export interface Alone {
+  /** Where it goes, and what becomes of it with several groups. */
+  readonly asked: Pick<StoreRequest, 'shard' | 'apart'>;
+  readonly kind: AskKind;
+  readonly request: Pipelined;
+}
+
+/** Undefined: its keys are in several groups, and it was not executed. */
+export function askAlone(
+  store: Pick<StoreLink, 'ask'>,
+  { asked: { shard, apart }, kind, request }: Alone,
+  done: (reply: Reply | undefined) => void,
+): void {
+  const pipeline = apart === undefined ? [request] : [ON_ALL_SHARDS, request];
+  store.ask(shard, kind, encodePipeline(pipeline), (answer) => {
+    if ('error' in answer) {
+      done(refusal(answer.error));
+      return;
+    }
+    const [reply] = repliesIn(answer.result);
+    if (reply !== undefined) done(decodeReply(reply));
+    else if (apart?.() instanceof StoreRequest) {
+      askAlone(store, { asked: { shard, apart: undefined }, kind, request }, done);
+    } else done(undefined);
+  });
+}
