@@ -12,12 +12,14 @@ export interface SizeLimits {
   readonly commandBytes: number;
 }
 
-/** For the commands of transactions and scripts, and for all in logs of earlier versions. */
+/** For a command that is not marked as wide: a short one, or one in a log of an earlier version. */
 export const LIMITS: SizeLimits = { valueBytes: MIB, commandBytes: 4 * MIB };
-/** For a command that comes alone. A value above `LIMITS` comes in parts before it. */
+/** For what is marked. What is above `LIMITS` comes in parts before it. */
 export const WIDE_LIMITS: SizeLimits = { valueBytes: 32 * MIB, commandBytes: 12 * MIB };
-/** What the values in a reply may take. */
-export const REPLY_BYTES_MAX = 16 * 1024 * 1024;
+/** What the values in a reply may take, and all commands of a transaction: a long one fits. */
+export const BATCH_BYTES_MAX = 40 * MIB;
+/** What a script may reply, and publish. */
+export const REPLY_BYTES_MAX = 16 * MIB;
 
 const error = (words: string): ErrorReply => ({ error: words });
 
@@ -49,7 +51,7 @@ export function valueTooLong({ valueBytes }: SizeLimits): ErrorReply {
   return error(`ERR value is too long, at most ${valueBytes} bytes (${valueBytes / MIB} MiB)`);
 }
 
-export function commandTooLong({ commandBytes }: SizeLimits): ErrorReply {
+export function commandTooLong({ commandBytes }: Pick<SizeLimits, 'commandBytes'>): ErrorReply {
   return error(
     `ERR command is too long, at most ${commandBytes} bytes (${commandBytes / MIB} MiB)`,
   );
@@ -68,9 +70,12 @@ export const PARTS_GONE = error(
   'TRYAGAIN The parts of a long value are not there any more; the command has had no effect',
 );
 
-export const REPLY_TOO_LONG = error(
-  `ERR reply is too long, at most ${REPLY_BYTES_MAX} bytes (16 MiB)`,
-);
+function replyTooLong(sizeBytes: number): ErrorReply {
+  return error(`ERR reply is too long, at most ${sizeBytes} bytes (${sizeBytes / MIB} MiB)`);
+}
+
+export const REPLY_TOO_LONG = replyTooLong(REPLY_BYTES_MAX);
+export const VALUES_TOO_LONG = replyTooLong(BATCH_BYTES_MAX);
 
 /** For values that come back from a `DUMP`. */
 export const BUSY_KEY = error('BUSYKEY Target key name already exists.');

@@ -3,6 +3,7 @@ import { Call, type CallTimes, databaseIn, type Executor, type Executors } from 
 import { COMMANDS, type CommandSpec, commandOf, hasArity, keysOf } from './commands.js';
 import type { Databases } from './databases.js';
 import {
+  BATCH_BYTES_MAX,
   commandTooLong,
   EXEC_ABORTED,
   KEY_BYTES_MAX,
@@ -14,6 +15,7 @@ import {
   REPLY_BYTES_MAX,
   REPLY_TOO_LONG,
   unknownCommand,
+  VALUES_TOO_LONG,
   valueTooLong,
   WRITES,
   wrongArity,
@@ -129,7 +131,8 @@ export class RequestExecution {
   trial(argv: Argv, steps: number): Reply {
     const spec = commandOf(argv);
     if (spec?.group !== 'scripting' || spec.kind === 'connection') return NOT_A_REQUEST;
-    const refusal = hasArity(spec, argv) ? tooLong(argv) : wrongArity(spec.name);
+    if (!hasArity(spec, argv)) return wrongArity(spec.name);
+    const refusal = tooLong(argv, this.#times.limits);
     if (refusal !== undefined) return refusal;
     let isWriting = false;
     const publish = (): ErrorReply => {
@@ -186,7 +189,7 @@ export class RequestExecution {
     return multi.map((argv, index) => {
       const reply = heldReply(this.run(argv, index));
       sizeBytes += bulkBytes(reply);
-      return sizeBytes > REPLY_BYTES_MAX ? REPLY_TOO_LONG : reply;
+      return sizeBytes > BATCH_BYTES_MAX ? VALUES_TOO_LONG : reply;
     });
   }
 

@@ -6,12 +6,12 @@
 import { commandOf } from './commands.js';
 import type { Databases, ShardDatabases } from './databases.js';
 import {
+  BATCH_BYTES_MAX,
+  commandTooLong,
   KEY_BYTES_MAX,
   LIMITS,
   PARTS_GONE,
   TOO_MANY_PARTS,
-  valueTooLong,
-  WIDE_LIMITS,
 } from './errors.js';
 import type { Reply } from './reply.js';
 import {
@@ -27,6 +27,9 @@ const KEPT_MS = 600_000;
 /** For all values that are on their way to a shard. */
 const PARTS_BYTES_MAX = 256 * 1024 * 1024;
 
+/** A transaction, and the keys that it watches. */
+const WHOLE_BYTES_MAX = BATCH_BYTES_MAX + LIMITS.commandBytes;
+
 /** What a record has beside its value, at most. */
 const WARM_SPARE_BYTES = 2 * KEY_BYTES_MAX;
 
@@ -37,7 +40,7 @@ export function takePart(
   nowMs: number,
 ): Reply {
   const space = databases.at(PARTS_DATABASE);
-  if (length > WIDE_LIMITS.valueBytes) return valueTooLong(WIDE_LIMITS);
+  if (length > WHOLE_BYTES_MAX) return commandTooLong({ commandBytes: WHOLE_BYTES_MAX });
   if (offset === 0) {
     if (space.sizeBytes + length > PARTS_BYTES_MAX) return TOO_MANY_PARTS;
     space.reserve(id, length, nowMs + KEPT_MS);
@@ -64,6 +67,16 @@ export function wordsWith(
   return words;
 }
 
+/** A copy of the request that came in parts, which are forgotten; undefined: it is not there. */
+export function takeWhole(databases: ShardDatabases, id: Uint8Array): Uint8Array | undefined {
+  const space = databases.at(PARTS_DATABASE);
+  const item = space.get(id);
+  if (item === undefined) return undefined;
+  const whole = item.value.slice();
+  forgetParts(databases, [[0, id]]);
+  return whole;
+}
+
 export function forgetParts(databases: ShardDatabases, parted: readonly Parted[]): void {
   databases.warm.drop();
   const space = databases.at(PARTS_DATABASE);
@@ -77,8 +90,9 @@ const PIECE_BYTES = 256 * 1024;
 
 /** A piece of a long value, as a view; null: it is another by now. */
 export function pieceOf(databases: Databases, { database, ...range }: Range): Reply {
-  const item = databases.at(database).get(range.key);
-  if (item?.version !== range.version) return null;
+  const space = databases.at(database);
+  const item = space.get(range.key);
+  if (item === undefined || space.versionOf(item) !== range.version) return null;
   return item.value.subarray(range.offset, range.offset + PIECE_BYTES);
 }
 
@@ -93,6 +107,8 @@ export function withoutLong(
   const [, key] = request.argv;
   if (commandOf(request.argv)?.name !== 'get' || key === undefined) return reply;
   const { database = 0 } = request;
-  const version = databases.at(database).get(key)?.version ?? 0;
-  return { long: { key, database, version, length: reply.length } };
+  const space = databases.at(database);
+  const item = space.get(key);
+  if (item === undefined) return reply;
+  return { long: { key, database, version: space.versionOf(item), length: reply.length } };
 }

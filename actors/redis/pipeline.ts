@@ -14,7 +14,7 @@ import type {
 } from '../rsm/state-machine.js';
 import type { Databases } from './databases.js';
 import type { RedisMachine } from './redis-machine.js';
-import { bulkReplyBytes, encodeReply, type Reply, writeBulkReply } from './reply.js';
+import { bulkReplyBytes, encodeReply, isLongValue, type Reply, writeBulkReply } from './reply.js';
 import { type Command, commandBytes, writeCommand } from './request.js';
 import { WholeStore } from './whole-store.js';
 
@@ -166,6 +166,8 @@ export class PipelineMachine implements StateMachine {
       const answered = answeredBy(reply);
       replies.push(answered);
       sizeBytes += LENGTH_BYTES + answered.sizeBytes;
+      // It may be read anew, and what stands behind it must not be older then.
+      if (!answered.isValue && isLongValue(answered.bytes)) break;
     }
     const writer = new ByteWriter(briefBytes(sizeBytes));
     for (const { bytes, sizeBytes: length, isValue } of replies) {

@@ -19,7 +19,7 @@ import {
 import { RequestExecution } from './execute.js';
 import type { KeyEvents } from './key-events.js';
 import type { Keyspace, KeyspaceOptions } from './keyspace/keyspace.js';
-import { forgetParts, pieceOf, takePart, withoutLong, wordsWith } from './parts.js';
+import { forgetParts, pieceOf, takePart, takeWhole, withoutLong, wordsWith } from './parts.js';
 import { encodeReply, heldReply, type Reply } from './reply.js';
 import { type Argv, DATABASES, decodeRequest, type Parted, type Request } from './request.js';
 import type { Scripts } from './scripts/evaluate.js';
@@ -58,7 +58,12 @@ export class RedisMachine implements StateMachine {
   ): Uint8Array {
     const nowMs = milliseconds(timeMicros);
     this.databases.sweep(nowMs, SWEEP_KEYS);
-    const request = requestOf(command);
+    let request = requestOf(command);
+    if (request !== undefined && 'uploaded' in request) {
+      const whole = takeWhole(this.databases, request.uploaded);
+      if (whole === undefined) return encodeReply(PARTS_GONE);
+      request = requestOf(whole);
+    }
     if (request !== undefined && 'part' in request) {
       return encodeReply(takePart(this.databases, request.part, nowMs));
     }
@@ -146,7 +151,7 @@ export class RedisMachine implements StateMachine {
       return execution.withPublished(execution.run(argv));
     }
     // Those are answered before, as what they are.
-    if ('part' in request || 'range' in request) return WRITES;
+    if ('part' in request || 'range' in request || 'uploaded' in request) return WRITES;
     if ('trial' in request) return execution.trial(request.trial, request.steps);
     if ('multi' in request) return execution.withPublished(execution.transact(request));
     return 'versions' in request ? execution.versions(request.versions) : this.#statistics();
@@ -171,7 +176,7 @@ export class RedisMachine implements StateMachine {
 }
 
 function limitsOf(request: Request | undefined): SizeLimits {
-  return request !== undefined && 'argv' in request && request.isWide ? WIDE_LIMITS : LIMITS;
+  return request?.isWide === true ? WIDE_LIMITS : LIMITS;
 }
 
 function milliseconds(micros: number): number {

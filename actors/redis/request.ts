@@ -25,7 +25,7 @@ export interface Command {
   readonly random: number;
   /** See `Request.database`. */
   readonly database?: number;
-  /** It comes alone: `WIDE_LIMITS` hold. */
+  /** `WIDE_LIMITS` hold. */
   readonly isWide?: boolean;
   /** Words that have come in parts, by their places, where they are empty here. */
   readonly parted?: readonly Parted[];
@@ -62,7 +62,8 @@ export interface Transaction {
 }
 
 export type Request = (
-  | Pick<Command, 'argv' | 'isWide' | 'parted'>
+  | Pick<Command, 'argv' | 'parted'>
+  | { readonly uploaded: Uint8Array }
   | { readonly part: Part }
   | { readonly range: Range }
   | { readonly trial: Argv; readonly steps: number }
@@ -74,6 +75,8 @@ export type Request = (
   readonly random?: number;
   /** The number of the database that the client has selected; default 0. */
   readonly database?: number;
+  /** See `Command.isWide`. */
+  readonly isWide?: boolean;
   /** For scripts: what the port has found the store short of. No replica may judge that alone. */
   readonly lack?: Lack;
 };
@@ -91,6 +94,8 @@ const WIDE_COMMAND = 8;
 const RANGE = 9;
 const LACKING_COMMAND = 10;
 const TRIAL = 11;
+const WIDE_TRANSACTION = 12;
+const UPLOADED = 13;
 
 /** A command or a query of one command. */
 export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = false): Uint8Array {
@@ -149,13 +154,15 @@ export function encodeTransaction(
   { multi, watch }: Transaction,
   random = 0,
   database = 0,
+  isWide = false,
 ): Uint8Array {
-  const isOfFirst = database === 0 && watch.every(([, , of = 0]) => of === 0);
+  const isOfFirst = !isWide && database === 0 && watch.every(([, , of = 0]) => of === 0);
   const numberBytes = isOfFirst ? 0 : 1;
   let sizeBytes = 9 + numberBytes;
   for (const [key] of watch) sizeBytes += 12 + numberBytes + key.length;
   for (const argv of multi) sizeBytes += 4 + argvBytes(argv);
-  const writer = new ByteWriter(sizeBytes).u8(isOfFirst ? TRANSACTION : TRANSACTION_IN).u32(random);
+  const kind = isWide ? WIDE_TRANSACTION : TRANSACTION_IN;
+  const writer = new ByteWriter(sizeBytes).u8(isOfFirst ? TRANSACTION : kind).u32(random);
   if (!isOfFirst) writer.u8(database);
   writer.u32(watch.length);
   for (const [key, version, of = 0] of watch) {
@@ -167,6 +174,11 @@ export function encodeTransaction(
     for (const word of argv) writer.bytes(word);
   }
   return writer.finish();
+}
+
+/** The request that has come in parts with that id, as if it stood here. */
+export function encodeUploaded(id: Uint8Array): Uint8Array {
+  return new ByteWriter(9 + id.length).u8(UPLOADED).u32(0).bytes(id).finish();
 }
 
 /** A query: the versions of keys, for `Transaction.watch`. The reply is an array of integers. */
@@ -211,7 +223,7 @@ export function decodeRequest(bytes: Uint8Array): Request {
     }
     case TRIAL: {
       const [database, steps] = [databaseIn(reader), reader.u32()];
-      return { trial: wordsOf(reader), steps, random, database };
+      return { trial: wordsOf(reader), steps, random, database, isWide: true };
     }
     case VERSIONS_IN: {
       const database = databaseIn(reader);
@@ -235,6 +247,12 @@ export function decodeRequest(bytes: Uint8Array): Request {
       const database = databaseIn(reader);
       return { ...readTransaction(reader, true), random, database };
     }
+    case WIDE_TRANSACTION: {
+      const database = databaseIn(reader);
+      return { ...readTransaction(reader, true), random, database, isWide: true };
+    }
+    case UPLOADED:
+      return { uploaded: reader.bytes() };
     default:
       throw new MalformedMessage(`a request of kind ${kind}`);
   }

@@ -4,7 +4,7 @@
  * is no row here.
  */
 import { type CommandSpec, commandOf, keysOf, SESSION_WORDS } from './commands.js';
-import { REPLY_BYTES_MAX, REPLY_TOO_LONG } from './errors.js';
+import { BATCH_BYTES_MAX, VALUES_TOO_LONG } from './errors.js';
 import { bulkBytes, type Reply } from './reply.js';
 import type { Argv } from './request.js';
 
@@ -102,5 +102,5 @@ function joinOfGets(argv: Argv, shardOf: (key: Uint8Array) => number): Join {
 }
 
 function bounded(replies: readonly Reply[]): Reply {
-  return bulkBytes(replies) > REPLY_BYTES_MAX ? REPLY_TOO_LONG : replies;
+  return bulkBytes(replies) > BATCH_BYTES_MAX ? VALUES_TOO_LONG : replies;
 }

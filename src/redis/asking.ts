@@ -67,9 +67,8 @@ export class Asking {
     if (isLong(argv)) {
       return step.isRead ? step : Upload.later(this.#services.store, client, step, this.#loop);
     }
-    // What is short of room, or comes alone for its size, is left to the log.
-    const { request } = step;
-    const isTried = this.#slow.tries(spec) && !(request instanceof Uint8Array) && !request.isWide;
+    // What is short of room is left to the log.
+    const isTried = this.#slow.tries(spec) && !(step.request instanceof Uint8Array);
     return isTried ? this.#slow.execute(spec, step) : step;
   }
 
@@ -80,7 +79,7 @@ export class Asking {
     const placement = this.#placement;
     const sizeBytes = plainBytes(argv);
     if (sizeBytes > WIDE_LIMITS.commandBytes) return commandTooLong(WIDE_LIMITS);
-    const isWide = WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
+    const isWide = hasScript || WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
     const command = { argv, random: this.#drawFor(spec), database: client.database, isWide };
     const mayLack = spec.group === 'scripting' && !isRead && !isLong(argv);
     const lack = mayLack ? lackOf(this.#services, this.#loop.unixMs()) : undefined;
@@ -139,7 +138,7 @@ export class Asking {
       const reply = this.#sendOn(given);
       return Array.isArray(reply) ? all(reply) : reply;
     };
-    const request = encodeTransaction(transaction, this.#loop.random(), client.database);
+    const request = encodeTransaction(transaction, this.#loop.random(), client.database, true);
     const shard = isSeveral ? 0 : place;
     const options = { request, isRead: false, shard, finish, isHeard, isTransaction: true };
     const hasScripts = multi.some((argv) => this.#mayReachAll(commandOf(argv)));

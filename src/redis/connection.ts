@@ -9,7 +9,7 @@ import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import type { ClientSocket } from './client-socket.js';
 import type { ClientState } from './client-state.js';
 import type { Execution } from './execution.js';
-import { InTurn, type Later } from './later.js';
+import { InTurn, type Later, NOT_EXECUTED } from './later.js';
 import {
   INPUT_BYTES_HIGH,
   OUTPUT_BYTES_HIGH,
@@ -307,7 +307,7 @@ export class Connection implements ConnectedClient {
     const run = new Run();
     this.#run = run;
     later.begin((reply) => {
-      run.reply(reply);
+      run.reply(reply === null && later.isTransaction ? NOT_EXECUTED : reply);
       this.#write(run);
       this.#over();
     });

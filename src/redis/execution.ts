@@ -11,7 +11,7 @@ import {
   SLOTS,
   shardOf,
 } from '../../actors/redis/commands.js';
-import { commandTooLong, LIMITS, NO_ROOM, valueTooLong } from '../../actors/redis/errors.js';
+import { commandTooLong, NO_ROOM } from '../../actors/redis/errors.js';
 import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
@@ -21,7 +21,7 @@ import type { ClientState, Collected } from './client-state.js';
 import { helpOf, isHelp } from './help.js';
 import { isGrowing, isLeftToScript, lackOf } from './lack.js';
 import { InTurn, Later } from './later.js';
-import { TRANSACTION_BYTES_MAX } from './limits.js';
+import { LONG_TRANSACTION_BYTES, TRANSACTION_BYTES_MAX } from './limits.js';
 import { type LocalCall, numberAt, type PortCommands, refusal, wordAt } from './local-command.js';
 import { refusalInCluster, refusalWithoutCluster } from './not-in-cluster.js';
 import { noteCommand, noteReads } from './onlookers.js';
@@ -30,7 +30,7 @@ import type { ClientServices, PortServices } from './port-services.js';
 import { isLoad } from './script-texts.js';
 import { isKill, SlowScripts } from './slow-scripts.js';
 import { isRequest, type Step, StoreRequest } from './store-request.js';
-import { isLong } from './upload.js';
+import { isLong, Upload } from './upload.js';
 
 /** What is executed at once although a transaction is being collected. */
 const NOT_COLLECTED = new Set(['multi', 'exec', 'discard', 'watch', 'quit', 'reset']);
@@ -120,7 +120,9 @@ export class Execution<D extends ClientServices = PortServices> {
     if (isLong(argv) || this.#slow.tries(spec)) return true;
     if (spec.name === 'client') return wordAt(argv, 1).toLowerCase() === 'reply';
     // What the client may do next depends on what it has subscribed to.
-    if (spec.name === 'exec') return collected?.isHeard === true || collected?.isSelecting === true;
+    if (spec.name === 'exec' && collected !== undefined) {
+      return collected.isHeard || collected.isSelecting || isLongTransaction(collected);
+    }
     return ALONE.has(spec.name) || (spec.name === 'scan' && this.#services.shards > 1);
   }
 
@@ -203,11 +205,6 @@ export class Execution<D extends ClientServices = PortServices> {
 
   /** On a port of a cluster a command is refused at once when its keys are elsewhere. */
   #collect(client: ClientState, collected: Collected, argv: Argv): Reply {
-    // `EXEC` would find it out when the others have been executed.
-    if (isLong(argv)) {
-      collected.isAborted = true;
-      return valueTooLong(LIMITS);
-    }
     if (this.#services.cluster !== undefined) {
       const place = this.#placement.of(client, keysOf(argv));
       if (typeof place !== 'number') {
@@ -248,7 +245,8 @@ export class Execution<D extends ClientServices = PortServices> {
     }
   }
 
-  #exec(client: ClientState, { commands, isAborted, isHeard }: Collected): Step {
+  #exec(client: ClientState, collected: Collected): Step {
+    const { commands, isAborted, isHeard } = collected;
     const { watched } = client;
     client.collected = undefined;
     client.watched = [];
@@ -268,7 +266,9 @@ export class Execution<D extends ClientServices = PortServices> {
       return isHeard ? new InTurn(all) : all();
     }
     const all = (stored: readonly Reply[]): Reply => this.#all(client, commands, stored);
-    return this.#asking.transaction(client, { multi, watch: watched }, { all, isHeard });
+    const step = this.#asking.transaction(client, { multi, watch: watched }, { all, isHeard });
+    if (!isLongTransaction(collected) || !(step instanceof StoreRequest)) return step;
+    return Upload.later(this.#services.store, client, step, this.#loop);
   }
 
   /** The replies of a transaction, those of the store and the port's own, in their order. */
@@ -294,6 +294,10 @@ export class Execution<D extends ClientServices = PortServices> {
   }
 }
 
+function isLongTransaction({ sizeBytes }: Collected): boolean {
+  return sizeBytes > LONG_TRANSACTION_BYTES;
+}
+
 function collect(collected: Collected, argv: Argv): Reply {
   let sizeBytes = 64;
   for (const word of argv) sizeBytes += 16 + word.byteLength;
@@ -301,7 +305,7 @@ function collect(collected: Collected, argv: Argv): Reply {
   if (collected.sizeBytes > TRANSACTION_BYTES_MAX) {
     collected.isAborted = true;
     collected.commands.length = 0;
-    return commandTooLong(LIMITS);
+    return commandTooLong({ commandBytes: TRANSACTION_BYTES_MAX });
   }
   const { group, name } = commandOf(argv) as CommandSpec;
   if (group === 'pubsub' || group === 'scripting') collected.isHeard = true;

@@ -4,9 +4,12 @@ import type { Reply } from '../../actors/redis/reply.js';
 /** Others have to give it first, while later commands of the client wait. */
 export class Later {
   readonly #begin: (done: (reply: Reply) => void) => void;
+  /** See `StoreRequest.isTransaction`. */
+  readonly isTransaction: boolean;
 
-  constructor(begin: (done: (reply: Reply) => void) => void) {
+  constructor(begin: (done: (reply: Reply) => void) => void, isTransaction = false) {
     this.#begin = begin;
+    this.isTransaction = isTransaction;
   }
 
   /** Has the reply made. `done` is called once; at once, perhaps. */
@@ -26,3 +29,6 @@ export class InTurn {
     this.make = make;
   }
 }
+
+/** The reply to `EXEC` when a watched key has changed: a null array. */
+export const NOT_EXECUTED = new InTurn(() => null);

@@ -1,5 +1,5 @@
 /** What a client may send, and how much may wait for it: every bound of the Redis port. */
-import { LIMITS, WIDE_LIMITS } from '../../actors/redis/errors.js';
+import { BATCH_BYTES_MAX, LIMITS, WIDE_LIMITS } from '../../actors/redis/errors.js';
 
 /** The longest key; checked where a command's keys are known. */
 export const KEY_BYTES_MAX = 64 * 1024;
@@ -37,7 +37,9 @@ export const TURN_COMMANDS_MAX = 64;
 /** Commands of all connections that are on their way; beyond that connections wait. */
 export const STORE_BYTES_MAX = 64 * 1024 * 1024;
 /** All commands of a transaction together. */
-export const TRANSACTION_BYTES_MAX = LIMITS.commandBytes;
+export const TRANSACTION_BYTES_MAX = BATCH_BYTES_MAX;
+/** A longer one goes to the store in parts. */
+export const LONG_TRANSACTION_BYTES = LIMITS.commandBytes;
 
 /** So many wrong passwords end a connection, after a moment. */
 export const PASSWORD_FAILURES_MAX = 5;

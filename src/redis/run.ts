@@ -9,7 +9,7 @@
  */
 import { decodeReply, isError, type Reply } from '../../actors/redis/reply.js';
 import type { ClientState } from './client-state.js';
-import { InTurn } from './later.js';
+import { InTurn, NOT_EXECUTED } from './later.js';
 import { RUN_BYTES_MAX, RUN_COMMANDS_MAX, RUN_SHARDS_MAX } from './limits.js';
 import type { ProtocolVersion, ReplyWriter } from './reply-writer.js';
 import { type Replied, ShardPart } from './shard-part.js';
@@ -126,7 +126,8 @@ export class Run {
       if (item instanceof InTurn) {
         // What it says may change to whom, and how.
         const reply = item.make();
-        writer.write(reply, version);
+        if (item === NOT_EXECUTED) writer.writeNullArray(version);
+        else writer.write(reply, version);
         if (isPush(reply)) continue;
       } else if (!isRequest(item)) writer.write(item, version);
       else if (this.#only === undefined && at >= this.#partedCount) break;

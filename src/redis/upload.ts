@@ -1,15 +1,18 @@
 /**
  * A command with long words, on its way to the store: the words go first, in parts, each of which
- * is an entry of the log like any other; then the command, which has no effect before.
+ * is an entry of the log like any other; then the command, which has no effect before. A long
+ * transaction goes as if it were one word.
  */
+import type { Pipelined } from '../../actors/redis/pipeline.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
-import { type Argv, type Command, encodePart, type Parted } from '../../actors/redis/request.js';
+import { type Argv, encodePart, encodeUploaded, type Parted } from '../../actors/redis/request.js';
 import type { EventLoop } from '../event-loop.js';
 import { askAlone } from './ask-alone.js';
 import type { ClientState } from './client-state.js';
 import { Later } from './later.js';
 import { LONG_WORD_BYTES, PART_BYTES } from './limits.js';
 import { refusal } from './local-command.js';
+import { CROSS_SLOT } from './placement.js';
 import type { StoreLink } from './store-link.js';
 import type { StoreRequest } from './store-request.js';
 
@@ -43,7 +46,7 @@ export class Upload {
   readonly #client: ClientState;
   readonly #asked: StoreRequest;
   readonly #loop: EventLoop;
-  readonly #command: Command;
+  readonly #command: Pipelined;
   readonly #words: readonly Word[];
   #done: (reply: Reply) => void = () => {};
 
@@ -54,7 +57,8 @@ export class Upload {
     asked: StoreRequest,
     loop: EventLoop,
   ): Later {
-    return new Later((done) => new Upload(store, client, asked, loop).#begin(done));
+    const upload = new Upload(store, client, asked, loop);
+    return new Later((done) => upload.#begin(done), asked.isTransaction);
   }
 
   private constructor(
@@ -67,7 +71,13 @@ export class Upload {
     this.#client = client;
     this.#asked = asked;
     this.#loop = loop;
-    const command = asked.request as Command;
+    const command = asked.request;
+    if (command instanceof Uint8Array) {
+      const id = newId(loop);
+      this.#words = [{ place: 0, id, bytes: command }];
+      this.#command = encodeUploaded(id);
+      return;
+    }
     this.#words = command.argv.flatMap((bytes, place) => {
       return bytes.length > LONG_WORD_BYTES ? [{ place, id: newId(loop), bytes }] : [];
     });
@@ -110,7 +120,7 @@ export class Upload {
   #execute(): void {
     const asked = this.#asked;
     askAlone(this.#store, { asked, kind: 'write', request: this.#command }, (reply) => {
-      if (reply === undefined) this.#done(SEVERAL_SHARDS);
+      if (reply === undefined) this.#done(asked.isTransaction ? CROSS_SLOT : SEVERAL_SHARDS);
       else this.#done(asked.finish === undefined ? reply : asked.finish(reply));
     });
   }

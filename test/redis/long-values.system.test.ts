@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';
-import { WireClient } from './wire-client.js';
+import { asArray, type Shown, WireClient } from './wire-client.js';
 
 file.setTimeout(0);
 
@@ -35,10 +35,6 @@ test('long values: they are written and read whole, also while the leader dies',
   const script = "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('STRLEN', KEYS[1])";
   t.equal(await client.ask('EVAL', script, '1', 'other', value), 5 * MIB);
   t.same(await client.ask('KEYS', '*'), ['k', 'other'], 'parts are no keys');
-  await client.ask('MULTI');
-  await client.ask('DEL', 'k');
-  t.match(await client.ask('SET', 'k', next), /value is too long, at most 1048576 bytes/);
-  t.match(await client.ask('EXEC'), /^Error: EXECABORT/);
   t.equal(await client.ask('DBSIZE'), 2);
 });
 
@@ -54,6 +50,51 @@ test('long values: 32 MiB, and not a byte more', async (t) => {
   const longer = Buffer.concat([value, Buffer.from('x')]);
   await t.rejects(client.set('k', longer), /value is too long, at most 33554432 bytes/);
   t.equal(await client.strlen('k'), 32 * MIB);
+  t.ok((await client.mgetBuffer('k', 'none'))[0]?.equals(value));
+  await t.rejects(client.mget('k', 'k'), /reply is too long/);
+  const replies = await client.multi().set('other', value).getBuffer('other').exec();
+  t.ok(value.equals(replies?.[1]?.[1] as Buffer));
+  await t.rejects(client.multi().del('k').set('a', value).set('b', value).exec(), /EXECABORT/);
+  t.equal(await client.dbsize(), 2);
+});
+
+test('long values: transactions, scripts and sessions have them too, after a restart', async (t) => {
+  const options = { dataDir: t.testdir(), replicas: 1, port: 0 };
+  let server = await startServer(options);
+  t.teardown(() => server.close());
+  let client = new WireClient(server.port);
+  const value = textOf(5 * MIB, 6);
+  const copy = "return redis.call('SET', KEYS[2], redis.call('GET', KEYS[1]))";
+  const transaction = [
+    ['MULTI'],
+    ['FLUSHALL'],
+    ['SET', 'a', value],
+    ['APPEND', 'a', '1'],
+    ['EXEC'],
+  ];
+  const run = async (commands: readonly string[][]): Promise<Shown> => {
+    client.send(Buffer.concat(commands.map(asArray)));
+    for (const _ of commands.slice(1)) await client.reply();
+    return client.reply();
+  };
+  t.same(await run([['SELECT', '2'], ...transaction]), ['OK', 'OK', 5 * MIB + 1]);
+  t.equal(await client.ask('EVAL', copy, '2', 'a', 'b'), 'OK');
+  t.equal(await client.ask('CONCLAVE.SESSION', 'me', '1', 'APPEND', 'b', '2'), 5 * MIB + 2);
+  t.equal(await client.ask('EVAL_RO', 'return #ARGV[1]', '0', value), 5 * MIB);
+  await run([['WATCH', 'c'], ['SET', 'c', '1'], ...transaction.slice(0, -1)]);
+  client.send('EXEC\r\nQUIT\r\n');
+  t.equal(await client.closed(), '*-1\r\n+OK\r\n', 'a watched key has changed');
+  await server.close();
+  server = await startServer(options);
+  client = new WireClient(server.port);
+  t.ok(
+    (await run([
+      ['SELECT', '2'],
+      ['GET', 'b'],
+    ])) === `${value}12`,
+  );
+  t.equal(await client.ask('DBSIZE'), 3);
+  client.close();
 });
 
 test('long values: one that changes while it is read is read anew', async (t) => {

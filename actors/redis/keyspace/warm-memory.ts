@@ -10,7 +10,9 @@ export class WarmMemory {
   #touchedBytes = 0;
 
   /** From now on, or further, up to so many of its bytes. */
-  prepare(sizeBytes: number, untilBytes: number): void {
+  prepare(neededBytes: number, untilBytes: number): void {
+    // Whoever takes it looks at it as words, too.
+    const sizeBytes = Math.ceil(neededBytes / PAGE_BYTES) * PAGE_BYTES;
     if (this.#bytes?.length !== sizeBytes) {
       this.#bytes = new Uint8Array(sizeBytes);
       this.#touchedBytes = 0;

@@ -91,7 +91,7 @@ export interface ScriptRun {
   readonly calls: ScriptCalls;
   /** It may not write. */
   readonly isReading: boolean;
-  /** Of a trial, which is no entry of the log; default: the bound. */
+  /** The steps that a trial may take, which is no entry of the log; default: the bound. */
   readonly steps?: number | undefined;
 }
 

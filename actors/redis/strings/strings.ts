@@ -1,6 +1,6 @@
 /** Commands that read and write strings as wholes. */
 import { bulk, bulkBefore, type Call, type Executors } from '../call.js';
-import { REPLY_BYTES_MAX, REPLY_TOO_LONG, SYNTAX_ERROR, wrongArity } from '../errors.js';
+import { BATCH_BYTES_MAX, SYNTAX_ERROR, VALUES_TOO_LONG, wrongArity } from '../errors.js';
 import { EVENT } from '../key-events.js';
 import { futureTime, type TimeUnit, UNITS } from '../keys/expire-time.js';
 import { type Item, NEVER } from '../keyspace/item.js';
@@ -87,7 +87,7 @@ function mGet(call: Call): Reply {
   for (let at = 1; at < call.argv.length; at++) {
     const item = call.find(at);
     sizeBytes += item?.length ?? 0;
-    if (sizeBytes > REPLY_BYTES_MAX) return REPLY_TOO_LONG;
+    if (sizeBytes > BATCH_BYTES_MAX) return VALUES_TOO_LONG;
     values.push(bulk(item));
   }
   return values;

@@ -255,10 +255,10 @@ test('redis: limits are said in the error, and what is beyond has no effect', (t
   t.match(server.do('APPEND k x'), { error: /^ERR string exceeds .*1048576/ });
   t.match(server.do('SETRANGE k 1048576 x'), { error: /^ERR string exceeds/ });
   t.equal(server.do('STRLEN k'), 1024 * 1024);
-  t.match(server.do(`MGET ${'k '.repeat(17).trim()}`), { error: /^ERR reply .*16777216/ });
-  const replies = server.transact(new Array(17).fill('GET k')) as unknown[];
-  t.match(replies[16], { error: /^ERR reply/ });
-  t.equal((replies[15] as string).length, 1024 * 1024);
+  t.match(server.do(`MGET ${'k '.repeat(41).trim()}`), { error: /^ERR reply .*41943040/ });
+  const replies = server.transact(new Array(41).fill('GET k')) as unknown[];
+  t.match(replies[40], { error: /^ERR reply/ });
+  t.equal((replies[39] as string).length, 1024 * 1024);
   t.end();
 });
 

@@ -1,0 +1,57 @@
+/** A long value is read in pieces, and others write between them. */
+import { test } from 'tap';
+import { LIMITS } from '../../actors/redis/errors.js';
+import { PipelineMachine } from '../../actors/redis/pipeline.js';
+import { RedisMachine } from '../../actors/redis/redis-machine.js';
+import { decodeReply } from '../../actors/redis/reply.js';
+import { encodeCommand } from '../../actors/redis/request.js';
+import { ShardPart } from '../../src/redis/shard-part.js';
+import type { StoreLink } from '../../src/redis/store-link.js';
+
+const CONTEXT = { index: 1, timeMicros: 1, nowMicros: 1 };
+const LENGTH = LIMITS.valueBytes + 1;
+
+/** `OLD` and `NEW` stand for long values. */
+function commandOf(line: string, database = 0): Uint8Array {
+  const argv = line.split(' ').map((word) => {
+    return /^(OLD|NEW)$/.test(word) ? Buffer.alloc(LENGTH, word[0]) : Buffer.from(word);
+  });
+  return encodeCommand(argv, 0, database, true);
+}
+
+/** The letters in the replies to `GET long`, `GET short`; the change comes after so many asks. */
+function read(change: readonly string[], asks: number): readonly string[] {
+  const machine = new RedisMachine();
+  machine.apply(commandOf('MSET long OLD short O next NEW'), CONTEXT);
+  machine.apply(commandOf('MSET long NEW short N', 1), CONTEXT);
+  const pipelines = new PipelineMachine(machine);
+  let left = asks;
+  const ask: StoreLink['ask'] = (_shard, _kind, query, done) => {
+    if (left-- === 0) for (const line of change) machine.apply(commandOf(line), CONTEXT);
+    done({ result: pipelines.read(query, CONTEXT) as Uint8Array });
+    return () => {};
+  };
+  const part = new ShardPart(0);
+  for (const line of ['GET long', 'GET short']) part.add(commandOf(line), true);
+  while (part.isOpen) part.send({ ask } as StoreLink, () => {});
+  return [part.take(), part.take()].map((reply) => {
+    const value = decodeReply(reply as Uint8Array) as Uint8Array;
+    return [...'ON'].filter((letter) => value.includes(letter.charCodeAt(0))).join('');
+  });
+}
+
+test('long reads: a value is never of two, and what is read behind it is not older', (t) => {
+  for (const change of [
+    ['MSET long NEW short N'],
+    ['SWAPDB 0 1'],
+    ['FLUSHALL', 'MSET long NEW short N'],
+    ['DEL long', 'MSET long NEW short N'],
+    ['RENAME next long', 'SET short N'],
+    ['COPY next long REPLACE', 'SET short N'],
+    ['SETRANGE long 0 NEW', 'SET short N'],
+  ]) {
+    for (const asks of [1, 3]) t.same(read(change, asks), ['N', 'N'], `${change} after ${asks}`);
+  }
+  t.same(read([], 1), ['O', 'O']);
+  t.end();
+});
