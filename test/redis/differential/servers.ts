@@ -26,7 +26,9 @@ export function whyNoRedis(): string | undefined {
 }
 
 /** A Redis of our own, with our limits, that keeps nothing. */
-export async function startRedis(): Promise<RedisServer & SocketServer> {
+export async function startRedis(): Promise<
+  RedisServer & SocketServer & { readonly path: string }
+> {
   const directory = mkdtempSync(join(tmpdir(), 'conclave-redis-'));
   const path = join(directory, 'socket');
   const options = { port: 0, unixsocket: path, dir: directory, save: '' };
@@ -42,6 +44,7 @@ export async function startRedis(): Promise<RedisServer & SocketServer> {
     return socket;
   };
   return {
+    path,
     open,
     connect: async () => new SocketConnection(await open()),
     stop: async () => {
