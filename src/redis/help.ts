@@ -42,7 +42,7 @@ export const HELP: Readonly<Record<string, Lines>> = {
     'DELETE <library>': 'Delete a library and its functions.',
     DUMP: 'All libraries, for RESTORE.',
     'FLUSH [ASYNC | SYNC]': 'Delete all libraries.',
-    KILL: 'End the function that is executed: there is none that a client could find.',
+    KILL: 'End a function that has not written, beyond a short busy-reply-threshold.',
     'LIST [LIBRARYNAME <pattern>] [WITHCODE]': 'The libraries and their functions.',
     'LOAD [REPLACE] <source>': 'Store a library, and tell its name.',
     'RESTORE <dump> [FLUSH | APPEND | REPLACE]': 'Store the libraries that DUMP gave.',
@@ -68,7 +68,7 @@ export const HELP: Readonly<Record<string, Lines>> = {
   script: {
     'EXISTS <sha1> [<sha1> ...]': 'Whether the port knows these scripts.',
     'FLUSH [ASYNC | SYNC]': 'Forget all scripts.',
-    KILL: 'End the script that is executed: there is none that a client could find.',
+    KILL: 'End a script that has not written, beyond a short busy-reply-threshold.',
     'LOAD <script>': 'Remember a script without executing it, and tell its name.',
   },
   cluster: {

@@ -5,7 +5,14 @@
  */
 import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import type { Call } from '../call.js';
-import { type CommandSpec, commandOf, hasArity, keysOf, SESSION_WORDS } from '../commands.js';
+import {
+  COMMANDS,
+  type CommandSpec,
+  commandOf,
+  hasArity,
+  keysOf,
+  SESSION_WORDS,
+} from '../commands.js';
 import type { Databases } from '../databases.js';
 import { NO_FUNCTION, wrongArity } from '../errors.js';
 import type { ErrorReply, Publication, Reply } from '../reply.js';
@@ -65,6 +72,14 @@ const PUBLISHES = new Set(['publish', 'spublish']);
 
 /** For each key that a command looks at, if it looks at all. */
 const STEPS_OF_KEY = 20;
+
+/** These may copy the value of their first key, without adding anything to the store. */
+const COPYING = /^(copy|move|rename|renamenx|p?expire(at)?|persist)$/;
+const COPIERS = new Set([...COMMANDS.values()].filter(({ name }) => COPYING.test(name)));
+/** The steps of each command pay for a shorter value. */
+const COPIED_BYTES_MIN = 4096;
+const BYTES_OF_STEP = 16;
+const STRLEN = bytesOf('STRLEN');
 
 export function evaluate(call: Call, spec: CommandSpec, surroundings: Surroundings): Reply {
   // The port knows the script and sends its text, unless it has never heard of it.
@@ -138,10 +153,17 @@ class KeyspaceCalls implements ScriptCalls {
     // These look at all keys.
     if (spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);
     if (spec.kind === 'read') return this.#surroundings.run(argv, ++this.#count);
+    if (COPIERS.has(inner ?? spec)) this.#chargeCopy(keysOf(argv, spec)[0], caller);
     const { sizeBytes } = this.#databases;
     const reply = this.#surroundings.run(argv, ++this.#count);
     caller.charge(Math.max(0, this.#databases.sizeBytes - sizeBytes));
     return reply;
+  }
+
+  #chargeCopy(key: Uint8Array | undefined, caller: Caller): void {
+    const length = key && this.#surroundings.run([STRLEN, key], this.#count);
+    if (typeof length !== 'number' || length < COPIED_BYTES_MIN) return;
+    caller.charge(Math.floor(length / BYTES_OF_STEP));
   }
 
   /** Nobody here knows who will hear it, and all replicas must answer the same. */

@@ -6,7 +6,12 @@ import { addIntegers, INT64_MIN, type Integer, parseInteger, smallest } from '..
 import { EVENT } from '../key-events.js';
 import { type Item, NEVER } from '../keyspace/item.js';
 import type { Reply } from '../reply.js';
-import { addLongDoubles, formatLongDouble, parseLongDouble } from './long-double.js';
+import {
+  addLongDoubles,
+  formatLongDouble,
+  parseLongDouble,
+  TEXT_LENGTH_MAX,
+} from './long-double.js';
 
 function add(call: Call, amount: Integer): Reply {
   const item = call.find(1);
@@ -32,6 +37,7 @@ function decrBy(call: Call): Reply {
 
 function incrByFloat(call: Call): Reply {
   const item = call.find(1);
+  if (Math.max(item?.length ?? 0, call.word(2).length) >= TEXT_LENGTH_MAX) return NOT_A_FLOAT;
   const before = parseLongDouble(item === undefined ? '0' : stringOf(item.value));
   const amount = parseLongDouble(stringOf(call.word(2)));
   if (before === undefined || amount === undefined) return NOT_A_FLOAT;

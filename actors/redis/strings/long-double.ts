@@ -15,7 +15,7 @@ const MANTISSA_BITS = 64;
 const EXPONENT_MAX = 16_383 - 63;
 const EXPONENT_MIN = -16_445;
 /** As Redis has room for. */
-const TEXT_LENGTH_MAX = 5 * 1024;
+export const TEXT_LENGTH_MAX = 5 * 1024;
 /** A decimal exponent beyond is one of no number, whatever the digits. */
 const DECIMAL_EXPONENT_MAX = 20_000;
 const FRACTION_DIGITS = 17;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createKeyv } from '@keyv/redis';
 
 export const packages = ['@keyv/redis'];
-export const tried = 'values one by one and many at a time, their deletion, `clear`';
+export const tried = 'values alone and many at a time, also of 5 MB; deletion, `clear`';
 
 export default async ({ url, hear }) => {
   const keyv = hear(createKeyv(url));
@@ -15,6 +15,9 @@ export default async ({ url, hear }) => {
   assert.deepEqual(await keyv.getMany(['a', 'b', 'c']), ['a', 'b', 'c']);
   await keyv.deleteMany(['a', 'b']);
   assert.deepEqual(await keyv.getMany(['a', 'b', 'c']), [undefined, undefined, 'c']);
+  const page = '<p>'.repeat(1_666_667);
+  await keyv.setMany([{ key: 'page', value: page }, ...entries]);
+  assert.ok((await keyv.getMany(['a', 'page']))[1] === page);
   await keyv.clear();
   assert.equal(await keyv.get('d'), undefined);
 };

@@ -97,6 +97,26 @@ test('scripts: one that takes too long or too much ends with an error, and its w
   t.end();
 });
 
+test('scripts: a command that copies a long value takes steps for it', (t) => {
+  for (const lines of [
+    ['COPY a b REPLACE'],
+    ['CONCLAVE.SESSION me i COPY a b REPLACE'],
+    ['RENAME a b', 'RENAMENX b a'],
+    ['MOVE a 1', 'SELECT 1', 'MOVE a 0', 'SELECT 0'],
+    ['PEXPIRE a 9000', 'PERSIST a'],
+    ['EXPIREAT a 4000000000', 'PERSIST a'],
+  ]) {
+    const server = new ScriptServer(HASTY);
+    for (const key of ['a', 'b']) server.do(['SETRANGE', key, '1000000', 'x']);
+    const word = (it: string): string => (it === 'i' ? it : `'${it}'`);
+    const calls = lines.map((line) => `redis.call(${line.split(' ').map(word)})`).join(' ');
+    const loop = (turns: number) => server.eval(`for i = 1, ${turns} do ${calls} end return 1`);
+    t.equal(loop(1), 1, calls);
+    t.match(loop(20), { err: /too many steps/ }, calls);
+  }
+  t.end();
+});
+
 test('scripts: one that leaves no memory, or asks for endless strings, harms nobody', (t) => {
   const full = 'local l pcall(function() while true do l = {l} end end)';
   const long = "local s, t = ('x'):rep(1e6), {} for i = 1, 7000 do t[i] = s end";
