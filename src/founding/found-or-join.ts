@@ -80,7 +80,10 @@ export async function foundOrJoin(seeker: Seeker): Promise<Membership> {
   const data = await DataDirectory.open(seeker.dataDir);
   try {
     const known = readClusterFile(seeker.dataDir);
-    if (known?.isMember === true) return known;
+    if (known?.isMember === true) {
+      tellOfOtherPlace(seeker, known);
+      return known;
+    }
     const transport = new SocketTransport(
       seeker.certs === undefined ? undefined : new Certificates(seeker.certs),
     );
@@ -88,6 +91,17 @@ export async function foundOrJoin(seeker: Seeker): Promise<Membership> {
   } finally {
     data.close();
   }
+}
+
+/** A member stays where it has joined. */
+function tellOfOtherPlace(seeker: Seeker, { name, members }: Membership): void {
+  const { advertise, peerPort = PEER_PORT, tell } = seeker;
+  if (advertise === undefined) return;
+  const given = textOf(parsePlace(advertise, peerPort));
+  const { place = given } = members.find((it) => it.name === name) ?? {};
+  if (place === given) return;
+  const remedy = `to move it, start it empty after 'conclave admin replace ${name} ${name}'`;
+  tell(`the others know this server at ${place}, not at ${given}: ${remedy}`);
 }
 
 /** By their names as everybody writes them. Throws `USAGE`. */
@@ -140,8 +154,10 @@ class Search {
     this.#places = places;
     this.#transport = transport;
     const own = agreed?.members.find(({ name }) => name === agreed.name);
-    // A store that is there already is the first of its cluster, and asks nobody.
-    const hasStore = agreed === undefined && readStoreLayout(seeker.dataDir) !== undefined;
+    // A store that is there already is the first of its cluster, and asks nobody. A layout with
+    // servers is of others: this one was killed while it joined them.
+    const found = agreed === undefined ? readStoreLayout(seeker.dataDir) : undefined;
+    const hasStore = found !== undefined && found.servers === undefined;
     this.#self = {
       instance: randomUUID(),
       disk: '',

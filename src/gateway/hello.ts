@@ -84,7 +84,10 @@ export function refusalOf(hello: Hello, self: Identity, peers: Acquaintance): st
     return `it is called '${server}' too: give each server a name of its own`;
   }
   if (to !== self.server) return `it is called '${self.server}', not '${to}': correct the name`;
-  if (!peers.has(server)) return `it knows no server '${server}': name that among its peers`;
+  if (!peers.has(server)) {
+    const remedy = "one that was removed joins anew, empty; a program names it in 'peers'";
+    return `it knows no server '${server}' yet, or any more: ${remedy}`;
+  }
   return strangeDisk(hello, peers);
 }
 

@@ -24,6 +24,11 @@ export interface PeerStats {
 /** The connections of a process that has died are over well before. */
 const TWIN_TICKS = 2 * (SILENT_TICKS + 1);
 
+/** A server that was reached has dialled back by then, if it can: 5 s. */
+const ONE_WAY_TICKS = 15;
+const ONE_WAY =
+  'it answers, and does not reach this server: look at --peer-port, --advertise and the firewall';
+
 export class Peer {
   readonly options: PeerOptions;
   readonly #lanes: Readonly<Record<Lane, OutgoingLane>>;
@@ -33,6 +38,7 @@ export class Peer {
   #rival:
     | { readonly of: IncomingConnection; readonly isTwin: () => void; ticks: number }
     | undefined;
+  #oneWayTicks = 0;
   #isConnected = false;
   #reason: string | undefined;
 
@@ -97,6 +103,9 @@ export class Peer {
 
   tick(): void {
     for (const lane of Object.values(this.#lanes)) lane.tick();
+    const isOneWay = this.#lanes.control.isUp && this.#incoming.size === 0;
+    this.#oneWayTicks = isOneWay ? this.#oneWayTicks + 1 : 0;
+    if (this.#oneWayTicks === ONE_WAY_TICKS) this.#changed(ONE_WAY);
     const rival = this.#rival;
     if (rival === undefined || ++rival.ticks < TWIN_TICKS) return;
     this.#rival = undefined;

@@ -119,6 +119,19 @@ export class Servers {
     this.#tell({ type: 'know', server, disk: undefined });
   }
 
+  /** The id of this server's data directory; undefined: it has none. */
+  get diskId(): string | undefined {
+    return this.#identity?.identity.id;
+  }
+
+  /** Only the data directory with that id is that server's, whichever was met under its name. */
+  expect(server: string, id: string): void {
+    if (this.#identity === undefined || this.#identity.known[server]?.id === id) return;
+    const disk = { id, life: 0 };
+    this.#identity.know(server, disk);
+    this.#tell({ type: 'know', server, disk });
+  }
+
   /** Resolves once messages pass to that server and back. Rejects with `CLOSED`. */
   async connected(server: string): Promise<void> {
     if (!this.#peers.has(server)) {

@@ -85,6 +85,8 @@ export interface PortServices extends ClientServices {
   readonly input: PortThreadInput;
   readonly startedMs: number;
   readonly cluster: ClusterMap | undefined;
+  /** Why clients had better use another server; undefined: they need not. */
+  readonly whyCutOff: string | undefined;
   nextClientId(): number;
   /** On all servers; a promise where there are others. */
   countSubscribers(

@@ -114,6 +114,11 @@ export class PortThreadLink {
     this.#tell({ type: isAlive ? 'lives' : 'died', node });
   }
 
+  /** Why clients had better use another server; undefined: that is over. */
+  cutOff(why: string | undefined): void {
+    this.#tell({ type: 'cutOff', why });
+  }
+
   /** Resolves when all that was taken is answered, or after a while. */
   async close(): Promise<void> {
     this.#isClosing = true;

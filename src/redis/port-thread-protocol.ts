@@ -86,6 +86,8 @@ export type ToPortThread =
   | { readonly type: 'space'; readonly space: DiskSpace }
   /** The replicas' memory, whenever it has changed. */
   | { readonly type: 'memory'; readonly memory: MemorySpace; readonly syncMicros: Micros }
+  /** Why clients had better use another server, again and again; undefined: that is over. */
+  | { readonly type: 'cutOff'; readonly why: string | undefined }
   /** No more requests, please; `drained` is the answer. */
   | { readonly type: 'drain' };
 

@@ -38,6 +38,7 @@ import type {
 } from './port-thread-protocol.js';
 import { RespServer } from './resp-server.js';
 import { ScriptTexts } from './script-texts.js';
+import { sendAway } from './sentinel-commands.js';
 import { Settings } from './settings.js';
 import { StoreLink } from './store-link.js';
 import { Subscriptions, type Topic } from './subscriptions.js';
@@ -82,6 +83,7 @@ class PortThread implements PortServices {
   readonly shards: number;
   readonly cluster: ClusterMap | undefined;
   port = 0;
+  whyCutOff: string | undefined;
   space: DiskSpace | undefined;
   memory: MemorySpace | undefined;
   readonly growth = new HiddenGrowth();
@@ -293,6 +295,10 @@ class PortThread implements PortServices {
       case 'memory':
         this.memory = message.memory;
         if (this.input.waitsForDisks) this.store.hearOfDisks(message.syncMicros);
+        break;
+      case 'cutOff':
+        this.whyCutOff = message.why;
+        if (message.why !== undefined) sendAway(this, this.clients.values());
         break;
       case 'drain':
         void this.#drain();

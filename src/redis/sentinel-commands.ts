@@ -1,11 +1,13 @@
 /**
  * What clients ask Redis Sentinel to find the server that takes writes. Here each takes them, so
  * whoever is asked names itself: a client that has lost its server asks the next on its list, and
- * goes on there. Any name stands for the store.
+ * goes on there. So does one whose server is cut off, which names nobody. Any name stands for the
+ * store.
  */
 import { createHash } from 'node:crypto';
 import type { Reply } from '../../actors/redis/reply.js';
 import { addressFor, type PortAddress } from './announced.js';
+import type { Connection } from './connection.js';
 import {
   bulk,
   bySubcommand,
@@ -15,10 +17,14 @@ import {
   refusal,
   wordAt,
 } from './local-command.js';
+import type { PortServices } from './port-services.js';
 
 const NAME = 'conclave';
 /** Nobody else says that a server is down: it is one who answers or one who does not. */
 const QUORUM = 1;
+
+/** Who has just connected may be about to ask how the server fares. */
+const NEW_MS = 2_000;
 
 const IN_CLUSTER = refusal(
   'ERR This port is one of a cluster: connect to it as to Redis Cluster, not by Sentinel',
@@ -85,6 +91,26 @@ const checkQuorum: LocalCommand = async ({ services }) => {
   return `OK ${count} usable Sentinels. Quorum and failover authorization can be reached`;
 };
 
+function unlessCutOff(command: LocalCommand): LocalCommand {
+  return (call) => {
+    const { whyCutOff } = call.services;
+    if (whyCutOff === undefined) return command(call);
+    return refusal(`MASTERDOWN This server is cut off, ask another: ${whyCutOff}`);
+  };
+}
+
+/**
+ * Has the clients of a server that is cut off look for another. Some ask Sentinel again when their
+ * connection ends, others only when it says that a master is down.
+ */
+export function sendAway(services: PortServices, clients: Iterable<Connection>): void {
+  const { host, port } = addressFor({ localHost: services.input.host }, services);
+  const message = bulk(`master ${NAME} ${host} ${port}`);
+  services.subscriptions.publish({ channel: bulk('+sdown'), message, isOfShard: false });
+  const latestMs = Date.now() - NEW_MS;
+  for (const client of clients) if (client.state.connectedMs < latestMs) client.end();
+}
+
 function alone(command: LocalCommand): LocalCommand {
   return (call) => (call.services.cluster === undefined ? command(call) : IN_CLUSTER);
 }
@@ -101,9 +127,9 @@ export const SENTINEL_COMMANDS: LocalCommands = {
   sentinel: alone(
     bySubcommand({
       ckquorum: checkQuorum,
-      'get-master-addr-by-name': addressOfMaster,
-      master,
-      masters,
+      'get-master-addr-by-name': unlessCutOff(addressOfMaster),
+      master: unlessCutOff(master),
+      masters: unlessCutOff(masters),
       myid: (call) => bulk(idOf(hostOf(call))),
       replicas,
       sentinels,

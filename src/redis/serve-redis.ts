@@ -190,6 +190,7 @@ export class RedisServer {
     store.onControllers = (controllers) => this.#portThread.readdress(controllers);
     if (store.fleet !== undefined) {
       store.fleet.onTurned = (node, isAlive) => this.#portThread.turned(node, isAlive);
+      store.fleet.onCutOff = (why) => this.#portThread.cutOff(why);
     }
   }
 
@@ -265,7 +266,11 @@ export class RedisServer {
   /** Called once, by `startServer`. */
   async open(): Promise<void> {
     // The port's thread starts beside the replicas, and opens when they serve.
-    await Promise.all([this.#store.begin(), this.#portThread.begin()]);
+    const [replicas, port] = [this.#store.begin(), this.#portThread.begin()];
+    // Replicas that cannot start end the port's thread, and theirs is the reason.
+    port.catch(() => {});
+    await replicas;
+    await port;
     await this.#portThread.open();
     const { dataDir, diskSpace, maxMemory } = this.#options;
     this.#memory = new MemoryWatch({

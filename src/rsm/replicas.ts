@@ -158,7 +158,10 @@ export class Replicas {
     throw new ConclaveError('TIMEOUT', `no leader was found within ${timeoutMs} ms`);
   }
 
-  /** Asks whoever of them leads. Rejects with `TIMEOUT`: it may have taken effect, or may still. */
+  /**
+   * Asks whoever of them leads, and the next if that one dies. Rejects with `TIMEOUT`: it may have
+   * taken effect, or may still.
+   */
   async administer(
     nodes: readonly string[],
     request: AdminRequest,
@@ -168,9 +171,10 @@ export class Replicas {
     for (;;) {
       const leftMs = Math.max(1, end - performance.now());
       const leader = await this.leader(nodes, leftMs);
-      const reply = await this.#ask(leader, request, Math.max(1, end - performance.now()));
-      const outcome = decodeAdminResult(reply.payload);
-      if (outcome.ok || outcome.error !== 'notLeader') return outcome;
+      const asked = this.#ask(leader, request, Math.max(1, end - performance.now()));
+      const reply = await this.#unlessDead(leader, asked);
+      const outcome = reply && decodeAdminResult(reply.payload);
+      if (outcome !== undefined && (outcome.ok || outcome.error !== 'notLeader')) return outcome;
       await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
     }
   }
@@ -219,6 +223,17 @@ export class Replicas {
       throw usage(`replica '${name}' kept its log in memory: it has no other life`);
     }
     await this.#system.restart(name);
+  }
+
+  /** Undefined: that replica has died before. */
+  #unlessDead(node: string, asked: Promise<Envelope>): Promise<Envelope | undefined> {
+    let listener: MortalityListener;
+    return new Promise<Envelope | undefined>((resolve, reject) => {
+      listener = { nodeDied: (dead) => dead === node && resolve(undefined) };
+      this.#clients.add(listener);
+      asked.then(resolve, reject);
+      if (this.#dead.has(node)) resolve(undefined);
+    }).finally(() => this.#clients.delete(listener));
   }
 
   #ask(to: string, request: AdminRequest, timeoutMs: number): Promise<Envelope> {

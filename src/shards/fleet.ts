@@ -5,15 +5,17 @@
  * on with it.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { hasCode, usage } from '../errors.js';
+import { ConclaveError, hasCode, usage } from '../errors.js';
 import { introductionOf } from '../founding/introduction.js';
 import { certificateEnd } from '../founding/join-check.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { ServerEvent } from '../host/system-options.js';
 import { serverAddress } from '../router/server-address.js';
-import { type Standing, standingsOf } from './group-standing.js';
+import { type Standing, standingsOf, whyUnserved } from './group-standing.js';
 import type { Home } from './home.js';
 import { nextTakeover } from './leader-rule.js';
+import { LOOK_MS, ReachWatch } from './reach-watch.js';
+import { finishMove } from './replica-move.js';
 import { linkReport, type MeasuredServer, type ServerReport } from './server-report.js';
 import type { ShardedSystem } from './sharded-system.js';
 import { nextMove } from './spread-rule.js';
@@ -21,18 +23,17 @@ import {
   addressOf,
   allGroups,
   groupOf,
-  type ReplicaMove,
   type StoreLayout,
   type StoreServer,
   serverOf,
   stayingServers,
   withNewNode,
-  withoutNode,
 } from './store-layout.js';
 import {
   assertQuorums,
   knownServer,
   nodesOn,
+  withDiskBack,
   withLeaving,
   withLostDisk,
   withoutServer,
@@ -49,22 +50,35 @@ const AGAIN_MS = 100;
 export class Fleet {
   /** Called when a replica of another server can be reached, or cannot any more. */
   onTurned: (node: string, isAlive: boolean) => void = () => {};
+  /** Called with the reason while this server is cut off; see `ReachWatch`. */
+  onCutOff: (why: string | undefined) => void = () => {};
   readonly #store: ShardedSystem;
+  readonly #reach: ReachWatch;
   readonly #home: Home;
   readonly #connected = new Set<string>();
   /** Other servers ask here for the layout. */
   readonly #endpoint: Endpoint;
   #known: readonly StoreServer[];
+  #nodes: readonly string[];
   #timer: NodeJS.Timeout | undefined;
+  #reachTimer: NodeJS.Timeout | undefined;
   #standings: readonly Standing[] = [];
   #takingOver: Promise<void> | undefined;
   #isHandingOver = false;
   #isClosed = false;
 
-  constructor(store: ShardedSystem, home: Home) {
+  constructor(store: ShardedSystem, home: Home, electionMs: number) {
     this.#store = store;
     this.#home = home;
     this.#known = home.members;
+    this.#nodes = store.nodes;
+    this.#expectDisks();
+    this.#reach = new ReachWatch({
+      isAnyAway: () => this.#known.some(({ name }) => !this.#isThere(name)),
+      whyUnserved: () => whyUnserved(store),
+      electionMs,
+      tell: (why) => this.onCutOff(why),
+    });
     store.system.servers.answerer = (question) => this.#answer(question);
     this.#endpoint = store.system.endpoint(ENDPOINT);
     this.#endpoint.onMessage = (message) => {
@@ -112,22 +126,30 @@ export class Fleet {
     });
     if (this.#layout.origin !== undefined) await this.#store.admin.readdress();
     void this.#spread();
+    void this.#watchReach();
   }
 
   /** The layout is another one. */
   changed(): void {
     const { servers } = this.#store.system;
     const { servers: now = this.#known } = this.#layout;
-    for (const { name, place, disk } of now.filter((it) => it.name !== this.#home.name)) {
+    for (const { name, place } of now.filter((it) => it.name !== this.#home.name)) {
       const before = this.#known.find((it) => it.name === name);
-      // Not before it has come with an empty directory: an old copy would be let in meanwhile.
-      if (before !== undefined && disk !== null && before.disk !== disk) servers.forget(name);
-      if (before?.place !== place) servers.add(name, place);
+      if (before?.place === place) continue;
+      servers.add(name, place);
+      this.#connected.delete(name);
     }
     for (const { name } of this.#known) {
-      if (name !== this.#home.name && !now.some((it) => it.name === name)) servers.remove(name);
+      if (name === this.#home.name || now.some((it) => it.name === name)) continue;
+      servers.remove(name);
+      this.#connected.delete(name);
     }
     this.#known = now;
+    this.#expectDisks();
+    const { nodes } = this.#store;
+    // A client that has been idle knows only those that are gone, and would wait for each of them.
+    for (const node of this.#nodes) if (!nodes.includes(node)) this.#turn(node, false);
+    this.#nodes = nodes;
   }
 
   /** All servers, in the order in which they came. */
@@ -152,16 +174,23 @@ export class Fleet {
     }));
   }
 
-  /** Gives a server's replicas to others; resolves when it has none. Rejects with `USAGE`. */
+  /**
+   * Gives a server's replicas to others; resolves when it has none. Rejects with `USAGE`, and with
+   * `CLOSED` when this server stops before: the others go on with it.
+   */
   async drain(name: string): Promise<void> {
-    assertQuorums(this.#layout, name, (server) => this.#isThere(server));
-    await this.#store.placement.change((layout) => withLeaving(layout, name));
-    while (nodesOn(this.#layout, name).length > 0 && !this.#isClosed) await pause(AGAIN_MS);
+    const isThere = (server: string): boolean => this.#isThere(server);
+    assertQuorums(this.#layout, name, isThere);
+    await this.#store.placement.change((layout) => withLeaving(layout, name, isThere));
+    while (nodesOn(this.#layout, name).length > 0) {
+      if (this.#isClosed) throw new ConclaveError('CLOSED', 'this server stops: ask another one');
+      await pause(AGAIN_MS);
+    }
   }
 
   /** A server that has no replicas is let in no more. Rejects with `USAGE`. */
   async remove(name: string): Promise<void> {
-    if (name === this.#home.name) throw usage(`'${name}' is this server: ask another one`);
+    this.#assertOther(name);
     await this.#store.placement.change((layout) => withoutServer(layout, name));
   }
 
@@ -170,8 +199,12 @@ export class Fleet {
    * directory. Rejects with `USAGE`.
    */
   async replace(old: string, by: string): Promise<void> {
-    knownServer(this.#layout, by);
+    const { isLeaving = false } = knownServer(this.#layout, by);
     if (old !== by) {
+      this.#assertOther(old);
+      if (isLeaving || !this.#isThere(by)) {
+        throw usage(`'${by}' ${isLeaving ? 'leaves' : 'is away'}: it can take nobody's place`);
+      }
       await this.drain(old);
       await this.remove(old);
       return;
@@ -184,6 +217,7 @@ export class Fleet {
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#timer);
+    clearTimeout(this.#reachTimer);
   }
 
   get #layout(): StoreLayout {
@@ -192,6 +226,33 @@ export class Fleet {
 
   #isThere(server: string): boolean {
     return server === this.#home.name || this.#connected.has(server);
+  }
+
+  #assertOther(name: string): void {
+    if (name === this.#home.name) throw usage(`'${name}' is this server: ask another one`);
+  }
+
+  /**
+   * The layout says which disk is a server's, whichever had its name before. One that begins anew
+   * is known by its old disk until it comes with another: an old copy would be let in meanwhile.
+   */
+  #expectDisks(): void {
+    for (const { name, disk } of this.#known) {
+      if (name !== this.#home.name && disk !== null) this.#store.system.servers.expect(name, disk);
+    }
+  }
+
+  /** This server was given up for lost, and has its disk: no other may come in its name. */
+  async #claimDisk(): Promise<void> {
+    const { name } = this.#home;
+    const { diskId } = this.#store.system.servers;
+    if (diskId === undefined || withDiskBack(this.#layout, name, diskId) === this.#layout) return;
+    await this.#store.placement.change((layout) => withDiskBack(layout, name, diskId));
+  }
+
+  async #watchReach(): Promise<void> {
+    await this.#reach.look(performance.now());
+    if (!this.#isClosed) this.#reachTimer = setTimeout(() => void this.#watchReach(), LOOK_MS);
   }
 
   /**
@@ -256,6 +317,7 @@ export class Fleet {
   async #spread(): Promise<void> {
     if (this.#isClosed) return;
     try {
+      await this.#claimDisk();
       if (await this.#isInCharge()) await this.#moveNext();
       await this.#takeShare();
     } catch {
@@ -287,19 +349,8 @@ export class Fleet {
   }
 
   async #moveNext(): Promise<void> {
-    const { placement, admin } = this.#store;
-    await placement.change((layout) => this.#begun(layout));
-    const { moving } = this.#layout;
-    if (moving === undefined) return;
-    const { gid, from, to } = moving;
-    try {
-      await placement.started(to);
-    } catch {
-      await placement.change((layout) => withoutMove(withoutNode(layout, gid, to), moving));
-      return;
-    }
-    await admin.swapReplica(moving);
-    await placement.change((layout) => withoutMove(withoutNode(layout, gid, from), moving));
+    await this.#store.placement.change((layout) => this.#begun(layout));
+    await finishMove(this.#store);
   }
 
   #begun(layout: StoreLayout): StoreLayout {
@@ -311,10 +362,4 @@ export class Fleet {
     const to = groupOf(next, gid)?.nodes.at(-1) ?? '';
     return { ...next, moving: { gid, from, to } };
   }
-}
-
-/** It has come to its end, if nobody else has seen to that. */
-function withoutMove(layout: StoreLayout, { to }: ReplicaMove): StoreLayout {
-  const { moving, ...rest } = layout;
-  return moving?.to === to ? rest : layout;
 }

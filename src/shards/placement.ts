@@ -69,7 +69,12 @@ export class Placement {
   begin(): readonly Promise<void>[] {
     this.#options.local.removeGone();
     this.#settle();
-    return [...this.#running.values()];
+    return [...this.#running].map(([node, booted]) =>
+      booted.catch((error: unknown) => {
+        // Another has taken its place while this server was away, and it is ended as it boots.
+        if (this.#running.has(node)) throw error;
+      }),
+    );
   }
 
   /** From now on it does what others decide. */

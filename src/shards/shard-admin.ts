@@ -22,7 +22,7 @@ import {
   type ShardConfiguration,
   WEIGHT_MAX,
 } from '../../machines/shards/configuration.js';
-import { ConclaveError, type ErrorCode, usage } from '../errors.js';
+import { ConclaveError, type ErrorCode, hasCode, usage } from '../errors.js';
 import { Deadline } from '../raft/leader-watch.js';
 import { askUntilTaken } from '../raft/patience.js';
 import { assertRoomFor, type ChangeOfHolders } from './room-for-change.js';
@@ -224,7 +224,12 @@ export class ShardAdmin {
   /** Tells all who ask for a group where its replicas are, by names that every server knows. */
   async readdress(): Promise<void> {
     const { groups } = await this.query();
-    for (const { gid, servers } of groups) await this.#tellMembers(gid, servers);
+    const { current } = this.#system.placement;
+    for (const { gid, servers } of groups) {
+      // Groups with whole names are left alone: their members may be changing.
+      if (servers.some((it) => addressOf(current, it) !== it))
+        await this.#tellMembers(gid, servers);
+    }
   }
 
   /** Has one replica take the place of another, in one step of the group. */
@@ -234,6 +239,15 @@ export class ShardAdmin {
       const next = [...voters.filter((it) => it !== from && it !== to), to];
       const isDone = !voters.includes(from) && voters.includes(to);
       await (isDone ? this.#tellMembers(gid, next) : this.#setMembers(gid, next));
+    });
+  }
+
+  /** Ends a change of members that somebody has begun, either way; resolves with the voters. */
+  settleMembers(gid: GroupId): Promise<readonly string[]> {
+    return this.#system.orders.alone(async () => {
+      const { voters } = await this.#members(this.#group(gid));
+      await this.#setMembers(gid, voters);
+      return voters;
     });
   }
 
@@ -329,8 +343,12 @@ export class ShardAdmin {
     if (gid === CONTROLLER_GROUP) return;
     const { current } = this.#system.placement;
     const servers = voters.map((node) => addressOf(current, node));
-    const number = await this.#change({ type: 'readdress', gid, servers });
-    await this.#complete(number);
+    try {
+      await this.#complete(await this.#change({ type: 'readdress', gid, servers }));
+    } catch (error) {
+      // Whoever wanted it to join or to leave was cut off: nobody asks for it.
+      if (!hasCode(error, 'UNKNOWN_GROUP')) throw error;
+    }
   }
 }
 

@@ -82,7 +82,7 @@ export class ShardedLayout {
     const found = dataDir === undefined ? undefined : readStoreLayout(dataDir);
     this.#layout = found ?? made(asked);
     this.isNew = found === undefined;
-    if (found === undefined) this.#write();
+    if (found === undefined) this.#write(this.#layout);
     else assertIs(dataDir as string, found, asked);
   }
 
@@ -101,14 +101,14 @@ export class ShardedLayout {
     return simpleConfiguration({ voters: founders, learners: [] });
   }
 
-  /** It is so from now on. Throws `STORAGE`. */
+  /** It is so from now on. Throws `STORAGE`, and is as it was then. */
   replace(layout: StoreLayout): void {
+    this.#write(layout);
     this.#layout = layout;
-    this.#write();
   }
 
-  #write(): void {
-    if (this.#path !== undefined) writeLayoutFile(this.#path, this.#layout);
+  #write(layout: StoreLayout): void {
+    if (this.#path !== undefined) writeLayoutFile(this.#path, layout);
   }
 }
 

@@ -116,12 +116,15 @@ export class ShardedSystem {
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
     const options = timedOptions(given);
     let made: ShardedSystem | undefined;
+    // The gateway lives, and tells of its certificate and of other servers, before the store does.
+    const early: ((store: ShardedSystem) => void)[] = [];
+    const pass = (tell: (store: ShardedSystem) => void) => (made ? tell(made) : early.push(tell));
     const system = await ActorSystem.start({
       ...(dataDir !== undefined && { dataDir }),
       ...(network !== undefined && { network }),
       ...(home !== undefined && systemOptionsOf(home)),
-      onEvent: (event) => made?.hear(event),
-      onServer: (event) => made?.fleet?.hear(event),
+      onEvent: (event) => pass((store) => store.hear(event)),
+      onServer: (event) => pass((store) => store.fleet?.hear(event)),
       fsync,
     }).catch(withPortAdvice);
     try {
@@ -133,6 +136,7 @@ export class ShardedSystem {
       };
       const layout = new ShardedLayout(dataDir, { content: content.name, ...asked });
       made = new ShardedSystem(system, layout, options, given);
+      for (const tell of early.splice(0)) tell(made);
       made.#agree(fsync);
       return made;
     } catch (error) {
@@ -180,7 +184,7 @@ export class ShardedSystem {
     });
     this.progress = new Progress(this.#client, (nodes) => this.#groupClient(nodes));
     this.admin = new ShardAdmin(this, this.#client);
-    this.fleet = given.home === undefined ? undefined : new Fleet(this, given.home);
+    this.fleet = given.home && new Fleet(this, given.home, options.electionMaxMicros / 1000);
   }
 
   /** An operator who does not wait for ever. */

@@ -28,7 +28,9 @@ export function nextMove(
   isThere: (server: string) => boolean,
 ): WantedMove | undefined {
   const staying = stayingServers(layout);
-  const servers = staying.filter(isThere);
+  // Whoever runs under the name of a lost disk may give way to an empty one at any moment.
+  const hasDisk = (name: string) => layout.servers?.find((it) => it.name === name)?.disk !== null;
+  const servers = staying.filter((name) => isThere(name) && hasDisk(name));
   if (servers.length === 0) return undefined;
   const counts = new Map(servers.map((server) => [server, 0]));
   for (const node of allGroups(layout).flatMap(({ nodes }) => nodes)) {

@@ -1,13 +1,21 @@
 /** How the servers of a store come and go. Pure; what cannot be throws, and changes nothing. */
 import { ConclaveError, usage } from '../errors.js';
-import { allGroups, type StoreLayout, type StoreServer, serverOf } from './store-layout.js';
+import {
+  allGroups,
+  type StoreLayout,
+  type StoreServer,
+  serverOf,
+  stayingServers,
+} from './store-layout.js';
 
 /**
  * Another server, or one that is known. One that has lost its data must not come back by itself:
  * its replicas have forgotten what they promised.
  */
 export function withServer(layout: StoreLayout, server: StoreServer): StoreLayout {
-  const { servers = [] } = layout;
+  const { servers } = layout;
+  // A store that began on one server is the first of its cluster.
+  if (servers === undefined) throw new ConclaveError('REFUSED', 'it does not serve yet');
   const { name, disk, place } = server;
   const known = servers.find((it) => it.name === name);
   if (known === undefined) return { ...layout, servers: [...servers, server] };
@@ -22,22 +30,38 @@ export function withServer(layout: StoreLayout, server: StoreServer): StoreLayou
     throw new ConclaveError('REFUSED', message);
   }
   if (known.disk === disk && known.place === place) return layout;
-  return withChanged(layout, name, { disk, place });
+  // Also those that it was given since its disk was given up may have run on that one.
+  const from = known.disk === null ? withLostDisk(layout, name) : layout;
+  return withChanged(from, name, { disk, place });
 }
 
-/** Its replicas go to the others. */
-export function withLeaving(layout: StoreLayout, name: string): StoreLayout {
-  const server = knownServer(layout, name);
-  if (server.isLeaving === true) return layout;
-  const staying = (layout.servers ?? []).filter((it) => it !== server && it.isLeaving !== true);
+/** A server whose disk was given up has it after all. Its lost replicas stay lost. */
+export function withDiskBack(layout: StoreLayout, name: string, disk: string): StoreLayout {
+  const isGivenUp = layout.servers?.some((it) => it.name === name && it.disk === null) === true;
+  return isGivenUp ? withChanged(layout, name, { disk }) : layout;
+}
+
+/** Its replicas go to the others, which must have room for those of all that leave. */
+export function withLeaving(
+  layout: StoreLayout,
+  name: string,
+  isThere: (server: string) => boolean = () => true,
+): StoreLayout {
+  if (knownServer(layout, name).isLeaving === true) return layout;
+  const staying = stayingServers(layout).filter((it) => it !== name);
   for (const { gid, nodes } of allGroups(layout)) {
     // One that is being replaced makes room.
     const left = nodes.filter((node) => node !== layout.moving?.from);
-    const homes = left.map((node) => serverOf(layout, node));
-    if (!homes.includes(name) || staying.some((it) => !homes.includes(it.name))) continue;
-    const what = titleOf(gid);
-    const remedy = 'start another server with --join first, or remove that replica';
-    throw usage(`no other server is free for the replica of ${what} on '${name}': ${remedy}`);
+    const homes = left.map((node) => serverOf(layout, node) ?? '');
+    const needed = homes.filter((it) => !staying.includes(it)).length;
+    const free = staying.filter((it) => !homes.includes(it));
+    if (!homes.includes(name) || free.filter(isThere).length >= needed) continue;
+    const remedy =
+      free.length >= needed
+        ? `start ${free.filter((it) => !isThere(it)).join(', ')} first`
+        : 'start another server with --join first, or remove that replica';
+    const what = `the replica of ${titleOf(gid)} on '${name}'`;
+    throw usage(`no other server is free for ${what}: ${remedy}`);
   }
   return withChanged(layout, name, { isLeaving: true });
 }

@@ -93,6 +93,14 @@ test('bad input: a certificate that has expired', withOpenssl, async (t) => {
   await refuses(t, server, /server\.crt has expired on .*conclave cert server/);
 });
 
+test('bad input: a certificate that ends soon is told of at once', withOpenssl, async (t) => {
+  const { first, start, certs } = await twoPlaces(t);
+  const server = start(0, first, ['--certs', certs('soon', 5), '--replicas', '1']);
+  await server.ready();
+  await server.end('SIGTERM');
+  t.match(server.stderr, /server\.crt is good until .*: make a new one in time/);
+});
+
 test('bad input: a key that does not fit', withOpenssl, async (t) => {
   const { both, start, certs } = await twoPlaces(t);
   const own = certs('a');

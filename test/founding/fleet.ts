@@ -1,5 +1,6 @@
 /** Servers that have one store together, each a `conclave serve` of its own, for a test. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { renameSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Test } from 'tap';
@@ -103,6 +104,16 @@ export class Fleet {
 
   dataOf(name: string): string {
     return join(this.#folder, name);
+  }
+
+  /** As a disk that is not mounted. */
+  setAside(name: string): void {
+    renameSync(this.dataOf(name), this.dataOf(`${name}-aside`));
+  }
+
+  putBack(name: string): void {
+    rmSync(this.dataOf(name), { recursive: true });
+    renameSync(this.dataOf(`${name}-aside`), this.dataOf(name));
   }
 
   /** As a store of one server, which knows of no others. */

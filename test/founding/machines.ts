@@ -12,7 +12,7 @@ import { askOn, ServerProcess } from './fleet.js';
 export const NAMES = ['a', 'b', 'c'] as const;
 export type Name = (typeof NAMES)[number];
 
-const PASSWORD = 'of-the-test';
+export const PASSWORD = 'of-the-test';
 const subnetOf = (name: Name): string => `10.0.${NAMES.indexOf(name)}`;
 
 export class Machines {

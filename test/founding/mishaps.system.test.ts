@@ -1,5 +1,5 @@
 /** What operators do to the servers of one store, on purpose or not, one thing after the other. */
-import { renameSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { t as file, type Test, test } from 'tap';
 import { askPlace } from '../../src/gateway/questions.js';
 import { SocketTransport } from '../../src/gateway/socket-transport.js';
@@ -55,7 +55,7 @@ async function wipeTwo(t: Test, fleet: Fleet): Promise<void> {
   await ask(fleet.get('a').port, 'SET', 'key', 'value');
   await fleet.killAll();
   rmSync(fleet.dataOf('a'), { recursive: true });
-  renameSync(fleet.dataOf('b'), fleet.dataOf('unmounted'));
+  fleet.setAside('b');
   const empty = ['a', 'b'].map((name) => fleet.start(name));
   const missing = `${fleet.peerPorts.get('c')}: nobody listens there`;
   for (const it of empty) await it.until(() => it.stderr.includes(missing));
@@ -67,8 +67,7 @@ async function wipeTwo(t: Test, fleet: Fleet): Promise<void> {
     'they serve nothing, and do not outvote the third',
   );
   await fleet.get('b').end('SIGKILL');
-  rmSync(fleet.dataOf('b'), { recursive: true });
-  renameSync(fleet.dataOf('unmounted'), fleet.dataOf('b'));
+  fleet.putBack('b');
   fleet.start('b');
   t.equal(await ask(await third.ready(), 'GET', 'key'), 'value', 'which only the third had');
 }

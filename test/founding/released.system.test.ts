@@ -1,9 +1,11 @@
-import { renameSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import type { ServerReport } from '../../src/shards/fleet.js';
+import { WireClient } from '../redis/wire-client.js';
 import { unpackReleased } from '../storage/released-data.js';
 import { ask, Fleet, until } from './fleet.js';
+import { Writers } from './writers.js';
 
 file.setTimeout(0);
 
@@ -11,7 +13,8 @@ test('serve --join: a store of the released version grows, and outlives its firs
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);
   unpackReleased(fleet.dataOf('released'));
   renameSync(join(fleet.dataOf('released'), 'serve-data'), fleet.dataOf('a'));
-  await fleet.start('a').ready();
+  const writers = new Writers();
+  void writers.write(new WireClient(await fleet.start('a').ready()));
   await Promise.all([fleet.start('b').ready(), fleet.start('c').ready()]);
   const { port } = fleet.get('c');
   await until(async () => {
@@ -20,8 +23,12 @@ test('serve --join: a store of the released version grows, and outlives its firs
       return replicas.length === 3 && replicas.every((it) => it.includes('@'));
     });
   });
+  await writers.progress();
   await fleet.get('a').end('SIGKILL');
+  rmSync(fleet.dataOf('a'), { recursive: true });
+  t.same(await writers.lost((...words) => ask(port, ...words)), [], `gap: ${writers.gapMs} ms`);
   for (let at = 1; at <= 450; at += 7) t.equal(await ask(port, 'GET', `k${at}`), `v${at}`);
-  t.equal(await ask(port, 'DBSIZE'), 457);
+  const keys = (await ask(port, 'KEYS', '*')) as readonly string[];
+  t.equal(keys.filter((key) => !/^[\da-f-]{36}$/.test(key)).length, 457, 'beside the new ones');
   t.equal(await ask(port, 'SET', 'new', 'value'), 'OK');
 });

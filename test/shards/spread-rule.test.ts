@@ -96,3 +96,24 @@ test('spread: replicas whose disk is lost are replaced, by names that nobody had
   t.ok(nodesOn(after, 'b').every((node) => !had.includes(node)));
   t.equal(groupOf(after, 1)?.named, 4);
 });
+
+test('spread: a drain that could not end is refused', async (t) => {
+  const four = withServer(storeOn('a', 'b', 'c'), server('d'));
+  t.throws(() => withLeaving(four, 'a', (name) => name !== 'd'), { message: /start d first/ });
+  t.throws(() => withLeaving(withLeaving(four, 'a'), 'b'), { message: /start another server/ });
+});
+
+test('spread: no replica that may have run on one disk is started on another', async (t) => {
+  const lost = withLostDisk(storeOn('a', 'b', 'c'), 'b');
+  t.equal(
+    nextMove(lost, () => true),
+    undefined,
+    'nothing goes to a server that has named no disk',
+  );
+  const after = withServer(withNewNode(lost, 1, 'b'), { ...server('b'), disk: 'empty' });
+  t.same([...(after.lost ?? [])].sort(), [...nodesOn(after, 'b')].sort());
+});
+
+test('spread: nobody joins a store before its first server has a name', async (t) => {
+  t.throws(() => withServer(storeOn(), server('b')), { code: 'REFUSED' });
+});

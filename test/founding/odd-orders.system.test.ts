@@ -1,0 +1,100 @@
+/** Operators do not start servers in the order of the manual, and they change their minds. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import type { ServerReport } from '../../src/shards/fleet.js';
+import { WireClient } from '../redis/wire-client.js';
+import { ask, Fleet, freePorts, ServerProcess, until } from './fleet.js';
+
+file.setTimeout(0);
+
+const admin = (port: number, ...words: string[]) => ask(port, 'CONCLAVE.ADMIN', ...words);
+
+async function serversAt(port: number): Promise<readonly ServerReport[]> {
+  return JSON.parse(String(await admin(port, 'servers')));
+}
+
+async function emptyOnesFirst(t: Test, fleet: Fleet, list: string): Promise<void> {
+  const alone = fleet.startAlone('a');
+  await ask(await alone.ready(), 'SET', 'key', 'value');
+  await alone.end('SIGTERM');
+  const empty = ['b', 'c'].map((name) => fleet.start(name, { list }));
+  for (const it of empty) await it.until(() => it.stderr.includes('waits for other servers'));
+  const [port = 0] = await Promise.all(
+    [fleet.start('a', { list }), ...empty].map((it) => it.ready()),
+  );
+  t.same((await serversAt(port)).map(({ server }) => server).sort(), ['a', 'b', 'c']);
+  await until(async () => {
+    const isWhole = ({ replicas }: ServerReport) =>
+      replicas.length === 2 && replicas.every((it) => it.includes('@'));
+    return (await serversAt(port)).every(isWhole);
+  });
+  for (const name of ['a', 'b', 'c']) {
+    const wire = new WireClient(fleet.get(name).port);
+    t.equal(await wire.ask('GET', 'key'), 'value', 'at once, though all replicas are new to it');
+    wire.close();
+  }
+}
+
+async function foundAgain(t: Test, fleet: Fleet, list: string): Promise<void> {
+  const { port } = fleet.get('a');
+  const ofB = async () => (await serversAt(port)).find(({ server }) => server === 'b');
+  const before = (await ofB())?.replicas ?? [];
+  await fleet.get('b').end('SIGKILL');
+  await until(async () => (await admin(port, 'replace', 'b', 'b')) === 'OK');
+  await fleet.start('b', { list }).ready();
+  await until(async () => (await ofB())?.replicas.every((it) => !before.includes(it)) === true);
+  await fleet.get('b').end('SIGKILL');
+  fleet.setAside('b');
+  const empty = fleet.start('b', { list });
+  await empty.until(() => empty.port > 0 || empty.stderr.includes('admin replace b b'));
+  t.equal(empty.port, 0, 'the order is used up: its new replicas have voted');
+  await empty.end('SIGKILL');
+  fleet.putBack('b');
+  await fleet.start('b', { list }).ready();
+}
+
+async function joinTwice(t: Test, fleet: Fleet, list: string): Promise<void> {
+  const { port } = fleet.get('a');
+  const first = fleet.start('d', { list });
+  t.match(await admin(await first.ready(), 'replace', 'd', 'a'), { message: /ask another one/ });
+  t.notOk(
+    (await serversAt(port)).some(({ isLeaving }) => isLeaving),
+    'what is refused has changed nothing',
+  );
+  await until(async () => (await admin(port, 'replace', 'd', 'a')) === 'OK');
+  await first.until(() => /one that was removed joins anew/.test(first.stderr));
+  await first.end('SIGKILL');
+  rmSync(fleet.dataOf('d'), { recursive: true });
+  t.equal(await ask(await fleet.start('d', { list }).ready(), 'GET', 'key'), 'value');
+  await fleet.get('d').end('SIGKILL');
+  // As when it is killed between the two files that it writes when it is let in.
+  rmSync(join(fleet.dataOf('d'), 'cluster.json'));
+  t.equal(await ask(await fleet.start('d', { list }).ready(), 'GET', 'key'), 'value');
+}
+
+async function otherPlace(t: Test, fleet: Fleet, list: string): Promise<void> {
+  await fleet.get('d').end('SIGKILL');
+  const [port] = await freePorts(1);
+  const moved = new ServerProcess([
+    ...['--join', list, '--peer-port', `${port}`, '--advertise', `127.0.0.1:${port}`],
+    ...['--data', fleet.dataOf('d'), '--port', '0', '--no-http'],
+  ]);
+  t.teardown(() => moved.end('SIGKILL'));
+  await moved.until(() => /does not reach this server: look at --peer-port/.test(moved.stderr));
+  t.match(moved.stderr, `know this server at 127.0.0.1:${fleet.peerPorts.get('d')}, not at`);
+}
+
+test('serve --join: odd orders', async (t) => {
+  const fleet = await Fleet.of(t, ['a', 'b', 'c', 'd']);
+  const list = fleet.list.split(',').slice(0, 3).join();
+  const steps = {
+    'a store grows whose new servers were started before it': emptyOnesFirst,
+    'a disk that was given up is found again, and lost again': foundAgain,
+    'a server that was removed joins anew under its name': joinTwice,
+    'a member at another place is told why nobody comes': otherPlace,
+  };
+  for (const [claim, step] of Object.entries(steps)) {
+    await t.test(claim, (t) => step(t, fleet, list));
+  }
+});

@@ -1,0 +1,26 @@
+import { test } from 'tap';
+import { LOOK_MS, ReachWatch } from '../../src/shards/reach-watch.js';
+
+/** What is told when, in 20 s. */
+async function toldWhile(isAway: boolean, isUnserved: (ms: number) => boolean): Promise<string[]> {
+  const told: string[] = [];
+  let ms = 0;
+  const watch = new ReachWatch({
+    isAnyAway: () => isAway,
+    whyUnserved: async () => (isUnserved(ms) ? 'no leader' : undefined),
+    electionMs: 1_200,
+    tell: (why) => told.push(`${ms} ${why ?? 'over'}`),
+  });
+  for (; ms <= 20_000; ms += LOOK_MS) await watch.look(ms);
+  return told;
+}
+
+test('reach: clients are sent away while a server is cut off, and for nothing else', async (t) => {
+  t.same(await toldWhile(true, (ms) => ms < 15_000), [
+    '3000 no leader',
+    '13000 no leader',
+    '15000 over',
+  ]);
+  t.same(await toldWhile(true, (ms) => ms % 5_000 < 2_500), [], 'elections');
+  t.same(await toldWhile(false, () => true), [], 'busy replicas');
+});
