@@ -40,6 +40,11 @@ export class StoredRecords implements RecordArchive {
     return this.#position;
   }
 
+  /** How many places it remembers. For tests. */
+  get markCount(): number {
+    return this.#marks.length;
+  }
+
   has(position: number): boolean {
     return position < this.#end;
   }
@@ -70,6 +75,7 @@ export class StoredRecords implements RecordArchive {
   /** That batch, which begins at `offset`, is on the disk. */
   settled(offset: number): void {
     const segment = this.#segments.at(-1) as OpenSegment;
+    this.#forgetDropped();
     this.#note({ segment, offset, sequence: this.#end });
     this.#end = this.#flushedEnd;
   }
@@ -105,7 +111,6 @@ export class StoredRecords implements RecordArchive {
   /** The last batch known that begins with that record or before it. */
   #markBefore(sequence: number): BatchMark {
     const oldest = this.#segments[0] as OpenSegment;
-    this.#marks = this.#marks.filter((mark) => mark.sequence >= oldest.header.firstSequence);
     const last = this.#segments.findLast(({ header }) => header.firstSequence <= sequence);
     const segment = last ?? oldest;
     const { firstSequence } = segment.header;
@@ -115,8 +120,15 @@ export class StoredRecords implements RecordArchive {
   }
 
   #countUpTo(sequence: number): number {
-    const after = this.#marks.findIndex((mark) => mark.sequence > sequence);
-    return after < 0 ? this.#marks.length : after;
+    // From the end: that is where each sync asks.
+    return 1 + this.#marks.findLastIndex((mark) => mark.sequence <= sequence);
+  }
+
+  /** Marks go with their segments, also in a log that nobody ever reads again. */
+  #forgetDropped(): void {
+    const { firstSequence } = (this.#segments[0] as OpenSegment).header;
+    if ((this.#marks[0]?.sequence ?? firstSequence) >= firstSequence) return;
+    this.#marks.splice(0, this.#countUpTo(firstSequence - 1));
   }
 }
 

@@ -70,3 +70,16 @@ test('stored records: any of them are read again, of this life and of earlier on
   );
   t.end();
 });
+
+test('stored records: a log that is never read again forgets the places of what it drops', (t) => {
+  const log = open(t.testdir({}));
+  t.teardown(() => log.close());
+  for (const number of range(1, 2000)) {
+    const sequence = log.append(recordOf(number), number);
+    log.sync();
+    log.truncateBefore(sequence - 20);
+  }
+  t.ok(log.archive.markCount <= 4, `${log.archive.markCount} places, of a hundred segments`);
+  t.same(numbersIn(log.archive.read(1985, 2000)), range(1985, 2000));
+  t.end();
+});
