@@ -11,6 +11,7 @@ import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
 import { Asker } from '../rsm/asker.js';
 import { type CallingEndpoint, type CallOptions, Calls } from '../rsm/calls.js';
 import { PAUSES } from '../rsm/rsm-endpoint.js';
+import { Gathering } from './gathering.js';
 
 export interface ShardEndpointOptions extends CallOptions {
   /** The replicas of the controller. */
@@ -28,23 +29,18 @@ export class ShardEndpoint {
   readonly #endpoint: CallingEndpoint;
   readonly #loop: EventLoop;
   readonly #client: ShardedClient;
+  readonly #gathering: Gathering;
   readonly #pauses = new Map<object, Timer>();
   readonly #shards = new Map<Shard, Asker>();
   /** The controller, asked like any replicated state machine. */
   readonly controller: Asker;
-
-  #isFlushing = false;
-
-  readonly #flush = (): void => {
-    this.#isFlushing = false;
-    this.#client.flush();
-  };
 
   /** `now` is the clock of the endpoint's system, in microseconds. */
   constructor(endpoint: CallingEndpoint, now: () => number, options: ShardEndpointOptions) {
     const { controllers, sessionTtlMicros, isMoreNear = () => false, loop = THREAD_LOOP } = options;
     this.#loop = loop;
     this.#endpoint = endpoint;
+    this.#gathering = new Gathering({ loop, isMoreNear, send: () => this.#client.flush() });
     const calls = new Calls(endpoint, options);
     this.#client = new ShardedClient(
       { controllers, sessionTtlMicros, refreshMicros: REFRESH_MICROS, ...PAUSES },
@@ -55,13 +51,7 @@ export class ShardEndpoint {
           loop.cancel(this.#pauses.get(whose));
           this.#pauses.set(whose, loop.after(Math.ceil(delayMicros / 1000), over));
         },
-        wantFlush: () => {
-          if (this.#isFlushing) return;
-          this.#isFlushing = true;
-          // Others may have asked, and their requests have come but not been read.
-          if (isMoreNear()) loop.soon(this.#flush);
-          else loop.gather(this.#flush);
-        },
+        wantFlush: () => this.#gathering.want(),
       },
     );
     this.controller = new ControllerAsker(this, loop);
@@ -88,6 +78,7 @@ export class ShardEndpoint {
 
   /** As `ask`, without a promise: `done` is called once, and `giveUp` ends the waiting. */
   request(shard: Shard, kind: RequestKind, bytes: Uint8Array, done: Done): ShardRequest {
+    this.#gathering.asked(bytes.length);
     return this.#client.ask(shard, kind, bytes, done);
   }
 

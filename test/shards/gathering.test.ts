@@ -1,0 +1,72 @@
+import { test } from 'tap';
+import { THREAD_LOOP } from '../../src/event-loop.js';
+import { Gathering } from '../../src/shards/gathering.js';
+
+/** After how many rounds of the loop it is sent, when round n brings requests of those sizes. */
+function roundsUntilSent(brought: (round: number) => readonly number[], isMoreNear = true): number {
+  let [next, sent] = [[] as (() => void)[], 0];
+  const gathering = new Gathering({
+    loop: { ...THREAD_LOOP, soon: (run) => void next.push(run), gather: (run) => run() },
+    isMoreNear: () => isMoreNear,
+    send: () => sent++,
+  });
+  const once = (): number => {
+    gathering.want();
+    let round = 0;
+    for (; next.length > 0; round++) {
+      for (const bytes of brought(round)) {
+        gathering.asked(bytes);
+        gathering.want();
+      }
+      const runs = next;
+      next = [];
+      for (const run of runs) run();
+    }
+    return round;
+  };
+  const [first, second] = [once(), once()];
+  if (sent !== 2 || first !== second)
+    throw new Error(`sent ${sent} times, after ${first} and ${second}`);
+  return first;
+}
+
+test('gathering: who is alone waits for no round of the loop', (t) => {
+  t.equal(
+    roundsUntilSent(() => [10], false),
+    0,
+  );
+  t.end();
+});
+
+test('gathering: it goes on for as long as rounds bring requests', (t) => {
+  t.equal(
+    roundsUntilSent(() => []),
+    2,
+    'the sockets are looked at once after the replies',
+  );
+  t.equal(
+    roundsUntilSent((round) => (round === 1 ? [10] : [])),
+    3,
+  );
+  t.equal(
+    roundsUntilSent((round) => (round < 4 ? [10, 10] : [])),
+    5,
+  );
+  t.end();
+});
+
+test('gathering: a trickle keeps nobody for long, and what is enough leaves at once', (t) => {
+  t.equal(
+    roundsUntilSent(() => [10]),
+    8,
+  );
+  t.equal(
+    roundsUntilSent(() => new Array(64).fill(10)),
+    1,
+  );
+  t.equal(
+    roundsUntilSent(() => [8 * 1024]),
+    2,
+  );
+  t.end();
+});
