@@ -15,6 +15,7 @@ import { type NamesOf, refuseMisspelt } from '../misspelt.js';
 import { packageVersion } from '../package-version.js';
 import type { Network } from '../router/network.js';
 import { adviceOn, type DiskSpace, diskSpaceReader } from '../rsm/disk-space.js';
+import { takeLastSnapshots } from '../rsm/last-snapshots.js';
 import { type MemoryOptions, memoryAdviceOn, memoryBounds } from '../rsm/memory-space.js';
 import { MemoryWatch } from '../rsm/memory-watch.js';
 import { GROUP_OPTIONS } from '../rsm/replica-group.js';
@@ -300,8 +301,6 @@ export class RedisServer {
 
   /** Answers what was asked, and stops everything cleanly. */
   close(): Promise<void> {
-    this.#space?.close();
-    this.#memory?.close();
     this.#closing ??= this.#close();
     return this.#closing;
   }
@@ -311,9 +310,17 @@ export class RedisServer {
   }
 
   async #close(): Promise<void> {
+    const { dataDir } = this.#options;
+    const { nodes, replicas, isHere, fleet } = this.#store;
+    const living = nodes.filter((node) => isHere(node) && !replicas.isDead(node));
+    const sizes = new Map(living.map((it) => [it, this.#memory?.memoryOf([it])?.dataBytes ?? 0]));
+    this.#space?.close();
+    this.#memory?.close();
     try {
-      await this.#store.fleet?.handOver();
+      await fleet?.handOver();
       await this.#portThread.close();
+      const space = dataDir && diskSpaceReader(dataDir, replicas.isOutOfRoom);
+      if (space) await takeLastSnapshots({ sizes, replicas, space });
       await this.#store.close();
     } finally {
       this.#tellStopped();
