@@ -89,7 +89,8 @@ function showServers(output: Output, servers: readonly MeasuredServer[]): void {
     return [server, place, state, ms(it.roundTripMs), ms(it.clockAheadMs), it.replicas.join(', ')];
   });
   output.print(renderTable(columns, rows, output.colours));
-  for (const { server, reason, certificateEnd } of servers) {
+  for (const { server, reason, certificateEnd, isNeeded } of servers) {
+    if (isNeeded) output.print(`${server} must not stop: some group has no majority without it`);
     if (reason !== null) output.print(`${server} cannot be reached: ${reason}`);
     if (certificateEnd === null) continue;
     output.print(`the certificate of ${server} is good until ${certificateEnd.slice(0, 10)}`);

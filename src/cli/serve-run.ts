@@ -46,7 +46,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
   let health: HealthPort | undefined;
   try {
     if (values.healthPort !== undefined) {
-      const whyNot = async () => (server === undefined ? STARTING : await server.whyNotReady());
+      const whyNot = async () => (server === undefined ? watch.starting : server.whyNotReady());
       const host = plainHost(values.host ?? DEFAULT_HOST);
       health = await openHealthPort(host, values.healthPort, whyNot);
     }
@@ -223,6 +223,8 @@ function stopped(signal: AbortSignal): Promise<void> {
 class ReplicaWatch {
   /** Rejects with the reason when there is no port any more. */
   readonly lost: Promise<never>;
+  /** What a server is at that does not serve yet. */
+  starting = STARTING;
   readonly #output: Output;
   #reject: (error: unknown) => void = () => {};
 
@@ -237,6 +239,7 @@ class ReplicaWatch {
   hear(event: SystemEvent): void {
     if (event.type === 'log') {
       const line = `${event.actor}: ${event.message}`;
+      if (event.actor === 'server') this.starting = `${STARTING}; it last said: ${event.message}`;
       if (event.level === 'warn' || event.level === 'error') this.#output.note(line);
       else this.#output.detail(line);
     } else if (event.type === 'exited' && event.death.cause === 'failed') {

@@ -24,6 +24,7 @@ import {
   type Member,
   type Wishes,
 } from './introduction.js';
+import { assertNamed } from './join-check.js';
 import { openLobby } from './lobby.js';
 
 export interface JoinOptions {
@@ -62,13 +63,19 @@ const ASK_MS = 4_000;
 /** The others have to agree before somebody is let in. */
 const JOIN_MS = 10_000;
 const AGAIN_MS = 250;
+const LOOPBACK = '127.0.0.1';
 const TOLD_AFTER_MS = 750;
 /** To whoever is asked for the first time: who are you? */
 const WHO = { type: 'who' };
 
 /** Where a server listens for the others. */
-export function listenPlace({ certs, peerPort = PEER_PORT }: JoinOptions): Place {
-  return { host: certs === undefined ? '127.0.0.1' : '', port: peerPort };
+export function listenPlace(options: JoinOptions): Place {
+  return { host: isOnOneMachine(options) ? LOOPBACK : '', port: options.peerPort ?? PEER_PORT };
+}
+
+function isOnOneMachine({ certs, join = [], advertise }: JoinOptions): boolean {
+  const places = advertise === undefined ? join : [...join, advertise];
+  return certs === undefined || places.every((it) => parsePlace(it.trim()).host === LOOPBACK);
 }
 
 /**
@@ -231,13 +238,14 @@ class Search {
     return this.#write(cluster, [this.#own()], true);
   }
 
-  /** Who this server is, also where the list does not say it. */
+  /** Who this server is, also where the list does not say it. Throws `USAGE`. */
   #own(): Member {
     const { peerPort = PEER_PORT, certs, advertise, name: given } = this.#seeker;
     if (this.#self.place === null) {
-      const host = certs === undefined ? '127.0.0.1' : hostname();
+      const host = isOnOneMachine(this.#seeker) ? LOOPBACK : hostname();
       const place =
         advertise === undefined ? { host, port: peerPort } : parsePlace(advertise, peerPort);
+      if (certs !== undefined) assertNamed(certs, place.host);
       this.#find(textOf(place), given ?? nameOf(place));
     }
     const { name, place, disk } = this.#self;
@@ -273,8 +281,8 @@ class Search {
     const { dataDir } = this.#seeker;
     const agreed = readClusterFile(dataDir);
     if (agreed?.cluster === cluster) return this.#write(cluster, agreed.members, true);
+    const question = { type: 'join', ...this.#own() };
     try {
-      const question = { type: 'join', ...this.#own() };
       const where = this.#places.get(place) as Place;
       const { layout } = await askPlace(this.#transport, where, question, JOIN_MS);
       const joined = layout as StoreLayout;

@@ -57,11 +57,12 @@ export async function homeOf(options: HomeOptions): Promise<Home | undefined> {
       options.onEvent?.({ ...line, fields: undefined });
     },
   });
+  const listen = listenPlace(options);
   return {
     name: found.name,
     cluster: found.cluster,
     members: readStoreLayout(dataDir)?.servers ?? found.members,
-    listen: `:${listenPlace(options).port}`,
+    listen: `${listen.host}:${listen.port}`,
     ...(certs !== undefined && { certs }),
   };
 }

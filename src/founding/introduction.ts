@@ -73,7 +73,7 @@ export function decide(
   }
   const { name, place, disk } = self;
   if (name === null || place === null) {
-    const remedy = 'name it there, the same list on each machine';
+    const remedy = 'name it there with its --peer-port, the same list on each machine';
     const own = `the list ${self.list.join(',')} does not name this server: ${remedy}`;
     return { type: 'wait', reasons: [...reasons, own] };
   }

@@ -3,6 +3,7 @@
  * anybody: a cluster that was founded with them would keep them.
  */
 import { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { ConclaveError, usage } from '../errors.js';
 import { Certificates } from '../gateway/certificates.js';
@@ -23,6 +24,15 @@ export function checkJoinOptions({ join: list = [], name, advertise, certs }: Jo
   const trouble = troubleIn(certs);
   if (trouble === undefined) return;
   throw new ConclaveError('INPUT', `${join(certs, 'server.crt')} ${trouble}`);
+}
+
+/** The others would make it a member, and never believe it. Throws `USAGE`. */
+export function assertNamed(folder: string, host: string): void {
+  const own = new X509Certificate(new Certificates(folder).credentials.cert);
+  if ((isIP(host) === 0 ? own.checkHost(host) : own.checkIP(host)) !== undefined) return;
+  const what = `${join(folder, 'server.crt')} does not name ${host}`;
+  const remedy = `give --advertise a host that it names (${own.subjectAltName ?? 'none'})`;
+  throw usage(`${what}, where the others would reach this server: ${remedy}`);
 }
 
 /** When the certificate of a folder ends, as ISO 8601; null while its files are being replaced. */

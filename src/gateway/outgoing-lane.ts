@@ -31,7 +31,7 @@ const DIAL_TICKS_MAX = 15;
 const SLOW_PING_MICROS = 500_000;
 
 const ENDED = 'it has ended the connection';
-const UNANSWERED = `${ENDED} without an answer: start both with certificates, or neither`;
+const UNANSWERED = `${ENDED} early: if that goes on, start both with certificates, or neither`;
 
 export interface OutgoingLaneOptions {
   readonly lane: Lane;

@@ -89,7 +89,10 @@ export class AllServers {
     }
   }
 
-  #tell({ told, listener }: Watch, report: Omit<ServerReport, 'place' | 'isLeaving'>): void {
+  #tell(
+    { told, listener }: Watch,
+    report: Omit<ServerReport, 'place' | 'isLeaving' | 'isNeeded'>,
+  ): void {
     const { server, isConnected: isReached, replicas: actors } = report;
     const news = `${isReached} ${actors}`;
     if (told.get(server) === news) return;

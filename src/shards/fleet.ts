@@ -31,6 +31,7 @@ import {
 } from './store-layout.js';
 import {
   assertQuorums,
+  isNeeded,
   knownServer,
   nodesOn,
   withDiskBack,
@@ -56,6 +57,7 @@ export class Fleet {
   readonly #reach: ReachWatch;
   readonly #home: Home;
   readonly #connected = new Set<string>();
+  readonly #missed = new Set<string>();
   /** Other servers ask here for the layout. */
   readonly #endpoint: Endpoint;
   #known: readonly StoreServer[];
@@ -90,7 +92,9 @@ export class Fleet {
   /** Another server can be reached, or cannot, and with it its replicas. */
   hear({ server, isConnected, reason }: ServerEvent): void {
     const message = isConnected ? 'is connected' : `cannot be reached: ${reason}`;
-    const level = isConnected ? 'info' : 'warn';
+    // Who has been warned is told the end of it, too.
+    const level = isConnected && !this.#missed.delete(server) ? 'info' : 'warn';
+    if (!isConnected) this.#missed.add(server);
     this.#store.hear(this.#store.warning(`server ${server}`, message, level));
     if (isConnected) {
       this.#connected.add(server);
@@ -159,6 +163,7 @@ export class Fleet {
       place,
       isConnected: this.#isThere(name),
       isLeaving,
+      isNeeded: isNeeded(this.#layout, name),
       replicas: nodesOn(this.#layout, name),
     }));
   }

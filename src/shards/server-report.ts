@@ -7,6 +7,8 @@ export interface ServerReport {
   readonly place: string;
   readonly isConnected: boolean;
   readonly isLeaving: boolean;
+  /** Some group has no majority without it, though all other servers are there. */
+  readonly isNeeded: boolean;
   readonly replicas: readonly string[];
 }
 

@@ -164,9 +164,9 @@ export class ShardAdmin {
    * Hands a group's leadership to one of its replicas. Rejects with `USAGE`, and with `TIMEOUT` (or
    * `BUSY`, while others are being made the leader) when this one does not take over.
    */
-  async transfer(gid: GroupId, node: string): Promise<void> {
+  async transfer(gid: GroupId, name: string): Promise<void> {
     const { nodes } = this.#group(gid);
-    if (!nodes.includes(node)) throw unknownReplica(gid, node, nodes);
+    const node = this.#replica(gid, name);
     const { replicas } = this.#system;
     const deadline = new Deadline(this.#timeoutMs ?? TRANSFER_MS);
     const isDone = async () => (await replicas.leader(nodes, deadline.remainingMs)) === node;
@@ -209,10 +209,10 @@ export class ShardAdmin {
   }
 
   /** Takes a replica, dead or alive, out of its group and ends it. Rejects with `USAGE`. */
-  removeReplica(gid: GroupId, node: string): Promise<void> {
+  removeReplica(gid: GroupId, name: string): Promise<void> {
     return this.#system.orders.alone(async () => {
       const group = this.#group(gid);
-      if (!group.nodes.includes(node)) throw unknownReplica(gid, node, group.nodes);
+      const node = this.#replica(gid, name);
       const { voters } = await this.#members(group);
       const left = voters.filter((it) => it !== node);
       if (left.length === 0) throw usage(`'${node}' is the last replica of group ${gid}`);
@@ -301,6 +301,15 @@ export class ShardAdmin {
     throw new ConclaveError('UNKNOWN_GROUP', `there is no group ${gid}`);
   }
 
+  /** By its name, or by its address, which a status shows. Throws `USAGE`. */
+  #replica(gid: GroupId, name: string): string {
+    const { nodes } = this.#group(gid);
+    const { current } = this.#system.placement;
+    const node = nodes.find((it) => it === name || addressOf(current, it) === name);
+    if (node !== undefined) return node;
+    throw usage(`group ${gid} has no replica '${name}'; it has ${nodes.join(', ')}`);
+  }
+
   /** Resolves with the number of the configuration in which it is so. */
   async #change(change: Change): Promise<number> {
     const result = await this.#client.controller.result(
@@ -377,8 +386,4 @@ function joiningOf(joining: Joining): { gid: GroupId; weight: number; replicas?:
     return { gid, weight, replicas };
   }
   throw usage(`a group has 1 to ${REPLICAS_MAX} replicas, not ${replicas}`);
-}
-
-function unknownReplica(gid: GroupId, node: string, nodes: readonly string[]): ConclaveError {
-  return usage(`group ${gid} has no replica '${node}'; it has ${nodes.join(', ')}`);
 }

@@ -102,6 +102,17 @@ export function assertQuorums(
   }
 }
 
+/** Whether some group has no majority without that server, though all others are there. */
+export function isNeeded(layout: StoreLayout, name: string): boolean {
+  const { moving, lost = [] } = layout;
+  return allGroups(layout).some(({ nodes }) => {
+    const voters = nodes.filter((node) => node !== moving?.to);
+    const whole = voters.filter((node) => !lost.includes(node));
+    const left = whole.filter((node) => serverOf(layout, node) !== name);
+    return left.length < whole.length && 2 * left.length <= voters.length;
+  });
+}
+
 function titleOf(gid: number): string {
   return gid === 0 ? 'the controller' : `group ${gid}`;
 }

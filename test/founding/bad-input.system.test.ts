@@ -101,6 +101,19 @@ test('bad input: a certificate that ends soon is told of at once', withOpenssl, 
   t.match(server.stderr, /server\.crt is good until .*: make a new one in time/);
 });
 
+test('bad input: a certificate that does not name who joins', withOpenssl, async (t) => {
+  const { first, ports, start, certs } = await twoPlaces(t);
+  const words = ['--certs', certs('both'), '--replicas', '1'];
+  await start(0, first, words).ready();
+  const misnamed = start(1, first, [...words, '--advertise', 'localhost']);
+  await refuses(t, misnamed, /does not name localhost, .*give --advertise .*127\.0\.0\.1/);
+  await start(1, first, words).ready();
+  // Linux has that address, and nobody has it while a server listens at all of them.
+  const beside = createServer().listen(ports[1], '127.0.0.2');
+  await t.resolves(once(beside, 'listening'), 'servers of one machine listen on loopback only');
+  beside.close();
+});
+
 test('bad input: a key that does not fit', withOpenssl, async (t) => {
   const { both, start, certs } = await twoPlaces(t);
   const own = certs('a');

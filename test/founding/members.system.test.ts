@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import type { ServerReport } from '../../src/shards/fleet.js';
+import { conclave } from '../cli/child.js';
 import { ask, Fleet, until } from './fleet.js';
 
 file.setTimeout(0);
@@ -25,6 +26,9 @@ test('serve --join: a store of one server grows to three while it is written to'
 
   const first = await fleet.start('a').ready();
   t.equal(await ask(first, 'GET', 'old'), 'kept', 'it opens as a cluster of one');
+  const shown = await conclave(['admin', '--port', `${first}`, 'servers']);
+  t.match(shown.stdout, /^a must not stop/m);
+  t.equal(await ask(first, 'CONCLAVE.ADMIN', 'transfer', '1', 'g1n2@a'), 'OK', 'as status says it');
   let count = 0;
   let isOver = false;
   const writing = (async () => {

@@ -64,6 +64,7 @@ async function joinTwice(t: Test, fleet: Fleet, list: string): Promise<void> {
   );
   await until(async () => (await admin(port, 'replace', 'd', 'a')) === 'OK');
   await first.until(() => /one that was removed joins anew/.test(first.stderr));
+  await until(async () => (await ask(first.port, 'SENTINEL', 'MASTERS')) instanceof Error);
   await first.end('SIGKILL');
   rmSync(fleet.dataOf('d'), { recursive: true });
   t.equal(await ask(await fleet.start('d', { list }).ready(), 'GET', 'key'), 'value');

@@ -9,7 +9,13 @@ import {
   withNewNode,
   withoutNode,
 } from '../../src/shards/store-layout.js';
-import { nodesOn, withLeaving, withLostDisk, withServer } from '../../src/shards/store-servers.js';
+import {
+  isNeeded,
+  nodesOn,
+  withLeaving,
+  withLostDisk,
+  withServer,
+} from '../../src/shards/store-servers.js';
 
 const server = (name: string) => ({ name, place: `${name}:1`, disk: `disk of ${name}` });
 
@@ -116,4 +122,12 @@ test('spread: no replica that may have run on one disk is started on another', a
 
 test('spread: nobody joins a store before its first server has a name', async (t) => {
   t.throws(() => withServer(storeOn(), server('b')), { code: 'REFUSED' });
+});
+
+test('spread: a server is needed until each group has a majority elsewhere', async (t) => {
+  const needed = (layout: StoreLayout) => ['a', 'b', 'c'].filter((it) => isNeeded(layout, it));
+  const grown = { ...storeOn(), origin: 'a', servers: ['a', 'b', 'c'].map(server) };
+  t.same(needed(grown), ['a']);
+  t.same(needed(settled(grown)), []);
+  t.same(needed(withLostDisk(settled(grown), 'b')), ['a', 'c']);
 });
