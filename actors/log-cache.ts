@@ -19,7 +19,8 @@ const LENGTH_BYTES = 4;
 const CHUNK_BYTES = 256 * 1024;
 const CHUNK_BYTES_FIRST = 4096;
 const CHUNK_GROWTH = 4;
-const CHUNK_ENTRIES_FIRST = 64;
+/** Their ends fit into V8's own heap, where a list costs a tenth. */
+const CHUNK_ENTRIES_FIRST = 16;
 
 /** What the disk has of the entries: records that can be read again. */
 export interface LogArchive {
@@ -233,7 +234,9 @@ export class LogCache {
       const chunk = this.#chunks[at] as Chunk;
       recentBytes += chunk.usedBytes;
       if (recentBytes <= this.#recentBytes || chunk.isHeld) continue;
-      if (chunk.bytes === undefined || this.#archive?.has(chunk.to) !== true) continue;
+      // Those before it went when it did, or earlier.
+      if (chunk.bytes === undefined) return;
+      if (this.#archive?.has(chunk.to) !== true) continue;
       const { bytes } = chunk;
       chunk.bytes = undefined;
       const isWanted = this.#isReused && bytes.length === this.#chunkBytes;

@@ -95,11 +95,14 @@ function checkIncoming({ incoming, commitIndex }: RaftContext): string | undefin
 function checkRuns({ log, currentTerm }: RaftContext): string | undefined {
   if (log.runs.length > RUNS_MAX) return `S26: ${log.runs.length} runs of terms`;
   if (log.sizes.length > SIZES_MAX) return `S26: ${log.sizes.length} marks of sizes`;
-  let [term, from]: TermRun = [log.baseTerm, log.firstIndex - 1];
-  for (const [at, run] of log.runs.entries()) {
+  let term = log.baseTerm;
+  let from = log.firstIndex - 1;
+  for (let at = 0; at < log.runs.length; at++) {
+    const run = log.runs[at] as TermRun;
     if (at === 0 ? run[1] !== log.firstIndex : run[1] <= from) return 'S3: the runs have a hole';
     if (at === 0 ? run[0] < term : run[0] <= term) return 'S3: terms go down along the log';
-    [term, from] = run;
+    term = run[0];
+    from = run[1];
   }
   if (from > log.lastIndex) return 'S3: a run begins behind the log';
   if (log.runs.length === 0 && log.lastIndex >= log.firstIndex) return 'S3: entries without term';
@@ -141,7 +144,7 @@ function checkProgressNames(
   const isSame =
     was?.log.configurations === context.log.configurations &&
     before?.length === progress.length &&
-    (before === progress || before.every(([id], at) => id === progress[at]?.[0]));
+    (before === progress || before.every((it, at) => it[0] === progress[at]?.[0]));
   if (isSame) return undefined;
   const members = membersOf(configurationOf(context)).filter((id) => id !== context.id);
   if (members.join() === progress.map(([id]) => id).join()) return undefined;
@@ -161,8 +164,9 @@ function checkLeader(
     if (uncommitted.length > 1) return 'S17: two configurations are on their way';
   }
   const before = was?.leader;
-  for (const [at, entry] of leader.progress.entries()) {
-    if (entry === before?.progress[at]) continue;
+  let at = 0;
+  for (const entry of leader.progress) {
+    if (entry === before?.progress[at++]) continue;
     const [id, { matchIndex, nextIndex, mode, transfer }] = entry;
     if (matchIndex >= nextIndex) return `S27: ${id} matches ${matchIndex}, next is ${nextIndex}`;
     if (nextIndex > log.lastIndex + 1) return `S27: ${id} is sent ${nextIndex}, which is not there`;
@@ -197,8 +201,9 @@ function checkTenure(
     if (isTerm !== undefined && isTerm !== wasTerm) return `S2: the leader replaced ${lastIndex}`;
   }
   if (before.progress === after.progress) return undefined;
-  for (const [at, entry] of before.progress.entries()) {
-    if (after.progress[at] === entry) continue;
+  let at = 0;
+  for (const entry of before.progress) {
+    if (after.progress[at++] === entry) continue;
     const [id, { matchIndex }] = entry;
     const now = progressOf(after, id);
     if (now !== undefined && now.matchIndex < matchIndex) {

@@ -46,7 +46,8 @@ export function freshProgress(lastIndex: Index, now: Micros): Progress {
 }
 
 export function progressOf(leader: LeaderState, id: NodeId): Progress | undefined {
-  return leader.progress.find(([name]) => name === id)?.[1];
+  for (const entry of leader.progress) if (entry[0] === id) return entry[1];
+  return undefined;
 }
 
 export function withProgress(context: RaftContext, id: NodeId, progress: Progress): RaftContext {

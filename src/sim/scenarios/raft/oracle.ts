@@ -175,7 +175,9 @@ export class RaftOracle implements DurableWatcher {
     if (office == null || before?.context.currentTerm !== currentTerm) {
       this.#takesOffice(context);
     } else if (office.progress === leader?.progress) return;
-    for (const [peer, { matchIndex }] of leader?.progress ?? []) {
+    for (const entry of leader?.progress ?? []) {
+      if (office?.progress.includes(entry) === true) continue;
+      const [peer, { matchIndex }] = entry;
       const was = office?.progress.find(([name]) => name === peer)?.[1].matchIndex;
       if (matchIndex === 0 || matchIndex === was) continue;
       const view = this.nodes.get(peer)?.view;

@@ -22,7 +22,8 @@ export interface Reading {
 
 export function checkInbox(inputs: readonly Input[], reading: Reading): string | undefined {
   const { events, now, warnings } = reading;
-  const letters = inputs.flatMap((it) => (it.type === 'message' ? it.envelope : []));
+  const letters: Envelope[] = [];
+  for (const it of inputs) if (it.type === 'message') letters.push(it.envelope);
   const told: RaftEvent[] = [];
   let unreadable = 0;
   for (const it of letters) {
@@ -37,7 +38,7 @@ export function checkInbox(inputs: readonly Input[], reading: Reading): string |
   const heard = events.filter((it) => 'from' in it || 'waiter' in it);
   if (!isSameData(heard, told)) return `it is told [${told.map((it) => it.type)}], and hears else`;
   const readers = letters.filter(({ kind }) => kind === 'raftRead').map(callerOf);
-  const reads = events.flatMap((it) => (it.type === 'readsRequested' ? [it.waiters] : []));
+  const reads = events.filter((it) => it.type === 'readsRequested').map((it) => it.waiters);
   if (!isSameData(reads, readers.length > 0 ? [readers] : [])) return 'other reads were asked for';
   return checkProposals(
     letters.filter(({ kind }) => kind === 'raftPropose'),

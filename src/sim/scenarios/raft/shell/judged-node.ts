@@ -12,10 +12,13 @@ export function judgedNode(node: Definition, oracle: RaftOracle, name: string): 
   const report = (wrong: string | undefined): void => {
     if (wrong !== undefined) oracle.fail('S53', `${wrong} (${name})`);
   };
+  let sent: Outgoing[] = [];
+  let warnings = 0;
+  const replying = portsWith({ router: { send: (it) => sent.push(it) } });
+  const receiving = portsWith({ logger: { log: () => warnings++ } });
   const reply = (effect: Reply, ports: RaftPorts): void => {
-    const sent: Outgoing[] = [];
-    const router = { send: (it: Outgoing) => sent.push(it) };
-    node.perform[effect.type](effect as never, { ...ports, router });
+    sent = [];
+    node.perform[effect.type](effect as never, replying(ports));
     report(checkReplies(effect, sent));
     for (const it of sent) ports.router.send(it);
   };
@@ -23,8 +26,8 @@ export function judgedNode(node: Definition, oracle: RaftOracle, name: string): 
     ...node,
     receive: (inputs, turn, ports) => {
       if (isPlain(inputs)) return node.receive(inputs, turn, ports);
-      let warnings = 0;
-      const events = node.receive(inputs, turn, { ...ports, logger: { log: () => warnings++ } });
+      warnings = 0;
+      const events = node.receive(inputs, turn, receiving(ports));
       report(checkInbox(inputs, { events, now: turn.now, warnings }));
       return events;
     },
@@ -41,6 +44,15 @@ export function judgedNode(node: Definition, oracle: RaftOracle, name: string): 
         report(checkRecords(records, RECORD_BYTES_MAX));
       },
     },
+  };
+}
+
+/** A life's ports with some others in their place; made once for each life. */
+function portsWith(others: Partial<RaftPorts>): (ports: RaftPorts) => RaftPorts {
+  let known: readonly [own: RaftPorts, changed: RaftPorts] | undefined;
+  return (ports) => {
+    if (known?.[0] !== ports) known = [ports, { ...ports, ...others }];
+    return known[1];
   };
 }
 
