@@ -133,5 +133,5 @@ export function encodeRefusal(effect: Extract<RaftEffect, { type: 'refuse' }>): 
 }
 
 function nodeOrNull(value: unknown): NodeId | null {
-  return value === null || value === undefined ? null : text(value);
+  return value === null ? null : text(value);
 }

@@ -119,7 +119,7 @@ export class PacedService implements RaftService {
       return;
     }
     this.#next = index + 1;
-    if (this.#isTurnLimited) this.#parts.slices.spent(command?.byteLength ?? 0);
+    this.#parts.slices.spent(command?.byteLength ?? 0);
     this.#service.apply(index, term, command);
   }
 

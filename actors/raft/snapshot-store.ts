@@ -166,13 +166,14 @@ export class SnapshotStore {
 
   /** What `begin` wrote is not wanted: the machine has a newer one. */
   discard(bytes: SnapshotBytes): void {
-    if (!(bytes instanceof Uint8Array) && this.#announced.delete(bytes.file)) this.#removeOthers();
+    if (bytes instanceof Uint8Array) return;
+    this.#announced.delete(bytes.file);
+    this.#removeOthers();
   }
 
   #removeOthers(): void {
-    const needed = [...this.#named, ...this.#pinned.values()].map(({ file }) => file);
-    const kept = [...needed, ...this.#announced];
-    this.#files?.keepOnly(kept.filter((it) => it !== null));
+    const needed = [...this.#named, ...this.#pinned.values()].flatMap(({ file }) => file ?? []);
+    this.#files?.keepOnly([...needed, ...this.#announced]);
   }
 
   /** Keeps a copy of a piece; the one at offset 0 begins anew. */

@@ -24,7 +24,7 @@ export class Reads {
   readonly #replicated: Replicated;
   readonly #open = new Map<number, Batch>();
   /** Confirmed; they wait for the log's time. */
-  #overdue: Batch[] = [];
+  readonly #overdue: Batch[] = [];
   #count = 0;
 
   constructor(replicated: Replicated) {
@@ -62,10 +62,7 @@ export class Reads {
 
   /** Entries have been applied: the log's time has gone on, perhaps. */
   retry(nowMicros: number, reply: Reply): void {
-    if (this.#overdue.length === 0) return;
-    const batches = this.#overdue;
-    this.#overdue = [];
-    for (const batch of batches) this.#answer(batch, nowMicros, reply);
+    for (const batch of this.#overdue.splice(0)) this.#answer(batch, nowMicros, reply);
   }
 
   takeOverdue(): readonly Caller[] {

@@ -69,7 +69,6 @@ export function logAfter(snapshot: SnapshotMetadata): LogMetadata {
 /** The term of an entry; undefined when it is compacted away or not there yet. */
 export function termAt(log: LogMetadata, index: Index): Term | undefined {
   if (index > log.lastIndex || index < log.firstIndex - 1) return undefined;
-  if (index === log.firstIndex - 1) return log.baseTerm;
   for (let at = log.runs.length - 1; at >= 0; at--) {
     const [term, from] = log.runs[at] as TermRun;
     if (from <= index) return term;
@@ -242,18 +241,15 @@ export function lastWithin(log: LogMetadata, first: Index, last: Index, bytes: n
 
 /** Between two marks entries count as equally large: flow control needs no more. */
 function bytesUpTo(log: LogMetadata, index: Index): number {
-  let [lowIndex, lowBytes] = log.sizes[0] as SizeMark;
-  if (index <= lowIndex) return lowBytes;
   for (let at = log.sizes.length - 1; at >= 0; at--) {
-    const [markIndex, markBytes] = log.sizes[at] as SizeMark;
-    if (markIndex > index) continue;
-    [lowIndex, lowBytes] = [markIndex, markBytes];
+    const mark = log.sizes[at] as SizeMark;
+    if (mark[0] > index) continue;
     const above = log.sizes[at + 1];
-    if (above === undefined || index === markIndex) return markBytes;
-    const share = (index - lowIndex) / (above[0] - lowIndex);
-    return lowBytes + Math.floor(share * (above[1] - lowBytes));
+    if (above === undefined) return mark[1];
+    const share = (index - mark[0]) / (above[0] - mark[0]);
+    return mark[1] + Math.floor(share * (above[1] - mark[1]));
   }
-  return lowBytes;
+  return (log.sizes[0] as SizeMark)[1];
 }
 
 function withSize(sizes: readonly SizeMark[], index: Index, bytes: number): readonly SizeMark[] {
@@ -265,5 +261,5 @@ function withSize(sizes: readonly SizeMark[], index: Index, bytes: number): read
   const marks = [...sizes, mark];
   if (marks.length <= MARKS_MAX) return marks;
   // The older half gets coarser: what lags that far needs no fine grain.
-  return marks.filter((_, at) => at === 0 || at > MARKS_MAX / 2 || at % 2 === 0);
+  return marks.filter((_, at) => at > MARKS_MAX / 2 || at % 2 === 0);
 }

@@ -63,7 +63,7 @@ function has(context: RaftContext, id: NodeId, { lastIndex, round }: Reached): b
 
 /** Everybody hears everything at once, until the race after the next beat. */
 export function dissolveReserve(context: RaftContext): RaftContext {
-  return leaderOf(context).reserve.length === 0 ? context : withLeader(context, { reserve: [] });
+  return withLeader(context, { reserve: [] });
 }
 
 /**
