@@ -112,6 +112,7 @@ test('proof: wrong changes that nobody noticed are named, and why', (t) => {
     { mutant: { ...mutant, harmless: 'a wording' }, isPassedOver: true },
     { mutant, runs: 400, reached: 0 },
     { mutant, explained: 'It is as good.', runs: 0, reached: 0 },
+    { mutant, draw: 7, caught: { invariant: 'S1' }, runs: 1, reached: 1 },
   ];
   writeFileSync(file, JSON.stringify(judged));
   const { mutants = null } = readDocuments([file]);
@@ -119,6 +120,7 @@ test('proof: wrong changes that nobody noticed are named, and why', (t) => {
   t.same(mutants?.passedOver, [['a wording', 1]]);
   const page = proofPage({ ...EVIDENCE, mutants });
   t.match(page, '| Wrong changes by rule caught | 3 of 5 (60.0 %) |');
+  t.match(page, '| The same, drawn by seed 7 | 1 of 1 (100.0 %) |');
   t.match(
     page,
     '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | **not reached** in 400 seeds |',

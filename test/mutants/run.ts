@@ -111,7 +111,8 @@ async function judgeAll(
     else results.set(result.mutant.id, result);
     if (json === undefined) return;
     const all = [...results.values(), ...passed.map((mutant) => ({ mutant, isPassedOver: true }))];
-    writeFileSync(json, `${JSON.stringify(all, null, 1)}\n`);
+    const drawn = all.map((it) => ({ ...it, draw: numberOf('seed') }));
+    writeFileSync(json, `${JSON.stringify(drawn, null, 1)}\n`);
   };
   const open: Mutant[] = [];
   for (const mutant of chosen) {

@@ -47,7 +47,13 @@ export interface Survivor {
   readonly reason: string;
 }
 
-export interface Mutants {
+export interface Mutants extends Draw {
+  /** Draws by later seeds. */
+  readonly others: readonly Draw[];
+}
+
+export interface Draw {
+  readonly seed: number;
   readonly total: number;
   readonly caught: number;
   /** Those of them whose run was given up, because it took many times as long as the right one. */

@@ -6,7 +6,7 @@ import { hanging } from '../hanging.js';
 import { formatCount, formatDuration, plural } from '../quantities.js';
 import type { ScenarioRuns } from '../seed-runs.js';
 import { type Kill, ZOO_SEEDS } from '../sim-zoo.js';
-import type { Batch, Evidence, Mutants } from './evidence.js';
+import type { Batch, Draw, Evidence, Mutants } from './evidence.js';
 import { NOT_SIMULATED } from './not-simulated.js';
 
 const COLUMNS = 100;
@@ -61,6 +61,9 @@ function summary(evidence: Evidence): string {
     ['Invariants', `${INVARIANTS.size}, those of safety after every event`],
     ['Known bugs caught', share(caught.length, kills.length)],
     ['Wrong changes by rule caught', wrong ? share(wrong.caught, wrong.total) : 'not measured'],
+    ...(wrong?.others ?? []).map((it) => {
+      return [`The same, drawn by seed ${it.seed}`, share(it.caught, it.total)];
+    }),
     ['Ways of the statecharts gone', share(litWays, ways)],
     ['Pieces of code that no seed ran', pieces.filter(({ reason }) => reason === null).length],
   ];
@@ -157,7 +160,21 @@ function mutants(found: Mutants | null): string {
   if (found === null) {
     return `${title}Not measured for this page.`;
   }
-  const { total, caught, endless, explained, medianSeeds, survivors } = found;
+  const caveat = paragraph(
+    'We wrote judges and drills with the survivors of earlier draws at hand, most of all with those',
+    'of seed 1. So the score of that draw flatters. The draw of the highest seed here is one that',
+    'nobody had seen: it says better what a new bug can expect.',
+  );
+  const never = paragraph(
+    'The rules change no type, no `throw` and no check that only throws, no call of the logger, no',
+    'description, no invariant, and no file that only lists or shows (`test/mutants/sources.ts`).',
+  );
+  const parts = [never, ...(found.others.length > 0 ? [caveat] : [])];
+  return title + [...parts, ...[found, ...found.others].map(draw)].join('\n\n');
+}
+
+function draw(found: Draw): string {
+  const { seed, total, caught, endless, explained, medianSeeds, survivors } = found;
   const rows = survivors.map(({ place, rule, before, after, reason }) => {
     return [`\`${place}\``, rule, code(before), code(after), reason];
   });
@@ -169,25 +186,21 @@ function mutants(found: Mutants | null): string {
     `they do not count as caught. ${survivors.length - explained} are open: each needs more`,
     'seeds, an invariant, a scenario, or such a reason.',
   );
-  const head = `${title}${told}\n\n${leftOut(found)}`;
+  const head = [`### Drawn by seed ${seed}`, told, ...leftOut(found)].join('\n\n');
   if (rows.length === 0) return head;
   const titles = ['Place', 'Rule', 'Before', 'After', 'Why nobody noticed'];
   return `${head}\n\nThese were not caught:\n\n${table(titles, rows)}`;
 }
 
-function leftOut({ passedOver }: Mutants): string {
-  const never = paragraph(
-    'The rules change no type, no `throw` and no check that only throws, no call of the logger, no',
-    'description, no invariant, and no file that only lists or shows (`test/mutants/sources.ts`).',
-  );
-  if (passedOver.length === 0) return never;
+function leftOut({ passedOver }: Draw): readonly string[] {
+  if (passedOver.length === 0) return [];
   const count = passedOver.reduce((sum, [, it]) => sum + it, 0);
   const told = paragraph(
     `The draw also passed over ${plural(count, 'change')} by form alone, without a run`,
     '(`test/mutants/harmless.ts`). They count nowhere above.',
   );
   const rows = passedOver.map(([kind, it]) => [kind, formatCount(it)]);
-  return `${never}\n\n${told}\n\n${table(['Taken as harmless', 'Changes'], rows)}`;
+  return [told, table(['Taken as harmless', 'Changes'], rows)];
 }
 
 function coverage({ coverage: { batches, report } }: Evidence): string {
