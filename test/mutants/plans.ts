@@ -12,18 +12,27 @@ function drilled(names: readonly string[], clusters: readonly string[]): readonl
   return clusters.flatMap((cluster) => [...drills, cluster]);
 }
 
+/** Every other seed, where the drill has the same judges and a cluster has more. */
+function mixed(name: string, clusters: readonly string[]): readonly string[] {
+  return clusters.flatMap((cluster) => [`drills/${name}`, cluster]);
+}
+
 /** The first that fits. A scenario that stands there twice runs twice as many seeds. */
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
-  [/^machines\/raft\//, RAFT],
+  [/^machines\/raft\//, mixed('node', RAFT)],
+  [/\/snapshot-store/, mixed('snapshots', RAFT)],
   [/^actors\/raft\//, RAFT],
+  [/\/mr-worker/, mixed('worker', ['mapreduce'])],
   [/^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],
-  [/\/shards\/(sharded-client|shard-queue|store-map|traffic)/, SHARDS],
+  [/\/shards\/(sharded-client|shard-queue|store-map)/, drilled(['sharded-client'], SHARDS)],
+  [/\/shards\/traffic/, drilled(['traffic'], SHARDS)],
   [/\/shards\/shard-move/, drilled(['move'], SHARDS)],
   [/\/shards\/(mover|peers|pace|load-meter)|\/patience/, drilled(['mover'], SHARDS)],
   [/\/shards\/group-commands/, drilled(['group', 'move'], SHARDS)],
   [/\/shards\/(group|shard)/, drilled(['group', 'copy'], SHARDS)],
   [/\/shards\//, drilled(['controller'], SHARDS)],
+  [/\/rsm\/rsm-actor/, RSM],
   [/\/rsm\/(frozen-table|stepwise-map|closing)/, drilled(['tables'], RSM)],
   [/\/rsm\/(client|requests)/, drilled(['client'], RSM)],
   [/\/rsm\/(time-keeper|log-clock)/, drilled(['clocks'], RSM)],
@@ -32,7 +41,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
     drilled(['sessions', 'service', 'sessions', 'group'], RSM),
   ],
   [/\/rsm\//, drilled(['service', 'slices', 'service', 'single'], RSM)],
-  [/^machines\//, ['raft', 'mapreduce', 'exactly-once', 'pipeline']],
+  [/^machines\//, ['drills/node', 'raft', 'mapreduce', 'exactly-once', 'pipeline']],
 ];
 
 const EVERYTHING = ['raft', 'kv', 'shards', 'redis', 'mapreduce'];

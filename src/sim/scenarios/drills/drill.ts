@@ -1,5 +1,5 @@
 /**
- * What a drill is: one part of the store alone. The drill plays all that is around the part, in an
+ * What a drill is: one part alone. The drill plays all that is around the part, in an
  * order that the seed draws, and says after each move what the part owes. It has a clock of its
  * own, so an hour costs nothing, and a limit is met to the microsecond.
  */

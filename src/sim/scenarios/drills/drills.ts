@@ -1,5 +1,5 @@
 /**
- * The scenario `drills`: each part of the store alone (`drill.ts`). A whole cluster hardly comes to
+ * The scenario `drills`: each part of the system alone (`drill.ts`). A whole cluster hardly comes to
  * a part's limits, and hides its slips: what is asked twice or too late still comes true.
  */
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
@@ -12,17 +12,25 @@ import { Broken, type Drill, Ground, SECOND } from './drill.js';
 import { GroupDrill } from './group.js';
 import { MoveDrill } from './move.js';
 import { MoverDrill } from './mover.js';
+import { NodeDrill } from './node.js';
 import { ServiceDrill } from './service.js';
 import { SessionsDrill } from './sessions.js';
+import { ShardedClientDrill } from './sharded-client.js';
 import { SingleDrill } from './single.js';
 import { SlicesDrill } from './slices.js';
+import { SnapshotsDrill } from './snapshots.js';
 import { TablesDrill } from './tables.js';
+import { TrafficDrill } from './traffic.js';
+import { WorkerDrill } from './worker.js';
 import { DRILLS_ZOO } from './zoo.js';
 
 /** `moves`: in one round. */
 type Row = readonly [name: string, invariant: string, moves: number, new (ground: Ground) => Drill];
 
 const DRILLS: readonly Row[] = [
+  ['node', 'S28', 250, NodeDrill],
+  ['snapshots', 'S53', 80, SnapshotsDrill],
+  ['worker', 'S49', 120, WorkerDrill],
   ['tables', 'S70', 80, TablesDrill],
   ['sessions', 'S15', 120, SessionsDrill],
   ['clocks', 'S46', 200, ClocksDrill],
@@ -30,6 +38,8 @@ const DRILLS: readonly Row[] = [
   ['slices', 'S71', 60, SlicesDrill],
   ['single', 'S71', 5, SingleDrill],
   ['client', 'S51', 150, ClientDrill],
+  ['sharded-client', 'S51', 250, ShardedClientDrill],
+  ['traffic', 'S51', 100, TrafficDrill],
   ['controller', 'S50', 50, ControllerDrill],
   ['group', 'S72', 120, GroupDrill],
   ['copy', 'S22', 100, CopyDrill],
@@ -42,7 +52,7 @@ const ROUND_MICROS = 2 * SECOND;
 
 export const drillsScenario: Scenario = {
   name: 'drills',
-  description: 'Each part of the store alone, at its limits, against plain rules.',
+  description: 'Each part of the system alone, at its limits, against plain rules.',
   defaultNodes: 1,
   ...zooOf(DRILLS_ZOO),
   start: (world) => start(world, DRILLS),
@@ -62,9 +72,10 @@ function start(world: World, rows: readonly Row[]): ScenarioRun {
       try {
         ground.play(new Kind(ground), moves);
       } catch (error) {
-        if (error instanceof Broken)
-          sim.violate(`drills.${invariant}`, `${name}: ${error.message}`);
-        else sim.violate('drills.S28', `${name}: ${error}`);
+        const text = error instanceof Broken ? error.message : `S28: ${error}`;
+        // The judges of a cluster name their invariants.
+        const [, id = invariant, detail = text] = /^([SL]\d+b?): (.*)$/s.exec(text) ?? [];
+        sim.violate(`drills.${id}`, `${name}: ${detail}`);
       }
       if (sim.now + ROUND_MICROS < durationMicros) sim.after(ROUND_MICROS, round);
     };

@@ -69,6 +69,15 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
       }
     },
   },
+  'leaver-stays-out': {
+    what: 'A group that has just handed over its last shard never takes itself to be outside.',
+    caughtBy: ['S72'],
+    part: class extends GroupMachine {
+      override get isOutside(): boolean {
+        return super.isOutside && this.slots.every(({ state }) => state.value === 'absent');
+      }
+    },
+  },
   'move-unpaced': {
     what: 'A shard is taken at full speed while clients ask its new owner.',
     caughtBy: ['S73'],

@@ -5,6 +5,7 @@
  */
 import type { Observation } from '../../../../actors/actor.js';
 import type { MrWorkerEffect } from '../../../../machines/mapreduce/effects.js';
+import type { WorkerTimings } from '../../../../machines/mapreduce/messages.js';
 import type { MrWorkerEvent } from '../../../../machines/mapreduce/mr-worker.js';
 import { type MrWorkerSnapshot, TRIES_ALLOWED } from '../mapreduce-checks.js';
 
@@ -24,6 +25,7 @@ export class WorkerJudge {
   #inVain = 0;
   #running: string | undefined;
   #records = 0;
+  #timings: WorkerTimings | undefined;
   #unheard: string | undefined;
   readonly #timers = new Set<string>();
 
@@ -39,6 +41,9 @@ export class WorkerJudge {
       else wrong ??= this.#perform(it);
     }
     if (aborted !== useless) wrong ??= `it ends ${aborted}, and ${useless} is of no use`;
+    const isTold = effects.some(({ type }) => type === 'log');
+    if (isTold !== (value === 'orphaned'))
+      wrong ??= 'it gives up without a word, or says so and stays';
     wrong ??= this.#checkWaits(value, event.type);
     return wrong && `S49: after ${event.type} ${wrong}`;
   }
@@ -61,7 +66,10 @@ export class WorkerJudge {
       return ++this.#inVain === TRIES_ALLOWED ? this.#running : undefined;
     }
     if (event.type !== 'configReceived') this.#timers.delete(event.type.replace('Due', ''));
-    else if (this.#sequence === 0) this.#answered();
+    else if (this.#sequence === 0) {
+      this.#timings = event.result.timings;
+      this.#answered();
+    }
     return undefined;
   }
 
@@ -96,13 +104,19 @@ export class WorkerJudge {
       this.#timers.add(timer);
       const pause = Math.min(PAUSE_MICROS_MAX, PAUSE_MICROS_FIRST * 2 ** (this.#inVain - 1));
       if (timer === 'retry' && delayMicros !== pause) return `it pauses for ${delayMicros} µs`;
+      const isOff = timer === 'beat' && delayMicros !== this.#timings?.beatMicros;
+      if (isOff) return `its next beat is in ${delayMicros} µs`;
     }
     return undefined;
   }
 
-  #call({ call, correlation }: Call): string | undefined {
+  #call({ call, correlation, timeoutMicros }: Call): string | undefined {
     if (this.#out !== undefined) return `it calls while ${this.#out} is out`;
     if (correlation <= this.#correlation) return `a second call has the number ${correlation}`;
+    const { callTimeoutMicros = timeoutMicros, parkMicros = 0 } = this.#timings ?? {};
+    // The coordinator may keep a question for a task that long.
+    const patience = callTimeoutMicros + (call.kind === 'nextTask' ? parkMicros : 0);
+    if (timeoutMicros !== patience) return `it waits ${timeoutMicros} µs for ${call.kind}`;
     this.#out = call.kind;
     this.#correlation = correlation;
     let isTrue = true;

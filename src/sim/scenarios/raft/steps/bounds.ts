@@ -4,12 +4,18 @@
  */
 import { bytesOf, type JudgedStep, ROUNDING_BYTES } from './step.js';
 
+/** So many reads may wait for the first commit of a term. */
+export const EARLY_READS = 65_536;
+
 export function checkBusy({ event, was, effects }: JudgedStep): string | undefined {
   const { leader, log, commitIndex, options } = was;
   if (leader === null) return undefined;
   const isRefused = effects.some((it) => it.type === 'refuse');
-  // No run has as many reads as may wait.
-  if (event.type === 'readsRequested') return isRefused ? 'S26: a leader refuses reads' : undefined;
+  if (event.type === 'readsRequested') {
+    const count = commitIndex < leader.startIndex ? leader.early.length + event.waiters.length : 0;
+    if (isRefused === count > EARLY_READS) return undefined;
+    return `S26: it ${isRefused ? 'refuses' : 'takes'} reads, with which ${count} would wait`;
+  }
   if (leader.transfer !== null) return undefined;
   const over = bytesOf(log, commitIndex + 1, log.lastIndex) - options.uncommittedBytesMax;
   if (Math.abs(over) <= ROUNDING_BYTES || isRefused === over > 0) return undefined;

@@ -131,6 +131,9 @@ export function checkInstall(step: JudgedStep, event: Install, memory: Memory): 
   const size = isNext ? has + bytes.byteLength : has;
   memory.pieces = isNeeded && !isWhole ? { from, term, lastIndex, sizeBytes: size } : undefined;
   const isDone = isWhole || !isNeeded;
+  if (!isDone && (is.incoming?.lastIndex !== lastIndex || is.incoming.term !== term)) {
+    return `S41: ${lastIndex} is on its way, and it waits for ${JSON.stringify(is.incoming)}`;
+  }
   if (answer.isDone !== isDone || (!isDone && answer.nextOffset !== size)) {
     return `S41: it has ${size} bytes of ${lastIndex}, and says ${JSON.stringify(answer)}`;
   }

@@ -6,7 +6,6 @@ import type { Observation } from '../../../../../actors/actor.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invariants.js';
 import type { RaftEvent, RaftMessage } from '../../../../../machines/raft/messages.js';
-import type { DurableView } from '../durable-view.js';
 import { checkBusy, checkMarks } from './bounds.js';
 import { checkCampaign, checkCount, checkPreVote, checkVote } from './elections.js';
 import { checkAppend, checkInstall } from './following.js';
@@ -32,18 +31,18 @@ import { checkBeat, checkKept, checkReplicate, checkWaiting } from './sending.js
 import { checkGrowth, checkTail } from './sizes.js';
 import { configurationOf, type JudgedStep } from './step.js';
 import { checkTerms } from './terms.js';
-import { checkNeeded, checkSteady } from './thrift.js';
+import { checkNeeded } from './thrift.js';
 import { checkBoot, checkFirstTimer, checkPatience, checkTimers } from './timers.js';
-import { checkDurable, checkForgotten, checkTaken, checkWrites } from './writing.js';
+import { checkDurable, checkForgotten, checkTaken, checkWrites, type Disk } from './writing.js';
 
 export class StepJudge {
-  readonly #view: DurableView;
+  readonly #view: Disk;
   #memory: Memory | undefined;
   #outbox = new Outbox();
   readonly #beginsTogether: boolean;
 
   /** `beginsTogether`: see `RaftSpawnInput`. */
-  constructor(view: DurableView, beginsTogether: boolean) {
+  constructor(view: Disk, beginsTogether: boolean) {
     this.#view = view;
     this.#beginsTogether = beginsTogether;
   }
@@ -75,7 +74,7 @@ export class StepJudge {
       checkTerms(step) ?? checkEvent(step, memory) ?? checkRegions(step, after as RaftSnapshot);
     if (wrong !== undefined) return wrong;
     // What does harm is told first.
-    let waste = checkSteady(step, before as RaftSnapshot, after as RaftSnapshot);
+    let waste: string | undefined;
     for (const it of step.effects) {
       waste ??= checkNeeded(step, it, memory) ?? checkSizes(step, it);
       memory.perform(it, now);

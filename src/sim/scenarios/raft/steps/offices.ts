@@ -53,7 +53,9 @@ export function checkTransfer({ event, now, was, is, effects }: JudgedStep): str
   const isNews =
     before === null ||
     event.type === 'heartbeatTimer' ||
-    (event.type === 'appendResult' && event.from === target);
+    ((event.type === 'appendResult' || event.type === 'snapshotResult') &&
+      event.from === target &&
+      event.term === is.currentTerm);
   if (!isNews || progressIn(is, target)?.matchIndex !== is.log.lastIndex) return undefined;
   const isCalled = effects.some((it) => it.type === 'send' && it.message.type === 'timeoutNow');
   return isCalled ? undefined : `S42: ${target} has all entries, and is not called to campaign`;

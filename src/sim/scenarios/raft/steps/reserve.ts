@@ -29,7 +29,11 @@ function reaches(context: RaftContext, { lastIndex, round }: Reached, { follower
  */
 export function checkReserve({ was, is, effects }: JudgedStep, memory: Memory): string | undefined {
   const { awaited, reserve } = was.leader as LeaderState;
-  if (awaited === null || reserve.length === 0 || is.leader === null) return undefined;
+  if (awaited === null || is.leader === null) return undefined;
+  if (reserve.length === 0) {
+    const isIdle = effects.length === 0 && is.leader.race === was.leader?.race;
+    return isIdle ? undefined : 'S45: nobody is in reserve, and its timer has something done';
+  }
   const has = reaches(was, awaited, memory);
   const isDone = isAgreed(configurationOf(was), (id) => !reserve.includes(id) && has(id));
   if (isDone) {
@@ -61,10 +65,12 @@ export function checkStart({ is: { leader, log, options } }: JudgedStep): string
 function reachedBy(is: RaftContext, { round }: LeaderState, { followers }: Memory): Reached {
   const configuration = configurationOf(is);
   let latest = 0;
-  for (const candidate of [round, ...[...followers.values()].map((it) => it.round)]) {
+  const consider = (candidate: number): void => {
     const answers = (id: NodeId) => id === is.id || (followers.get(id)?.round ?? 0) >= candidate;
     if (candidate > latest && isAgreed(configuration, answers)) latest = candidate;
-  }
+  };
+  consider(round);
+  for (const it of followers.values()) consider(it.round);
   return { lastIndex: is.commitIndex, round: latest };
 }
 
@@ -75,12 +81,16 @@ export function checkRace({ event, was, is }: JudgedStep, memory: Memory): strin
   const [before, office] = [was.leader, is.leader];
   if (!isNews || before === null || before.race === null || office === null) return undefined;
   // Who learns, or is to lead, is not kept waiting; who has just joined is not known yet.
-  if (before.change !== null || before.transfer !== null) return undefined;
+  if (before.change !== null || before.transfer !== null) {
+    const goesOn = office.change !== null || office.transfer !== null;
+    const isChosen = goesOn && office.reserve.length > 0;
+    return isChosen ? `S45: [${office.reserve}] are kept waiting` : undefined;
+  }
   if (was.log.configurations !== is.log.configurations) return undefined;
   const { race } = before;
   // Most answers decide nothing.
   const isFar =
-    is.commitIndex <= race.lastIndex && !office.progress.some(([, it]) => it.round > race.round);
+    is.commitIndex <= race.lastIndex && !office.progress.some((it) => it[1].round > race.round);
   if (isFar && office.race === race && office.progress.length > 0) return undefined;
   const reached = reachedBy(is, office, memory);
   const isOver = reached.lastIndex > race.lastIndex || reached.round > race.round;

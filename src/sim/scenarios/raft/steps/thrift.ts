@@ -1,9 +1,8 @@
 /**
  * S54: a node does no needless work. It sets no timer that runs already or has nothing to wait for,
- * lets go only of what it has, and takes the usual step without XState's interpreter.
+ * and lets go only of what it has. The drill `node` sees whether it needs XState's interpreter.
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
-import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import type { Memory } from './memory.js';
 import { type JudgedStep, progressIn } from './step.js';
 
@@ -28,7 +27,9 @@ function isNeeded(step: JudgedStep, effect: RaftEffect, { timers }: Memory): boo
     case 'cancelTimer':
       return timers[effect.timer] !== undefined || effect.timer === 'heartbeat';
     case 'dropChunks':
-      return was.incoming !== null;
+      if (was.incoming === null) return false;
+      // What is committed meanwhile makes the pieces useless only when it reaches their end.
+      return event.type !== 'appendEntries' || is.commitIndex >= was.incoming.lastIndex;
     case 'releaseSnapshot':
       // A step that ends the office, or changes the members, may have begun a transfer first.
       return (
@@ -54,15 +55,4 @@ function isAwaited({ event, was, is }: JudgedStep): boolean {
   if (leader === null || leader.round !== was.leader?.round) return true;
   if (event.type === 'reserveTimer') return true;
   return leader.reserve.some((id) => (progressIn(is, id)?.nextIndex ?? 0) <= log.lastIndex);
-}
-
-/** The interpreter makes a new value of the states; `machines/steady-step.ts` keeps the old. */
-export function checkSteady(
-  { event, was, is }: JudgedStep,
-  before: RaftSnapshot,
-  after: RaftSnapshot,
-): string | undefined {
-  if (before === after || event.type !== 'propose') return undefined;
-  const isSteady = before.value === after.value && was !== is;
-  return isSteady ? undefined : 'S54: a proposal has the states of the chart made anew';
 }

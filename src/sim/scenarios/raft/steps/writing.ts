@@ -10,6 +10,8 @@ import type { DurableView } from '../durable-view.js';
 import type { Memory } from './memory.js';
 import { type JudgedStep, SYNCS, termOf } from './step.js';
 
+export type Disk = Pick<DurableView, 'currentTerm' | 'votedFor' | 'holds'>;
+
 /** Looks at all that a step writes. */
 export function checkWrites(step: JudgedStep, memory: Memory): string | undefined {
   const { was, is, effects } = step;
@@ -126,7 +128,7 @@ export function checkForgotten(
 }
 
 /** After `persisted`: what it counts as durable, by the disk itself. */
-export function checkDurable(step: JudgedStep, view: DurableView): string | undefined {
+export function checkDurable(step: JudgedStep, view: Disk): string | undefined {
   const { event, now, is } = step;
   const { durableIndex, log, termToken, currentTerm, votedFor } = is;
   const term = termOf(log, durableIndex);

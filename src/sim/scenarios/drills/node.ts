@@ -1,0 +1,218 @@
+/**
+ * The machine of one Raft node, with the drill as its peers, its disk, its clock and its clients.
+ * Any message may come at any later time, and again; so each meets states that a cluster brings
+ * about once in thousands of seeds. The judges are those of each step in the scenario `raft`.
+ */
+import type { SnapshotFrom } from 'xstate';
+import type { RaftEffect } from '../../../../machines/raft/effects.js';
+import { checkDelta, checkState } from '../../../../machines/raft/invariants.js';
+import { logAfter } from '../../../../machines/raft/log-metadata.js';
+import { raftMachine } from '../../../../machines/raft/machine.js';
+import type { RaftEvent } from '../../../../machines/raft/messages.js';
+import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/state.js';
+import { createStepper, type Stepper } from '../../../../machines/step.js';
+import { EARLY_READS } from '../raft/steps/bounds.js';
+import { StepJudge } from '../raft/steps/judge.js';
+import { Broken, type Drill, type Ground, MILLI, type Move } from './drill.js';
+import { MEMBERS, PEERS, Peers, type Said, SELF, someBytes } from './node-peers.js';
+
+type State = SnapshotFrom<typeof raftMachine>;
+type Timer = Extract<RaftEffect, { type: 'setTimer' }>['timer'];
+
+/** Where these leave the states of the chart as they are, they need no interpreter. */
+const USUAL = ['propose', 'readsRequested', 'appendEntries', 'persisted', 'heartbeatTimer'];
+/** More than a log has marks of sizes, and of places on the disk. */
+const FLOOD = { count: 560, bytes: 40_000 };
+
+export class NodeDrill implements Drill {
+  readonly #ground: Ground;
+  readonly #peers: Peers;
+  readonly #stepper: Stepper<typeof raftMachine>;
+  readonly #disk = { currentTerm: 0, votedFor: null as string | null, holds: () => true };
+  readonly #judge = new StepJudge(this.#disk, false);
+  readonly #writes: Extract<RaftEffect, { token: number }>[] = [];
+  readonly #timers = new Map<Timer, number>();
+  readonly #heard: Said[] = [];
+  #state: State;
+  #isInterpreted = false;
+  #now = 0;
+  #waiters = 0;
+
+  readonly moves: readonly Move[] = [
+    [3, () => this.#hear(this.#peers.append(this.#node))],
+    [2, () => this.#hear(this.#peers.piece(this.#node))],
+    [1, () => this.#hear(this.#peers.request(this.#node))],
+    [40, () => this.#hear(this.#peers.answer(!this.#ground.oneIn(5)))],
+    [5, () => this.#repeat()],
+    [3, () => this.#elect()],
+    [15, () => this.#sync()],
+    [8, () => this.#fire()],
+    [3, () => this.#pass()],
+    [10, () => this.#propose(this.#ground.oneOf(1, 1, 4), this.#ground.oneOf(8, 90, 20_000))],
+    [4, () => this.#read(this.#ground.oneOf(1, 2))],
+    [4, () => this.#takeSnapshot()],
+    [2, () => this.#administer()],
+  ];
+
+  constructor(ground: Ground) {
+    this.#ground = ground;
+    this.#peers = new Peers(ground);
+    const transition: typeof raftMachine.transition = (...given) => {
+      this.#isInterpreted = true;
+      return raftMachine.transition(...given);
+    };
+    this.#stepper = createStepper(Object.assign(Object.create(raftMachine), { transition }));
+    const log = logAfter({ index: 0, term: 0, configuration: MEMBERS });
+    const first = { currentTerm: 0, votedFor: null, log, now: 0, draw: ground.random.uint32() };
+    const [state, effects] = this.#stepper.initial({ id: SELF, options: draw(ground), ...first });
+    this.#state = state;
+    this.#perform(undefined, { type: 'boot' }, effects);
+  }
+
+  /** A leader at its limits: of reads that wait for its first commit, of marks in its log. */
+  finish(): void {
+    if (!this.#ground.oneIn(10)) return;
+    this.#hear(this.#peers.append(this.#node));
+    this.#elect();
+    if (this.#ground.oneIn(3)) for (const count of [EARLY_READS - 1, 2, 1, 1]) this.#read(count);
+    else for (let left = FLOOD.count; left > 0; left--) this.#propose(1, FLOOD.bytes);
+  }
+
+  get #node(): State['context'] {
+    return this.#state.context;
+  }
+
+  #step(told: { readonly type: RaftEvent['type'] } & Record<string, unknown>): void {
+    const before = this.#state;
+    const event = { ...told, now: this.#now } as RaftEvent;
+    this.#isInterpreted = false;
+    const [after, effects] = this.#stepper.step(before, event);
+    this.#state = after;
+    this.#perform(before, event, effects);
+    this.#peers.saw(before.context, after.context, effects);
+    if (!this.#isInterpreted || !USUAL.includes(event.type)) return;
+    const isSame = JSON.stringify(before.value) === JSON.stringify(after.value);
+    if (isSame) throw new Broken(`S54: ${event.type} changes no state, and is interpreted`);
+  }
+
+  #perform(before: State | undefined, event: { type: string }, effects: RaftEffect[]): void {
+    const [after, now] = [this.#state, this.#now];
+    const wrong =
+      checkState(after, before) ??
+      (before && checkDelta(before, after)) ??
+      this.#judge.judge({ now, before, event, after, effects });
+    if (wrong !== undefined) throw new Broken(`${wrong}, after ${event.type}`);
+    for (const it of effects) {
+      if ('token' in it) this.#writes.push(it);
+      else if (it.type === 'cancelTimer') this.#timers.delete(it.timer);
+      else if (it.type === 'setTimer')
+        this.#timers.set(it.timer, now + Math.max(1, it.delayMicros));
+    }
+  }
+
+  // ---- peers
+
+  #hear(said: Said | undefined): void {
+    if (said === undefined) return;
+    this.#heard.push(said);
+    this.#step(said);
+  }
+
+  #repeat(): void {
+    const said = this.#heard.at(-1 - this.#ground.random.below(this.#ground.oneOf(3, 20, 200)));
+    if (said !== undefined) this.#step(said);
+  }
+
+  /** All goes its way for a while. */
+  #elect(): void {
+    for (let left = 12; left > 0 && this.#node.leader === null; left--) {
+      if (this.#state.matches({ role: 'follower' }) || left % 6 === 0) this.#fire();
+      this.#sync();
+      this.#hear(this.#peers.answer(true));
+    }
+  }
+
+  // ---- its disk and its clock
+
+  #sync(): void {
+    const ground = this.#ground;
+    const count = ground.oneIn(3) ? 1 : this.#writes.length;
+    const written = this.#writes.splice(0, count);
+    for (const it of written) {
+      if ('votedFor' in it) {
+        this.#disk.currentTerm = it.currentTerm;
+        this.#disk.votedFor = it.votedFor;
+      }
+    }
+    const upTo = written.at(-1)?.token;
+    const syncMicros = ground.oneIn(10) ? ground.near(37_500, 90_000) : 0;
+    if (upTo !== undefined) this.#step({ type: 'persisted', upTo, syncMicros });
+  }
+
+  #fire(): void {
+    const [next] = [...this.#timers].sort((a, b) => a[1] - b[1]);
+    if (next === undefined) return;
+    const [timer, at] = next;
+    this.#timers.delete(timer);
+    // The deadline decides, not the timer.
+    const isEarly = timer === 'election' && this.#ground.oneIn(20);
+    if (!isEarly) this.#now = Math.max(this.#now, at);
+    this.#step({ type: `${timer}Timer`, draw: this.#ground.random.uint32() });
+  }
+
+  /** What was due meanwhile happens before the time is over. */
+  #pass(): void {
+    const until = this.#now + this.#ground.oneOf(1, 13, 13, 100) * MILLI;
+    while ([...this.#timers.values()].some((at) => at <= until)) this.#fire();
+    this.#now = until;
+  }
+
+  // ---- clients, its service, an operator
+
+  #someWaiters(count: number): readonly number[] {
+    return Array.from({ length: count }, () => ++this.#waiters);
+  }
+
+  #propose(count: number, sizeBytes: number): void {
+    const entries = someBytes(count * sizeBytes);
+    this.#step({ type: 'propose', count, entries, waiters: this.#someWaiters(count) });
+  }
+
+  #read(count: number): void {
+    this.#step({ type: 'readsRequested', waiters: this.#someWaiters(count) });
+  }
+
+  #takeSnapshot(): void {
+    const index = Math.max(0, this.#node.commitIndex - this.#ground.oneOf(0, 0, 1, 3));
+    this.#step({ type: 'snapshotTaken', index, bytes: someBytes(1) });
+  }
+
+  #administer(): void {
+    const ground = this.#ground;
+    const type = ground.oneOf('transferRequested', 'changeRequested', 'statusRequested');
+    const names = ground.random.shuffle([SELF, ...PEERS]);
+    const count = ground.oneOf(2, 3, 3, 4);
+    const learners = names.slice(count, count + ground.oneOf(0, 1));
+    const membership = { voters: names.slice(0, count), learners };
+    this.#step({ type, target: names[0], membership, waiter: ++this.#waiters });
+  }
+}
+
+function draw(ground: Ground): RaftOptions {
+  const checkQuorum = !ground.oneIn(3);
+  return {
+    ...DEFAULT_OPTIONS,
+    checkQuorum,
+    preVote: checkQuorum && !ground.oneIn(4),
+    leaseReads: checkQuorum && ground.oneIn(3),
+    reserveMicros: ground.oneOf(0, 5000, 5000),
+    windowEntries: ground.oneOf(1, 3, 65_536),
+    windowBytes: ground.oneOf(100, 30_000, 8 << 20),
+    appendBytesMax: ground.oneOf(1, 200, 1 << 20),
+    uncommittedBytesMax: ground.oneOf(30_000, 64 << 20, 64 << 20),
+    rewrittenBytesMax: ground.oneOf(0, 300, 100_000),
+    keepEntries: ground.oneOf(0, 0, 3),
+    catchUpEntries: ground.oneOf(0, 2, 64),
+    catchUpMicros: ground.oneOf(100, 10_000) * MILLI,
+  };
+}
