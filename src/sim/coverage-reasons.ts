@@ -8,18 +8,15 @@ import { WAYS, type Way } from './coverage.js';
 export type Side = 'taken' | 'refused' | 'reached';
 
 const SECOND_LEADER = 'a term would have two leaders (S1)';
-const LATE_ANSWER = 'one call is out at a time, and the host drops late answers';
 
 /** `chart state event [guard] side` → the reason. */
 const WAY_REASONS: Readonly<Record<string, string>> = {
-  'mr-worker configuring.calling callUnanswered [isCurrentCall] refused': LATE_ANSWER,
-  'mr-worker asking taskGiven [isCurrentSequence] refused': LATE_ANSWER,
-  'mr-worker asking waitTold [isCurrentSequence] refused': LATE_ANSWER,
-  'mr-worker asking terminateTold [isCurrentSequence] refused': LATE_ANSWER,
   'raft role.leader appendEntries taken': SECOND_LEADER,
   'raft role.leader appendEntries [isNewerTerm] refused': SECOND_LEADER,
   'raft role.leader installSnapshot taken': SECOND_LEADER,
   'raft role.leader installSnapshot [isNewerTerm] refused': SECOND_LEADER,
+  'shard pulling chunkCame [isLastChunk] taken':
+    'a copy begins with content, and ends with entries',
 };
 
 interface Piece {

@@ -23,7 +23,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/\/snapshot-store/, mixed('snapshots', RAFT)],
   [/^actors\/raft\//, RAFT],
   [/\/mr-worker/, mixed('worker', ['mapreduce'])],
-  [/^machines\/mapreduce\//, ['mapreduce']],
+  [/^machines\/mapreduce\//, mixed('job', ['mapreduce'])],
   [/^machines\/pipeline\//, ['pipeline']],
   [/\/shards\/(sharded-client|shard-queue|store-map)/, drilled(['sharded-client'], SHARDS)],
   [/\/shards\/traffic/, drilled(['traffic'], SHARDS)],

@@ -161,9 +161,9 @@ function mutants(found: Mutants | null): string {
     return `${title}Not measured for this page.`;
   }
   const caveat = paragraph(
-    'We wrote judges and drills with the survivors of earlier draws at hand, most of all with those',
-    'of seed 1. So the score of that draw flatters. The draw of the highest seed here is one that',
-    'nobody had seen: it says better what a new bug can expect.',
+    'We wrote judges and drills with the survivors of earlier draws at hand, most of all with',
+    'those of seed 1. So the score of that draw flatters. The draw of the highest seed here is one',
+    'that nobody had seen: it says better what a new bug can expect.',
   );
   const never = paragraph(
     'The rules change no type, no `throw` and no check that only throws, no call of the logger, no',

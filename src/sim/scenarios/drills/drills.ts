@@ -1,5 +1,5 @@
 /**
- * The scenario `drills`: each part of the system alone (`drill.ts`). A whole cluster hardly comes to
+ * The scenario `drills`: each part of the system alone (`drill.ts`). A cluster hardly comes to
  * a part's limits, and hides its slips: what is asked twice or too late still comes true.
  */
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
@@ -10,6 +10,7 @@ import { ControllerDrill } from './controller.js';
 import { CopyDrill } from './copy.js';
 import { Broken, type Drill, Ground, SECOND } from './drill.js';
 import { GroupDrill } from './group.js';
+import { JobDrill } from './job.js';
 import { MoveDrill } from './move.js';
 import { MoverDrill } from './mover.js';
 import { NodeDrill } from './node.js';
@@ -30,6 +31,7 @@ type Row = readonly [name: string, invariant: string, moves: number, new (ground
 const DRILLS: readonly Row[] = [
   ['node', 'S28', 250, NodeDrill],
   ['snapshots', 'S53', 80, SnapshotsDrill],
+  ['job', 'S48', 150, JobDrill],
   ['worker', 'S49', 120, WorkerDrill],
   ['tables', 'S70', 80, TablesDrill],
   ['sessions', 'S15', 120, SessionsDrill],

@@ -112,7 +112,9 @@ export class Peers {
   answer(isGood: boolean): Said | undefined {
     const ground = this.#ground;
     const back = ground.random.below(ground.oneOf(2, 4, 4, 30));
-    const [sent] = this.#sent.splice(Math.max(0, this.#sent.length - 1 - back), 1);
+    const piece = ground.oneIn(8) ? this.#sent.findIndex((it) => it.type === 'sendSnapshot') : -1;
+    const at = piece < 0 ? Math.max(0, this.#sent.length - 1 - back) : piece;
+    const [sent] = this.#sent.splice(at, 1);
     if (sent?.type === 'replicate') return this.#appended(sent, isGood);
     if (sent?.type === 'sendSnapshot') {
       const { to: from, term, round, lastIndex, offset } = sent;

@@ -21,6 +21,8 @@ type Timer = Extract<RaftEffect, { type: 'setTimer' }>['timer'];
 
 /** Where these leave the states of the chart as they are, they need no interpreter. */
 const USUAL = ['propose', 'readsRequested', 'appendEntries', 'persisted', 'heartbeatTimer'];
+/** Who is silent for so long is offered the latest snapshot in the place of its own. */
+const SILENCE_MILLIS = 3100;
 /** More than a log has marks of sizes, and of places on the disk. */
 const FLOOD = { count: 560, bytes: 40_000 };
 
@@ -90,6 +92,9 @@ export class NodeDrill implements Drill {
     this.#state = after;
     this.#perform(before, event, effects);
     this.#peers.saw(before.context, after.context, effects);
+    if (!this.#isInterpreted && after !== before && after.context === before.context) {
+      throw new Broken(`S54: ${event.type} changes nothing, and its state is copied`);
+    }
     if (!this.#isInterpreted || !USUAL.includes(event.type)) return;
     const isSame = JSON.stringify(before.value) === JSON.stringify(after.value);
     if (isSame) throw new Broken(`S54: ${event.type} changes no state, and is interpreted`);
@@ -162,7 +167,9 @@ export class NodeDrill implements Drill {
 
   /** What was due meanwhile happens before the time is over. */
   #pass(): void {
-    const until = this.#now + this.#ground.oneOf(1, 13, 13, 100) * MILLI;
+    const sends = this.#node.leader?.progress.some(([, it]) => it.transfer !== null) === true;
+    const millis = sends && this.#ground.oneIn(2) ? SILENCE_MILLIS : this.#ground.oneOf(1, 13, 100);
+    const until = this.#now + millis * MILLI;
     while ([...this.#timers.values()].some((at) => at <= until)) this.#fire();
     this.#now = until;
   }
@@ -191,7 +198,7 @@ export class NodeDrill implements Drill {
     const ground = this.#ground;
     const type = ground.oneOf('transferRequested', 'changeRequested', 'statusRequested');
     const names = ground.random.shuffle([SELF, ...PEERS]);
-    const count = ground.oneOf(2, 3, 3, 4);
+    const count = ground.oneOf(1, 2, 3, 3, 4);
     const learners = names.slice(count, count + ground.oneOf(0, 1));
     const membership = { voters: names.slice(0, count), learners };
     this.#step({ type, target: names[0], membership, waiter: ++this.#waiters });

@@ -22,8 +22,6 @@ import { partsOf, type SentPart, ShardRequests, TTL } from './shard-requests.js'
 const SHARDS = 3;
 const GIDS = [1, 2, 3];
 const COMMAND_BYTES = 15 * 1024 * 1024;
-/** Nobody reads it, so it takes no memory. */
-let huge: Uint8Array | undefined;
 
 interface Attempt {
   readonly client: RsmClient;
@@ -108,9 +106,11 @@ export class ShardedClientDrill implements Drill {
   }
 
   finish(): void {
-    huge ??= new Uint8Array(COMMAND_BYTES + 1);
-    this.#requests.end(this.#ask('plain', huge), 'tooLarge', false);
-    this.#ask('plain', huge.subarray(1));
+    if (this.#ground.oneIn(8)) {
+      const huge = new Uint8Array(COMMAND_BYTES + 1);
+      this.#requests.end(this.#ask('plain', huge), 'tooLarge', false);
+      this.#ask('plain', huge.subarray(1));
+    }
     const done = (outcome: Outcome) => this.#ground.did('controller', wordsOf(outcome));
     this.#client.giveUpController(this.#client.askController('read', numbered(0), done));
     this.#ground.owes('controller', 'timeout', false);

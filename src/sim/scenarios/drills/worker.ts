@@ -1,6 +1,6 @@
 /**
  * The machine of a job's worker, with the drill as its coordinator and its attempts. Its host drops
- * most of what comes late; here all of it comes, and the judge of the scenario `mapreduce` looks on.
+ * most of what comes late; here all of it comes, under the judge of the scenario `mapreduce`.
  */
 import type { SnapshotFrom } from 'xstate';
 import type { MrWorkerEffect } from '../../../../machines/mapreduce/effects.js';
@@ -78,7 +78,7 @@ export class WorkerDrill implements Drill {
     const out = this.#out;
     this.#out = undefined;
     if (out === undefined) return;
-    if (this.#silences === 0 && this.#ground.oneIn(4))
+    if (this.#silences === 0 && this.#ground.oneIn(8))
       this.#silences = this.#ground.oneOf(1, 9, 10);
     if (this.#silences === 0) this.#answer(out);
     else {
@@ -104,7 +104,7 @@ export class WorkerDrill implements Drill {
   #answer({ call }: Call): void {
     const ground = this.#ground;
     if (call.kind === 'nextTask') {
-      const type = ground.oneIn(20) ? 'terminateTold' : ground.oneOf('taskGiven', 'waitTold');
+      const type = ground.oneIn(40) ? 'terminateTold' : ground.oneOf('taskGiven', 'waitTold');
       const { sequence } = call.body;
       const previous = call.body.previous === null ? null : ground.oneOf('accepted', 'rejected');
       const assignment = { id: `m0.${++this.#attempts}` };
@@ -121,6 +121,8 @@ export class WorkerDrill implements Drill {
     const type = ground.oneOf('attemptProgress', 'attemptFinished', 'attemptFailed');
     const own = this.#state.context.assignment?.id;
     const attempt = own === undefined || ground.oneIn(3) ? 'm0.0' : own;
+    if (attempt !== own)
+      this.#step({ type: ground.oneOf('attemptContinued', 'attemptCancelled'), attempt });
     this.#step({ type, attempt, progress: { records: ground.random.below(9) } });
   }
 }

@@ -18,8 +18,11 @@ export function judgeCoordinator(sim: Simulation, observation: Observation): voi
   const wrong = checkEvent(before, event, after);
   if (wrong !== undefined) sim.violate('mapreduce.coordinator', wrong);
   const step = { event, effects, was: before.context, is: after.context } as JobStep;
-  const found = checkCalls(step) ?? checkAttempts(step) ?? checkChoices(step) ?? checkNotes(step);
-  report(sim, found, 'coordinator');
+  report(sim, checkJobStep(step), 'coordinator');
+}
+
+export function checkJobStep(step: JobStep): string | undefined {
+  return checkCalls(step) ?? checkAttempts(step) ?? checkChoices(step) ?? checkNotes(step);
 }
 
 export function workerObserver(sim: Simulation, name: string): (it: Observation) => void {

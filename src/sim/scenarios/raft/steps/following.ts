@@ -56,6 +56,15 @@ function checkLog({ was, is, effects }: JudgedStep, event: Append): string | und
   if (first === undefined) {
     return is.log === was.log ? undefined : 'S36: entries that it had changed its log';
   }
+  const from = first;
+  const placed = [
+    ...was.log.configurations.filter(([index]) => index < from),
+    ...event.configurations.filter(([index]) => index >= from),
+  ];
+  const own = is.log.configurations;
+  if (own.length !== placed.length || own.some((it, at) => it[0] !== placed[at]?.[0])) {
+    return `S17: it replaced ${first} …, and has members at [${own.map(([index]) => index)}]`;
+  }
   const write = effects.find((it) => it.type === 'persistEntries');
   if (write?.first === first && is.log.lastIndex === prevIndex + count) return undefined;
   const wrote = `it wrote ${write?.first} … ${is.log.lastIndex}`;

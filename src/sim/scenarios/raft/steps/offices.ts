@@ -10,7 +10,13 @@ import type { Configuration, NodeId } from '../../../../../machines/raft/configu
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { configurationOf, type JudgedStep, progressIn, shortestSilence } from './step.js';
+import {
+  answererIn,
+  configurationOf,
+  type JudgedStep,
+  progressIn,
+  shortestSilence,
+} from './step.js';
 
 type EffectOf<T extends RaftEffect['type']> = Extract<RaftEffect, { type: T }>;
 
@@ -31,7 +37,8 @@ export function checkCall({ event, was, is }: JudgedStep, to: NodeId): string | 
 }
 
 /** After each step of a leader: a transfer begins, goes on, or ends. */
-export function checkTransfer({ event, now, was, is, effects }: JudgedStep): string | undefined {
+export function checkTransfer(step: JudgedStep): string | undefined {
+  const { event, now, was, is, effects } = step;
   const before = was.leader?.transfer ?? null;
   const transfer = is.leader?.transfer ?? null;
   if (transfer === null) {
@@ -50,12 +57,7 @@ export function checkTransfer({ event, now, was, is, effects }: JudgedStep): str
   } else if (event.type === 'heartbeatTimer' && now >= deadline) {
     return `S42: the transfer to ${target} was to end by ${deadline}`;
   }
-  const isNews =
-    before === null ||
-    event.type === 'heartbeatTimer' ||
-    ((event.type === 'appendResult' || event.type === 'snapshotResult') &&
-      event.from === target &&
-      event.term === is.currentTerm);
+  const isNews = before === null || event.type === 'heartbeatTimer' || answererIn(step) === target;
   if (!isNews || progressIn(is, target)?.matchIndex !== is.log.lastIndex) return undefined;
   const isCalled = effects.some((it) => it.type === 'send' && it.message.type === 'timeoutNow');
   return isCalled ? undefined : `S42: ${target} has all entries, and is not called to campaign`;

@@ -6,7 +6,7 @@
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { LeaderState, RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { configurationOf, isAgreed, type JudgedStep, progressIn } from './step.js';
+import { answererIn, configurationOf, isAgreed, type JudgedStep, progressIn } from './step.js';
 
 /** An entry and a round, as far as somebody has come. */
 interface Reached {
@@ -75,9 +75,9 @@ function reachedBy(is: RaftContext, { round }: LeaderState, { followers }: Memor
 }
 
 /** All are asked, and somebody has answered, the own disk perhaps. */
-export function checkRace({ event, was, is }: JudgedStep, memory: Memory): string | undefined {
-  const isNews =
-    event.type === 'appendResult' || event.type === 'snapshotResult' || event.type === 'persisted';
+export function checkRace(step: JudgedStep, memory: Memory): string | undefined {
+  const { event, was, is } = step;
+  const isNews = event.type === 'persisted' || answererIn(step) !== undefined;
   const [before, office] = [was.leader, is.leader];
   if (!isNews || before === null || before.race === null || office === null) return undefined;
   // Who learns, or is to lead, is not kept waiting; who has just joined is not known yet.

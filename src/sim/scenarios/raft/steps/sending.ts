@@ -87,7 +87,9 @@ function hasRoom({ event, was, is, effects }: JudgedStep, { to, first, last }: R
   if (bytesOf(is.log, first, last + 1) + ROUNDING_BYTES > is.options.appendBytesMax) return false;
   return (
     progressIn(is, to)?.mode === 'probe' ||
-    effects.some((it) => it.type === 'replicate' && it.to === to && it.first === last + 1)
+    effects.some((it) => {
+      return it.type === 'replicate' && it.to === to && it.first === last + 1 && it.last > last;
+    })
   );
 }
 

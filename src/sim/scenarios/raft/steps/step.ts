@@ -106,6 +106,13 @@ export function progressIn(context: RaftContext, id: NodeId): Progress | undefin
   return undefined;
 }
 
+/** Who has answered this leader; an answer of an earlier term, or of a stranger, is none. */
+export function answererIn({ event, was }: JudgedStep): NodeId | undefined {
+  if (event.type !== 'appendResult' && event.type !== 'snapshotResult') return undefined;
+  const isHeard = event.term === was.currentTerm && progressIn(was, event.from) !== undefined;
+  return isHeard ? event.from : undefined;
+}
+
 /** Some kinds of message have one shape. */
 type Sent<T, M = PlainMessage> = M extends { readonly type: infer K }
   ? T extends K

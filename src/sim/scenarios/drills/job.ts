@@ -1,0 +1,189 @@
+/**
+ * The machine of a job's coordinator, with the drill as its workers. They are slow, fail and find
+ * their input gone far more often than a job could bear, and any call of theirs may come again.
+ * The judges are those of each step in the scenario `mapreduce`.
+ */
+import type { SnapshotFrom } from 'xstate';
+import type { JobEffect } from '../../../../machines/mapreduce/effects.js';
+import { checkDelta, checkState } from '../../../../machines/mapreduce/invariants.js';
+import { jobMachine } from '../../../../machines/mapreduce/job.js';
+import type { Assignment, JobSpec, MapTask } from '../../../../machines/mapreduce/job-spec.js';
+import type { JobEvent } from '../../../../machines/mapreduce/job-state.js';
+import type { Report, WorkerId } from '../../../../machines/mapreduce/messages.js';
+import { createStepper } from '../../../../machines/step.js';
+import { checkEvent } from '../mapreduce-checks.js';
+import { checkJobStep } from '../mapreduce-steps/observers.js';
+import { Broken, type Drill, type Ground, MILLI, type Move, SECOND } from './drill.js';
+
+type Without<E> = E extends unknown ? Omit<E, 'now' | 'replyTo'> : never;
+type Told = Without<JobEvent>;
+
+const INPUT_BYTES = 100;
+const COUNTERS = { bytesIn: 1, recordsIn: 1, pairsOut: 1, bytesOut: 1, spills: 0, cpuMicros: 1 };
+
+interface Worker {
+  readonly worker: string;
+  readonly incarnation: number;
+  /** The number of its question, which has its answer while it runs an attempt. */
+  sequence: number;
+  previous: Report | null;
+  running: Assignment | undefined;
+  bytes: number;
+}
+
+export class JobDrill implements Drill {
+  readonly #ground: Ground;
+  readonly #stepper = createStepper(jobMachine);
+  readonly #workers = ['v', 'w', 'x', 'y'].map((name) => lifeOf(name, 1));
+  readonly #told: Told[] = [];
+  #state: SnapshotFrom<typeof jobMachine>;
+  #now = 0;
+  #calls = 0;
+
+  readonly moves: readonly Move[] = [
+    [30, () => this.#ask(this.#ground.oneOf(...this.#workers))],
+    [12, () => this.#end((running) => this.#finished(running))],
+    [4, () => this.#end((running) => this.#failed(running))],
+    [10, () => this.#beat()],
+    [8, () => this.#pass()],
+    [3, () => this.#repeat()],
+    [1, () => this.#restart()],
+  ];
+
+  constructor(ground: Ground) {
+    this.#ground = ground;
+    const plan = Array.from({ length: ground.oneOf(1, 2, 5) }, (_, index): MapTask => {
+      const split = { input: index, file: 'in', path: 'in', start: 0, end: INPUT_BYTES };
+      return { kind: 'map', index, splits: [split], bytes: INPUT_BYTES };
+    });
+    [this.#state] = this.#stepper.initial({ spec: drawSpec(ground), plan, now: 0 });
+  }
+
+  finish(): void {
+    const type = this.#ground.oneOf('outputCommitted', 'commitFailed', 'jobCancelled');
+    this.#tell({ type, message: 'full' } as Told);
+    for (const worker of this.#workers) this.#ask(worker);
+  }
+
+  #tell(told: Told): void {
+    if ('call' in told) this.#told.push(told);
+    const address = 'call' in told ? addressOf(told.call) : 'client';
+    const replyTo = { address, correlation: ++this.#calls };
+    const event = { ...told, now: this.#now, replyTo } as JobEvent;
+    const before = this.#state;
+    const [after, effects] = this.#stepper.step(before, event);
+    this.#state = after;
+    const wrong =
+      checkState(after) ??
+      checkDelta(before, after) ??
+      checkEvent(before, event, after) ??
+      checkJobStep({ event, effects, was: before.context, is: after.context });
+    if (wrong !== undefined) throw new Broken(wrong);
+    for (const it of effects) if (!this.#ground.oneIn(10)) this.#hear(it);
+  }
+
+  #hear(effect: JobEffect): void {
+    if (effect.type !== 'reply') return;
+    const { answer, replyTo } = effect;
+    const worker = this.#workers.find((it) => addressOf(it) === replyTo.address);
+    if (worker === undefined || answer.kind !== 'nextTaskResult') return;
+    const { sequence, next } = answer.body;
+    if (sequence !== worker.sequence || worker.running !== undefined) return;
+    worker.previous = null;
+    worker.bytes = 0;
+    if (next.type === 'task') worker.running = next.assignment;
+    else worker.sequence++;
+  }
+
+  #ask({ worker, incarnation, sequence, previous, running }: Worker): void {
+    const call = { worker, incarnation, sequence, previous };
+    if (running === undefined) this.#tell({ type: 'taskAsked', call });
+  }
+
+  #end(reportOf: (running: Assignment) => Report): void {
+    const worker = this.#ground.oneOf(...this.#workers);
+    if (worker.running === undefined) return;
+    worker.previous = this.#ground.oneIn(12) ? null : reportOf(worker.running);
+    worker.running = undefined;
+    worker.sequence++;
+    this.#ask(worker);
+  }
+
+  /** Now and then a map makes something else than before. */
+  #finished({ id: attempt, task }: Assignment): Report {
+    const ground = this.#ground;
+    const { reduces } = this.#state.context;
+    const partitions = task.kind === 'map' ? reduces.map((_, at) => at) : [task.index];
+    const files = partitions.map((partition) => {
+      const content = { bytes: INPUT_BYTES, records: 1, checksum: ground.oneOf(1, 1, 1, 2) };
+      return { partition, path: `${attempt}/${partition}`, offset: 0, ...content };
+    });
+    return { type: 'finished', attempt, files, counters: COUNTERS };
+  }
+
+  #failed(running: Assignment): Report {
+    const ground = this.#ground;
+    const head = { type: 'failed', attempt: running.id } as const;
+    if ('inputs' in running && !ground.oneIn(4)) {
+      const lostMap = ground.oneOf(...running.inputs).attempt;
+      return { ...head, failure: { kind: 'inputLost', message: 'gone', lostMap } };
+    }
+    const record = { input: running.task.index, offset: ground.oneOf(0, 9) };
+    const where = running.task.kind === 'map' && { record };
+    return { ...head, failure: { kind: 'exception', message: 'bad', ...where } };
+  }
+
+  #beat(): void {
+    const own = this.#ground.oneOf(...this.#workers);
+    const { worker, incarnation, running } = own;
+    if (running === undefined) return;
+    own.bytes += this.#ground.oneOf(0, 1, 30);
+    const progress = { bytes: own.bytes, records: 0, pairs: 0 };
+    const call = { worker, incarnation, attempt: running.id, progress };
+    this.#tell({ type: 'progressReported', call });
+  }
+
+  #pass(): void {
+    this.#now += this.#ground.oneOf(1, 20, 20, 100, 100, 600, 1000) * MILLI;
+    if (this.#state.matches('working')) this.#tell({ type: 'sweepDue' });
+  }
+
+  #repeat(): void {
+    const told = this.#told.at(-1 - this.#ground.random.below(20));
+    if (told !== undefined) this.#tell(told);
+  }
+
+  #restart(): void {
+    const at = this.#ground.random.below(this.#workers.length);
+    const { worker, incarnation } = this.#workers[at] as Worker;
+    this.#workers[at] = lifeOf(worker, incarnation + 1);
+    if (this.#ground.oneIn(2)) this.#tell({ type: 'workerLost', worker: { worker, incarnation } });
+  }
+}
+
+/** No answer reaches a later life. */
+function addressOf({ worker, incarnation }: WorkerId): string {
+  return `${worker}.${incarnation}`;
+}
+
+function lifeOf(worker: string, incarnation: number): Worker {
+  return { worker, incarnation, sequence: 1, previous: null, running: undefined, bytes: 0 };
+}
+
+function drawSpec(ground: Ground): JobSpec {
+  return {
+    jobId: 'drill',
+    app: { type: 'builtin', name: 'wc' },
+    options: {},
+    reduces: ground.oneOf(1, 2, 3),
+    partitioning: { type: 'hash' },
+    format: 'text',
+    combine: false,
+    splittable: true,
+    skipBadRecords: ground.oneIn(2),
+    maxAttempts: ground.oneOf(1, 2, 9, 9),
+    taskTimeoutMicros: ground.oneOf(1, 4) * SECOND,
+    memoryBytes: 1 << 20,
+    directory: 'job',
+  };
+}
