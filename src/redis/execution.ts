@@ -182,7 +182,9 @@ export class Execution<D extends ClientServices = PortServices> {
     if (isHelp(spec, wordAt(argv, 1))) return helpOf(spec);
     if (isKill(spec, argv)) return this.#slow.kill(spec);
     if (spec.name === 'script') return this.#services.scripts.execute(argv);
-    if (spec.name === 'function') return this.#asking.libraries(spec, argv);
+    if (spec.name === 'function') {
+      return this.#slow.withRunning(spec, argv, this.#asking.libraries(spec, argv));
+    }
     if (isOfSlot(spec, argv)) {
       // What is no slot is refused by whoever is asked.
       const slot = numberAt(argv, 2) ?? 0;

@@ -12,11 +12,11 @@ import { type Argv, type Command, encodeTrial } from '../../actors/redis/request
 import type { EventLoop } from '../event-loop.js';
 import { askAlone } from './ask-alone.js';
 import { Later } from './later.js';
-import { refusal, wordAt } from './local-command.js';
+import { bulk, refusal, wordAt } from './local-command.js';
 import { CROSS_SLOT } from './placement.js';
 import type { Settings } from './settings.js';
 import type { StoreLink } from './store-link.js';
-import type { StoreRequest } from './store-request.js';
+import { type Step, StoreRequest } from './store-request.js';
 
 /** The bound on steps ends a script before a longer threshold has passed. */
 const THRESHOLD_MS_MAX = 1000;
@@ -31,6 +31,7 @@ type Killer = 'script' | 'function';
 
 interface Tried {
   readonly killer: Killer;
+  readonly argv: Argv;
   readonly beganMs: number;
   /** It has run out of steps: the time was its own. */
   isRepeated: boolean;
@@ -46,6 +47,10 @@ const KILLED = refusal('ERR Script killed by user with SCRIPT KILL...');
 
 export function isKill({ group }: CommandSpec, argv: Argv): boolean {
   return group === 'scripting' && argv.length === 2 && wordAt(argv, 1).toLowerCase() === 'kill';
+}
+
+function isStatistics({ name }: CommandSpec, argv: Argv): boolean {
+  return name === 'function' && wordAt(argv, 1).toLowerCase() === 'stats';
 }
 
 export class SlowScripts {
@@ -77,7 +82,27 @@ export class SlowScripts {
     if (this.#tried.size === 0) return undefined;
     if (spec.flags.includes('allow_busy') || isKill(spec, argv)) return undefined;
     const [slow] = this.#slow();
+    if (slow?.killer === 'function' && isStatistics(spec, argv)) return undefined;
     return slow && busy(slow);
+  }
+
+  /** The step for `FUNCTION …`; its `STATS` names the function that is slow. */
+  withRunning(spec: CommandSpec, argv: Argv, step: Step): Step {
+    const slow = this.#slow().find(({ killer }) => killer === 'function');
+    if (slow === undefined || !isStatistics(spec, argv) || !(step instanceof StoreRequest)) {
+      return step;
+    }
+    const running = [
+      [bulk('name'), slow.argv[1] ?? null],
+      [bulk('command'), slow.argv],
+      [bulk('duration_ms'), Math.floor(this.#loop.elapsedMs() - slow.beganMs)],
+    ] as const;
+    const finish = (reply: Reply): Reply => {
+      if (isError(reply)) return reply;
+      const [, ...rest] = (reply as { readonly map: readonly (readonly [Reply, Reply])[] }).map;
+      return { map: [[bulk('running_script'), { map: running }], ...rest] };
+    };
+    return new StoreRequest({ ...step, finish });
   }
 
   /** `SCRIPT KILL` and `FUNCTION KILL`. */
@@ -98,7 +123,9 @@ export class SlowScripts {
   execute({ name }: CommandSpec, asked: StoreRequest): Later {
     return new Later((done) => {
       const killer = name.startsWith('fcall') ? 'function' : 'script';
-      const tried: Tried = { killer, beganMs: this.#loop.elapsedMs(), isRepeated: false, done };
+      const { argv } = asked.request as Command;
+      const beganMs = this.#loop.elapsedMs();
+      const tried: Tried = { killer, argv, beganMs, isRepeated: false, done };
       this.#tried.add(tried);
       this.#try(tried, asked, STEPS_FIRST);
     });

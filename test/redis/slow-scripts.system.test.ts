@@ -51,6 +51,16 @@ test('slow scripts: others hear BUSY, and the KILL of its kind ends one', async 
   }
 });
 
+test('slow scripts: FUNCTION STATS names the function', async (t) => {
+  const [runner, other] = await clientsOf(t);
+  await runner.ask('FUNCTION', 'LOAD', LIBRARY);
+  runner.send('FCALL f 0 x\r\n');
+  const [statistics, killed] = await whenBusy(other, ['FUNCTION STATS', 'FUNCTION KILL']);
+  const running = ['name', 'f', 'command', ['FCALL', 'f', '0', 'x'], 'duration_ms'];
+  t.match(statistics, ['running_script', running, 'engines']);
+  t.equal(killed, 'OK');
+});
+
 for (const groups of [1, 2]) {
   test(`slow scripts: a trial has no effect, with ${groups} groups`, async (t) => {
     const [client, listener] = await clientsOf(t, groups);
