@@ -15,7 +15,7 @@ import {
   type RedisServerOptions,
   startServer,
 } from '../redis/serve-redis.js';
-import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../shards/sharded-system.js';
+import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../shards/store-times.js';
 import { slashed } from '../system.js';
 import type { ExitCode } from './command.js';
 import { type HealthPort, openHealthPort } from './health-port.js';

@@ -13,7 +13,6 @@ import { ConclaveError, hasCode, usage } from '../errors.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { SystemEvent } from '../host/system-options.js';
-import { raftOptions } from '../raft/cluster-options.js';
 import { agreeAfterPowerFailure } from '../raft/replicas-in-doubt.js';
 import type { Network } from '../router/network.js';
 import type { MemoryWatch } from '../rsm/memory-watch.js';
@@ -33,6 +32,7 @@ import { ShardEndpoint } from './shard-endpoint.js';
 import { ShardedLayout } from './sharded-layout.js';
 import { addressOf, allGroups, type GroupLayout, groupOf } from './store-layout.js';
 import { assertCounts } from './store-sizes.js';
+import { timedOptions } from './store-times.js';
 
 /** An election time-out is 300 to 600 ms here, unless something else is said. */
 export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
@@ -54,22 +54,6 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
   readonly signal?: AbortSignal;
   /** The server among others that this part of the store is on; default: it is alone. */
   readonly home?: Home;
-}
-
-/** Where many threads share few cores some wait long; a leader is to survive that. */
-export const ELECTION_MS = [300, 600] as const;
-/** A network has worse moments than a machine; yet two rounds, after a split vote, fit into 3 s. */
-export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
-const HEARTBEAT_BETWEEN_MS = 100;
-
-/** Throws `USAGE`. */
-function timedOptions(given: ShardedOptions): RaftOptions {
-  const { home, options } = given;
-  if (options?.electionMinMicros !== undefined) return raftOptions(given);
-  const { electionMs = home === undefined ? ELECTION_MS : ELECTION_BETWEEN_MS } = given;
-  const isOurs = home !== undefined && options?.heartbeatMicros === undefined;
-  const heartbeatMs = Math.min(HEARTBEAT_BETWEEN_MS, electionMs[0] / 3);
-  return raftOptions({ ...(isOurs && { heartbeatMs }), ...given, electionMs });
 }
 
 export class ShardedSystem {
@@ -114,7 +98,7 @@ export class ShardedSystem {
     }
     assertCounts({ groups, replicas, shards });
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
-    const options = timedOptions(given);
+    const options = timedOptions(given, home !== undefined);
     let made: ShardedSystem | undefined;
     // The gateway lives, and tells of its certificate and of other servers, before the store does.
     const early: ((store: ShardedSystem) => void)[] = [];
