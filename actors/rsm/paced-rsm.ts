@@ -18,10 +18,19 @@ export interface Pace {
   readonly wholeBytesMax: number;
   /** All replicas begin at once: one that does not lead is in no hurry. */
   readonly isPatient?: boolean;
+  /**
+   * A follower executes in a turn of its own, behind the one that writes and acknowledges the next
+   * entries: its leader waits for that answer, and nobody for its state.
+   */
+  readonly isAnswerFirst?: boolean;
 }
 
 /** Some milliseconds, if all of it is small commands. */
-export const DEFAULT_PACE: Pace = { sliceBytes: 128 * 1024, wholeBytesMax: 512 * 1024 };
+export const DEFAULT_PACE: Pace = {
+  sliceBytes: 128 * 1024,
+  wholeBytesMax: 512 * 1024,
+  isAnswerFirst: true,
+};
 
 /**
  * When all replicas of a machine begin at once, clients wait for those that lead. The others let
@@ -39,11 +48,14 @@ const isNoSlice = (input: Input): boolean => !isSlice(input);
 
 export class PacedRsm extends Rsm {
   readonly #paced: PacedService;
+  readonly #slices: CountedSlices;
   /** What the next turn does first. */
   #slice: (() => void) | undefined;
   /** That turn comes by a timer. */
   #isResting = false;
   #isPatient: boolean;
+  readonly #isAnswerFirst: boolean;
+  #follows = true;
   #patientUntil: Micros | undefined;
   readonly #wake: () => void;
   /** Reads that wait until the state has caught up. */
@@ -53,11 +65,12 @@ export class PacedRsm extends Rsm {
     replicated: Replicated,
     options: RsmOptions,
     host: RsmHost,
-    { sliceBytes, wholeBytesMax, isPatient = false }: Pace = DEFAULT_PACE,
+    { sliceBytes, wholeBytesMax, isPatient = false, isAnswerFirst = false }: Pace = DEFAULT_PACE,
     waiters?: Waiters,
   ) {
     super(replicated, options, host, waiters);
     this.#isPatient = isPatient;
+    this.#isAnswerFirst = isAnswerFirst;
     this.#wake = () => host.complete('slice', 'next');
     const whole: NodeService = {
       apply: (index, term, command) => super.apply(index, term, command),
@@ -74,9 +87,10 @@ export class PacedRsm extends Rsm {
         return { take: (bytes) => sink.take(bytes), end };
       },
     };
+    this.#slices = new CountedSlices(sliceBytes);
     this.#paced = new PacedService(whole, {
       log: host.log,
-      slices: new CountedSlices(sliceBytes),
+      slices: this.#slices,
       wholeBytesMax,
       pieceBytes: sliceBytes,
       groupEntries: 1,
@@ -104,6 +118,7 @@ export class PacedRsm extends Rsm {
       if (this.#slice !== undefined) this.#runSlice(this.#slice, turn, ports.timers);
     }
     this.#paced.beginTurn();
+    if (this.#isAnswerFirst && this.#follows) this.#slices.spent(Number.POSITIVE_INFINITY);
     return super.receive(inputs, turn, ports, events);
   }
 
@@ -125,6 +140,7 @@ export class PacedRsm extends Rsm {
   }
 
   override elected(term: number): void {
+    this.#follows = false;
     this.#isPatient = false;
     if (this.#isResting) this.#wake();
     this.#isResting = false;
@@ -132,6 +148,7 @@ export class PacedRsm extends Rsm {
   }
 
   override resigned(): void {
+    this.#follows = true;
     this.#confirmed = [];
     super.resigned();
   }

@@ -26,6 +26,7 @@ export class SlicesDrill implements Drill {
   /** It executes all at once. */
   readonly #twin: ReturnType<typeof probed>;
   readonly #mailbox: Input[] = [];
+  readonly #isAnswerFirst: boolean;
   #now = 0;
   /** Undefined: it is patient, and has had no slice. */
   #restsUntil: number | undefined;
@@ -54,6 +55,8 @@ export class SlicesDrill implements Drill {
     this.#ground = ground;
     const pieces = ground.some(2, () => 500);
     const isPatient = !ground.oneIn(4);
+    const isAnswerFirst = ground.oneIn(2);
+    this.#isAnswerFirst = isAnswerFirst;
     if (!isPatient) this.#restsUntil = 0;
     this.#twin = probed(pieces);
     const complete = (port: string, event: unknown): void => {
@@ -65,7 +68,7 @@ export class SlicesDrill implements Drill {
       }
     };
     const host = { log: this.#log, complete, snapshot: wholly(complete) };
-    const pace = { sliceBytes: 400, wholeBytesMax: 600, isPatient };
+    const pace = { sliceBytes: 400, wholeBytesMax: 600, isPatient, isAnswerFirst };
     this.#service = new (ground.part(PacedRsm))(probed(pieces), DEFAULT_RSM_OPTIONS, host, pace);
     this.#service.begin(1, { send: ({ payload }) => ground.did('answers', joined(payload)[0]) });
     // So it takes a snapshot whenever it has caught up.
@@ -134,13 +137,17 @@ export class SlicesDrill implements Drill {
 
   #commit(): void {
     this.#turn();
-    this.#ground.some(8, (at) => {
+    const { replicated } = this.#service;
+    const before = replicated.lastApplied;
+    const isAtOnce = this.#isCurrent && (this.#leads || !this.#isAnswerFirst);
+    const { length } = this.#ground.some(8, (at) => {
       const index = this.#twin.lastApplied + 1;
       const entry = encodeCommand([new Uint8Array(70).fill(at)]);
       this.#log.append(index, 1, packCommands([entry]));
       this.#twin.apply(index, entry, false);
       this.#service.apply(index, 1, entry);
     });
+    this.#ground.same(replicated.lastApplied > before, isAtOnce && length > 0, 'executed at once');
     this.#service.settle(this.#timers);
     this.#goOn();
   }
