@@ -2,6 +2,7 @@
  * Clients on each of three servers write while any of the servers is killed: what they were told
  * must be linearizable, and nothing acknowledged may be lost.
  */
+import { loadavg } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { checkLinearizable, models, type Operation } from '../../src/linearizability.js';
@@ -21,6 +22,12 @@ async function record(client: number, wire: WireClient, history: Operation[]): P
     let left = BURST;
     from = await drive(client, wire, history, () => left-- === 0, from);
   }
+}
+
+/** What explains a long gap: votes that were split, or a machine that had other work. */
+async function circumstancesAt(port: number): Promise<string> {
+  const { groups } = JSON.parse(String(await ask(port, 'CONCLAVE.STATUS')));
+  return `term ${groups[0]?.term}, load ${loadavg()[0]?.toFixed(0)}`;
 }
 
 /** Resolves with the longest gap in the writes of any living server, for each kill, in ms. */
@@ -46,8 +53,9 @@ export async function killServers(t: Test, kills: number): Promise<number[]> {
     if (random.chance(1, 2)) await writers.progress();
     await start(name);
     await writers.progress();
-    t.comment(`kill ${gaps.push(writers.gapMs)}, of ${name}: a gap of ${writers.gapMs} ms`);
+    const gap = `kill ${gaps.push(writers.gapMs)}, of ${name}: a gap of ${writers.gapMs} ms`;
     writers.gapMs = 0;
+    t.comment(`${gap}; ${await circumstancesAt(fleet.get(name).port)}`);
   }
   const { port } = fleet.get('a');
   t.same(await writers.lost((...words) => ask(port, ...words)), [], 'nothing is lost');
