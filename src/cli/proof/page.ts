@@ -257,7 +257,8 @@ const METHOD = [
   '    npm start -- sim --seeds 1..200 --duration 10 --coverage --json > coverage.json',
   '    npm start -- sim --zoo all --duration 10 --json > zoo.json',
   '    npm run mutants -- --count 500 --seeds 400 --json mutants.json',
-  '    npm start -- proof seeds.json coverage.json zoo.json mutants.json --out docs/proof.md',
+  '    npm run mutants -- --count 200 --seed 3 --json fresh.json',
+  '    npm start -- proof {seeds,coverage,zoo,mutants,fresh}.json --out docs/proof.md',
 ].join('\n');
 
 function sumOf(all: readonly ScenarioRuns[]): ScenarioRuns {
