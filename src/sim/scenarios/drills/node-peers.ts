@@ -143,7 +143,9 @@ export class Peers {
     }
     const conflictIndex = ground.random.below(prevIndex);
     const where = { rejectedIndex: prevIndex, conflictIndex, conflictTerm: ground.near(prevTerm) };
-    return { ...head, ...none, ...where, term: term + Number(ground.oneIn(20)), isSuccess };
+    // Who is in a later term confirms no round.
+    const later = ground.oneIn(20) && { term: term + 1, round: 0 };
+    return { ...head, ...none, ...where, term, isSuccess, ...later };
   }
 
   /** The leader that the node is to follow; it has gone on since it last spoke. */
