@@ -170,6 +170,9 @@ async function measureLoad(
   return rows;
 }
 
+const SLOW_WRITE = `${labelOf({ isWrite: true, clients: 50, pipeline: 1 })}, p99`;
+const SLOW_WRITES: Comparison = { of: `conclave: ${SLOW_WRITE}`, to: `redis alone: ${SLOW_WRITE}` };
+
 /** What the port must reach beside the other systems of the same run. */
 export function portComparisons(context: RunContext): readonly Comparison[] {
   if (!isInstalled('redis-benchmark')) return [];
@@ -178,7 +181,8 @@ export function portComparisons(context: RunContext): readonly Comparison[] {
     return compare(load, 'bare port', shareOfNode(load));
   });
   const ofPeers = peersOf(context).flatMap((peer) => {
-    if (peer === 'redis') return LOADS.map((load) => compare(load, 'redis alone', {}));
+    if (peer === 'redis')
+      return [...LOADS.map((it) => compare(it, 'redis alone', {})), SLOW_WRITES];
     return LOADS.map((load) => compare(load, 'etcd', boundOf(load)));
   });
   return [...ofNode, ...ofPeers];
