@@ -5,6 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { fillKeys } from './peers/fill-keys.js';
 import { isInstalled } from './peers/measure-port.js';
@@ -12,6 +13,9 @@ import { type StartSystem, type System, startRedis, startServe } from './peers/p
 import { ask } from './peers/resp-ask.js';
 
 const MB = 2 ** 20;
+/** A follower that rests between its slices reads some megabytes a second. */
+const SETTLED_MS = 1_000;
+const SETTLED_MB = 1;
 
 async function measure(context: RunContext): Promise<Row[]> {
   const rows = await measureSystem(startServe, context);
@@ -46,7 +50,17 @@ async function measureSystem(start: StartSystem, context: RunContext): Promise<R
   }
 }
 
-async function residentMb({ port }: System): Promise<number> {
+/** Once it has stopped growing: followers read their states after the leader has begun to serve. */
+async function residentMb(system: System): Promise<number> {
+  for (let before = await presentMb(system); ; ) {
+    await sleep(SETTLED_MS);
+    const now = await presentMb(system);
+    if (now < before + SETTLED_MB) return now;
+    before = now;
+  }
+}
+
+async function presentMb({ port }: System): Promise<number> {
   const info = await ask(port, ['INFO', 'memory']);
   return Number(/used_memory_rss:(\d+)/.exec(info)?.[1]) / MB;
 }
