@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto';
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { test } from 'tap';
@@ -30,6 +32,8 @@ const range = (from: number, to: number): number[] =>
   Array.from({ length: Math.max(0, to + 1 - from) }, (_, at) => from + at);
 
 test('stored records: any of them are read again, of this life and of earlier ones', (t) => {
+  // A directory for each run: the log of the last may still be removing a file from its own.
+  const root = t.testdir();
   const step = fc.record({ batch: fc.integer({ min: 1, max: 30 }), isLast: fc.boolean() });
   fc.assert(
     fc.property(
@@ -37,7 +41,7 @@ test('stored records: any of them are read again, of this life and of earlier on
       fc.nat(),
       fc.nat(),
       (steps, a, b) => {
-        const directory = t.testdir({});
+        const directory = mkdtempSync(join(root, 'run-'));
         let log = open(directory);
         let last = [...log.records()].length;
         for (const { batch, isLast } of steps) {
