@@ -16,12 +16,12 @@ import {
   rsmClientMachine,
 } from '../../machines/rsm/client.js';
 import { createStepper } from '../../machines/step.js';
-import { MalformedMessage } from '../codec/fields.js';
 import { NumberTable } from '../number-table.js';
 import type { Address, Micros } from '../ports.js';
 import {
   type Attempt,
   type Batch,
+  type Call,
   ClientSession,
   type Done,
   markUnknown,
@@ -31,10 +31,11 @@ import {
   takeBatch,
 } from './requests.js';
 import {
+  answerIn,
+  asHeardFrom,
   type BatchAnswer,
   COMMAND_BYTES_MAX,
   type CommandResult,
-  decodeAnswer,
   decodeSession,
   encodeCommands,
   encodeOpenSession,
@@ -44,8 +45,6 @@ import {
 export interface RsmClientSettings extends RsmClientOptions {
   /** How long the replicas keep an idle session; a client renews its own after half of that. */
   readonly sessionTtlMicros: number;
-  /** A larger command is refused; default `COMMAND_BYTES_MAX`. */
-  readonly commandBytesMax?: number;
 }
 
 export interface RsmClientHost {
@@ -100,7 +99,7 @@ export class RsmClient {
   /** Asks; `done` is called once: later, or at once when it cannot be asked. */
   ask(kind: RequestKind, bytes: Uint8Array, done: Done): Request {
     const request = new Request(kind, bytes, done);
-    const isTooLarge = bytes.length > (this.#settings.commandBytesMax ?? COMMAND_BYTES_MAX);
+    const isTooLarge = bytes.length > COMMAND_BYTES_MAX;
     if (this.#isClosed || isTooLarge) {
       const error = this.#isClosed ? 'closed' : 'tooLarge';
       request.end({ ok: false, error, isUnknown: false });
@@ -139,11 +138,8 @@ export class RsmClient {
   answered(attempt: number, from: Address, payload: Uint8Array): void {
     const sent = this.#attempts.get(attempt);
     if (sent === undefined) return;
-    let answer: BatchAnswer;
-    try {
-      answer = this.decode(payload);
-    } catch (error) {
-      if (!(error instanceof MalformedMessage)) throw error;
+    const answer = this.decode(payload);
+    if (answer === undefined) {
       this.noReply(attempt);
       return;
     }
@@ -184,13 +180,6 @@ export class RsmClient {
   /** Others are asked from now on; what was not answered is asked of them too. */
   moveTo(nodes: readonly Address[]): void {
     this.#dispatch({ type: 'moved', nodes });
-  }
-
-  /** As `giveUp`, for all that was asked and not answered. */
-  giveUpAll(): void {
-    const { once, plain, read } = this.#waiting;
-    const sent = this.#batches.values().flatMap(({ requests }) => requests);
-    for (const request of [...sent, ...once, ...plain, ...read]) this.giveUp(request);
   }
 
   /** Everybody who waits is told; nothing is sent any more. */
@@ -326,11 +315,11 @@ export class RsmClient {
     this.#host.request(to, kind, attempt, this.encode(batch.kind, batch.session, requests));
   }
 
-  protected decode(payload: Uint8Array): BatchAnswer {
-    return decodeAnswer(payload);
+  protected decode(payload: Uint8Array): BatchAnswer | undefined {
+    return answerIn(payload);
   }
 
-  /** A seam for the simulator, and for clients of what is within something else. */
+  /** A seam for the simulator. */
   protected encode(
     kind: RequestKind | 'open',
     session: { readonly id: number; readonly first: number } | undefined,
@@ -346,11 +335,16 @@ export class RsmClient {
   }
 }
 
-/**
- * A name without a server is one of the speaker's, who may be on another server than the one who
- * hears it.
- */
-function asHeardFrom(from: Address, name: Address | null): Address | null {
-  const at = from.lastIndexOf('@');
-  return at < 1 || name === null || name.includes('@') ? name : name + from.slice(at);
+/** What the client asks of its host, for a host that serves several. */
+export function callOf(
+  client: Pick<RsmClient, 'answered' | 'noReply'>,
+  ...[to, kind, request, payload]: Parameters<RsmClientHost['request']>
+): Call {
+  return {
+    to,
+    kind,
+    encode: () => payload,
+    answered: (from, answer) => client.answered(request, from, answer),
+    noReply: () => client.noReply(request),
+  };
 }

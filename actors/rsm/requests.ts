@@ -52,7 +52,7 @@ export class Request {
 }
 
 const BATCH_REQUESTS_MAX = 4096;
-const BATCH_BYTES_MAX = 1024 * 1024;
+export const BATCH_BYTES_MAX = 1024 * 1024;
 /** Commands under way; more wait. Below what the replicas keep replies for. */
 const WINDOW = 32_768;
 
@@ -120,6 +120,17 @@ export class ClientSession {
     }
     return this.#requests[this.#head]?.sequence ?? this.next;
   }
+}
+
+/** One message of a client on the network. One of `answered` and `noReply` is called, once. */
+export interface Call {
+  readonly to: Address;
+  readonly kind: 'rsmSubmit' | 'rsmRead';
+  /** Its payload; to be asked for when it is handed over. */
+  encode(): Uint8Array;
+  answered(from: Address, payload: Uint8Array): void;
+  /** It was lost, or its node is gone, or takes long. */
+  noReply(): void;
 }
 
 export interface Batch {

@@ -5,7 +5,7 @@
  */
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
-import type { Outgoing } from '../ports.js';
+import type { Address, Outgoing } from '../ports.js';
 
 const COMMANDS = 0;
 const OPEN = 1;
@@ -13,9 +13,10 @@ const TIME = 2;
 const CLOCK = 3;
 
 const STAMP_OFFSET = 1;
-const HEAD_BYTES = 9;
-const BATCH_HEAD_BYTES = HEAD_BYTES + 16;
-const COMMAND_HEAD_BYTES = 8;
+export const HEAD_BYTES = 9;
+export const BATCH_HEAD_BYTES = HEAD_BYTES + 16;
+export const COMMAND_HEAD_BYTES = 8;
+export const QUERY_HEAD_BYTES = 4;
 /** A shard's batch is a command of its group's: it has two of each head, and says which shard. */
 const HEADS_BYTES_MAX = 2 * (BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES) + 8;
 
@@ -40,18 +41,27 @@ export function encodeCommands({ session, first, commands }: CommandBatch): Uint
   let sizeBytes = BATCH_HEAD_BYTES;
   for (const [, command] of commands) sizeBytes += COMMAND_HEAD_BYTES + command.length;
   const writer = new ByteWriter(briefBytes(sizeBytes));
-  writer.u8(COMMANDS).number(0).number(session).number(first);
+  writeBatchHead(writer, session, first);
   for (const [sequence, command] of commands) {
-    writer.u32(session === 0 ? 0 : sequence - first).bytes(command);
+    writeCommandHead(writer, session === 0 ? 0 : sequence - first, command.length).raw(command);
   }
   return writer.finish();
+}
+
+export function writeBatchHead(writer: ByteWriter, session: number, first: number): ByteWriter {
+  return writer.u8(COMMANDS).number(0).number(session).number(first);
+}
+
+/** `offset`: of its number from the batch's `first`. */
+export function writeCommandHead(writer: ByteWriter, offset: number, sizeBytes: number) {
+  return writer.u32(offset).u32(sizeBytes);
 }
 
 /** The entry with one command of no session, which comes in parts: a large one is copied once. */
 export function encodeCommand(parts: readonly Uint8Array[]): Uint8Array {
   const sizeBytes = parts.reduce((sum, { length }) => sum + length, 0);
   const writer = new ByteWriter(BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES + sizeBytes);
-  writer.u8(COMMANDS).number(0).number(0).number(0).u32(0).u32(sizeBytes);
+  writeCommandHead(writeBatchHead(writer, 0, 0), 0, sizeBytes);
   for (const part of parts) writer.raw(part);
   return writer.finish();
 }
@@ -209,6 +219,25 @@ export function decodeAnswer(bytes: Uint8Array): BatchAnswer {
   return { status, results };
 }
 
+/** Undefined: no replica of this version has sent it. */
+export function answerIn(bytes: Uint8Array): BatchAnswer | undefined {
+  try {
+    return decodeAnswer(bytes);
+  } catch (error) {
+    if (error instanceof MalformedMessage) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * A name without a server is one of the speaker's, who may be on another server than the one who
+ * hears it.
+ */
+export function asHeardFrom(from: Address, name: Address | null): Address | null {
+  const at = from.lastIndexOf('@');
+  return at < 1 || name === null || name.includes('@') ? name : name + from.slice(at);
+}
+
 function readResult(reader: ByteReader): CommandResult {
   const length = reader.u32();
   return length === NO_RESULT ? undefined : reader.raw(length);
@@ -226,7 +255,7 @@ export function decodeSession(result: CommandResult): number {
 
 export function encodeQueries(queries: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0;
-  for (const query of queries) sizeBytes += 4 + query.length;
+  for (const query of queries) sizeBytes += QUERY_HEAD_BYTES + query.length;
   const writer = new ByteWriter(briefBytes(sizeBytes));
   for (const query of queries) writer.bytes(query);
   return writer.finish();

@@ -5,7 +5,7 @@
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { ChunkKind } from '../../machines/shards/shard.js';
-import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
+import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { ApplyContext } from '../rsm/state-machine.js';
 import { readConfiguration, writeConfiguration } from './configuration-codec.js';
@@ -63,9 +63,16 @@ export interface WantedChunk extends NextChunk {
   readonly isContent: boolean;
 }
 
+/** What stands before a shard's batch, or its queries. */
+export const SHARD_HEAD_BYTES = 5;
+
+export function writeOperateHead(writer: ByteWriter, shard: Shard): ByteWriter {
+  return writer.u8(OPERATE).u32(shard);
+}
+
 export function encodeOperate(shard: Shard, entry: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(briefBytes(5 + entry.length));
-  return writer.u8(OPERATE).u32(shard).raw(entry).finish();
+  const writer = new ByteWriter(SHARD_HEAD_BYTES + entry.length);
+  return writeOperateHead(writer, shard).raw(entry).finish();
 }
 
 export function encodeConfigure(configuration: ShardConfiguration): Uint8Array {
@@ -136,9 +143,13 @@ export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
 }
 
 /** `queries` as `encodeQueries` makes them. */
+export function writeAskHead(writer: ByteWriter, shard: Shard): ByteWriter {
+  return writer.u8(ASK).u32(shard);
+}
+
 export function encodeAsk(shard: Shard, queries: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(briefBytes(5 + queries.length));
-  return writer.u8(ASK).u32(shard).raw(queries).finish();
+  const writer = new ByteWriter(SHARD_HEAD_BYTES + queries.length);
+  return writeAskHead(writer, shard).raw(queries).finish();
 }
 
 export function encodePull({ shard, number }: ShardInConfiguration, of: WantedChunk): Uint8Array {

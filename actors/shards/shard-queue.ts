@@ -4,8 +4,8 @@
  * group, of which a turn has one for each shard.
  */
 import { type GroupId, NOBODY, type Shard } from '../../machines/shards/configuration.js';
+import type { ByteWriter } from '../codec/bytes.js';
 import type { Micros } from '../ports.js';
-import type { RsmClient } from '../rsm/client.js';
 import {
   type ClientSession,
   type Done,
@@ -14,40 +14,35 @@ import {
   type RequestKind,
   takeBatch,
 } from '../rsm/requests.js';
-import { encodeCommands, encodeOpenSession, encodeQueries } from '../rsm/wire.js';
-import { encodeAsk, encodeOperate } from './group-commands.js';
-import type { Traffic } from './traffic.js';
+import {
+  BATCH_HEAD_BYTES,
+  COMMAND_HEAD_BYTES,
+  encodeOpenSession,
+  HEAD_BYTES,
+  QUERY_HEAD_BYTES,
+  writeBatchHead,
+  writeCommandHead,
+} from '../rsm/wire.js';
+import { SHARD_HEAD_BYTES, writeAskHead, writeOperateHead } from './group-commands.js';
+import type { GroupMessage } from './group-message.js';
+
+/** How long a request may take. Many may share one, and it may grow while they are under way. */
+export interface TimeLimit {
+  readonly micros: Micros;
+}
 
 /** What somebody asked of a shard, from then until its outcome. */
 export class ShardRequest extends Request {
   readonly shard: Shard;
   /** What it was sent in. */
   part: Part | undefined;
+  askedAt: Micros = 0;
+  limit: TimeLimit | undefined;
 
   constructor(shard: Shard, kind: RequestKind, bytes: Uint8Array, done: Done) {
     super(kind, bytes, done);
     this.shard = shard;
   }
-}
-
-/** A group as one client sees it. */
-export interface Group {
-  readonly client: RsmClient;
-  readonly reads: Traffic;
-  readonly writes: Traffic;
-  /** These have more for it. */
-  readonly waiting: Set<ShardQueue>;
-}
-
-/** The parts that leave for a group together. */
-export interface GroupMessage {
-  readonly group: Group;
-  readonly isRead: boolean;
-  /** How many requests it has. */
-  readonly count: number;
-  readonly sentAt: Micros;
-  /** Parts that have not been answered. */
-  left: number;
 }
 
 /** Sent, and sent again where the shard is then, until it is answered or nobody waits for it. */
@@ -57,9 +52,8 @@ export class Part {
   readonly session: ClientSession | undefined;
   /** In the order of their results. */
   requests: readonly ShardRequest[];
-  /** What it left in last, and what the group's client knows it as while it is under way. */
+  /** What it left in last. */
   message: GroupMessage | undefined;
-  asked: Request | undefined;
 
   constructor(
     queue: ShardQueue,
@@ -82,17 +76,33 @@ export class Part {
     return this.kind !== 'open' && this.requests.every(({ isOver }) => isOver);
   }
 
-  /** The command or the query of the group, with what is not over. */
-  encode(): Uint8Array {
-    const { kind, session, queue } = this;
-    this.requests = openAmong(this.requests);
-    if (kind === 'open') return encodeOperate(queue.shard, encodeOpenSession());
+  /** What `write` writes. */
+  get sizeBytes(): number {
+    if (this.kind === 'open') return SHARD_HEAD_BYTES + HEAD_BYTES;
+    const headBytes = this.isRead ? QUERY_HEAD_BYTES : COMMAND_HEAD_BYTES;
+    let sizeBytes = SHARD_HEAD_BYTES + (this.isRead ? 0 : BATCH_HEAD_BYTES);
+    for (const { bytes } of this.requests) sizeBytes += headBytes + bytes.length;
+    return sizeBytes;
+  }
+
+  /** The command or the query of the group. */
+  write(writer: ByteWriter): void {
+    const { kind, session, queue, requests } = this;
     if (kind === 'read') {
-      return encodeAsk(queue.shard, encodeQueries(this.requests.map(({ bytes }) => bytes)));
+      writeAskHead(writer, queue.shard);
+      for (const { bytes } of requests) writer.bytes(bytes);
+      return;
     }
-    const commands = this.requests.map(({ sequence, bytes }) => [sequence, bytes] as const);
-    const [id, first] = session === undefined ? [0, 0] : [session.id, session.first];
-    return encodeOperate(queue.shard, encodeCommands({ session: id, first, commands }));
+    writeOperateHead(writer, queue.shard);
+    if (kind === 'open') {
+      writer.raw(encodeOpenSession());
+      return;
+    }
+    const first = session?.first ?? 0;
+    writeBatchHead(writer, session?.id ?? 0, first);
+    for (const { sequence, bytes } of requests) {
+      writeCommandHead(writer, sequence - first, bytes.length).raw(bytes);
+    }
   }
 }
 
@@ -122,7 +132,14 @@ export class ShardQueue {
   }
 
   get hasWork(): boolean {
-    return this.countOf(true) + this.countOf(false) > 0;
+    const { once, plain, read } = this.#waiting;
+    return once.length + plain.length + read.length + this.#again.length > 0;
+  }
+
+  /** All that waits, and some that is over. */
+  get requests(): readonly ShardRequest[] {
+    const { once, plain, read } = this.#waiting;
+    return [...this.#again.flatMap(({ requests }) => requests), ...once, ...plain, ...read];
   }
 
   /** How much there is to be sent. */
@@ -154,25 +171,23 @@ export class ShardQueue {
     this.#again = this.#again.filter(isOpen);
   }
 
-  /** Queries, to be sent now. */
-  takeReads(): readonly Part[] {
-    const parts = this.#takeAgain(true);
+  /** Adds its queries to `parts`, to be sent now. */
+  takeReads(parts: Part[]): void {
+    this.#takeAgain(true, parts);
     this.#gather('read', undefined, parts);
-    return parts;
   }
 
-  /** Commands. They wait for a session, and for room in its window. */
-  takeWrites(now: Micros, sessionTtlMicros: number): readonly Part[] {
-    const parts = this.#takeAgain(false);
+  /** Its commands. They wait for a session, and for room in its window. */
+  takeWrites(parts: Part[], now: Micros, sessionTtlMicros: number): void {
+    this.#takeAgain(false, parts);
     this.#gather('plain', undefined, parts);
-    if (this.#waiting.once.length === 0) return parts;
+    if (this.#waiting.once.length === 0) return;
     if (this.session?.isOld(now, sessionTtlMicros) === true) this.session = undefined;
     if (this.session !== undefined) this.#gather('once', this.session, parts);
     else if (!this.#isOpening) {
       this.#isOpening = true;
       parts.push(new Part(this, 'open'));
     }
-    return parts;
   }
 
   opened(session: ClientSession): void {
@@ -180,20 +195,14 @@ export class ShardQueue {
     this.session = session;
   }
 
-  /** Everybody who waits, and is in no group's hands; nobody does afterwards. */
-  takeAll(): readonly ShardRequest[] {
-    const { once, plain, read } = this.#waiting;
-    const sent = this.#again.flatMap(({ requests }) => requests);
-    this.#waiting = { once: [], plain: [], read: [] };
-    this.#again = [];
-    return [...sent, ...once, ...plain, ...read];
-  }
-
-  #takeAgain(isRead: boolean): Part[] {
-    if (this.#again.length === 0) return [];
+  #takeAgain(isRead: boolean, parts: Part[]): void {
+    if (this.#again.length === 0) return;
     const all = this.#again.filter(({ isOver }) => !isOver);
     this.#again = all.filter((part) => part.isRead !== isRead);
-    return all.filter((part) => part.isRead === isRead);
+    for (const part of all.filter((it) => it.isRead === isRead)) {
+      part.requests = openAmong(part.requests);
+      parts.push(part);
+    }
   }
 
   #gather(kind: RequestKind, session: ClientSession | undefined, parts: Part[]): void {

@@ -1,69 +1,61 @@
 /**
- * A client of the sharded store, in whichever thread its user is: this file says which group has a
- * shard, what is sent there, and what happens when the answer is another one, or none.
+ * The client of the sharded store, in whichever thread its user is. A request waits in the queue of
+ * its shard, or it is out in a message to one replica of the group that has the shard. It ends by
+ * its result or at its deadline. Whatever else becomes of the message, the request goes back into
+ * its queue, and leaves with the next one, for wherever the shard and the leader are by then.
  *
- * All that is asked of a group's shards within a turn leaves as one message, is one entry of the
- * group's log, and comes back as one message. The group's client (`actors/rsm/client.ts`) finds the
- * leader and asks again until there is an answer. A shard that is elsewhere by then is followed:
- * its session moves with it, so what is sent again to the next group is known there, and executed
- * once (J15).
+ * All that waits for a group leaves as one message, is one entry of the group's log, and comes back
+ * as one message. A command keeps its number in the session of its shard, and that moves with the
+ * shard: every group knows a copy, and executes it once (J15).
  */
 import {
-  type GroupId,
-  NOBODY,
-  type Shard,
-  type ShardConfiguration,
-} from '../../machines/shards/configuration.js';
-import { MalformedMessage } from '../codec/fields.js';
+  afterAnswer,
+  afterMiss,
+  endsRound,
+  type Miss,
+  type Pauses,
+  pauseMicros,
+} from '../../machines/rsm/route.js';
+import type { Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { Address, Micros } from '../ports.js';
-import { RsmClient, type RsmClientHost } from '../rsm/client.js';
+import { callOf, RsmClient } from '../rsm/client.js';
 import {
+  BATCH_BYTES_MAX,
+  type Call,
   ClientSession,
   type Done,
-  type Outcome,
   type Request,
   type RequestKind,
 } from '../rsm/requests.js';
 import {
-  type BatchAnswer,
+  answerIn,
+  asHeardFrom,
   COMMAND_BYTES_MAX,
   type CommandResult,
-  decodeAnswer,
   decodeSession,
-  SHARD_COMMAND_BYTES_MAX,
 } from '../rsm/wire.js';
-import { elsewhereIn } from './group-commands.js';
-import {
-  type Group,
-  type GroupMessage,
-  type Part,
-  ShardQueue,
-  ShardRequest,
-} from './shard-queue.js';
-import { StoreMap } from './store-map.js';
-import { Traffic } from './traffic.js';
+import { Deadlines } from './deadlines.js';
+import { type Group, GroupMessage, type MessageSender } from './group-message.js';
+import { type Part, type ShardQueue, ShardRequest, type TimeLimit } from './shard-queue.js';
+import { ShardRoutes } from './shard-routes.js';
 
-export interface ShardedClientSettings {
+export interface ShardedClientSettings extends Pauses {
   readonly controllers: readonly Address[];
   readonly sessionTtlMicros: number;
-  readonly pauseMicrosMin: Micros;
-  readonly pauseMicrosMax: Micros;
   /** The controller is asked again after this, while somebody waits for a shard. */
   readonly refreshMicros: Micros;
 }
 
 export interface ShardedClientHost {
   now(): Micros;
-  /** As `RsmClientHost.request`; `client` is to be told how it ended. */
-  request(client: RsmClient, ...request: Parameters<RsmClientHost['request']>): void;
+  /** Puts it on the network, which alone numbers it, and tells it once how it has ended. */
+  send(call: Call): void;
   /** Calls `over` after that time; replaces what was to be called for the same one before. */
   pause(whose: object, delayMicros: Micros, over: () => void): void;
   /** Something waits for a `flush()`. */
   wantFlush(): void;
 }
 
-/** So long a client waits where a shard is to come before it looks for it elsewhere again. */
-const DUE_MICROS: Micros = 200_000;
 /** A client that is sent away waits twice as long after so many times. */
 const MISSES_PER_DOUBLING = 4;
 
@@ -71,44 +63,58 @@ export class ShardedClient {
   readonly #settings: ShardedClientSettings;
   readonly #host: ShardedClientHost;
   readonly #controller: RsmClient;
-  readonly #map: StoreMap;
-  /** By shard. */
-  readonly #queues = new Map<Shard, ShardQueue>();
-  readonly #groups = new Map<GroupId, Group>();
-  /** Groups of which all have been asked in vain. */
-  readonly #silent = new Set<GroupId>();
+  readonly #routes: ShardRoutes;
+  readonly #deadlines: Deadlines;
   /** The queues that have something to send. */
   #wanting: ShardQueue[] = [];
   #isClosed = false;
 
+  readonly #sender: MessageSender = {
+    answered: (message, from, payload) => this.#answered(message, from, payload),
+    missed: (message, miss) => this.#missed(message, miss),
+  };
+
   constructor(settings: ShardedClientSettings, host: ShardedClientHost) {
     this.#settings = settings;
     this.#host = host;
-    this.#controller = this.#clientOf(settings.controllers, {
-      wantFlush: () => host.wantFlush(),
+    const { controllers: nodes, refreshMicros, ...times } = settings;
+    const controller: RsmClient = new RsmClient(
+      { nodes, ...times },
+      {
+        now: () => host.now(),
+        request: (...request) => host.send(callOf(controller, ...request)),
+        pause: (delayMicros) => host.pause(controller, delayMicros, () => controller.pauseOver()),
+        wantFlush: () => host.wantFlush(),
+      },
+    );
+    this.#controller = controller;
+    this.#routes = new ShardRoutes({
+      controller,
+      pause: (over) => host.pause(this, refreshMicros, over),
+      moved: (queue) => this.#want(queue),
+      gone: (group) => this.#recall(group),
     });
-    this.#map = new StoreMap({
-      controller: this.#controller,
-      pause: (over) => host.pause(this, settings.refreshMicros, over),
-      learned: () => this.#relocate(),
-      isWanted: () => [...this.#queues.values()].some((queue) => queue.isLost && queue.hasWork),
+    this.#deadlines = new Deadlines(host, {
+      open: () => this.#open(),
+      giveUp: (request) => this.giveUp(request),
     });
   }
 
   /** The newest configuration that it knows. */
   get configuration(): ShardConfiguration | undefined {
-    return this.#map.configuration;
+    return this.#routes.configuration;
   }
 
-  /** Asks; `done` is called once. */
-  ask(shard: Shard, kind: RequestKind, bytes: Uint8Array, done: Done): ShardRequest {
+  /** Asks; `done` is called once. Without a limit it waits for as long as it takes. */
+  ask(shard: Shard, kind: RequestKind, bytes: Uint8Array, done: Done, limit?: TimeLimit) {
     const request = new ShardRequest(shard, kind, bytes, done);
     const isTooLarge = bytes.length > COMMAND_BYTES_MAX;
     if (this.#isClosed || isTooLarge) {
       request.end({ ok: false, error: isTooLarge ? 'tooLarge' : 'closed', isUnknown: false });
       return request;
     }
-    const queue = this.#queueOf(shard);
+    if (limit !== undefined) this.#deadlines.set(request, limit);
+    const queue = this.#routes.queueOf(shard);
     queue.add(request);
     this.#want(queue);
     return request;
@@ -118,8 +124,9 @@ export class ShardedClient {
   giveUp(request: ShardRequest): void {
     const { part } = request;
     request.end({ ok: false, error: 'timeout', isUnknown: part !== undefined });
-    if (part?.isOver !== true || part.asked === undefined) return;
-    part.message?.group.client.giveUp(part.asked);
+    // The next requests do not wait behind a message that nobody waits for.
+    const message = part?.message;
+    if (message?.parts.every(({ isOver }) => isOver) === true) this.#takeBack(message);
   }
 
   /** The controller has other replicas. */
@@ -141,20 +148,13 @@ export class ShardedClient {
     if (this.#isClosed) return;
     const wanting = this.#wanting;
     this.#wanting = [];
-    const asked = new Set<Group>();
+    const groups: Group[] = [];
     for (const queue of wanting) {
       queue.isWanting = false;
-      if (queue.isResting) continue;
-      const group = this.#groups.get(queue.gid);
-      if (group === undefined) {
-        queue.forgetOver();
-        this.#map.refresh();
-      } else {
-        group.waiting.add(queue);
-        asked.add(group);
-      }
+      const group = queue.isResting ? undefined : this.#routes.lineUp(queue);
+      if (group !== undefined && !groups.includes(group)) groups.push(group);
     }
-    for (const group of asked) this.#sendTo(group);
+    for (const group of groups) if (!group.isPausing) this.#sendTo(group);
     // Last: it may have become necessary to ask where a shard is.
     this.#controller.flush();
   }
@@ -163,124 +163,142 @@ export class ShardedClient {
   close(): void {
     this.#isClosed = true;
     this.#controller.close();
-    for (const { client } of this.#groups.values()) client.close();
-    for (const queue of this.#queues.values()) {
-      for (const request of queue.takeAll()) {
-        request.end({ ok: false, error: 'closed', isUnknown: request.part !== undefined });
-      }
-    }
+    for (const request of this.#open()) endClosed(request);
   }
 
-  // ---- what was asked together of one shard
+  // ---- there
+
+  #want(queue: ShardQueue): void {
+    if (queue.isWanting || !queue.hasWork) return;
+    queue.isWanting = true;
+    this.#wanting.push(queue);
+    this.#host.wantFlush();
+  }
 
   #sendTo(group: Group): void {
-    const { client, reads, writes, waiting } = group;
-    const queues = [...waiting].filter((queue) => {
-      return !queue.isResting && this.#groups.get(queue.gid) === group;
-    });
-    waiting.clear();
     const now = this.#host.now();
-    const { sessionTtlMicros: ttl } = this.#settings;
-    if (reads.mayLeave(gathered(queues, true))) {
-      const parts = queues.flatMap((queue) => queue.takeReads());
-      this.#send(group, true, parts);
+    const queues = this.#routes.linedUp(group);
+    const [reads, writes]: [Part[], Part[]] = [[], []];
+    if (group.reads.mayLeave(group.gathered(true))) {
+      for (const queue of queues) queue.takeReads(reads);
     }
-    if (writes.mayLeave(gathered(queues, false))) {
-      const parts = queues.flatMap((queue) => queue.takeWrites(now, ttl));
-      this.#send(group, false, parts);
+    if (group.writes.mayLeave(group.gathered(false))) {
+      for (const queue of queues) queue.takeWrites(writes, now, this.#settings.sessionTtlMicros);
     }
-    client.flush();
-    for (const queue of queues) if (queue.hasWork) waiting.add(queue);
+    this.#send(group, reads, now);
+    this.#send(group, writes, now);
   }
 
-  #send(group: Group, isRead: boolean, parts: readonly Part[]): void {
-    if (parts.length === 0) return;
-    const count = parts.reduce((sum, { requests }) => sum + requests.length, 0);
-    const sentAt = this.#host.now();
-    const message: GroupMessage = { group, isRead, count, sentAt, left: parts.length };
-    (isRead ? group.reads : group.writes).sent(count);
-    for (const part of parts) {
-      part.message = message;
-      part.asked = group.client.ask(isRead ? 'read' : 'plain', part.encode(), (outcome) => {
-        this.#answered(part, outcome);
+  /** As few messages as their size allows. */
+  #send(group: Group, parts: Part[], now: Micros): void {
+    while (parts.length > 0) {
+      let [count, sizeBytes] = [0, 0];
+      for (const part of parts) {
+        sizeBytes += part.sizeBytes;
+        if (count > 0 && sizeBytes > BATCH_BYTES_MAX) break;
+        count++;
+      }
+      const message = new GroupMessage(this.#sender, group, parts.splice(0, count), now);
+      group.out = [...group.out, message];
+      group.trafficOf(message.isRead).sent(message.count);
+      this.#host.send(message);
+    }
+  }
+
+  // ---- back
+
+  #answered(message: GroupMessage, from: Address, payload: Uint8Array): void {
+    const answer = answerIn(payload);
+    if (answer?.status !== 'done') {
+      const leader = asHeardFrom(from, answer?.leader ?? null);
+      this.#missed(message, { asked: message.to, isRefusal: answer !== undefined, leader });
+      return;
+    }
+    if (!this.#remove(message)) return;
+    const { group, isRead, count, sentAt } = message;
+    group.route = afterAnswer(group.route, from);
+    group.isPausing = false;
+    const traffic = group.trafficOf(isRead);
+    const waitMicros = traffic.answered(count, group.gathered(isRead), this.#host.now() - sentAt);
+    if (waitMicros > 0) {
+      this.#host.pause(traffic, waitMicros, () => {
+        traffic.waited();
+        this.#wake(group);
       });
     }
+    this.#wake(group);
+    let at = 0;
+    for (const part of message.parts) this.#hear(part, answer.results[at++], sentAt);
   }
 
-  /** With its last part a message has been answered: what was gathered meanwhile may leave. */
-  #partEnded({ message }: Part): void {
-    if (message === undefined || --message.left > 0) return;
-    const { group, isRead, count, sentAt } = message;
-    const traffic = isRead ? group.reads : group.writes;
-    const waiting = gathered([...group.waiting], isRead);
-    const waitMicros = traffic.answered(count, waiting, this.#host.now() - sentAt);
-    const look = (): void => {
-      for (const queue of group.waiting) this.#want(queue);
-    };
-    look();
-    if (waitMicros === 0) return;
-    this.#host.pause(traffic, waitMicros, () => {
-      traffic.waited();
-      look();
-    });
-  }
-
-  #answered(part: Part, outcome: Outcome): void {
+  /** What the group says for one shard. */
+  #hear(part: Part, result: CommandResult, sentAt: Micros): void {
     const { requests, queue } = part;
-    part.asked = undefined;
-    this.#partEnded(part);
-    const answer = outcome.ok ? answerIn(outcome.result) : undefined;
-    const isDone = answer?.status === 'done';
-    // The network may double a message, one copy be refused and one be executed.
-    const isInDoubt = part.kind === 'plain' && !isDone;
-    if (isInDoubt || (outcome.ok ? outcome.isRepeated : outcome.isUnknown)) {
-      for (const request of requests) request.isUnknown = true;
-    }
-    if (isDone) this.#finish(part, answer.results);
+    const answer = result === undefined ? undefined : answerIn(result);
+    if (answer?.status === 'done') finish(part, answer.results, sentAt);
     else if (answer?.status === 'expired') {
+      if (queue.session === part.session) queue.session = undefined;
       // Another copy may have been executed before the session was forgotten.
       for (const it of requests) it.end({ ok: false, error: 'expired', isUnknown: true });
-      if (queue.session === part.session) queue.session = undefined;
-    } else if (!outcome.ok && outcome.error === 'closed') {
-      for (const it of requests) it.end({ ok: false, error: 'closed', isUnknown: true });
     } else {
-      queue.hold(part);
+      // The network may double a message, one copy be refused and one be executed.
+      this.#again(part, answer === undefined || part.kind === 'plain');
       if (answer?.status === 'misrouted') {
         this.follow(queue, answer.leader);
         this.#rest(queue);
       }
     }
-    if (queue.hasWork) this.#want(queue);
+    this.#want(queue);
   }
 
-  #finish({ queue, kind, session, requests, message }: Part, results: readonly CommandResult[]) {
-    const sentAt = message?.sentAt ?? 0;
-    queue.misses = 0;
-    if (kind === 'open') queue.opened(new ClientSession(decodeSession(results[0]), sentAt));
-    if (session !== undefined) session.usedAt = Math.max(session.usedAt, sentAt);
-    for (const [at, request] of requests.entries()) {
-      const result = results[at];
-      if (result === undefined) request.end({ ok: false, error: 'expired', isUnknown: true });
-      else request.end({ ok: true, result, isRepeated: request.isUnknown });
+  // ---- when no answer comes
+
+  /** The replica refuses, is silent or has died: the next one is asked, after a round a pause. */
+  #missed(message: GroupMessage, miss: Miss): void {
+    if (this.#isClosed) return;
+    const { group } = message;
+    const isRoundOver = !group.isPausing && endsRound(group.route, miss);
+    // Also if nobody waits any more: who has little patience would never find the leader.
+    group.route = afterMiss(group.route, miss);
+    this.#takeBack(message);
+    if (!isRoundOver) return;
+    group.isPausing = true;
+    this.#host.pause(group, pauseMicros(group.route, this.#settings), () => {
+      group.isPausing = false;
+      this.#wake(group);
+    });
+    this.#routes.doubt(group);
+  }
+
+  /** Its shards may have left it long ago: what it was asked is asked where they are now. */
+  #recall({ out }: Group): void {
+    for (const message of out) this.#takeBack(message);
+  }
+
+  /** Its answer is not waited for, though it may have been executed. */
+  #takeBack(message: GroupMessage): void {
+    if (!this.#remove(message)) return;
+    const { group, isRead, count, parts } = message;
+    group.trafficOf(isRead).lost(count);
+    for (const part of parts) {
+      this.#again(part, true);
+      this.#want(part.queue);
     }
+    this.#wake(group);
   }
 
-  // ---- where shards are
-
-  #queueOf(shard: Shard): ShardQueue {
-    const known = this.#queues.get(shard);
-    if (known !== undefined) return known;
-    const queue = new ShardQueue(shard);
-    this.#queues.set(shard, queue);
-    this.#locate(queue);
-    return queue;
+  #again(part: Part, isInDoubt: boolean): void {
+    for (const request of part.requests) {
+      request.isUnknown ||= isInDoubt;
+      // Whoever has heard an earlier part of this answer may have closed the client.
+      if (this.#isClosed) endClosed(request);
+    }
+    part.queue.hold(part);
   }
 
-  #want(queue: ShardQueue): void {
-    if (queue.isWanting) return;
-    queue.isWanting = true;
-    this.#wanting.push(queue);
-    this.#host.wantFlush();
+  /** The group does not have the shard; `hint` says who may. A seam for the simulator. */
+  protected follow(queue: ShardQueue, hint: string | null): void {
+    this.#routes.follow(queue, hint, this.#host.now());
   }
 
   /** Nobody there can do it: it asks again after a while that grows. */
@@ -292,110 +310,45 @@ export class ShardedClient {
     const doublings = Math.min(20, Math.floor(queue.misses++ / MISSES_PER_DOUBLING));
     this.#host.pause(queue, Math.min(pauseMicrosMax, pauseMicrosMin * 2 ** doublings), () => {
       queue.isResting = false;
-      if (queue.hasWork) this.#want(queue);
+      this.#want(queue);
     });
   }
 
-  /** The group does not have the shard; `hint` says who may. A seam for the simulator. */
-  protected follow(queue: ShardQueue, hint: string | null): void {
-    const now = this.#host.now();
-    const { gid, isNew } = elsewhereIn(hint) ?? { gid: NOBODY, isNew: false };
-    // Its old owner has just sent it here: the last of it is on its way.
-    if (gid !== NOBODY && !isNew && now < queue.dueUntil) return;
-    if (this.#groupOf(gid) === undefined) {
-      queue.isLost = true;
-      this.#map.refresh();
-    } else {
-      queue.isLost = false;
-      queue.dueUntil = isNew ? now + DUE_MICROS : 0;
-      queue.gid = gid;
-    }
+  /** False: it is not out any more. */
+  #remove(message: GroupMessage): boolean {
+    const { group } = message;
+    if (!group.out.includes(message)) return false;
+    group.out = group.out.filter((it) => it !== message);
+    return true;
   }
 
-  /** By the newest configuration that is known. */
-  #locate(queue: ShardQueue): void {
-    const gid = this.#map.ownerOf(queue.shard);
-    queue.isLost = this.#groupOf(gid) === undefined;
-    queue.gid = queue.isLost ? NOBODY : gid;
+  /** What was gathered for it meanwhile may leave. */
+  #wake({ waiting }: Group): void {
+    for (const queue of waiting) this.#want(queue);
   }
 
-  /** Undefined: nobody knows its replicas. */
-  #groupOf(gid: GroupId): Group | undefined {
-    const known = this.#groups.get(gid);
-    const nodes = known === undefined ? this.#map.nodesOf(gid) : undefined;
-    if (nodes === undefined) return known;
-    const client = this.#clientOf(nodes, {
-      wantFlush: () => {},
-      // Its members may be others, or the shards elsewhere.
-      pausing: () => {
-        this.#silent.add(gid);
-        this.#map.refresh();
-      },
-    });
-    const group: Group = {
-      client,
-      reads: new Traffic(),
-      writes: new Traffic(),
-      waiting: new Set(),
-    };
-    this.#groups.set(gid, group);
-    return group;
-  }
-
-  #clientOf(
-    nodes: readonly Address[],
-    hear: { readonly wantFlush: () => void; readonly pausing?: () => void },
-  ): RsmClient {
-    const { sessionTtlMicros, pauseMicrosMin, pauseMicrosMax } = this.#settings;
-    const pauses = { pauseMicrosMin, pauseMicrosMax };
-    const client: RsmClient = new RsmClient(
-      { nodes, sessionTtlMicros, ...pauses, commandBytesMax: SHARD_COMMAND_BYTES_MAX },
-      {
-        now: () => this.#host.now(),
-        request: (...request) => this.#host.request(client, ...request),
-        pause: (delayMicros) => {
-          this.#host.pause(client, delayMicros, () => client.pauseOver());
-          hear.pausing?.();
-        },
-        wantFlush: hear.wantFlush,
-      },
-    );
-    return client;
-  }
-
-  /** A shard is served where it was until its new owner has it, and there one is told. */
-  #relocate(): void {
-    const gone = new Set([...this.#groups.keys()].filter((gid) => !this.#isThere(gid)));
-    for (const queue of this.#queues.values()) {
-      if (!queue.isLost && !gone.has(queue.gid)) continue;
-      this.#locate(queue);
-      if (queue.hasWork) this.#want(queue);
-    }
-    this.#silent.clear();
-    for (const [gid, { client }] of this.#groups) {
-      const nodes = this.#map.nodesOf(gid);
-      if (nodes !== undefined) client.moveTo(nodes);
-      else this.#groups.delete(gid);
-      // What it was asked is asked where the shards are now, which may have left it long ago.
-      if (gone.has(gid)) client.giveUpAll();
-    }
-  }
-
-  #isThere(gid: GroupId): boolean {
-    return !this.#silent.has(gid) && this.#map.nodesOf(gid) !== undefined;
+  /** All that has not ended: out, or in a queue. */
+  #open(): readonly ShardRequest[] {
+    const { groups, queues } = this.#routes;
+    const parts = groups.flatMap(({ out }) => out).flatMap(({ parts }) => parts);
+    const all = [...parts, ...queues].flatMap(({ requests }) => requests);
+    return all.filter(({ isOver }) => !isOver);
   }
 }
 
-function gathered(queues: readonly ShardQueue[], isRead: boolean): number {
-  return queues.reduce((sum, queue) => sum + queue.countOf(isRead), 0);
+function finish(part: Part, results: readonly CommandResult[], sentAt: Micros): void {
+  const { queue, session, requests } = part;
+  queue.misses = 0;
+  if (part.kind === 'open') queue.opened(new ClientSession(decodeSession(results[0]), sentAt));
+  if (session !== undefined) session.usedAt = Math.max(session.usedAt, sentAt);
+  let at = 0;
+  for (const request of requests) {
+    const result = results[at++];
+    if (result === undefined) request.end({ ok: false, error: 'expired', isUnknown: true });
+    else request.end({ ok: true, result, isRepeated: request.isUnknown });
+  }
 }
 
-/** Undefined: no replica of this version has sent it. */
-function answerIn(result: Uint8Array): BatchAnswer | undefined {
-  try {
-    return decodeAnswer(result);
-  } catch (error) {
-    if (error instanceof MalformedMessage) return undefined;
-    throw error;
-  }
+function endClosed(request: ShardRequest): void {
+  request.end({ ok: false, error: 'closed', isUnknown: request.part !== undefined });
 }

@@ -25,10 +25,13 @@ export class Traffic {
   #isSlow = false;
   /** So many are waited for, for a while. */
   #expected = 0;
+  /** The next message takes the place of one that was lost. */
+  #isOwed = false;
 
   /** Whether as many as are gathered may leave. */
   mayLeave(gathered: number): boolean {
     if (gathered === 0) return false;
+    if (this.#isOwed) return true;
     if (this.#messages === 0) return gathered >= this.#expected;
     // A small message behind a large one would only make the next ones smaller.
     return !this.#isSlow && this.#messages < MESSAGES_MAX && gathered >= this.#requests;
@@ -38,6 +41,14 @@ export class Traffic {
     this.#messages++;
     this.#requests += requests;
     this.#expected = 0;
+    this.#isOwed = false;
+  }
+
+  /** A message will not be answered: what it had waits neither for others nor behind them. */
+  lost(requests: number): void {
+    this.#messages--;
+    this.#requests -= requests;
+    this.#isOwed = true;
   }
 
   /**

@@ -6,26 +6,28 @@
  */
 import { setup } from 'xstate';
 import { type Reduced, reducerFor, unchanged } from '../reducer.js';
+import {
+  afterAnswer,
+  afterMiss,
+  afterMove,
+  endsRound,
+  firstRoute,
+  type Miss,
+  type Pauses,
+  pauseMicros,
+  type Route,
+} from './route.js';
 
 type NodeId = string;
 /** The number of a batch, by its host. */
 type Batch = number;
 
-export interface RsmClientOptions {
+export interface RsmClientOptions extends Pauses {
   /** Whom to ask; at least one. */
   readonly nodes: readonly NodeId[];
-  /** How long it waits when it has asked everybody in vain: doubled each time, up to the last. */
-  readonly pauseMicrosMin: number;
-  readonly pauseMicrosMax: number;
 }
 
-export interface RsmClientContext extends RsmClientOptions {
-  /** The node that is asked: the one that answered last, if any did. */
-  readonly target: NodeId;
-  /** The latest of `nodes` whose turn it was; the one after it is next, unless one is named. */
-  readonly turn: NodeId;
-  /** How often in a row somebody did not do what was asked. */
-  readonly misses: number;
+export interface RsmClientContext extends RsmClientOptions, Route {
   /** Batches that are out, each with the node that it was sent to. */
   readonly out: readonly (readonly [batch: Batch, node: NodeId])[];
   /** Batches that wait for the pause to end. */
@@ -100,11 +102,10 @@ function queue(context: RsmClientContext, { batch }: EventOf<'submitted'>): Resu
   return [change(context, { backlog: [...context.backlog, batch] }), []];
 }
 
-/** Who answers leads, or did a moment ago. */
 function settle(context: RsmClientContext, { batch, from }: EventOf<'answered'>): Result {
+  const { target, turn, misses } = afterAnswer(context, from);
   const out = context.out.filter(([it]) => it !== batch);
-  if (!context.nodes.includes(from)) return [change(context, { out, misses: 0 }), []];
-  return [change(context, { out, target: from, turn: from, misses: 0 }), []];
+  return [change(context, { out, target, turn, misses }), []];
 }
 
 function giveUp(context: RsmClientContext, { batch }: EventOf<'givenUp'>): Result {
@@ -140,45 +141,24 @@ function skip(context: RsmClientContext, event: EventOf<'unheard'>): Result {
 
 /** What is out there already comes back from there. */
 function move(context: RsmClientContext, { nodes }: EventOf<'moved'>): Result {
-  if (nodes.join() === context.nodes.join()) return unchanged(context);
-  const next = nodes.includes(context.target) ? context.target : (nodes[0] as NodeId);
-  return [change(context, { nodes, target: next, turn: next }), []];
+  const route = afterMove(context, nodes);
+  return route === context ? unchanged(context) : [change(context, route), []];
 }
 
-/**
- * Whom to ask next: the node that was named, or the one after, in turn. One that is not on the list
- * has joined since.
- */
-function moveOn(
-  context: RsmClientContext,
-  event: EventOf<'refused' | 'noReply' | 'unheard'>,
-  asked: NodeId,
-): RsmClientContext {
-  const { nodes, target, turn } = context;
-  if (asked !== target) return context;
-  const misses = context.misses + (isMiss(context, event, asked) ? 1 : 0);
-  const named = event.type === 'refused' ? event.leader : null;
-  if (named !== null && named !== asked) return change(context, { target: named, misses });
-  const after = nodes.indexOf(turn) + 1;
-  const at = nodes[after % nodes.length] === asked ? after + 1 : after;
-  const next = nodes[at % nodes.length] as NodeId;
-  return change(context, { target: next, turn: next, misses });
+type Missed = EventOf<'refused' | 'noReply' | 'unheard'>;
+
+function missOf(event: Missed, asked: NodeId): Miss {
+  const isRefusal = event.type === 'refused';
+  return { asked, isRefusal, leader: isRefusal ? event.leader : null };
 }
 
-/** A node that was named and is gone does not take the place of one of the list in a round. */
-function isMiss(
-  { nodes }: RsmClientContext,
-  { type }: EventOf<'refused' | 'noReply' | 'unheard'>,
-  asked: NodeId,
-): boolean {
-  return type === 'refused' || nodes.includes(asked);
+function moveOn(context: RsmClientContext, event: Missed, asked: NodeId): RsmClientContext {
+  return change(context, afterMiss(context, missOf(event, asked)));
 }
 
 /** Everybody has been asked, and is asked again after a while that grows. */
 function pause(context: RsmClientContext): Result {
-  const { misses, nodes, pauseMicrosMin, pauseMicrosMax } = context;
-  const rounds = Math.max(0, Math.floor(misses / nodes.length) - 1);
-  const delayMicros = Math.min(pauseMicrosMax, pauseMicrosMin * 2 ** Math.min(rounds, 20));
+  const delayMicros = pauseMicros(context, context);
   return [context, [{ type: 'setTimer', timer: 'pause', delayMicros }]];
 }
 
@@ -197,8 +177,7 @@ function isRoundOver(context: RsmClientContext, event: RsmClientEvent): boolean 
   const isMissing = event.type === 'refused' || event.type === 'noReply';
   if (!isMissing && event.type !== 'unheard') return false;
   const asked = isMissing ? context.out.find(([it]) => it === event.batch)?.[1] : event.from;
-  if (asked !== context.target || !isMiss(context, event, asked)) return false;
-  return (context.misses + 1) % context.nodes.length === 0;
+  return asked !== undefined && endsRound(context, missOf(event, asked));
 }
 
 interface Guarded {
@@ -239,14 +218,7 @@ export const rsmClientMachine = setup({
   id: 'rsm-client',
   description: 'A client that finds the leader and asks until it is answered.',
   type: 'parallel',
-  context: ({ input }) => ({
-    ...input,
-    target: input.nodes[0] as NodeId,
-    turn: input.nodes[0] as NodeId,
-    misses: 0,
-    out: [],
-    backlog: [],
-  }),
+  context: ({ input }) => ({ ...input, ...firstRoute(input.nodes), out: [], backlog: [] }),
   states: {
     route: {
       description: 'Whom it asks.',

@@ -1,13 +1,11 @@
 /**
- * The store as the connections of the port see it: what they ask goes to the group that has the
- * shard, and comes back once, with a reply or with an error that says whether the command may have
- * taken effect. Everything of a turn leaves together.
+ * The store as the connections of the port see it: is there room for what they ask, and in which
+ * words are they told that it has failed, and whether it may have taken effect. The way of a
+ * request is the client's (`actors/shards/sharded-client.ts`).
  */
-import { NumberTable } from '../../actors/number-table.js';
 import type { Micros } from '../../actors/ports.js';
 import type { Outcome } from '../../actors/rsm/requests.js';
-import type { ShardRequest } from '../../actors/shards/shard-queue.js';
-import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
+import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import { timeWithDisk } from '../rsm/disk-time.js';
 import type { ShardEndpoint } from '../shards/shard-endpoint.js';
 import { STORE_BYTES_MAX } from './limits.js';
@@ -17,14 +15,6 @@ export type AskKind = 'read' | 'write';
 
 /** What became of a run of requests: one reply for each, as bytes, or one error for all of them. */
 export type Answer = { readonly result: Uint8Array } | { readonly error: string };
-
-interface Open {
-  readonly number: number;
-  readonly request: ShardRequest;
-  readonly sizeBytes: number;
-  /** How many sweeps there were before it. */
-  readonly sweeps: number;
-}
 
 /** What it uses of the client of the shards. */
 export type AskedShards = Pick<ShardEndpoint, 'request' | 'giveUp' | 'close'>;
@@ -40,8 +30,6 @@ export interface StoreLinkOptions {
   readonly isWhole?: boolean;
 }
 
-/** How often it is looked for what waits too long, in the time that a request has. */
-const SWEEPS_PER_REQUEST = 20;
 /** What the head of each ask takes. */
 const ASK_BYTES = 512;
 
@@ -50,28 +38,24 @@ export class StoreLink {
   readonly #loop: EventLoop;
   readonly #bytesMax: number;
   readonly #tries = new WholeTries();
-  /** The oldest first. */
-  readonly #open = new NumberTable<Open>();
-  #count = 0;
+  #openCount = 0;
   #openBytes = 0;
   /** Who waits for room, in their order. */
   #waiting: (() => void)[] = [];
   #isWaking = false;
   #isAdmitting = false;
-  #timer: Timer | undefined;
-  #sweeps = 0;
   /** What a request has now, also one that is under way. */
-  #limitMs: number;
+  readonly #limit: { micros: Micros };
 
   constructor(options: StoreLinkOptions) {
     this.#options = options;
     this.#loop = options.loop ?? THREAD_LOOP;
     this.#bytesMax = options.bytesMax ?? STORE_BYTES_MAX;
-    this.#limitMs = options.requestMs;
+    this.#limit = { micros: 1000 * options.requestMs };
   }
 
   get openCount(): number {
-    return this.#open.size;
+    return this.#openCount;
   }
 
   /** What those under way take. */
@@ -90,7 +74,7 @@ export class StoreLink {
 
   /** What a sync takes where it takes longest: requests have the time that disks need. */
   hearOfDisks(syncMicros: Micros): void {
-    this.#limitMs = timeWithDisk(this.#options.requestMs, syncMicros);
+    this.#limit.micros = 1000 * timeWithDisk(this.#options.requestMs, syncMicros);
   }
 
   whenRoom(go: () => void): void {
@@ -109,33 +93,31 @@ export class StoreLink {
 
   /** `done` is called once. Returns how to wait no longer. */
   ask(shard: number, kind: AskKind, bytes: Uint8Array, done: (answer: Answer) => void): () => void {
-    const { shards, requestMs } = this.#options;
-    let open: Open | undefined;
-    let isOver = false;
-    const request = shards.request(shard, kind === 'read' ? 'read' : 'once', bytes, (outcome) => {
-      isOver = true;
-      if (open !== undefined) this.#close(open);
-      if (outcome.ok) done(outcome);
-      else done({ error: errorOf(kind, outcome, this.#limitMs) });
-    });
-    if (isOver) return () => {};
+    const { shards } = this.#options;
     const sizeBytes = ASK_BYTES + bytes.length;
-    open = { number: ++this.#count, request, sizeBytes, sweeps: this.#sweeps };
-    this.#open.set(open.number, open);
+    this.#openCount++;
     this.#openBytes += sizeBytes;
-    const periodMs = Math.ceil(requestMs / SWEEPS_PER_REQUEST);
-    this.#timer ??= this.#loop.every(periodMs, () => this.#sweep());
+    const ended = (outcome: Outcome): void => {
+      this.#makeRoom(sizeBytes);
+      done(outcome.ok ? outcome : { error: errorOf(kind, outcome, this.#limit.micros / 1000) });
+    };
+    const request = shards.request(
+      shard,
+      kind === 'read' ? 'read' : 'once',
+      bytes,
+      ended,
+      this.#limit,
+    );
     return () => shards.giveUp(request);
   }
 
   close(): void {
-    this.#loop.cancel(this.#timer);
     this.#options.shards.close();
   }
 
-  #close(open: Open): void {
-    this.#open.delete(open.number);
-    this.#openBytes -= open.sizeBytes;
+  #makeRoom(sizeBytes: number): void {
+    this.#openCount--;
+    this.#openBytes -= sizeBytes;
     if (this.#waiting.length === 0 || this.#isWaking || this.isFull) return;
     this.#isWaking = true;
     this.#loop.soon(() => this.#admit());
@@ -151,17 +133,6 @@ export class StoreLink {
       go();
     }
     this.#isAdmitting = false;
-  }
-
-  #sweep(): void {
-    this.#sweeps++;
-    const share = this.#limitMs / this.#options.requestMs;
-    // The first one came soon after the request, perhaps.
-    const last = this.#sweeps - Math.ceil(share * SWEEPS_PER_REQUEST) - 1;
-    for (const { request, sweeps } of this.#open.values()) {
-      if (sweeps > last) break;
-      this.#options.shards.giveUp(request);
-    }
   }
 }
 

@@ -29,7 +29,7 @@ export abstract class Asker<P extends Pending = Pending> {
    * long as it takes.
    */
   ask(kind: RequestKind, bytes: Uint8Array, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => this.#ask(kind, bytes, timeoutMs, resolve));
+    return new Promise((resolve) => this.askWithin(kind, bytes, timeoutMs, resolve));
   }
 
   /**
@@ -43,7 +43,7 @@ export abstract class Asker<P extends Pending = Pending> {
     timeoutMs?: number,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#ask(kind, bytes, timeoutMs, (outcome) => {
+      this.askWithin(kind, bytes, timeoutMs, (outcome) => {
         if (!outcome.ok) {
           reject(failure(outcome, kind));
           return;
@@ -57,7 +57,13 @@ export abstract class Asker<P extends Pending = Pending> {
     });
   }
 
-  #ask(kind: RequestKind, bytes: Uint8Array, timeoutMs: number | undefined, done: Done): void {
+  /** With a timer of its own, for a client that knows no deadlines. */
+  protected askWithin(
+    kind: RequestKind,
+    bytes: Uint8Array,
+    timeoutMs: number | undefined,
+    done: Done,
+  ): void {
     // A longer timer of Node fires at once.
     if (timeoutMs === undefined || timeoutMs > TIMEOUT_MS_MAX) {
       this.request(kind, bytes, done);

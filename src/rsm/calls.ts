@@ -2,16 +2,10 @@
  * How the clients of a thread ask on the network: each request ends once, by its reply or by what
  * says that none will come, and is waited for as long as answers take there.
  */
-import type { Address } from '../../actors/ports.js';
 import { Patience } from '../../actors/rsm/patience.js';
+import type { Call } from '../../actors/rsm/requests.js';
 import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import type { Endpoint } from '../host/endpoint.js';
-
-/** The client that is told how a request ended; see `RsmClientHost.request`. */
-export interface CallingClient {
-  answered(request: number, from: Address, payload: Uint8Array): void;
-  noReply(request: number): void;
-}
 
 export interface CallOptions {
   /**
@@ -35,7 +29,7 @@ export class Calls {
   readonly #isDead: (node: string) => boolean;
   readonly #loop: EventLoop;
   /** Reads wait for no disk. */
-  readonly #patience: Readonly<Record<'rsmSubmit' | 'rsmRead', Patience>>;
+  readonly #patience: Readonly<Record<Call['kind'], Patience>>;
 
   constructor(endpoint: CallingEndpoint, options: CallOptions) {
     this.#endpoint = endpoint;
@@ -45,32 +39,26 @@ export class Calls {
     this.#patience = { rsmSubmit: new Patience(micros), rsmRead: new Patience(micros) };
   }
 
-  /** As `RsmClientHost.request`; the client is told how it ended. */
-  send(
-    client: CallingClient,
-    to: Address,
-    kind: 'rsmSubmit' | 'rsmRead',
-    request: number,
-    payload: Uint8Array,
-  ): void {
+  send(call: Call): void {
+    const { to, kind } = call;
     // Its followers name a leader for a while after it has died.
     if (this.#isDead(to)) {
-      this.#loop.soon(() => client.noReply(request));
+      this.#loop.soon(() => call.noReply());
       return;
     }
     const patience = this.#patience[kind];
     const sentMs = this.#loop.elapsedMs();
     this.#endpoint.call(
-      { to, kind, payload, timeoutMs: patience.micros / 1000 },
+      { to, kind, payload: call.encode(), timeoutMs: patience.micros / 1000 },
       {
         resolve: (reply) => {
           patience.answered();
-          client.answered(request, reply.from, reply.payload);
+          call.answered(reply.from, reply.payload);
         },
         reject: () => {
           // One that is known to be lost, or whose node has died, has not waited long.
           patience.missed(Math.round(1000 * (this.#loop.elapsedMs() - sentMs)));
-          client.noReply(request);
+          call.noReply();
         },
       },
     );

@@ -3,7 +3,7 @@
  * (`actors/rsm/client.ts`) behind an endpoint and promises. What is asked at the same moment
  * leaves together.
  */
-import { RsmClient, type RsmClientSettings } from '../../actors/rsm/client.js';
+import { callOf, RsmClient, type RsmClientSettings } from '../../actors/rsm/client.js';
 import type { Done, Request, RequestKind } from '../../actors/rsm/requests.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
 import { Asker } from './asker.js';
@@ -35,7 +35,7 @@ export class RsmEndpoint extends Asker<Request> {
     const calls = new Calls(endpoint, options);
     this.#client = new RsmClient(settings, {
       now,
-      request: (...request) => calls.send(this.#client, ...request),
+      request: (...request) => calls.send(callOf(this.#client, ...request)),
       pause: (delayMicros) => {
         loop.cancel(this.#timer);
         this.#timer = loop.after(Math.ceil(delayMicros / 1000), () => this.#client.pauseOver());

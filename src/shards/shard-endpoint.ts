@@ -4,7 +4,7 @@
  * shards are, and follows them.
  */
 import type { Done, Outcome, Request, RequestKind } from '../../actors/rsm/requests.js';
-import type { ShardRequest } from '../../actors/shards/shard-queue.js';
+import type { ShardRequest, TimeLimit } from '../../actors/shards/shard-queue.js';
 import { ShardedClient } from '../../actors/shards/sharded-client.js';
 import type { Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
@@ -32,6 +32,7 @@ export class ShardEndpoint {
   readonly #gathering: Gathering;
   readonly #pauses = new Map<object, Timer>();
   readonly #shards = new Map<Shard, Asker>();
+  #isClosed = false;
   /** The controller, asked like any replicated state machine. */
   readonly controller: Asker;
 
@@ -46,8 +47,9 @@ export class ShardEndpoint {
       { controllers, sessionTtlMicros, refreshMicros: REFRESH_MICROS, ...PAUSES },
       {
         now,
-        request: (...request) => calls.send(...request),
+        send: (call) => calls.send(call),
         pause: (whose, delayMicros, over) => {
+          if (this.#isClosed) return;
           loop.cancel(this.#pauses.get(whose));
           this.#pauses.set(whose, loop.after(Math.ceil(delayMicros / 1000), over));
         },
@@ -77,9 +79,15 @@ export class ShardEndpoint {
   }
 
   /** As `ask`, without a promise: `done` is called once, and `giveUp` ends the waiting. */
-  request(shard: Shard, kind: RequestKind, bytes: Uint8Array, done: Done): ShardRequest {
+  request(
+    shard: Shard,
+    kind: RequestKind,
+    bytes: Uint8Array,
+    done: Done,
+    limit?: TimeLimit,
+  ): ShardRequest {
     this.#gathering.asked(bytes.length);
-    return this.#client.ask(shard, kind, bytes, done);
+    return this.#client.ask(shard, kind, bytes, done, limit);
   }
 
   giveUp(request: ShardRequest): void {
@@ -122,8 +130,9 @@ export class ShardEndpoint {
 
   /** What is under way is told `closed`. */
   close(): void {
-    for (const timer of this.#pauses.values()) this.#loop.cancel(timer);
+    this.#isClosed = true;
     this.#client.close();
+    for (const timer of this.#pauses.values()) this.#loop.cancel(timer);
     this.#endpoint.close();
   }
 }
@@ -144,6 +153,18 @@ class ShardAsker extends Asker<ShardRequest> {
 
   giveUp(request: ShardRequest): void {
     this.#endpoint.giveUp(request);
+  }
+
+  protected override askWithin(
+    kind: RequestKind,
+    bytes: Uint8Array,
+    timeoutMs: number | undefined,
+    done: Done,
+  ): void {
+    // As with a timer of Node, what is no time is a millisecond.
+    const limit =
+      timeoutMs === undefined ? undefined : { micros: 1000 * Math.max(1, timeoutMs || 0) };
+    this.#endpoint.request(this.#shard, kind, bytes, done, limit);
   }
 }
 

@@ -2,10 +2,11 @@ import { test } from 'tap';
 import { ByteWriter } from '../../actors/codec/bytes.js';
 import { encodeReply } from '../../actors/redis/reply.js';
 import type { Done, Outcome } from '../../actors/rsm/requests.js';
+import { ShardedClient } from '../../actors/shards/sharded-client.js';
 import { ReplyWriter } from '../../src/redis/reply-writer.js';
 import { Run } from '../../src/redis/run.js';
 import { spreadOverKeys } from '../../src/redis/spread.js';
-import { StoreLink } from '../../src/redis/store-link.js';
+import { type Answer, type AskedShards, StoreLink } from '../../src/redis/store-link.js';
 import { type SpreadRequest, StoreRequest } from '../../src/redis/store-request.js';
 import type { ShardEndpoint } from '../../src/shards/shard-endpoint.js';
 
@@ -58,14 +59,6 @@ test('port: no client is told to try again what may have taken effect', (t) => {
 });
 
 test('port: a request has the time that disks need, and no more', (t) => {
-  let [sweep, sweepMs] = [() => {}, 0];
-  const setInterval = (callback: () => void, ms: number): undefined => {
-    [sweep, sweepMs] = [callback, ms];
-  };
-  t.intercept(globalThis, 'setInterval', { value: setInterval });
-  const wait = (ms: number): void => {
-    for (let left = ms; left > 0; left -= sweepMs) sweep();
-  };
   const [second, shortest] = [1_000_000, 5000];
   const cases = [
     { syncMicros: 0, limitMs: shortest },
@@ -74,24 +67,47 @@ test('port: a request has the time that disks need, and no more', (t) => {
     { syncMicros: 100 * second, limitMs: 60_000 },
   ];
   for (const { syncMicros, limitMs } of cases) {
-    let isGivenUp = false;
-    const shards = {
-      request: () => ({}),
-      giveUp: () => {
-        isGivenUp = true;
-      },
-      close: () => {},
-    } as unknown as ShardEndpoint;
+    const { shards, wait } = silentStore();
+    const answers: Answer[] = [];
     const link = new StoreLink({ shards, requestMs: shortest });
-    link.ask(0, 'write', result, () => {});
+    link.ask(0, 'write', result, (answer) => answers.push(answer));
     wait(shortest / 2);
     // The first slow sync is known only when it is over: the request is under way.
     link.hearOfDisks(syncMicros);
-    wait(limitMs - shortest / 2);
-    t.notOk(isGivenUp, `not within ${limitMs} ms`);
-    wait(shortest / 10);
-    t.ok(isGivenUp, `soon after ${limitMs} ms`);
+    wait(limitMs - shortest / 2 - 1);
+    t.same(answers, [], `not within ${limitMs} ms`);
+    wait(1);
+    t.match(answers, [{ error: `No leader answered within ${limitMs} ms` }]);
+    t.equal(link.openBytes, 0);
     link.close();
   }
   t.end();
 });
+
+/** The real client, of a store that never answers, on a clock of the test's. */
+function silentStore(): { shards: AskedShards; wait: (ms: number) => void } {
+  let now = 0;
+  const timers = new Map<object, readonly [at: number, over: () => void]>();
+  const times = { sessionTtlMicros: 1, refreshMicros: 1, pauseMicrosMin: 1, pauseMicrosMax: 1 };
+  const client = new ShardedClient(
+    { controllers: ['controller'], ...times },
+    {
+      now: () => now,
+      send: () => {},
+      pause: (whose, delayMicros, over) => timers.set(whose, [now + delayMicros, over]),
+      wantFlush: () => {},
+    },
+  );
+  const wait = (ms: number): void => {
+    for (let left = ms; left > 0; left--) {
+      now += 1000;
+      for (const [whose, [at, over]] of timers) if (at <= now && timers.delete(whose)) over();
+    }
+  };
+  const shards: AskedShards = {
+    request: (...asked) => client.ask(...asked),
+    giveUp: (request) => client.giveUp(request),
+    close: () => client.close(),
+  };
+  return { shards, wait };
+}

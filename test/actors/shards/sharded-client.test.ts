@@ -1,7 +1,6 @@
 import { test } from 'tap';
-import type { RsmClient } from '../../../actors/rsm/client.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
-import type { Outcome, RequestKind } from '../../../actors/rsm/requests.js';
+import type { Call, Outcome, RequestKind } from '../../../actors/rsm/requests.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import {
@@ -17,7 +16,7 @@ import {
   textOfElsewhere,
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
-import { ShardedClient, type ShardedClientHost } from '../../../actors/shards/sharded-client.js';
+import { ShardedClient } from '../../../actors/shards/sharded-client.js';
 
 const SHARDS = 4;
 const TTL_MICROS = 1_000_000_000;
@@ -41,16 +40,14 @@ function counter(): StateMachine {
 }
 
 interface Asked {
-  readonly client: RsmClient;
+  readonly call: Call;
   readonly to: string;
-  readonly kind: 'rsmSubmit' | 'rsmRead';
-  readonly request: number;
+  readonly kind: Call['kind'];
   readonly payload: Uint8Array;
 }
 
-function askedOf(...request: Parameters<ShardedClientHost['request']>): Asked {
-  const [client, to, kind, number, payload] = request;
-  return { client, to, kind, request: number, payload };
+function askedOf(call: Call): Asked {
+  return { call, to: call.to, kind: call.kind, payload: call.encode() };
 }
 
 /** A client of one group, and all that it sends. */
@@ -73,7 +70,7 @@ class World {
         now: () => 0,
         pause: () => {},
         wantFlush: () => {},
-        request: (...request) => this.asked.push(askedOf(...request)),
+        send: (call) => this.asked.push(askedOf(call)),
       },
     );
   }
@@ -91,7 +88,7 @@ class World {
   }
 
   answer(asked: Asked): void {
-    asked.client.answered(asked.request, asked.to, this.#answerTo(asked));
+    asked.call.answered(asked.to, this.#answerTo(asked));
     this.client.flush();
   }
 
@@ -135,10 +132,12 @@ test('shards: a request for several shards that was refused or lost is made agai
   world.answerAll();
   world.answerAll();
   const [refused] = world.asked.splice(0) as [Asked];
-  refused.client.answered(refused.request, 'a', encodeRefused('notLeader', 'b'));
+  refused.call.answered('a', encodeRefused('notLeader', 'b'));
+  world.client.flush();
   t.same(world.asked.map(receiverOf), ['b'], 'all of it goes to the leader that was named');
   const [lost] = world.asked.splice(0) as [Asked];
-  lost.client.noReply(lost.request);
+  lost.call.noReply();
+  world.client.flush();
   t.same(world.asked.map(receiverOf), ['c'], 'and to the next one when that is silent');
   world.answerAll();
   t.same(resultsOf(world.outcomes), [1, 1, 1, 1]);
@@ -191,7 +190,7 @@ class Wanderer {
         now: () => this.now,
         pause: (_whose, _delay, over) => this.#rests.push(over),
         wantFlush: () => {},
-        request: (...request) => this.asked.push(askedOf(...request)),
+        send: (call) => this.asked.push(askedOf(call)),
       },
     );
   }
@@ -209,8 +208,8 @@ class Wanderer {
   answer(to: string, answer?: Uint8Array): void {
     const at = this.asked.findLastIndex((it) => it.to === to);
     const [it] = this.asked.splice(at, 1) as [Asked];
-    if (answer === undefined) it.client.noReply(it.request);
-    else it.client.answered(it.request, it.to, answer);
+    if (answer === undefined) it.call.noReply();
+    else it.call.answered(it.to, answer);
     for (const over of this.#rests.splice(0)) over();
     this.client.flush();
   }
@@ -251,9 +250,19 @@ test('shards: what a group was asked that never answers is asked where the shard
   world.answer('g1', sentAway(2, true));
   t.same(world.receivers, ['g1', 'g2'], 'one of both has gone on');
   world.answer('g1');
-  t.same(world.receivers, ['g2', 'g1', 'controller'], 'group 1 is silent');
+  t.same(world.receivers, ['g2', 'g2', 'controller'], 'group 1 is silent: the other follows');
+  t.end();
+});
+
+test('shards: what a silent group still has is taken back when the controller has spoken', (t) => {
+  const world = new Wanderer(2);
+  world.ask();
   world.configure();
-  t.same(world.receivers, ['g2', 'g1', 'g2'], 'the other follows');
+  world.answer('g2', sentAway(1, false));
+  world.answer('g1');
+  t.same(world.receivers, ['g1', 'controller'], 'nobody has said where else the shard is');
+  world.configure();
+  t.same(world.receivers, ['g1', 'g2']);
   t.end();
 });
 

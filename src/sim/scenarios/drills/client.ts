@@ -12,6 +12,7 @@ import { PAUSES, RouteRules } from './route-rules.js';
 const NODES = ['a', 'b@x', 'c@y', 'd'];
 const TTL = 20 * SECOND;
 const BATCH_BYTES = 1024 * 1024;
+const COMMAND_BYTES = 15 * BATCH_BYTES;
 const LARGE_BYTES = [BATCH_BYTES / 2, BATCH_BYTES / 2, BATCH_BYTES + 1, BATCH_BYTES + 2];
 const BATCH_COUNT = 4096;
 const WINDOW = 32_768;
@@ -69,9 +70,8 @@ export class ClientDrill implements Drill {
     this.#ground = ground;
     this.#route = new RouteRules(ground);
     this.#route.moved(this.#drawNodes());
-    const limits = { sessionTtlMicros: TTL, commandBytesMax: BATCH_BYTES + 1 };
     this.#client = new (ground.part(RsmClient))(
-      { nodes: this.#route.nodes, ...PAUSES, ...limits },
+      { nodes: this.#route.nodes, ...PAUSES, sessionTtlMicros: TTL },
       {
         now: () => this.#now,
         request: (to, kind, attempt, payload) => {
@@ -125,6 +125,7 @@ export class ClientDrill implements Drill {
     const count = ground.oneIn(12) ? WINDOW + 2 : ground.oneOf(0, 0, 0, BATCH_COUNT + 1);
     for (let left = count; left > 0; left--) this.#ask(kind);
     ground.some(4, () => this.#ask(kind, ground.oneOf(...LARGE_BYTES)));
+    if (ground.oneIn(12)) this.#ask(kind, COMMAND_BYTES + ground.oneOf(0, 1, 1, 1));
     this.#endPause();
     while (this.#asked.size > 0) {
       this.#flush();
@@ -162,7 +163,7 @@ export class ClientDrill implements Drill {
     this.#isAsking = false;
     this.#asked.set(id, { request, out: 0, isFlushed: false, isInDoubt: false });
     if (this.#isClosed) this.#owe(id, 'closed', false);
-    else if (sizeBytes > BATCH_BYTES + 1) this.#owe(id, 'tooLarge', false);
+    else if (sizeBytes > COMMAND_BYTES) this.#owe(id, 'tooLarge', false);
   }
 
   #owe(id: number, what: string | number, isInDoubt: boolean): void {
@@ -170,11 +171,10 @@ export class ClientDrill implements Drill {
   }
 
   #giveUp(): void {
-    const all = [...this.#asked];
-    const one = this.#ground.oneIn(8) ? undefined : this.#ground.takeOne(all);
-    for (const [id, { isFlushed }] of one ? [one] : all) this.#owe(id, 'timeout', isFlushed);
-    if (one === undefined) this.#client.giveUpAll();
-    else for (const _ of ['once', 'again']) this.#client.giveUp(one[1].request);
+    const [id, asked] = this.#ground.takeOne([...this.#asked]) ?? [];
+    if (id === undefined || asked === undefined) return;
+    this.#owe(id, 'timeout', asked.isFlushed);
+    for (const _ of ['once', 'again']) this.#client.giveUp(asked.request);
   }
 
   /** The lowest number of that session for which somebody waits. */

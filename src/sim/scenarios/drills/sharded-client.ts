@@ -1,39 +1,38 @@
 /**
  * The client of the sharded store, with the drill as its controller and its groups. A request goes
  * where its shard is said to be, with all others that wait for that group, or waits for a reason.
- * Each group has one replica: the drill `client` shows how a leader is found.
+ * It ends at its deadline, not before. Each group has one replica: the drill `client` shows how a
+ * leader is found.
  */
-import type { RsmClient } from '../../../../actors/rsm/client.js';
-import type { Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
+import type { Call, Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import { encodeRefused, encodeResults, encodeSession } from '../../../../actors/rsm/wire.js';
 import {
   encodeControllerError,
   encodeFound,
 } from '../../../../actors/shards/controller-commands.js';
+import { Deadlines } from '../../../../actors/shards/deadlines.js';
+import { Group, type GroupMessage } from '../../../../actors/shards/group-message.js';
 import { ShardQueue } from '../../../../actors/shards/shard-queue.js';
 import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
 import { Traffic } from '../../../../actors/shards/traffic.js';
 import { type Drill, type Ground, MILLI, type Move } from './drill.js';
 import { DUE_MICROS, MapRules, REFRESH_MICROS } from './map-rules.js';
 import { numbered, wordsOf } from './requests.js';
-import { PAUSES } from './route-rules.js';
+import { PAUSES, RouteRules } from './route-rules.js';
 import { partsOf, type SentPart, ShardRequests, TTL } from './shard-requests.js';
 
 const SHARDS = 3;
 const GIDS = [1, 2, 3];
+const NONSENSE = Uint8Array.of(99);
 const COMMAND_BYTES = 15 * 1024 * 1024;
 
-interface Attempt {
-  readonly client: RsmClient;
-  readonly attempt: number;
-  readonly to: string;
-}
-
-interface Message extends Attempt {
+interface Message {
+  readonly call: Call;
+  readonly replicas: RouteRules;
   readonly gid: number;
   readonly isRead: boolean;
   readonly at: number;
-  /** None: the client has given up its group. */
+  /** None: the client does not wait for it any more. */
   parts: readonly SentPart[];
 }
 
@@ -44,10 +43,18 @@ export class ShardedClientDrill implements Drill {
   readonly #client: ShardedClient;
   readonly #network: Message[] = [];
   readonly #timers = new Map<object, () => void>();
+  /** By group, of those that the client has. */
+  readonly #replicas = new Map<number, RouteRules>();
+  /** Also of those that it has forgotten. */
+  readonly #rules = new Map<Group, RouteRules>();
+  /** The deadlines of the requests that have one. */
+  readonly #deadlines = new Map<number, () => number>();
+  /** A limit that many share. */
+  readonly #limit = { micros: 5 * MILLI };
+  /** When the timer of the deadlines fires. */
+  #lookAt = 0;
   #controller = 'c0';
-  #question: Attempt | undefined;
-  /** What has just been lost, and leaves again. */
-  #lost: Message | undefined;
+  #question: Call | undefined;
   #isFlushWanted = false;
   #now = 0;
   #count = 0;
@@ -73,13 +80,12 @@ export class ShardedClientDrill implements Drill {
       { controllers: [this.#controller], ...times },
       {
         now: () => this.#now,
-        request: (client, to, kind, attempt, payload) => {
-          if (to.startsWith('c')) this.#asksController({ client, attempt, to });
-          else this.#sent({ client, attempt, to }, kind === 'rsmRead', payload);
-        },
+        send: (call) => (call.to.startsWith('c') ? this.#asksController(call) : this.#sent(call)),
         pause: (whose, delay, over) => {
           if (whose instanceof ShardQueue) ground.did('rests', whose.shard, delay);
           if (whose instanceof ShardedClient) ground.did('leaves the controller alone', delay);
+          if (whose instanceof Group) ground.did('pauses', delay);
+          if (whose instanceof Deadlines) this.#lookAt = this.#now + delay;
           this.#timers.set(whose, over);
         },
         wantFlush: () => {
@@ -96,11 +102,14 @@ export class ShardedClientDrill implements Drill {
       !this.#isFlushWanted,
       waiting.map(({ shard }) => shard),
     );
+    this.#checkDeadlines();
     if (this.#isFlushWanted) return;
     const gathers = [...this.#timers.keys()].some((it) => it instanceof Traffic);
     for (const { shard, isRead } of waiting) {
       const { gid, isResting } = this.#map.routeOf(shard);
-      const mayWait = isResting || gid === 0 || gathers || this.#outTo(gid, isRead) > 0;
+      const isPausing = this.#replicas.get(gid)?.isPausing === true;
+      const mayWait =
+        isResting || isPausing || gid === 0 || gathers || this.#outTo(gid, isRead) > 0;
       this.#ground.expect(mayWait, 'each request is on its way');
     }
   }
@@ -119,6 +128,7 @@ export class ShardedClientDrill implements Drill {
     this.#client.close();
     this.#requests.end(this.#ask('once'), 'closed', false);
     const { length } = this.#network;
+    for (const { call } of this.#network) call.noReply();
     for (const over of [...this.#timers.values()]) over();
     this.#client.flush();
     this.#ground.same(this.#network.length, length, 'what it has sent in the end');
@@ -130,9 +140,12 @@ export class ShardedClientDrill implements Drill {
     const id = ++this.#count;
     const shard = this.#ground.random.below(SHARDS);
     this.#map.routeOf(shard);
-    const request = this.#client.ask(shard, kind, bytes, (outcome) => {
-      this.#ground.did(id, wordsOf(outcome));
-    });
+    const done = (outcome: Outcome): void => this.#ground.did(id, wordsOf(outcome));
+    const own = { micros: this.#ground.near(5 * MILLI, DUE_MICROS, TTL) };
+    const limit = this.#ground.oneOf(undefined, undefined, undefined, own, this.#limit);
+    const askedAt = this.#now;
+    if (limit !== undefined) this.#deadlines.set(id, () => askedAt + limit.micros);
+    const request = this.#client.ask(shard, kind, bytes, done, limit);
     const asked = { request, shard, kind, isOut: false, wasSent: false, isInDoubt: false };
     this.#requests.open.set(id, asked);
     return id;
@@ -143,6 +156,40 @@ export class ShardedClientDrill implements Drill {
     if (id === undefined || asked === undefined) return;
     this.#requests.end(id, 'timeout', asked.wasSent);
     for (const _ of ['once', 'again']) this.#client.giveUp(asked.request as never);
+    this.#forgetDead();
+  }
+
+  /** A message that nobody waits for keeps nothing back, and its answer says nothing. */
+  #forgetDead(): void {
+    for (const it of this.#network) if (this.#liveIn(it).length === 0) it.parts = [];
+  }
+
+  /** A timer runs to the first deadline, but for a microsecond a request; none runs for long. */
+  #checkDeadlines(): void {
+    const { open } = this.#requests;
+    const isSet = [...this.#timers.keys()].some((it) => it instanceof Deadlines);
+    for (const [id, deadline] of this.#deadlines) {
+      if (!open.has(id)) this.#deadlines.delete(id);
+      else this.#ground.expect(isSet && this.#lookAt <= deadline() + this.#count, 'a timer runs');
+    }
+    this.#ground.expect(this.#lookAt <= this.#now + 100 * MILLI, 'no timer is long');
+  }
+
+  /** The timer of the deadlines fires, which may be early. */
+  #look(over: () => void): void {
+    if (!this.#ground.oneIn(4)) this.#now = Math.max(this.#now, this.#lookAt);
+    const { open } = this.#requests;
+    const { size } = open;
+    for (const [id, deadline] of this.#deadlines) {
+      if (deadline() <= this.#now)
+        this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
+    }
+    over();
+    this.#forgetDead();
+    const isSet = [...this.#timers.keys()].some((it) => it instanceof Deadlines);
+    const isNeeded = [...this.#deadlines.keys()].some((id) => open.has(id));
+    this.#ground.same(isSet, isNeeded, 'that a timer runs');
+    this.#ground.expect(!isSet || this.#lookAt >= this.#now + size, 'it looks seldom');
   }
 
   #flush(): void {
@@ -160,18 +207,21 @@ export class ShardedClientDrill implements Drill {
 
   #pass(): void {
     const ground = this.#ground;
+    if (ground.oneIn(4)) this.#limit.micros += DUE_MICROS;
     this.#now += ground.oneOf(100, 5 * MILLI, DUE_MICROS, DUE_MICROS - 1, TTL / 4, TTL / 2);
   }
 
   #fire(): void {
     const [whose, over] = this.#ground.takeOne([...this.#timers]) ?? [];
-    if (whose === undefined) return;
+    if (whose === undefined || over === undefined) return;
     this.#timers.delete(whose);
+    if (whose instanceof Group) (this.#rules.get(whose) as RouteRules).isPausing = false;
     if (whose instanceof ShardQueue) this.#map.routeOf(whose.shard).isResting = false;
     if (whose instanceof ShardedClient) {
       this.#map.pauseOver(this.#requests.waiting.map(({ shard }) => shard));
     }
-    over?.();
+    if (whose instanceof Deadlines) this.#look(over);
+    else over();
   }
 
   // ---- the controller
@@ -181,16 +231,16 @@ export class ShardedClientDrill implements Drill {
     this.#client.readdress([this.#controller]);
   }
 
-  #asksController(attempt: Attempt): void {
-    this.#ground.same(attempt.to, this.#controller, 'where the controller is asked');
+  #asksController(call: Call): void {
+    this.#ground.same(call.to, this.#controller, 'where the controller is asked');
     this.#map.asked();
-    this.#question = attempt;
+    this.#question = call;
   }
 
   #tell(): void {
     const ground = this.#ground;
     if (this.#question === undefined) return;
-    const { client, attempt, to } = this.#question;
+    const call = this.#question;
     this.#question = undefined;
     const gids = GIDS.filter(() => !ground.oneIn(3));
     const configuration = {
@@ -200,14 +250,16 @@ export class ShardedClientDrill implements Drill {
     };
     const isFound = !ground.oneIn(8);
     const gone = this.#map.learned(isFound ? configuration : undefined);
-    for (const message of this.#network.filter(({ gid }) => gone.includes(gid))) {
-      for (const part of message.parts) this.#unheard(part);
-      message.parts = [];
+    for (const it of this.#network) if (gone.includes(it.gid)) this.#takeBack(it);
+    for (const [gid, replicas] of this.#replicas) {
+      const server = this.#map.servers.get(gid);
+      if (server === undefined) this.#replicas.delete(gid);
+      else replicas.moved([server]);
     }
     const result = isFound
       ? encodeFound({ configuration, newest: configuration.number, complete: 0 })
       : ground.oneOf(encodeControllerError('forgotten', ''), undefined);
-    client.answered(attempt, to, encodeResults([result]));
+    call.answered(call.to, encodeResults([result]));
   }
 
   // ---- the groups
@@ -222,46 +274,52 @@ export class ShardedClientDrill implements Drill {
     return parts.filter((it) => this.#requests.isLive(it));
   }
 
-  #sent(attempt: Attempt, isRead: boolean, payload: Uint8Array): void {
+  #sent(call: Call): void {
     const ground = this.#ground;
-    const gid = Number.parseInt(attempt.to, 10);
-    const parts = partsOf(isRead, payload);
-    const lost = this.#lost;
-    ground.same(attempt.to, this.#map.servers.get(gid), 'the replica that it asks');
-    if (lost !== undefined) ground.did('repeats', JSON.stringify(parts));
-    else {
-      for (const part of parts) {
-        const route = this.#map.routeOf(part.shard);
-        ground.expect(route.gid === gid && !route.isResting, 'it asks where the shard may be');
-        this.#requests.sent(part, isRead, this.#now);
-      }
+    const [gid, isRead] = [Number.parseInt(call.to, 10), call.kind === 'rsmRead'];
+    const parts = partsOf(isRead, call.encode());
+    ground.same(call.to, this.#map.servers.get(gid), 'the replica that it asks');
+    const replicas = this.#replicas.get(gid) ?? new RouteRules(ground);
+    replicas.moved([call.to]);
+    this.#replicas.set(gid, replicas);
+    this.#rules.set((call as GroupMessage).group, replicas);
+    ground.expect(!replicas.isPausing, 'a group is left alone in a pause');
+    for (const part of parts) {
+      const route = this.#map.routeOf(part.shard);
+      ground.expect(route.gid === gid && !route.isResting, 'it asks where the shard may be');
+      this.#requests.sent(part, isRead, this.#now);
     }
-    this.#network.push({ ...attempt, gid, isRead, at: lost?.at ?? this.#now, parts });
+    this.#network.push({ call, replicas, gid, isRead, at: this.#now, parts });
   }
 
-  /** Only what somebody waits for leaves again. */
+  #takeBack(message: Message): void {
+    for (const part of message.parts) this.#unheard(part);
+    message.parts = [];
+  }
+
+  /** It is lost, refused, or answered with nonsense. What somebody waits for leaves again. */
   #lose(): void {
     const message = this.#ground.takeOne(this.#network);
     if (message === undefined) return;
-    const { client, attempt, gid } = message;
-    const live = this.#liveIn(message);
-    for (const part of live) this.#requests.doubt(part);
-    if (live.length > 0) this.#ground.owes('repeats', JSON.stringify(live));
-    this.#lost = message;
-    client.noReply(attempt);
-    if (this.#timers.has(client)) this.#map.silent(gid);
-    this.#timers.get(client)?.();
-    this.#timers.delete(client);
-    this.#lost = undefined;
+    const { call, replicas, gid } = message;
+    const answer = this.#ground.oneOf(undefined, NONSENSE, encodeRefused('notLeader', null));
+    const wasPausing = replicas.isPausing;
+    this.#takeBack(message);
+    replicas.failed(call.to);
+    if (replicas.isPausing && !wasPausing) {
+      this.#map.silent(this.#replicas.get(gid) === replicas ? gid : 0);
+    }
+    if (answer === undefined) call.noReply();
+    else call.answered(call.to, answer);
   }
 
   #answer(): void {
     const message = this.#ground.takeOne(this.#network);
     if (message === undefined) return;
-    const results = message.parts.map((part) => {
-      return this.#requests.isLive(part) ? this.#resultOf(part, message) : undefined;
-    });
-    message.client.answered(message.attempt, message.to, encodeResults(results));
+    const { call, replicas, parts } = message;
+    if (parts.length > 0) replicas.answered(call.to);
+    const results = parts.map((part) => this.#resultOf(part, message));
+    call.answered(call.to, encodeResults(results));
   }
 
   #resultOf(part: SentPart, { at }: Message): Uint8Array | undefined {
@@ -270,8 +328,8 @@ export class ShardedClientDrill implements Drill {
     if (ground.oneIn(3)) return this.#misrouted(part);
     if (ground.oneIn(20)) return void this.#unheard(part);
     if (ground.oneIn(20)) {
-      requests.back(part);
-      return Uint8Array.of(99);
+      this.#unheard(part);
+      return NONSENSE;
     }
     if (part.session > 0 && ground.oneIn(5)) {
       requests.expired(part);

@@ -11,12 +11,15 @@ export class TrafficDrill implements Drill {
   #isSlow = false;
   /** Who had asked when the last answer came, while they are waited for. */
   #awaited = 0;
+  /** A message was lost, and none has left since. */
+  #isOwed = false;
 
   readonly moves: readonly Move[] = [
     [10, () => this.#gathered++],
     [10, () => this.#flush()],
     [5, () => this.#answer()],
     [1, () => this.#endWait()],
+    [1, () => this.#lose()],
   ];
 
   constructor(ground: Ground) {
@@ -28,13 +31,22 @@ export class TrafficDrill implements Drill {
     const [out, gathered] = [this.#out, this.#gathered];
     const hasRoom = out.length === 0 || (out.length === 1 && !this.#isSlow);
     const least = Math.max(1, out.length === 0 ? this.#awaited : sumOf(out));
-    const mayLeave = hasRoom && gathered >= least;
+    const mayLeave = this.#isOwed ? gathered > 0 : hasRoom && gathered >= least;
     this.#ground.same(this.#traffic.mayLeave(gathered), mayLeave, `that ${gathered} may leave`);
     if (!mayLeave) return;
     this.#traffic.sent(gathered);
     out.push(gathered);
     this.#gathered = 0;
     this.#awaited = 0;
+    this.#isOwed = false;
+  }
+
+  #lose(): void {
+    const count = this.#ground.takeOne(this.#out);
+    if (count === undefined) return;
+    this.#traffic.lost(count);
+    this.#gathered += this.#ground.oneOf(0, count);
+    this.#isOwed = true;
   }
 
   /** Those who are answered have an eighth of that time to ask again, if a timer can tell it. */

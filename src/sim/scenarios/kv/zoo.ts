@@ -173,7 +173,7 @@ class SureClient extends RsmClient {
 class DeafClient extends RsmClient {
   protected override decode(payload: Uint8Array): ReturnType<RsmClient['decode']> {
     const answer = super.decode(payload);
-    return answer.status === 'notLeader' ? { ...answer, leader: null } : answer;
+    return answer?.status === 'notLeader' ? { ...answer, leader: null } : answer;
   }
 }
 

@@ -3,8 +3,8 @@
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
-import type { RsmClient, RsmClientHost, RsmClientSettings } from '../../../../actors/rsm/client.js';
-import type { Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
+import type { RsmClientHost, RsmClientSettings } from '../../../../actors/rsm/client.js';
+import type { Call, Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import type { ShardRequest } from '../../../../actors/shards/shard-queue.js';
 import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
 import type { Shard } from '../../../../machines/shards/configuration.js';
@@ -33,8 +33,8 @@ export interface SimShardedClientWorld {
 export class SimShardedClient implements StoreClient {
   readonly #client: ShardedClient;
   readonly #shardOf: (key: string) => Shard;
-  /** The clients of its groups, by the numbers of their requests on the network. */
-  readonly #asked = new Map<number, readonly [client: RsmClient, request: number]>();
+  /** What it has on the network, by its numbers there. */
+  readonly #calls = new Map<number, Call>();
   #count = 0;
   readonly #pauses = new Map<object, number>();
 
@@ -48,9 +48,9 @@ export class SimShardedClient implements StoreClient {
       { ...settings, controllers: nodes, refreshMicros: REFRESH_MICROS },
       {
         now: () => host.now(),
-        request: (asking, to, kind, request, payload) => {
-          this.#asked.set(++this.#count, [asking, request]);
-          host.request(to, kind, this.#count, payload);
+        send: (call) => {
+          this.#calls.set(++this.#count, call);
+          host.request(call.to, call.kind, this.#count, call.encode());
         },
         wantFlush: () => host.wantFlush(),
         pause: (whose, delayMicros, over) => {
@@ -80,13 +80,11 @@ export class SimShardedClient implements StoreClient {
   }
 
   answered(number: number, ...answer: [from: Address, payload: Uint8Array]): void {
-    const [client, request] = this.#take(number) ?? [];
-    if (request !== undefined) client?.answered(request, ...answer);
+    this.#take(number)?.answered(...answer);
   }
 
   noReply(number: number): void {
-    const [client, request] = this.#take(number) ?? [];
-    if (request !== undefined) client?.noReply(request);
+    this.#take(number)?.noReply();
   }
 
   close(): void {
@@ -95,9 +93,9 @@ export class SimShardedClient implements StoreClient {
 
   pauseOver(): void {}
 
-  #take(number: number): readonly [RsmClient, number] | undefined {
-    const asked = this.#asked.get(number);
-    this.#asked.delete(number);
-    return asked;
+  #take(number: number): Call | undefined {
+    const call = this.#calls.get(number);
+    this.#calls.delete(number);
+    return call;
   }
 }

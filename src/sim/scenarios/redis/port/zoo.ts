@@ -4,8 +4,9 @@
  */
 import { ByteWriter } from '../../../../../actors/codec/bytes.js';
 import { IN_PORTIONS, pipelinedBytes, repliesIn } from '../../../../../actors/redis/pipeline.js';
-import type { Done, Outcome } from '../../../../../actors/rsm/requests.js';
+import type { Done, Outcome, RequestKind } from '../../../../../actors/rsm/requests.js';
 import type { Whole } from '../../../../../actors/rsm/state-machine.js';
+import type { ShardRequest } from '../../../../../actors/shards/shard-queue.js';
 import type { ClientSocket } from '../../../../redis/client-socket.js';
 import { Execution } from '../../../../redis/execution.js';
 import type { ClientServices } from '../../../../redis/port-services.js';
@@ -22,22 +23,28 @@ interface Mutant {
   readonly parts: Partial<PortParts>;
 }
 
-type Request = AskedShards['request'];
+/** Asks within the time that the port has given. */
+type Ask = (shard: number, kind: RequestKind, bytes: Uint8Array, done: Done) => ShardRequest;
 
 /** The shards, with other ways to ask them. */
-function asking(right: AskedShards, request: Request): AskedShards {
+function asking(
+  right: AskedShards,
+  wrong: (ask: Ask, ...asked: Parameters<Ask>) => ShardRequest,
+): AskedShards {
   return {
-    request,
+    request: (shard, kind, bytes, done, limit) => {
+      return wrong((...asked) => right.request(...asked, limit), shard, kind, bytes, done);
+    },
     giveUp: (given) => right.giveUp(given),
     close: () => right.close(),
   };
 }
 
 function askAgainAnew(right: AskedShards): AskedShards {
-  return asking(right, (shard, kind, bytes, done) => {
-    return right.request(shard, kind, bytes, (outcome) => {
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (outcome) => {
       if (outcome.ok || !outcome.isUnknown || outcome.error !== 'timeout') done(outcome);
-      else right.request(shard, kind, bytes, done);
+      else ask(shard, kind, bytes, done);
     });
   });
 }
@@ -45,8 +52,8 @@ function askAgainAnew(right: AskedShards): AskedShards {
 /** Answers of two shards that come at about the same time are taken for each other's. */
 function mixParts(right: AskedShards, thread: SimThread): AskedShards {
   let first: { readonly shard: number; readonly outcome: Outcome; readonly done: Done } | undefined;
-  return asking(right, (shard, kind, bytes, done) => {
-    return right.request(shard, kind, bytes, (outcome) => {
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (outcome) => {
       if (first === undefined || first.shard === shard) {
         const own = { shard, outcome, done };
         if (first !== undefined) {
@@ -71,33 +78,26 @@ function mixParts(right: AskedShards, thread: SimThread): AskedShards {
 
 /** Whoever asks at the same time as one who is given up hears nothing any more. */
 function giveUpAll(right: AskedShards): AskedShards {
-  const open = new Set<{ isForgotten: boolean }>();
-  return {
-    request: (shard, kind, bytes, done) => {
-      const own = { isForgotten: false };
-      open.add(own);
-      return right.request(shard, kind, bytes, (outcome) => {
-        open.delete(own);
-        if (!own.isForgotten) done(outcome);
-      });
-    },
-    giveUp: (given) => {
-      const others = [...open];
-      right.giveUp(given);
-      for (const other of others) other.isForgotten = open.has(other);
-    },
-    close: () => right.close(),
-  };
+  const open = new Set<object>();
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    const own = {};
+    open.add(own);
+    return ask(shard, kind, bytes, (outcome) => {
+      if (!open.delete(own)) return;
+      if (!outcome.ok && outcome.error === 'timeout') open.clear();
+      done(outcome);
+    });
+  });
 }
 
 /** What a query was answered a moment ago is the answer to the same one now. */
 function answerFromMemory(right: AskedShards, thread: SimThread): AskedShards {
   const known = new Map<string, { readonly atMs: number; readonly outcome: Outcome }>();
-  return asking(right, (shard, kind, bytes, done) => {
+  return asking(right, (ask, shard, kind, bytes, done) => {
     const query = `${shard} ${bytes.join()}`;
     const before = known.get(query);
     const isFresh = before !== undefined && thread.elapsedMs() - before.atMs < 300;
-    return right.request(shard, kind, bytes, (outcome) => {
+    return ask(shard, kind, bytes, (outcome) => {
       if (kind === 'read' && outcome.ok) known.set(query, { atMs: thread.elapsedMs(), outcome });
       done(kind === 'read' && isFresh ? before.outcome : outcome);
     });
@@ -109,12 +109,12 @@ const MARK_BYTES = pipelinedBytes(IN_PORTIONS);
 /** A command of which a part was answered is executed from its beginning for the rest. */
 function beginPortionsAnew(right: AskedShards): AskedShards {
   const answered = new Map<string, { readonly whole: Uint8Array; readonly count: number }>();
-  return asking(right, (shard, kind, bytes, done) => {
+  return asking(right, (ask, shard, kind, bytes, done) => {
     const before = kind === 'read' ? undefined : answered.get(bytes.join());
     const whole = before?.whole ?? bytes;
     // Without the mark all of it is executed.
     const asked = before === undefined ? bytes : whole.subarray(MARK_BYTES);
-    return right.request(shard, kind, asked, (outcome) => {
+    return ask(shard, kind, asked, (outcome) => {
       if (!outcome.ok || kind === 'read') {
         done(outcome);
         return;
@@ -278,8 +278,8 @@ export const PORT_ZOO: Readonly<Record<string, Mutant>> = {
     caughtBy: ['S15'],
     parts: {
       shards: (right) => {
-        return asking(right, (shard, kind, bytes, done) => {
-          return right.request(shard, kind === 'once' ? 'plain' : kind, bytes, done);
+        return asking(right, (ask, shard, kind, bytes, done) => {
+          return ask(shard, kind === 'once' ? 'plain' : kind, bytes, done);
         });
       },
     },

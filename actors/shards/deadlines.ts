@@ -1,0 +1,62 @@
+/**
+ * The deadlines of a client's requests. One timer runs, to the earliest; a request that ends in
+ * time costs nothing more. When the timer fires, all that is open is looked at.
+ */
+import type { Micros } from '../ports.js';
+import type { ShardRequest, TimeLimit } from './shard-queue.js';
+
+export interface DeadlinesHost {
+  now(): Micros;
+  pause(whose: object, delayMicros: Micros, over: () => void): void;
+}
+
+export interface OpenRequests {
+  open(): readonly ShardRequest[];
+  giveUp(request: ShardRequest): void;
+}
+
+const NEVER = Number.POSITIVE_INFINITY;
+/** No timer is longer: one that outlasts its requests would keep a program from ending. */
+const DELAY_MICROS_MAX: Micros = 100_000;
+/** The next look waits so long for each request of this one: looks take little of the time. */
+const MICROS_PER_REQUEST: Micros = 1;
+
+export class Deadlines {
+  readonly #host: DeadlinesHost;
+  readonly #requests: OpenRequests;
+  #lookAt: Micros = NEVER;
+
+  constructor(host: DeadlinesHost, requests: OpenRequests) {
+    this.#host = host;
+    this.#requests = requests;
+  }
+
+  /** Its time begins now. */
+  set(request: ShardRequest, limit: TimeLimit): void {
+    const now = this.#host.now();
+    request.askedAt = now;
+    request.limit = limit;
+    this.#lookBy(now + Math.min(limit.micros, DELAY_MICROS_MAX), now);
+  }
+
+  #lookBy(at: Micros, now: Micros): void {
+    if (at >= this.#lookAt) return;
+    this.#lookAt = at;
+    this.#host.pause(this, at - now, () => this.#look());
+  }
+
+  #look(): void {
+    this.#lookAt = NEVER;
+    const now = this.#host.now();
+    const open = this.#requests.open();
+    let next = NEVER;
+    for (const request of open) {
+      const deadline = request.askedAt + (request.limit?.micros ?? NEVER);
+      if (deadline <= now) this.#requests.giveUp(request);
+      else next = Math.min(next, deadline);
+    }
+    if (next === NEVER) return;
+    const delayMicros = Math.min(next - now, DELAY_MICROS_MAX);
+    this.#lookBy(now + Math.max(delayMicros, MICROS_PER_REQUEST * open.length), now);
+  }
+}
