@@ -144,7 +144,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     const events = this.#definition.receive(inputs, turn, this.#ports);
     for (const event of events) {
       const before = this.#state;
-      const [state, effects] = this.#stepper.step(before, event);
+      const { 0: state, 1: effects } = this.#stepper.step(before, event);
       this.#state = state;
       if (this.#host.observe !== undefined) this.#observe(before, event, state, effects);
       for (const effect of effects) this.#perform(effect);

@@ -15,6 +15,8 @@ export class TimerSet implements TimersPort {
   readonly #armed = new Map<string, Armed>();
   readonly #now: () => Micros;
   #sequence = 0;
+  /** What `next` has found, until a timer is set or goes; null: it must look. */
+  #earliest: Micros | undefined | null;
 
   /** `now` is the time of the current turn. */
   constructor(now: () => Micros) {
@@ -30,23 +32,29 @@ export class TimerSet implements TimersPort {
     // At least 1 µs, so that a timer that re-arms itself cannot hold a turn forever.
     const deadline = this.#now() + Math.max(1, delayMicros);
     this.#armed.set(timer, { deadline, sequence: this.#sequence++ });
+    this.#earliest = null;
   }
 
   cancel(timer: string): void {
     this.#armed.delete(timer);
+    this.#earliest = null;
   }
 
   /** The earliest deadline, or undefined when nothing is armed. */
   next(): Micros | undefined {
+    if (this.#earliest !== null) return this.#earliest;
     let earliest: Micros | undefined;
     for (const { deadline } of this.#armed.values()) {
       if (earliest === undefined || deadline < earliest) earliest = deadline;
     }
+    this.#earliest = earliest;
     return earliest;
   }
 
   /** Disarms and returns the timer that is most overdue at `now`, if any is due. */
   takeDue(now: Micros): string | undefined {
+    const earliest = this.next();
+    if (earliest === undefined || earliest > now) return undefined;
     let due: string | undefined;
     let best: Armed | undefined;
     for (const [timer, armed] of this.#armed) {
@@ -55,7 +63,7 @@ export class TimerSet implements TimersPort {
         best = armed;
       }
     }
-    if (due !== undefined) this.#armed.delete(due);
+    if (due !== undefined) this.cancel(due);
     return due;
   }
 }

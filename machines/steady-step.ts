@@ -75,9 +75,9 @@ export class SteadySteps {
     const { always } = configuration;
     const choice = this.#choiceOf(configuration, event.type);
     if (choice === null || always === null) return undefined;
-    const reducers = chosen(choice, state.context, event);
-    if (reducers === undefined) return undefined;
     let { context } = state;
+    const reducers = chosen(choice, { context, event });
+    if (reducers === undefined) return undefined;
     let effects: unknown[] = [];
     for (const reduce of reducers) {
       const reduced = reduce(context, event);
@@ -151,7 +151,9 @@ export class SteadySteps {
       if (transition.guard !== undefined && guard === undefined) return null;
       own.push({ guard, reducers: this.#reducers(transition) });
     }
-    return { inner, own };
+    // What has one child that listens tries its transitions after that one's: they are one list.
+    const only = inner.length === 1 ? inner[0] : undefined;
+    return only === undefined ? { inner, own } : { inner: only.inner, own: [...only.own, ...own] };
   }
 
   /** Undefined when there is none, or when it is one of XState's own kinds. */
@@ -200,21 +202,17 @@ export function withContext<S extends SteadyState>(state: S, context: unknown): 
 }
 
 /** What the taken transitions run, in order; undefined when one of them is XState's to take. */
-function chosen(
-  choice: Choice,
-  context: unknown,
-  event: AnyEvent,
-): readonly AnyReducer[] | undefined {
+function chosen(choice: Choice, args: Parameters<Guard>[0]): readonly AnyReducer[] | undefined {
   const { inner, own } = choice;
   let found: readonly AnyReducer[] | null = null;
   for (const child of inner) {
-    const below = chosen(child, context, event);
+    const below = chosen(child, args);
     if (below === undefined) return undefined;
     if (below !== NOTHING) found = found === null ? below : [...found, ...below];
   }
   if (found !== null) return found;
   for (const { guard, reducers } of own) {
-    if (guard === undefined || guard({ context, event })) return reducers;
+    if (guard === undefined || guard(args)) return reducers;
   }
   return NOTHING;
 }

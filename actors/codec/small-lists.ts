@@ -62,11 +62,11 @@ export class SmallLists {
   #readList(bytes: Uint8Array, depth: number): unknown[] | undefined {
     const head = bytes[this.#at++] as number;
     if ((head & 0xf0) !== 0x90 || depth > DEPTH_MAX) return undefined;
-    const list: unknown[] = [];
-    for (let left = head & 0x0f; left > 0; left--) {
+    const list = new Array<unknown>(head & 0x0f);
+    for (let at = 0; at < list.length; at++) {
       const item = this.#readItem(bytes, depth);
       if (item === undefined) return undefined;
-      list.push(item);
+      list[at] = item;
     }
     return list;
   }

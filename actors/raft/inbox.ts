@@ -3,6 +3,7 @@
  * as one where they say the same kind of thing), then timers, then all proposals in one event and
  * all reads in another.
  */
+import type { Draft } from '../../machines/raft/drafts.js';
 import type { RaftEvent, SnapshotBytes } from '../../machines/raft/messages.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { ActorPorts, Envelope, Input, LoggerPort, Turn } from '../ports.js';
@@ -38,8 +39,6 @@ class Inbox {
   readonly #turn: Turn;
   readonly #logger: LoggerPort;
   readonly #events: RaftEvent[] = [];
-  /** Where the latest answer of each follower stands among the events. */
-  #answers: Map<string, number> | undefined;
   #proposals: Envelope[] = [];
   #proposalBytes = 0;
   readonly #reads: Caller[] = [];
@@ -107,24 +106,18 @@ class Inbox {
   }
 
   #pushAnswer(event: AppendResult): void {
-    this.#answers ??= new Map();
-    const at = this.#answers.get(event.from);
-    const before = at === undefined ? undefined : (this.#events[at] as AppendResult);
-    if (at !== undefined && before?.isSuccess && event.isSuccess && before.term === event.term) {
-      this.#events[at] = {
-        ...event,
-        matchIndex: Math.max(before.matchIndex, event.matchIndex),
-        round: Math.max(before.round, event.round),
-      };
-      return;
-    }
-    this.#answers.set(event.from, this.#events.length);
-    this.#events.push(event);
+    const before = this.#events.findLast((it): it is AppendResult => {
+      return it.type === 'appendResult' && it.from === event.from;
+    }) as Draft<AppendResult> | undefined;
+    if (before?.isSuccess && event.isSuccess && before.term === event.term) {
+      before.matchIndex = Math.max(before.matchIndex, event.matchIndex);
+      before.round = Math.max(before.round, event.round);
+    } else this.#events.push(event);
   }
 
   #propose(envelope: Envelope): void {
     this.#proposals.push(envelope);
-    this.#proposalBytes += envelope.payload.byteLength;
+    this.#proposalBytes += envelope.payload.length;
     if (this.#proposalBytes >= PROPOSE_BYTES_MAX) this.#flush();
   }
 

@@ -129,7 +129,7 @@ const persistSnapshot: Row<'persistSnapshot'> = (effect, { snapshots, log, stora
 
 const apply: Row<'apply'> = ({ first, last, runs }, { log, service }) => {
   let run = 0;
-  let [term, left] = runs[0] as readonly [number, number];
+  let { 0: term, 1: left } = runs[0] as readonly [number, number];
   log.forEach(first, last, (index, entry) => {
     if (left === 0) [term, left] = runs[++run] as readonly [number, number];
     left--;
@@ -169,7 +169,7 @@ const perform: EffectTable<typeof raftMachine, RaftPorts> = {
   },
   persistEntries: ({ first, runs, skip, entries, token }, { log, storage }) => {
     const packed = skipPacked(entries, skip);
-    const count = runs.reduce((sum, [, n]) => sum + n, 0);
+    const count = runs.reduce((sum, run) => sum + run[1], 0);
     log.cutAfter(first - 1);
     log.append(first, count, packed);
     storage.write([entriesHeader(first, runs), packed], token);

@@ -42,9 +42,10 @@ export function encodeMessage(message: PlainMessage): Uint8Array {
       return encode([message.term, message.isGranted, ...syncOf(message)]);
     case 'appendResult': {
       const { term, round, isSuccess, matchIndex } = message;
+      const fields = [term, round, isSuccess, matchIndex];
       const { rejectedIndex, conflictIndex, conflictTerm } = message;
-      const where = [rejectedIndex, conflictIndex, conflictTerm];
-      return encode([term, round, isSuccess, matchIndex, ...(isSuccess ? [] : where)]);
+      if (!isSuccess) fields.push(rejectedIndex, conflictIndex, conflictTerm);
+      return encode(fields);
     }
     case 'snapshotResult': {
       const { term, round, lastIndex, nextOffset, isDone } = message;
@@ -96,10 +97,19 @@ export function decodeMessage(
   { kind, from, payload }: Pick<Envelope, 'kind' | 'from' | 'payload'>,
   now: number,
 ): RaftMessage | undefined {
-  const type = TYPE_OF.get(kind);
-  if (type === undefined) return undefined;
-  const head = { from, now };
-  if (type === 'appendEntries') return decodeAppend(payload, from, now);
+  if (kind === 'raftAppend') return decodeAppend(payload, from, now);
+  if (kind === 'raftAppendResult') return appendResult(unpack(payload), from, now);
+  const type = TYPE_OF.get(kind) as RareType | undefined;
+  return type && decodeRare(type, payload, { from, now });
+}
+
+type RareType = Exclude<RaftMessage['type'], 'appendEntries' | 'appendResult'>;
+
+function decodeRare(
+  type: RareType,
+  payload: Uint8Array,
+  head: { readonly from: string; readonly now: number },
+): RaftMessage {
   if (type === 'installSnapshot') return { type, ...head, ...decodeSnapshot(payload) };
   const fields = array(unpack(payload), 1);
   const term = count(fields[0]);
@@ -119,8 +129,6 @@ export function decodeMessage(
         isGranted: flag(fields[1]),
         ...(fields.length > 2 && { syncMicros: count(fields[2]) }),
       };
-    case 'appendResult':
-      return appendResult(fields, from, now);
     case 'snapshotResult': {
       const [, round, lastIndex, nextOffset, isDone] = array(fields, 5);
       const numbers = { round: count(round), lastIndex: count(lastIndex) };
@@ -140,8 +148,9 @@ export function decodeMessage(
 
 // Nearly all messages are of the next two kinds: their events are made in one piece, not of parts.
 
-function appendResult(fields: readonly unknown[], from: string, now: number): RaftMessage {
-  const isSuccess = flag(array(fields, 4)[2]);
+function appendResult(value: unknown, from: string, now: number): RaftMessage {
+  const fields = array(value, 4);
+  const isSuccess = flag(fields[2]);
   const where = isSuccess ? NOWHERE : array(fields, 7);
   return {
     type: 'appendResult',
@@ -168,7 +177,7 @@ function decodeAppend(payload: Uint8Array, from: string, now: number): RaftMessa
   const prevTerm = count(header[2]);
   const runs = toRuns(header[5], term);
   const { count: entryCount, configurations } = readEntries(rest, prevIndex + 1);
-  if (runs.reduce((sum, [, n]) => sum + n, 0) !== entryCount) {
+  if (runs.reduce((sum, run) => sum + run[1], 0) !== entryCount) {
     throw new MalformedMessage(`terms of another number than ${entryCount} entries`);
   }
   if (prevTerm > (runs[0]?.[0] ?? term)) {
@@ -194,7 +203,9 @@ function decodeAppend(payload: Uint8Array, from: string, now: number): RaftMessa
 export function toRuns(value: unknown, termMax: number): readonly TermCount[] {
   let before = 0;
   return array(value, 0).map((it): TermCount => {
-    const [term, entries] = array(it, 2).map(count) as [number, number];
+    const run = array(it, 2);
+    const term = count(run[0]);
+    const entries = count(run[1]);
     if (term <= before || term > termMax || entries === 0) {
       throw new MalformedMessage('terms out of order');
     }

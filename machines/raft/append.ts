@@ -1,5 +1,6 @@
 /** The follower's side of replication: what it accepts, and what it answers (Raft §5.3). */
 
+import { draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { adopt } from './election.js';
 import {
@@ -12,8 +13,8 @@ import {
 } from './log-metadata.js';
 import type { AppendResult, EventOf } from './messages.js';
 import { saveHardState, skipRuns, whenHeard, withAppended } from './persistence.js';
-import { chain, changeContext, type RaftContext, type Result } from './state.js';
-import { armElection, postponeElection } from './timing.js';
+import { joined, type RaftContext, type Result } from './state.js';
+import { armElection, postponeIn } from './timing.js';
 
 type Append = EventOf<'appendEntries'>;
 
@@ -25,7 +26,7 @@ export function rejectStaleAppend(context: RaftContext, event: Append): Result {
 /** Entries, or a heartbeat, of the current term's leader. */
 export function acceptAppend(context: RaftContext, event: Append): Result {
   const led = saveHardState(context, follows(context, event));
-  return chain(led, (next) => take(next, event));
+  return joined(led, take(led[0], event));
 }
 
 /** Only a leader sends these: the node follows it, and puts off its own election. */
@@ -34,13 +35,11 @@ export function follows(
   event: { readonly from: string; readonly now: number; readonly term: number },
 ): Result {
   const { from, now } = event;
-  const known = adopt(context, event.term);
-  const led = changeContext(known, {
-    leaderId: from,
-    contactAt: now,
-    votersSyncMicros: 0,
-  });
-  return armElection(postponeElection(led, now), now);
+  const led = draftOf(adopt(context, event.term));
+  led.leaderId = from;
+  led.contactAt = now;
+  led.votersSyncMicros = 0;
+  return armElection(postponeIn(led, now), now);
 }
 
 function take(context: RaftContext, event: Append): Result {
@@ -52,13 +51,11 @@ function take(context: RaftContext, event: Append): Result {
     return [context, [reject(context, event, prevIndex)]];
   }
   const matchIndex = prevIndex + count;
-  return chain(
-    context,
-    (next) => store(next, event),
-    (next) => [next, accept(next, event, matchIndex)],
-    // Never beyond what this message has verified (Raft §5.3, receiver rule 5; B3).
-    (next) => commitTo(next, Math.min(event.commitIndex, matchIndex)),
-  );
+  const stored = store(context, event);
+  const next = stored[0];
+  const answered = joined(stored, [next, accept(next, event, matchIndex)]);
+  // Never beyond what this message has verified (Raft §5.3, receiver rule 5; B3).
+  return joined(answered, commitTo(next, Math.min(event.commitIndex, matchIndex)));
 }
 
 /** Removes entries only from the first that conflicts (Raft §5.3, receiver rules 3 and 4; B2). */
@@ -76,7 +73,7 @@ function store(context: RaftContext, event: Append): Result {
     first,
     runs,
     configurations: configurations.filter(([index]) => index >= first),
-    sizeBytes: Math.ceil((entries.byteLength * (count - skip)) / count),
+    sizeBytes: Math.ceil((entries.length * (count - skip)) / count),
   };
   const next = withAppended(context, appended, now);
   const token = next.writtenToken;
@@ -90,14 +87,12 @@ export function commitTo(context: RaftContext, index: Index): Result {
   const runs = runsOf(context.log, first, index);
   const apply: RaftEffect = { type: 'apply', first, last: index, runs };
   const { incoming } = context;
-  if (incoming === null || incoming.lastIndex > index) {
-    return [changeContext(context, { commitIndex: index }), [apply]];
-  }
+  const next = draftOf(context);
+  next.commitIndex = index;
+  if (incoming === null || incoming.lastIndex > index) return [next, [apply]];
   // A snapshot that was on its way would bring nothing new: its pieces are let go (L12).
-  return [
-    changeContext(context, { commitIndex: index, incoming: null }),
-    [apply, { type: 'dropChunks' }],
-  ];
+  next.incoming = null;
+  return [next, [apply, { type: 'dropChunks' }]];
 }
 
 /**

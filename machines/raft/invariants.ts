@@ -49,7 +49,8 @@ export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): strin
 
 /** Checks what steps of one life have changed. */
 export function checkDelta(before: RaftSnapshot, after: RaftSnapshot): string | undefined {
-  const [a, b] = [before.context, after.context];
+  const a = before.context;
+  const b = after.context;
   if (b.currentTerm < a.currentTerm) {
     return `S7: the term went from ${a.currentTerm} back to ${b.currentTerm}`;
   }
@@ -167,7 +168,8 @@ function checkLeader(
   let at = 0;
   for (const entry of leader.progress) {
     if (entry === before?.progress[at++]) continue;
-    const [id, { matchIndex, nextIndex, mode, transfer }] = entry;
+    const id = entry[0];
+    const { matchIndex, nextIndex, mode, transfer } = entry[1];
     if (matchIndex >= nextIndex) return `S27: ${id} matches ${matchIndex}, next is ${nextIndex}`;
     if (nextIndex > log.lastIndex + 1) return `S27: ${id} is sent ${nextIndex}, which is not there`;
     if ((mode === 'snapshot') !== (transfer !== null)) return `S28: ${id} is ${mode}`;
@@ -204,7 +206,8 @@ function checkTenure(
   let at = 0;
   for (const entry of before.progress) {
     if (after.progress[at++] === entry) continue;
-    const [id, { matchIndex }] = entry;
+    const id = entry[0];
+    const { matchIndex } = entry[1];
     const now = progressOf(after, id);
     if (now !== undefined && now.matchIndex < matchIndex) {
       return `S27: the match of ${id} went from ${matchIndex} back to ${now.matchIndex}`;

@@ -1,6 +1,7 @@
 /** Holding office: taking it, counting what followers answer, keeping it, and leaving it. */
 import { commitTo } from './append.js';
 import { type Configuration, isQuorum, quorumValue } from './configuration.js';
+import { type Draft, draftOfProgress } from './drafts.js';
 import type { RaftEffect, Refusal } from './effects.js';
 import {
   configurationIndex,
@@ -24,8 +25,8 @@ import { beginRace, dissolveReserve, endRace } from './reserve.js';
 import {
   chain,
   changeContext,
-  changeProgress,
   configurationOf,
+  joined,
   leaderOf,
   nowOf,
   type Progress,
@@ -111,15 +112,12 @@ export function resign(context: RaftContext): Result {
 
 /** Sends heartbeats, and gives up a transfer or a change of members that takes too long. */
 export function beat(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): Result {
-  return chain(
-    context,
-    (next) => reviewTransfer(next, now),
-    (next) => reviewChange(next, now),
-    (next) => renewTransfers(next, now),
-    (next) => startRound(beginRace(next), now, 'beat'),
-    (next) => [next, [heartbeatTimer(next)]],
-    confirmRounds,
-  );
+  let done = reviewTransfer(context, now);
+  done = joined(done, reviewChange(done[0], now));
+  done = joined(done, renewTransfers(done[0], now));
+  done = joined(done, startRound(beginRace(done[0]), now, 'beat'));
+  done = joined(done, [done[0], [heartbeatTimer(context)]]);
+  return joined(done, confirmRounds(done[0]));
 }
 
 /**
@@ -142,77 +140,87 @@ export function countAppendResult(context: RaftContext, event: EventOf<'appendRe
   const { from, now } = event;
   const before = progressOf(leaderOf(context), from);
   if (before === undefined || event.term < context.currentTerm) return [context, []];
-  const heard = changeProgress(before, {
-    heardAt: now,
-    round: Math.max(before.round, event.round),
-  });
-  const after = event.isSuccess ? advance(context, heard, event) : retreat(context, heard, event);
+  const after = heardFrom(before, event);
+  if (event.isSuccess) advance(context, after, event);
+  else retreat(context, after, event);
   const isReleased = before.transfer !== null && after.transfer === null;
   const effects: RaftEffect[] = isReleased ? [{ type: 'releaseSnapshot', to: from }] : [];
   return afterAnswer([withProgress(context, from, after), effects], from, now);
 }
 
+/** Any answer shows that the follower is there, and confirms a round. */
+export function heardFrom(
+  before: Progress,
+  { now, round }: EventOf<'appendResult' | 'snapshotResult'>,
+): Draft<Progress> {
+  const heard = draftOfProgress(before);
+  heard.heardAt = now;
+  heard.round = Math.max(before.round, round);
+  return heard;
+}
+
 /** The steps that any answer of a follower may allow. */
 export function afterAnswer(result: Result, from: string, now: Micros): Result {
-  return chain(
-    result,
-    confirmRounds,
-    (next) => askNextRound(next, now),
-    (next) => advanceCommit(next, now),
-    endRace,
-    (next) => replicateTo(next, from),
-    (next) => advanceTransfer(next, from),
-    (next) => (leaderOf(next).change === null ? [next, []] : advanceChange(next, now)),
-  );
+  let done = joined(result, confirmRounds(result[0]));
+  done = joined(done, askNextRound(done[0], now));
+  done = joined(done, advanceCommit(done[0], now));
+  done = joined(done, endRace(done[0]));
+  done = joined(done, replicateTo(done[0], from));
+  done = joined(done, advanceTransfer(done[0], from));
+  return leaderOf(done[0]).change === null ? done : joined(done, advanceChange(done[0], now));
 }
 
 /** Moves a follower's match: never beyond what it has verified (B5), and never back (S27, B6). */
 function advance(
   { id, log }: RaftContext,
-  progress: Progress,
+  progress: Draft<Progress>,
   event: EventOf<'appendResult'>,
-): Progress {
+): void {
   if (event.matchIndex > log.lastIndex) {
     throw new Error(`'${event.from}' has entry ${event.matchIndex}, which '${id}' never sent`);
   }
+  const { mode, nextIndex } = progress;
   const matchIndex = Math.max(progress.matchIndex, event.matchIndex);
-  const nextIndex = Math.max(progress.nextIndex, matchIndex + 1);
-  const stillNeeds = progress.mode === 'snapshot' && matchIndex + 1 < log.firstIndex;
-  if (stillNeeds) return changeProgress(progress, { matchIndex, nextIndex });
-  if (progress.mode === 'snapshot') {
+  progress.matchIndex = matchIndex;
+  progress.nextIndex = Math.max(nextIndex, matchIndex + 1);
+  if (mode === 'snapshot') {
     // It has caught up by other means, or the transfer's answer was lost.
-    const next = changeProgress(progress, {
-      matchIndex,
-      nextIndex: matchIndex + 1,
-      transfer: null,
-    });
-    return changeProgress(next, { mode: 'probe', isPaused: false });
+    if (matchIndex + 1 >= log.firstIndex) probeFrom(progress, matchIndex + 1);
+    return;
   }
   // An answer to a message older than the probe says nothing about the probe.
-  const isOlder = progress.mode === 'probe' && event.matchIndex + 1 < progress.nextIndex;
-  if (isOlder) return changeProgress(progress, { matchIndex, nextIndex });
-  return changeProgress(progress, { matchIndex, nextIndex, mode: 'replicate', isPaused: false });
+  if (event.matchIndex + 1 < nextIndex) return;
+  progress.mode = 'replicate';
+  progress.isPaused = false;
 }
 
 /** Looks where both logs may agree, at least a term further back (Raft §5.3). */
 function retreat(
   { log }: RaftContext,
-  progress: Progress,
+  progress: Draft<Progress>,
   event: EventOf<'appendResult'>,
-): Progress {
+): void {
   const { rejectedIndex, conflictIndex, conflictTerm } = event;
   const { mode, matchIndex, nextIndex } = progress;
-  if (mode === 'snapshot' || rejectedIndex <= matchIndex) return progress;
+  if (mode === 'snapshot' || rejectedIndex <= matchIndex) return;
   // An answer to an older probe: the newer one is still out.
-  if (mode === 'probe' && rejectedIndex !== nextIndex - 1) return progress;
+  if (mode === 'probe' && rejectedIndex !== nextIndex - 1) return;
   const agreed = lastIndexOfTermUpTo(log, conflictIndex, conflictTerm);
-  const next = Math.min(Math.max(agreed, matchIndex), rejectedIndex - 1) + 1;
-  return changeProgress(progress, { mode: 'probe', isPaused: false, nextIndex: Math.max(next, 1) });
+  probeFrom(progress, Math.min(Math.max(agreed, matchIndex), rejectedIndex - 1) + 1);
+}
+
+/** The follower is asked next whether it has the entry before that one. */
+export function probeFrom(progress: Draft<Progress>, nextIndex: number): void {
+  progress.mode = 'probe';
+  progress.isPaused = false;
+  progress.nextIndex = nextIndex;
+  progress.transfer = null;
 }
 
 /** The own disk counts like a follower's, and only now (thesis §10.2.1; B12). */
 export function countOwnDisk(context: RaftContext, event: EventOf<'persisted'>): Result {
-  return chain(advanceCommit(context, event.now), endRace);
+  const done = advanceCommit(context, event.now);
+  return joined(done, endRace(done[0]));
 }
 
 /**
@@ -224,13 +232,11 @@ export function advanceCommit(context: RaftContext, now: Micros): Result {
   const index = quorumIndex(context);
   if (index <= context.commitIndex) return [context, []];
   if (termAt(context.log, index) !== context.currentTerm) return [context, []];
-  return chain(
-    commitTo(context, index),
-    (next) => askEarlyReads(next, now),
-    (next) => advanceChange(next, now),
-    // Who stays must know that the leader could go.
-    (next) => (isRemoved(next) ? replicateAll(dissolveReserve(next), 'round') : [next, []]),
-  );
+  let done = commitTo(context, index);
+  done = joined(done, askEarlyReads(done[0], now));
+  done = joined(done, advanceChange(done[0], now));
+  // Who stays must know that the leader could go.
+  return isRemoved(done[0]) ? joined(done, replicateAll(dissolveReserve(done[0]), 'round')) : done;
 }
 
 /** The last entry that a quorum has on disk. */

@@ -70,7 +70,7 @@ export function logAfter(snapshot: SnapshotMetadata): LogMetadata {
 export function termAt(log: LogMetadata, index: Index): Term | undefined {
   if (index > log.lastIndex || index < log.firstIndex - 1) return undefined;
   for (let at = log.runs.length - 1; at >= 0; at--) {
-    const [term, from] = log.runs[at] as TermRun;
+    const { 0: term, 1: from } = log.runs[at] as TermRun;
     if (from <= index) return term;
   }
   return log.baseTerm;
@@ -84,7 +84,7 @@ export function lastTerm(log: LogMetadata): Term {
 export function runsOf(log: LogMetadata, first: Index, last: Index): readonly TermCount[] {
   const counts: TermCount[] = [];
   for (let at = 0; at < log.runs.length; at++) {
-    const [term, from] = log.runs[at] as TermRun;
+    const { 0: term, 1: from } = log.runs[at] as TermRun;
     const end = Math.min(last, (log.runs[at + 1]?.[1] ?? log.lastIndex + 1) - 1);
     const start = Math.max(first, from);
     if (start <= end) counts.push([term, end - start + 1]);
@@ -136,10 +136,10 @@ export function appendTo(log: LogMetadata, appended: Appended): LogMetadata {
   if (first !== kept.lastIndex + 1) {
     throw new RangeError(`entry ${first} does not follow entry ${kept.lastIndex}`);
   }
-  const runs = [...kept.runs];
+  let { runs } = kept;
   let next = first;
-  for (const [term, count] of appended.runs) {
-    if (runs.at(-1)?.[0] !== term) runs.push([term, next]);
+  for (const { 0: term, 1: count } of appended.runs) {
+    if (runs.at(-1)?.[0] !== term) runs = [...runs, [term, next]];
     next += count;
   }
   return {
@@ -253,12 +253,12 @@ function bytesUpTo(log: LogMetadata, index: Index): number {
 }
 
 function withSize(sizes: readonly SizeMark[], index: Index, bytes: number): readonly SizeMark[] {
-  const [, total] = sizes.at(-1) as SizeMark;
+  const total = (sizes.at(-1) as SizeMark)[1];
   const mark: SizeMark = [index, total + bytes];
   const before = sizes.at(-2);
-  if (before !== undefined && mark[1] - before[1] < MARK_BYTES)
-    return [...sizes.slice(0, -1), mark];
-  const marks = [...sizes, mark];
+  const isNear = before !== undefined && mark[1] - before[1] < MARK_BYTES;
+  const marks = sizes.slice();
+  marks[isNear ? sizes.length - 1 : sizes.length] = mark;
   if (marks.length <= MARKS_MAX) return marks;
   // The older half gets coarser: what lags that far needs no fine grain.
   return marks.filter((_, at) => at > MARKS_MAX / 2 || at % 2 === 0);

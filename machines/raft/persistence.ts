@@ -4,6 +4,7 @@
  * no vote and no acknowledgement leaves early (Raft Figure 2: "updated on stable storage before
  * responding to RPCs"), and a leader counts itself only on `persisted` (thesis §10.2.1).
  */
+import { draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { type Appended, appendTo, bytesOf, type Index, type TermCount } from './log-metadata.js';
 import type { EventOf, Micros } from './messages.js';
@@ -27,14 +28,13 @@ const PLACES_PER_TAIL = 4;
 const PLACES_MAX = 256;
 
 /** Writes term and vote if a step has changed them. */
-export function saveHardState(before: RaftContext, [after, effects]: Result): Result {
-  if (before.currentTerm === after.currentTerm && before.votedFor === after.votedFor) {
-    return [after, effects];
-  }
+export function saveHardState(before: RaftContext, result: Result): Result {
+  const after = result[0];
+  if (before.currentTerm === after.currentTerm && before.votedFor === after.votedFor) return result;
   const token = after.writtenToken + 1;
   const { currentTerm, votedFor } = after;
   const effect: RaftEffect = { type: 'persistHardState', currentTerm, votedFor, token };
-  return [changeContext(after, { writtenToken: token, termToken: token }), [effect, ...effects]];
+  return [changeContext(after, { writtenToken: token, termToken: token }), [effect, ...result[1]]];
 }
 
 /**
@@ -58,13 +58,14 @@ export function withAppended(context: RaftContext, appended: Appended, now: Micr
   const before = appended.first - 1;
   const isTruncated = context.log.lastIndex > before;
   const write: Write = { token, lastIndex: log.lastIndex, at: now };
-  return changeContext(context, {
-    log,
-    writtenToken: token,
-    unsynced: [...(isTruncated ? cutWrites(context.unsynced, before) : context.unsynced), write],
-    placed: withPlace(context, appended.first, token),
-    durableIndex: Math.min(context.durableIndex, before),
-  });
+  const kept = isTruncated ? cutWrites(context.unsynced, before) : context.unsynced;
+  const next = draftOf(context);
+  next.log = log;
+  next.writtenToken = token;
+  next.unsynced = [...kept, write];
+  next.placed = withPlace(context, appended.first, token);
+  next.durableIndex = Math.min(context.durableIndex, before);
+  return next;
 }
 
 /** `from` and what follows are written now; places that are near each other are one. */
@@ -101,37 +102,25 @@ export function cutWrites(writes: readonly Write[], last: number): readonly Writ
 /** The disk has everything up to a token. */
 export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): Result {
   const { upTo } = event;
-  const { unsynced, unsyncedSnapshots, termToken } = context;
-  let { durableIndex } = context;
+  const { unsynced, unsyncedSnapshots, termToken, ballotToken } = context;
+  const next = draftOf(context);
   for (const { token, lastIndex } of unsynced) {
-    if (token <= upTo) durableIndex = Math.max(durableIndex, lastIndex);
+    if (token <= upTo) next.durableIndex = Math.max(next.durableIndex, lastIndex);
   }
-  const { votes, ballotToken } = votesOf(context, upTo);
-  const next = changeContext(context, {
-    durableIndex,
-    unsynced: unsynced.filter(({ token }) => token > upTo),
-    termToken: termToken !== null && termToken <= upTo ? null : termToken,
-    slowDisk: slowDiskOf(context, event),
-    votes,
-    ballotToken,
-  });
+  next.unsynced = unsynced.filter(({ token }) => token > upTo);
+  next.slowDisk = slowDiskOf(context, event);
+  if (termToken !== null && termToken <= upTo) next.termToken = null;
+  // The vote for itself counts only now.
+  if (ballotToken !== null && ballotToken <= upTo) {
+    next.votes = [...context.votes, context.id];
+    next.ballotToken = null;
+  }
   // Later ones may be under way all the time: none of them is waited for.
   const latest = unsyncedSnapshots.findLast(({ token }) => token <= upTo);
   if (latest === undefined) return [next, []];
   const { before, index: snapshotIndex } = latest;
-  return [
-    changeContext(next, {
-      unsyncedSnapshots: unsyncedSnapshots.filter(({ token }) => token > upTo),
-    }),
-    [{ type: 'forgetRecords', before, snapshotIndex }],
-  ];
-}
-
-/** The vote for itself counts only now. */
-function votesOf(context: RaftContext, upTo: number): Pick<RaftContext, 'votes' | 'ballotToken'> {
-  const { votes, ballotToken, id } = context;
-  if (ballotToken === null || ballotToken > upTo) return { votes, ballotToken };
-  return { votes: [...votes, id], ballotToken: null };
+  next.unsyncedSnapshots = unsyncedSnapshots.filter(({ token }) => token > upTo);
+  return [next, [{ type: 'forgetRecords', before, snapshotIndex }]];
 }
 
 /** The runs without their first `skip` entries. */

@@ -49,9 +49,9 @@ export function askReads(context: RaftContext, event: EventOf<'readsRequested'>)
  */
 export function askNextRound(context: RaftContext, now: Micros): Result {
   const { reads, round } = leaderOf(context);
-  const [first] = reads;
+  const first = reads[0];
   if (first === undefined || first.round <= round) return [context, []];
-  return chain(context, (next) => startRound(next, now, 'round'), confirmRounds);
+  return chain(startRound(context, now, 'round'), confirmRounds);
 }
 
 /** Reads that waited for the first commit of the term. */
@@ -84,11 +84,11 @@ export function confirmRounds(context: RaftContext): Result {
   for (const { round, index, waiters } of leader.reads) {
     if (round <= confirmed) effects.push({ type: 'answerReads', index, waiters, by: 'round' });
   }
-  const done = leader.rounds.filter(([round]) => round <= confirmed).at(-1);
+  const done = leader.rounds.findLast((it) => it[0] <= confirmed);
   if (done === undefined && effects.length === 0) return [context, []];
   const next = withLeader(context, {
     reads: leader.reads.filter(({ round }) => round > confirmed),
-    rounds: leader.rounds.filter(([round]) => round > confirmed),
+    rounds: leader.rounds.filter((it) => it[0] > confirmed),
     leaseFrom: done?.[1] ?? leader.leaseFrom,
   });
   return [next, effects];

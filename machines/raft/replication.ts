@@ -4,20 +4,22 @@
  * compacted away goes as a snapshot (Raft §5.3, §7; thesis §10.2.1, §10.2.2).
  */
 import { membersOf, type NodeId } from './configuration.js';
+import { draftOfOffice, draftOfProgress } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { bytesOf, type Index, lastWithin, runsOf, type Term, termAt } from './log-metadata.js';
 import type { EventOf, Micros } from './messages.js';
 import { withAppended } from './persistence.js';
 import {
-  chain,
   changeProgress,
   configurationOf,
+  joined,
   type LeaderState,
   leaderOf,
   type Progress,
   type RaftContext,
   type Result,
   withLeader,
+  withOffice,
 } from './state.js';
 import { shortestTimeout } from './timing.js';
 
@@ -51,9 +53,9 @@ export function progressOf(leader: LeaderState, id: NodeId): Progress | undefine
 }
 
 export function withProgress(context: RaftContext, id: NodeId, progress: Progress): RaftContext {
-  const all = leaderOf(context).progress;
-  const next = all.map((entry) => (entry[0] === id ? ([id, progress] as const) : entry));
-  return withLeader(context, { progress: next });
+  const leader = draftOfOffice(leaderOf(context));
+  leader.progress = leader.progress.map((entry) => (entry[0] === id ? [id, progress] : entry));
+  return withOffice(context, leader);
 }
 
 /** Follows the effective configuration: who is new is probed, who has left is let go. */
@@ -78,19 +80,14 @@ export function propose(context: RaftContext, event: EventOf<'propose'>): Result
   }
   const first = log.lastIndex + 1;
   const runs = [[currentTerm, count]] as const;
-  const sizeBytes = entries.byteLength;
+  const sizeBytes = entries.length;
   const next = withAppended(context, { first, runs, configurations: [], sizeBytes }, now);
   const token = next.writtenToken;
-  return chain(
-    [
-      next,
-      [
-        { type: 'persistEntries', first, runs, skip: 0, entries, token },
-        { type: 'admit', first, term: currentTerm, waiters },
-      ],
-    ],
-    (it) => replicateAll(it, 'news'),
-  );
+  const effects: RaftEffect[] = [
+    { type: 'persistEntries', first, runs, skip: 0, entries, token },
+    { type: 'admit', first, term: currentTerm, waiters },
+  ];
+  return joined([next, effects], replicateAll(next, 'news'));
 }
 
 /** Who cannot take it says who could. */
@@ -106,29 +103,24 @@ export function refuse(
 
 /** Every follower is sent what there is for it; those in reserve wait, but for beats. */
 export function replicateAll(context: RaftContext, cause: Cause): Result {
-  const leader = leaderOf(context);
-  let effects: RaftEffect[] | undefined;
+  const leader = draftOfOffice(leaderOf(context));
+  const effects: RaftEffect[] = [];
   let isKeptBack = false;
-  const progress = leader.progress.map((entry) => {
-    if (mayWait(leader, entry, cause)) {
+  leader.progress = leader.progress.map((entry) => {
+    const to = entry[0];
+    if (mayWait(leader, to, entry[1], cause)) {
       isKeptBack = true;
       return entry;
     }
-    const [next, sends] = replicate(context, entry[0], entry[1], cause);
-    if (sends.length > 0) effects = effects === undefined ? sends : [...effects, ...sends];
-    return next === entry[1] ? entry : ([entry[0], next] as const);
+    const next = replicate({ context, to, cause, effects }, entry[1]);
+    return next === entry[1] ? entry : [to, next];
   });
-  const next = effects === undefined ? context : withLeader(context, { progress });
-  const result: Result = [next, effects ?? []];
-  return isKeptBack ? chain(result, awaitReserve) : result;
+  const next = withOffice(context, leader);
+  return isKeptBack ? joined([next, effects], awaitReserve(next)) : [next, effects];
 }
 
 /** Whether that follower is sent it later, with what else there will be (`reserve.ts`). */
-function mayWait(
-  leader: LeaderState,
-  [id, { mode }]: readonly [NodeId, Progress],
-  cause: Cause,
-): boolean {
+function mayWait(leader: LeaderState, id: NodeId, { mode }: Progress, cause: Cause): boolean {
   return cause !== 'beat' && mode === 'replicate' && leader.reserve.includes(id);
 }
 
@@ -148,10 +140,11 @@ export function replicateTo(context: RaftContext, to: NodeId): Result {
   const leader = leaderOf(context);
   const progress = progressOf(leader, to);
   if (progress === undefined) return [context, []];
-  if (mayWait(leader, [to, progress], 'news')) {
+  if (mayWait(leader, to, progress, 'news')) {
     return progress.nextIndex > context.log.lastIndex ? [context, []] : awaitReserve(context);
   }
-  const [next, effects] = replicate(context, to, progress, 'news');
+  const effects: RaftEffect[] = [];
+  const next = replicate({ context, to, cause: 'news', effects }, progress);
   return next === progress ? [context, effects] : [withProgress(context, to, next), effects];
 }
 
@@ -164,44 +157,53 @@ export function startRound(context: RaftContext, now: Micros, cause: 'round' | '
   return replicateAll(withLeader(context, { round, rounds }), cause);
 }
 
-type Sent = readonly [Progress, RaftEffect[]];
+/** What one follower is sent goes into `effects`. */
+interface Sending {
+  readonly context: RaftContext;
+  readonly to: NodeId;
+  readonly cause: Cause;
+  readonly effects: RaftEffect[];
+}
 
-function replicate(context: RaftContext, to: NodeId, progress: Progress, cause: Cause): Sent {
-  if (progress.mode === 'snapshot') return [progress, remind(context, to, progress, cause)];
-  if (progress.nextIndex < context.log.firstIndex) return beginTransfer(context, to, progress);
-  if (progress.mode === 'replicate') return stream(context, to, progress, cause);
-  return probe(context, to, progress, cause);
+/** Returns what is known of the follower then. */
+function replicate(sending: Sending, progress: Progress): Progress {
+  if (progress.mode === 'snapshot') return remind(sending, progress);
+  if (progress.nextIndex < sending.context.log.firstIndex) return beginTransfer(sending, progress);
+  return progress.mode === 'replicate' ? stream(sending, progress) : probe(sending, progress);
 }
 
 /** One message at a time, until it is known where the logs agree. */
-function probe(context: RaftContext, to: NodeId, progress: Progress, cause: Cause): Sent {
+function probe({ context, to, cause, effects }: Sending, progress: Progress): Progress {
   const { log, options } = context;
   const { nextIndex, isPaused } = progress;
   if (isPaused) {
-    if (cause === 'news') return [progress, []];
-    return [progress, [append(context, to, nextIndex, nextIndex - 1)]];
+    if (cause !== 'news') effects.push(append(context, to, nextIndex, nextIndex - 1));
+    return progress;
   }
   const last = lastWithin(log, nextIndex, log.lastIndex, options.appendBytesMax);
-  return [changeProgress(progress, { isPaused: true }), [append(context, to, nextIndex, last)]];
+  effects.push(append(context, to, nextIndex, last));
+  return changeProgress(progress, { isPaused: true });
 }
 
 /** Everything that the window lets pass, in messages of bounded size. */
-function stream(context: RaftContext, to: NodeId, progress: Progress, cause: Cause): Sent {
+function stream({ context, to, cause, effects }: Sending, progress: Progress): Progress {
   const { log, options } = context;
-  if (cause === 'news' && progress.nextIndex > log.lastIndex) return [progress, []];
-  const from = progress.matchIndex + 1;
-  const reach = Math.min(log.lastIndex, progress.matchIndex + options.windowEntries);
-  const limit = reach < from ? reach : lastWithin(log, from, reach, options.windowBytes);
-  const effects: RaftEffect[] = [];
-  let { nextIndex } = progress;
-  while (nextIndex <= limit) {
-    const last = lastWithin(log, nextIndex, limit, options.appendBytesMax);
-    effects.push(append(context, to, nextIndex, last));
-    nextIndex = last + 1;
+  const { matchIndex, nextIndex } = progress;
+  const reach = Math.min(log.lastIndex, matchIndex + options.windowEntries);
+  const isOpen = nextIndex <= reach;
+  const limit = isOpen ? lastWithin(log, matchIndex + 1, reach, options.windowBytes) : reach;
+  if (nextIndex > limit) {
+    // What was lost shows: the follower does not have the entry before the next one.
+    if (cause !== 'news') effects.push(append(context, to, nextIndex, nextIndex - 1));
+    return progress;
   }
-  if (effects.length > 0) return [changeProgress(progress, { nextIndex }), effects];
-  // What was lost shows: the follower does not have the entry before the next one.
-  return [progress, cause === 'news' ? [] : [append(context, to, nextIndex, nextIndex - 1)]];
+  const next = draftOfProgress(progress);
+  while (next.nextIndex <= limit) {
+    const last = lastWithin(log, next.nextIndex, limit, options.appendBytesMax);
+    effects.push(append(context, to, next.nextIndex, last));
+    next.nextIndex = last + 1;
+  }
+  return next;
 }
 
 function append(context: RaftContext, to: NodeId, first: Index, last: Index): RaftEffect {
@@ -221,10 +223,10 @@ function append(context: RaftContext, to: NodeId, first: Index, last: Index): Ra
 }
 
 /** The snapshot stays the same until it has arrived, whatever newer ones there are (F11, F14). */
-function beginTransfer(context: RaftContext, to: NodeId, progress: Progress): Sent {
+function beginTransfer({ context, to, effects }: Sending, progress: Progress): Progress {
   const transfer = { lastIndex: context.log.snapshot.index, offset: 0 };
-  const next: Progress = changeProgress(progress, { mode: 'snapshot', isPaused: false, transfer });
-  return [next, [sendChunk(context, to, transfer)]];
+  effects.push(sendChunk(context, to, transfer));
+  return changeProgress(progress, { mode: 'snapshot', isPaused: false, transfer });
 }
 
 /**
@@ -235,7 +237,7 @@ export function renewTransfers(context: RaftContext, now: Micros): Result {
   const lastIndex = context.log.snapshot.index;
   const effects: RaftEffect[] = [];
   let next = context;
-  for (const [to, it] of leaderOf(context).progress) {
+  for (const { 0: to, 1: it } of leaderOf(context).progress) {
     if (it.transfer === null || it.transfer.lastIndex === lastIndex) continue;
     if (now - it.heardAt < SILENT_TIMEOUTS * shortestTimeout(context, now)) continue;
     next = withProgress(next, to, changeProgress(it, { transfer: { lastIndex, offset: 0 } }));
@@ -257,16 +259,13 @@ export function sendChunk(
  * During a transfer a round goes as a message that fits any log: the entry before the first. A
  * beat repeats the piece that may have been lost.
  */
-function remind(
-  context: RaftContext,
-  to: NodeId,
-  { transfer }: Progress,
-  cause: Cause,
-): RaftEffect[] {
-  if (cause === 'news' || transfer === null) return [];
+function remind({ context, to, cause, effects }: Sending, progress: Progress): Progress {
+  if (cause === 'news') return progress;
   const { currentTerm: term } = context;
   const { round } = leaderOf(context);
   const heartbeat = { term, prevIndex: 0, prevTerm: 0, commitIndex: 0, round, runs: [] };
-  const effects: RaftEffect[] = [{ type: 'replicate', to, ...heartbeat, first: 1, last: 0 }];
-  return cause === 'beat' ? [...effects, sendChunk(context, to, transfer)] : effects;
+  effects.push({ type: 'replicate', to, ...heartbeat, first: 1, last: 0 });
+  const transfer = progress.transfer as NonNullable<Progress['transfer']>;
+  if (cause === 'beat') effects.push(sendChunk(context, to, transfer));
+  return progress;
 }

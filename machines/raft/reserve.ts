@@ -43,14 +43,9 @@ export function endRace(context: RaftContext): Result {
   // The others have committed it without this disk: they are all needed.
   if (!has(context, context.id, reached)) return [withLeader(context, { race: null }), []];
   const configuration = configurationOf(context);
-  const chosen = [context.id];
-  const isEnough = () => isQuorum(configuration, (id) => chosen.includes(id));
-  for (const [id] of progress) {
-    const isAble = isVoter(configuration, id) && has(context, id, reached);
-    if (isAble && !isEnough()) chosen.push(id);
-  }
-  if (!isEnough()) return [context, []];
-  const reserve = progress.map(([id]) => id).filter((id) => !chosen.includes(id));
+  const isAble = (id: NodeId) => isVoter(configuration, id) && has(context, id, reached);
+  if (!isQuorum(configuration, isAble)) return [context, []];
+  const reserve = progress.map((entry) => entry[0]).filter((id) => !isAble(id));
   return [withLeader(context, { reserve, race: null }), []];
 }
 

@@ -5,7 +5,7 @@
  */
 import { answeredRound, follows } from './append.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
-import { afterAnswer } from './leadership.js';
+import { afterAnswer, heardFrom, probeFrom } from './leadership.js';
 import {
   bytesOf,
   compactTo,
@@ -19,14 +19,7 @@ import type { EventOf, SnapshotBytes } from './messages.js';
 import { cutWrites, recordsOf, SNAPSHOT_TOKENS, saveHardState } from './persistence.js';
 import { progressOf, sendChunk, withProgress } from './replication.js';
 import { sendToReserve } from './reserve.js';
-import {
-  chain,
-  changeContext,
-  changeProgress,
-  leaderOf,
-  type RaftContext,
-  type Result,
-} from './state.js';
+import { chain, changeContext, leaderOf, type RaftContext, type Result } from './state.js';
 
 /**
  * The service has everything up to `index` in a snapshot: those entries may go. A leader's reserve
@@ -209,26 +202,19 @@ export function countSnapshotResult(
   const { from, now, lastIndex, nextOffset, isDone } = event;
   const before = progressOf(leaderOf(context), from);
   if (before === undefined || event.term < context.currentTerm) return [context, []];
-  const heard = changeProgress(before, {
-    heardAt: now,
-    round: Math.max(before.round, event.round),
-  });
+  const after = heardFrom(before, event);
   const { transfer } = before;
   const effects: RaftEffect[] = [];
-  let after = heard;
   if (isDone) {
     const matchIndex = Math.max(before.matchIndex, lastIndex);
-    after = changeProgress(heard, {
-      matchIndex,
-      nextIndex: Math.max(before.nextIndex, matchIndex + 1),
-    });
+    after.matchIndex = matchIndex;
+    after.nextIndex = Math.max(before.nextIndex, matchIndex + 1);
     if (transfer !== null && transfer.lastIndex <= matchIndex) {
-      const nextIndex = matchIndex + 1;
-      after = changeProgress(after, { nextIndex, mode: 'probe', isPaused: false, transfer: null });
+      probeFrom(after, matchIndex + 1);
       effects.push({ type: 'releaseSnapshot', to: from });
     }
   } else if (transfer?.lastIndex === lastIndex && isNews(nextOffset, transfer.offset)) {
-    after = changeProgress(heard, { transfer: { lastIndex, offset: nextOffset } });
+    after.transfer = { lastIndex, offset: nextOffset };
     effects.push(sendChunk(context, from, { lastIndex, offset: nextOffset }));
   }
   return afterAnswer([withProgress(context, from, after), effects], from, now);

@@ -4,6 +4,7 @@
  */
 import type { Reduced } from '../reducer.js';
 import type { Configuration, Membership, NodeId } from './configuration.js';
+import { draftOf, draftOfOffice, draftOfProgress } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { effectiveConfiguration, type Index, type LogMetadata, type Term } from './log-metadata.js';
 import type { Micros, RaftEvent, Waiter } from './messages.js';
@@ -112,7 +113,7 @@ export interface LeaderState {
   /** Reads that came before anything of this term was committed. */
   readonly early: readonly Waiter[];
   readonly transfer: Transfer | null;
-  /** A target was told to campaign in this term: there are no leases any more (E4). */
+  /** A transfer has begun in this term: there are no leases any more (E4). */
   readonly hasAsked: boolean;
   readonly change: Change | null;
   /** Followers that hear news later than the others: the quorum is made without them. */
@@ -274,7 +275,8 @@ export function initialContext(input: RaftInput): RaftContext {
 /** Uniform over the range of election time-outs. */
 export function drawTimeout(options: RaftOptions, draw: number): Micros {
   const { electionMinMicros, electionMaxMicros } = options;
-  return electionMinMicros + (draw % (electionMaxMicros - electionMinMicros + 1));
+  // Whole already, but V8 keeps the rest of a large number in a box, and then every time it meets.
+  return electionMinMicros + Math.floor(draw % (electionMaxMicros - electionMinMicros + 1));
 }
 
 /** The time of an event; of the one that starts the machine, which has none, any will do. */
@@ -287,17 +289,18 @@ export function chain(
   start: RaftContext | Result,
   ...steps: readonly ((context: RaftContext) => Result)[]
 ): Result {
-  const isResult = Array.isArray(start);
-  let context = isResult ? (start as Result)[0] : (start as RaftContext);
-  let effects = isResult ? (start as Result)[1] : [];
-  for (const step of steps) {
-    // By index: to unpack lists of many kinds V8 makes an iterator each time.
-    const result = step(context);
-    const more = result[1];
-    context = result[0];
-    if (more.length > 0) effects = effects.length === 0 ? more : [...effects, ...more];
-  }
-  return [context, effects];
+  let result = (Array.isArray(start) ? start : [start, []]) as Result;
+  for (const step of steps) result = joined(result, step(result[0]));
+  return result;
+}
+
+/**
+ * The same of two steps that have been taken. For the way of every entry: there a closure for each
+ * step costs more than most steps do.
+ */
+export function joined(first: Result, second: Result): Result {
+  if (first[1].length === 0) return second;
+  return [second[0], second[1].length === 0 ? first[1] : [...first[1], ...second[1]]];
 }
 
 /** In force on append (Raft §6). */
@@ -310,69 +313,21 @@ export function leaderOf(context: RaftContext): LeaderState {
   return context.leader;
 }
 
-/**
- * The context with some fields changed. This and its like below name every field, because V8 takes
- * ten times as long for `{ ...context }` when copies are made of copies, and gives each of them a
- * shape of its own, which slows down all that reads them.
- */
+/** The context with some fields changed. The way of every entry sets them in a draft instead. */
 export function changeContext(context: RaftContext, changes: Partial<RaftContext>): RaftContext {
-  const copy: RaftContext = {
-    id: context.id,
-    options: context.options,
-    currentTerm: context.currentTerm,
-    votedFor: context.votedFor,
-    log: context.log,
-    commitIndex: context.commitIndex,
-    leaderId: context.leaderId,
-    contactAt: context.contactAt,
-    electionMicros: context.electionMicros,
-    electionDeadline: context.electionDeadline,
-    electionTimerAt: context.electionTimerAt,
-    writtenToken: context.writtenToken,
-    unsynced: context.unsynced,
-    placed: context.placed,
-    termToken: context.termToken,
-    slowDisk: context.slowDisk,
-    votersSyncMicros: context.votersSyncMicros,
-    durableIndex: context.durableIndex,
-    votes: context.votes,
-    ballotToken: context.ballotToken,
-    leader: context.leader,
-    incoming: context.incoming,
-    unsyncedSnapshots: context.unsyncedSnapshots,
-  };
-  return Object.assign(copy, changes);
+  return Object.assign(draftOf(context), changes);
 }
 
 export function withLeader(context: RaftContext, changes: Partial<LeaderState>): RaftContext {
-  const before = leaderOf(context);
-  const leader: LeaderState = {
-    progress: before.progress,
-    startIndex: before.startIndex,
-    round: before.round,
-    rounds: before.rounds,
-    leaseFrom: before.leaseFrom,
-    reads: before.reads,
-    early: before.early,
-    transfer: before.transfer,
-    hasAsked: before.hasAsked,
-    change: before.change,
-    reserve: before.reserve,
-    race: before.race,
-    awaited: before.awaited,
-  };
-  return changeContext(context, { leader: Object.assign(leader, changes) });
+  return withOffice(context, Object.assign(draftOfOffice(leaderOf(context)), changes));
+}
+
+export function withOffice(context: RaftContext, leader: LeaderState): RaftContext {
+  const next = draftOf(context);
+  next.leader = leader;
+  return next;
 }
 
 export function changeProgress(progress: Progress, changes: Partial<Progress>): Progress {
-  const copy: Progress = {
-    matchIndex: progress.matchIndex,
-    nextIndex: progress.nextIndex,
-    mode: progress.mode,
-    isPaused: progress.isPaused,
-    heardAt: progress.heardAt,
-    round: progress.round,
-    transfer: progress.transfer,
-  };
-  return Object.assign(copy, changes);
+  return Object.assign(draftOfProgress(progress), changes);
 }

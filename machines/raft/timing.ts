@@ -10,6 +10,7 @@
  * relies on is not (`leaseEnd`): no follower promises it less than the shortest time-out of the
  * options, and the leader does not know who promises more (`isLoyal`).
  */
+import { type Draft, draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
 import {
@@ -48,8 +49,13 @@ export function slowDiskOf(
 
 /** The node waits a whole time-out again. */
 export function postponeElection(context: RaftContext, now: Micros): RaftContext {
-  const electionDeadline = now + shortestTimeout(context, now);
-  return changeContext(context, { electionMicros: null, electionDeadline });
+  return postponeIn(draftOf(context), now);
+}
+
+export function postponeIn(draft: Draft<RaftContext>, now: Micros): RaftContext {
+  draft.electionMicros = null;
+  draft.electionDeadline = now + shortestTimeout(draft, now);
+  return draft;
 }
 
 /** Arms the timer unless it will fire by the deadline anyway. */

@@ -30,10 +30,10 @@ export function beginTransfer(context: RaftContext, event: Request): Result {
   const deadline = now + shortestTimeout(context, now);
   const transfer = { target, waiter, deadline };
   return chain(
-    withLeader(dissolveReserve(context), { transfer }),
+    // From now on somebody may campaign in spite of a lease.
+    withLeader(dissolveReserve(context), { transfer, hasAsked: true }),
     (next) => replicateAll(next, 'news'),
     (next) => [next, pushTarget(next, target)],
-    noteAsked,
   );
 }
 
@@ -47,7 +47,7 @@ export function refuseTransfer(context: RaftContext, { target, waiter }: Request
 export function advanceTransfer(context: RaftContext, from: NodeId): Result {
   const { transfer } = leaderOf(context);
   if (transfer === null || transfer.target !== from) return [context, []];
-  return noteAskedIf(context, pushTarget(context, from));
+  return [context, pushTarget(context, from)];
 }
 
 /** Repeats the call to campaign (E6), and gives up a transfer that takes too long (E2). */
@@ -55,7 +55,7 @@ export function reviewTransfer(context: RaftContext, now: Micros): Result {
   const { transfer } = leaderOf(context);
   if (transfer === null) return [context, []];
   const { target, waiter, deadline } = transfer;
-  if (now < deadline) return noteAskedIf(context, pushTarget(context, target));
+  if (now < deadline) return [context, pushTarget(context, target)];
   const outcome = failed(context, 'timeout', `'${target}' did not take over in time`);
   return [withLeader(context, { transfer: null }), [answerAdmin(waiter, outcome)]];
 }
@@ -69,15 +69,6 @@ function pushTarget(context: RaftContext, target: NodeId): RaftEffect[] {
   if (progress === undefined || progress.matchIndex < context.log.lastIndex) return [];
   const message = { type: 'timeoutNow', term: context.currentTerm } as const;
   return [{ type: 'send', to: target, message, after: 'now' }];
-}
-
-function noteAskedIf(context: RaftContext, effects: RaftEffect[]): Result {
-  return effects.length === 0 ? [context, []] : chain([context, effects], noteAsked);
-}
-
-/** From the first `timeoutNow` on, somebody may campaign in spite of a lease. */
-function noteAsked(context: RaftContext): Result {
-  return [leaderOf(context).hasAsked ? context : withLeader(context, { hasAsked: true }), []];
 }
 
 export function answerAdmin(waiter: Waiter, outcome: AdminOutcome): RaftEffect {

@@ -56,7 +56,10 @@ export class Prng implements RandomPort {
 
   /** `words` must not all be zero. Use `stream()` unless you have state of your own. */
   constructor(words: readonly [number, number, number, number], tap?: DrawTap) {
-    [this.#a, this.#b, this.#c, this.#d] = words;
+    this.#a = words[0] | 0;
+    this.#b = words[1] | 0;
+    this.#c = words[2] | 0;
+    this.#d = words[3] | 0;
     this.#tap = tap;
   }
 
@@ -96,7 +99,8 @@ export class Prng implements RandomPort {
     const limit = TWO_32 - (TWO_32 % n);
     for (;;) {
       const value = this.uint32();
-      if (value < limit) return value % n;
+      // Whole already, but V8 keeps the rest of a large number in a box, and all that comes of it.
+      if (value < limit) return Math.floor(value % n);
     }
   }
 

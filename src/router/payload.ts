@@ -5,11 +5,11 @@
  * would arrive as so many cut numbers.
  */
 export function payloadBytes(payload: Uint8Array | readonly Uint8Array[]): number {
-  if (payload instanceof Uint8Array) return payload.byteLength;
+  if (payload instanceof Uint8Array) return payload.length;
   let length = 0;
   for (const part of payload) {
     if (!(part instanceof Uint8Array)) throw new TypeError('a payload is a Uint8Array, or several');
-    length += part.byteLength;
+    length += part.length;
   }
   return length;
 }

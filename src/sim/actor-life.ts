@@ -150,14 +150,14 @@ export class ActorLife {
     this.#goOn();
   }
 
-  /** It begins nothing now. */
-  get #isHeld(): boolean {
+  /** It begins nothing now. No getter: a private one is a call into V8's runtime. */
+  #isHeld(): boolean {
     return this.#isPaused || this.#processor.isBusy || this.#hasEnded;
   }
 
   /** What waited happens now: syncs, then the mailbox and all timers that are overdue. */
   #goOn(): void {
-    if (this.#isHeld) return;
+    if (this.#isHeld()) return;
     if (this.#syncedUpTo !== undefined) {
       this.#context.kernel.after(0, () => this.#tellSynced());
     }
@@ -193,7 +193,7 @@ export class ActorLife {
 
   #tellSynced(): void {
     const upTo = this.#syncedUpTo;
-    if (upTo === undefined || this.#isHeld) return;
+    if (upTo === undefined || this.#isHeld()) return;
     this.#syncedUpTo = undefined;
     this.#context.kernel.record(this.#context.name, { type: 'persisted', upTo });
     this.#run(() => this.#actor.durable(upTo));
@@ -207,7 +207,7 @@ export class ActorLife {
 
   /** A turn follows, as an event of its own: what arrives at the same instant may come with it. */
   #wake(): void {
-    if (this.#turn !== undefined || this.#isHeld || this.#mailbox.length === 0) return;
+    if (this.#turn !== undefined || this.#isHeld() || this.#mailbox.length === 0) return;
     this.#turn = this.#context.kernel.after(0, () => {
       this.#turn = undefined;
       this.#takeTurn();
@@ -215,7 +215,7 @@ export class ActorLife {
   }
 
   #takeTurn(): void {
-    if (this.#isHeld) return;
+    if (this.#isHeld()) return;
     const { turnInputsMax } = this.#context.limits;
     let inputs = this.#mailbox;
     if (inputs.length > turnInputsMax) inputs = inputs.splice(0, turnInputsMax);
@@ -359,7 +359,7 @@ export class ActorLife {
     this.#deadline = deadline;
     if (this.#alarm !== undefined) this.#alarm.run = undefined;
     this.#alarm = undefined;
-    if (deadline === undefined || this.#isHeld) return;
+    if (deadline === undefined || this.#isHeld()) return;
     const { latenessMicrosMax } = limits;
     const late = latenessMicrosMax > 0 ? lateness.uniform(0, latenessMicrosMax) : 0;
     this.#alarm = kernel.at(clock.whenAt(deadline) + late, () => {

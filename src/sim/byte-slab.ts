@@ -11,7 +11,8 @@ const SLAB_BYTES = 16 * 1024;
 const COPY_BYTES_MAX = 2 * 1024;
 
 export class ByteSlab {
-  #bytes = new Uint8Array(SLAB_BYTES);
+  #buffer = new ArrayBuffer(SLAB_BYTES);
+  #bytes = new Uint8Array(this.#buffer);
   #used = 0;
 
   /** The payload in one piece of its own, as `payloadCopy` makes it. */
@@ -19,17 +20,18 @@ export class ByteSlab {
     const length = payloadBytes(payload);
     if (length > COPY_BYTES_MAX) return payloadCopy(payload);
     if (this.#used + length > SLAB_BYTES) {
-      this.#bytes = new Uint8Array(SLAB_BYTES);
+      this.#buffer = new ArrayBuffer(SLAB_BYTES);
+      this.#bytes = new Uint8Array(this.#buffer);
       this.#used = 0;
     }
     const start = this.#used;
     if (payload instanceof Uint8Array) this.#put(payload);
     else for (const part of payload) this.#put(part);
-    return this.#bytes.subarray(start, this.#used);
+    return new Uint8Array(this.#buffer, start, length);
   }
 
   #put(part: Uint8Array): void {
     this.#bytes.set(part, this.#used);
-    this.#used += part.byteLength;
+    this.#used += part.length;
   }
 }

@@ -118,7 +118,7 @@ export class SimDisk {
 
   /** What a sync takes, as the life that is open has seen it. */
   get syncMicros(): number {
-    return this.#meter.micros;
+    return Math.floor(this.#meter.micros);
   }
 
   /** What has been synced, oldest first. */

@@ -107,7 +107,8 @@ export class Kernel {
 
   /** A tie key for an event: a later one of the same instant and tie comes later. */
   drawTie(): number {
-    return this.#schedule?.uint32() ?? 0;
+    // Moved into the range that V8 keeps without a box; the order stays.
+    return (this.#schedule?.uint32() ?? 0) ^ 0x80000000;
   }
 
   /** Runs `run` at a time, which is now or later. */

@@ -152,8 +152,9 @@ export class SegmentedLog implements ActorLog {
     const bytes = this.#sealed();
     this.#attempt('write', () => this.#write(bytes));
     this.#inFlight = true;
-    this.#flushed = this.#gathered.oldest.upTo;
-    this.archive.flushed(this.#gathered.oldest);
+    const { oldest } = this.#gathered;
+    this.#flushed = oldest.upTo;
+    this.archive.flushed(oldest);
     this.#stats.batchCount++;
     this.#gathered.drop();
     return true;

@@ -61,6 +61,8 @@ function apply(
 }
 
 const PENDING_BYTES_FIRST = 512;
+/** Room behind a file's end: a buffer costs more than the many small writes that fill it. */
+const SPARE_BYTES = 2048;
 
 /** A file's content in the cache and on the platter. */
 export class Image {
@@ -165,8 +167,11 @@ function written(image: Uint8Array, offset: number, bytes: Uint8Array): Uint8Arr
   if (end > image.length) {
     // Grows by doubling; the length counts as the file's, and what is beyond the log reads as
     // zeros.
-    result = new Uint8Array(Math.max(end, 2 * image.length));
-    result.set(image);
+    const length = Math.max(end, 2 * image.length);
+    const hasRoom = length <= result.buffer.byteLength;
+    const buffer = hasRoom ? result.buffer : new ArrayBuffer(length + SPARE_BYTES);
+    result = new Uint8Array(buffer, 0, length);
+    if (!hasRoom) result.set(image);
   }
   result.set(bytes, offset);
   return result;

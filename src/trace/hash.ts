@@ -31,7 +31,8 @@ export class TraceHash {
     this.fold(length);
     const whole = length & ~3;
     // As `fold` does, with both lanes in registers.
-    let [laneA, laneB] = [this.#a, this.#b];
+    let laneA = this.#a;
+    let laneB = this.#b;
     for (let i = 0; i < whole; i += 4) {
       const value =
         (bytes[i] as number) |

@@ -66,6 +66,8 @@ export class RaftClient {
   /** Requests that are out: the hash of what was proposed, 0 for reads. */
   readonly #open = new Map<number, number>();
   #admitted: Admitted[] = [];
+  /** Each command is its number and zeros; the network copies it. */
+  #command = new DataView(new ArrayBuffer(0));
   proposals = 0;
   /** Proposals that the ledger has where they were admitted. */
   done = 0;
@@ -127,11 +129,11 @@ export class RaftClient {
 
   /** One proposal at the node that is taken for the leader. */
   propose(size = 8 + this.#world.random.below(this.#plan.commandBytes + 1)): void {
-    const payload = new Uint8Array(size);
+    if (size > this.#command.byteLength) this.#command = new DataView(new ArrayBuffer(size));
     const id = (this.#correlation + 1) * 16 + this.name.charCodeAt(this.name.length - 1) - 48;
-    new DataView(payload.buffer).setFloat64(0, id);
+    this.#command.setFloat64(0, id);
     this.proposals++;
-    this.#send('raftPropose', payload);
+    this.#send('raftPropose', new Uint8Array(this.#command.buffer, 0, size));
   }
 
   read(): void {

@@ -59,7 +59,7 @@ export class DurableView {
   snapshotIndex = 0;
   snapshotTerm = 0;
   /** The entries behind the snapshot, by index; without holes up to `lastIndex`. */
-  readonly #entries = new Map<number, DurableEntry>();
+  readonly #entries: (DurableEntry | undefined)[] = [];
   #lastIndex = 0;
   #pieces: Uint8Array[] = [];
 
@@ -78,23 +78,24 @@ export class DurableView {
   /** Undefined when the disk does not have it; the snapshot's own index it has. */
   termAt(index: number): number | undefined {
     if (index === this.snapshotIndex) return this.snapshotTerm;
-    return this.#entries.get(index)?.term;
+    return this.#entries[index]?.term;
   }
 
   /** Whether the disk has this very entry, or a snapshot that covers it. */
   holds(index: number, term: number): boolean {
-    return index <= this.snapshotIndex || this.#entries.get(index)?.term === term;
+    return index <= this.snapshotIndex || this.#entries[index]?.term === term;
   }
 
   /** A record has become durable. */
   take(record: Uint8Array, watcher: DurableWatcher): void {
     const { fields, rest } = splitHeader(record);
-    const [kind, a, b, ...more] = array(fields, 3) as [number, number, unknown, ...unknown[]];
+    const list = array(fields, 3) as [number, number, unknown, ...unknown[]];
+    const { 0: kind, 1: a, 2: b } = list;
     if (kind === HARD_STATE) this.#hardState(a, b as string | null, watcher);
     if (kind === ENTRIES) this.#append(a, b as Runs, rest, watcher);
     if (kind === PIECE) this.#addPiece(b as number, rest);
     if (kind !== MARKER && kind !== LATE_MARKER) return;
-    const [members, , isReset, term, vote, file] = more as Marker;
+    const [members, , isReset, term, vote, file] = list.slice(3) as Marker;
     const bytes = file === undefined ? concatenate(this.#pieces) : undefined;
     this.#pieces = [];
     this.#install(a, b as number, isReset, watcher);
@@ -115,9 +116,9 @@ export class DurableView {
   }
 
   #append(first: number, runs: Runs, packed: Uint8Array, watcher: DurableWatcher): void {
-    const end = first + runs.reduce((sum, [, count]) => sum + count, 0);
+    const end = first + runs.reduce((sum, it) => sum + it[1], 0);
     let run = 0;
-    let [term, left] = runs[0] ?? [0, 0];
+    let { 0: term, 1: left } = runs[0] ?? [0, 0];
     forEachPacked(packed, (bytes, offset) => {
       if (left === 0) [term, left] = runs[++run] as Runs[number];
       left--;
@@ -128,8 +129,8 @@ export class DurableView {
   }
 
   #store(index: number, entry: DurableEntry, watcher: DurableWatcher): void {
-    const old = this.#entries.get(index);
-    this.#entries.set(index, entry);
+    const old = this.#entries[index];
+    this.#entries[index] = entry;
     if (old !== undefined && (old.term !== entry.term || old.hash !== entry.hash)) {
       watcher.dropped(this.node, index, old);
     }
@@ -138,14 +139,14 @@ export class DurableView {
 
   #dropFrom(first: number, watcher: DurableWatcher): void {
     for (let index = first; index <= this.#lastIndex; index++) {
-      const entry = this.#entries.get(index);
-      this.#entries.delete(index);
+      const entry = this.#entries[index];
+      this.#entries[index] = undefined;
       if (entry !== undefined) watcher.dropped(this.node, index, entry);
     }
   }
 
   #install(index: number, term: number, isReset: boolean, watcher: DurableWatcher): void {
-    for (let at = this.snapshotIndex + 1; at <= index; at++) this.#entries.delete(at);
+    this.#entries.fill(undefined, this.snapshotIndex + 1, index + 1);
     this.snapshotIndex = index;
     this.snapshotTerm = term;
     if (isReset) this.#dropFrom(index + 1, watcher);

@@ -23,6 +23,7 @@ import { SentMessages } from './sent-messages.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 import { checkStep, Leases } from './step-checks.js';
 import { StepJudge } from './steps/judge.js';
+import { progressIn } from './steps/step.js';
 import type { LedgerEntry, Watched } from './watched.js';
 
 export type { LedgerEntry, Watched } from './watched.js';
@@ -83,10 +84,11 @@ export class RaftOracle implements DurableWatcher {
 
   /** What a node must be spawned with: the oracle sees its steps, and then somebody else may. */
   observerOf(name: string, then?: (step: Step) => void): (observation: Observation) => void {
+    const node = this.of(name);
     return (observation) => {
       const { before, event, after } = observation;
       const step = { name, before, event, after } as Step;
-      this.#stepped(step, observation);
+      this.#stepped(node, step, observation);
       then?.(step);
     };
   }
@@ -149,8 +151,7 @@ export class RaftOracle implements DurableWatcher {
   // ---- steps
 
   /** A node's machine has taken a step, and is about to perform its effects. */
-  #stepped(step: Step, observation: Observation): void {
-    const node = this.of(step.name);
+  #stepped(node: Watched, step: Step, observation: Observation): void {
     const { before, after } = step;
     if (before === undefined) {
       this.rare.ended(node);
@@ -175,10 +176,12 @@ export class RaftOracle implements DurableWatcher {
     if (office == null || before?.context.currentTerm !== currentTerm) {
       this.#takesOffice(context);
     } else if (office.progress === leader?.progress) return;
+    let at = 0;
     for (const entry of leader?.progress ?? []) {
-      if (office?.progress.includes(entry) === true) continue;
-      const [peer, { matchIndex }] = entry;
-      const was = office?.progress.find(([name]) => name === peer)?.[1].matchIndex;
+      if (office?.progress[at++] === entry) continue;
+      const peer = entry[0];
+      const { matchIndex } = entry[1];
+      const was = before && progressIn(before.context, peer)?.matchIndex;
       if (matchIndex === 0 || matchIndex === was) continue;
       const view = this.nodes.get(peer)?.view;
       // One that has gone on to a later term may have lost it again: then it counts no more.
@@ -230,9 +233,14 @@ export class RaftOracle implements DurableWatcher {
     }
     node.applied = index;
     node.state = foldEntry(node.state, index, command);
-    const hash = command === null ? 0 : hashBytes(command);
-    const committedIn = node.snapshot?.context.currentTerm ?? 0;
-    this.#commit(node, index, { term, hash, state: node.state, committedIn });
+    const known = this.#ledger[index];
+    if (known === undefined) {
+      const hash = command === null ? 0 : hashBytes(command);
+      const committedIn = node.snapshot?.context.currentTerm ?? 0;
+      this.#commit(node, index, { term, hash, state: node.state, committedIn });
+    } else if (known.term !== term || known.state !== node.state) {
+      this.fail('S5', `${name} applied another entry at ${index} than was committed`);
+    }
   }
 
   /** A life takes a snapshot's state, or begins with it (S18). */
@@ -257,17 +265,12 @@ export class RaftOracle implements DurableWatcher {
   }
 
   #commit(node: Watched, index: number, entry: LedgerEntry): void {
-    const known = this.#ledger[index];
-    if (known === undefined) {
-      if (index !== this.#ledger.length) this.fail('S5', `${node.name} left out ${index - 1}`);
-      else this.#ledger.push(entry);
-      this.#checkQuorumHolds(node, index, entry.term);
-      this.#checkLeadersHave(index, entry);
-      this.#checkNobodyWins(node.name, index, entry.term);
-      this.#configurations.committed(index, entry.term);
-    } else if (known.term !== entry.term || known.state !== entry.state) {
-      this.fail('S5', `${node.name} applied another entry at ${index} than was committed`);
-    }
+    if (index !== this.#ledger.length) this.fail('S5', `${node.name} left out ${index - 1}`);
+    else this.#ledger.push(entry);
+    this.#checkQuorumHolds(node, index, entry.term);
+    this.#checkLeadersHave(index, entry);
+    this.#checkNobodyWins(node.name, index, entry.term);
+    this.#configurations.committed(index, entry.term);
   }
 
   /** Some quorum has it on disk, by the disks themselves (S6). */

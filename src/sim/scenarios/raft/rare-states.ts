@@ -6,7 +6,11 @@ import { isJoint, isVoter } from '../../../../machines/raft/configuration.js';
 import { isLoyal } from '../../../../machines/raft/election.js';
 import { roleOf } from '../../../../machines/raft/invariants.js';
 import { quorumIndex } from '../../../../machines/raft/leadership.js';
-import { firstConflict, termAt } from '../../../../machines/raft/log-metadata.js';
+import {
+  configurationIndex,
+  firstConflict,
+  termAt,
+} from '../../../../machines/raft/log-metadata.js';
 import type { RaftEvent, RaftMessage } from '../../../../machines/raft/messages.js';
 import { leaseEnd } from '../../../../machines/raft/reads.js';
 import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';
@@ -81,8 +85,8 @@ export class RareStates {
   readonly #contested = new Set<number>();
   /** Votes on their way: who gave them, in which life. */
   readonly #grants = new Map<string, number>();
-  /** `index.term` of entries that a client knows of. */
-  readonly #told = new Set<string>();
+  /** By term, the entries that a client knows of. */
+  readonly #told = new Map<number, number[]>();
 
   constructor(sim: Simulation, oracle: RaftOracle) {
     this.#sim = sim;
@@ -162,7 +166,9 @@ export class RareStates {
 
   /** A client was told where its command stands. */
   told(index: number, term: number): void {
-    this.#told.add(`${index}.${term}`);
+    const told = this.#told.get(term);
+    if (told === undefined) this.#told.set(term, [index]);
+    else told.push(index);
   }
 
   /** A client found another entry there. */
@@ -172,7 +178,7 @@ export class RareStates {
 
   dropped(index: number, term: number): void {
     this.#count('entry replaced on disk');
-    if (this.#told.has(`${index}.${term}`)) {
+    if (this.#told.get(term)?.includes(index) === true) {
       this.#count('truncated entry had been told to a client');
     }
   }
@@ -181,7 +187,8 @@ export class RareStates {
 
   stepped({ name, before, event, after }: Step): void {
     if (before === undefined) return;
-    const [a, b] = [before.context, after.context];
+    const a = before.context;
+    const b = after.context;
     if (before.value !== after.value) {
       this.#changedRole(name, roleOf(before), roleOf(after), a, b, event);
     }
@@ -239,9 +246,7 @@ export class RareStates {
       if (conflict !== undefined && a.log.lastIndex - conflict >= 9) {
         this.#count('log truncated by ten entries or more');
       }
-      const isGone = a.log.configurations.some(([index]) => {
-        return conflict !== undefined && index >= conflict;
-      });
+      const isGone = conflict !== undefined && configurationIndex(a.log) >= conflict;
       if (isGone) this.#count('configuration truncated');
     }
     if (a.log.configurations === b.log.configurations) return;
@@ -252,7 +257,8 @@ export class RareStates {
 
   /** A leader that stays in office. */
   #led(a: RaftContext, b: RaftContext, event: RaftEvent): void {
-    const [was, is] = [a.leader, b.leader];
+    const was = a.leader;
+    const is = b.leader;
     if (was === null || is === null || was === is) return;
     if (is.transfer !== null && was.transfer === null) this.#count('transfer begun');
     if (is.transfer === null && was.transfer !== null) this.#count('transfer timed out');

@@ -8,6 +8,7 @@ import type { Envelope, Input } from '../../../../../actors/ports.js';
 import { type Caller, decodeAdminRequest } from '../../../../../actors/raft/clients.js';
 import { decodeMessage } from '../../../../../actors/raft/wire.js';
 import type { EventOf, RaftEvent } from '../../../../../machines/raft/messages.js';
+import { isSameAnswer } from '../steps/outbox.js';
 import { isSameData } from './same-data.js';
 
 /** Proposals of so many bytes fill an event. */
@@ -22,38 +23,59 @@ export interface Reading {
 
 export function checkInbox(inputs: readonly Input[], reading: Reading): string | undefined {
   const { events, now, warnings } = reading;
-  const letters: Envelope[] = [];
-  for (const it of inputs) if (it.type === 'message') letters.push(it.envelope);
   const told: RaftEvent[] = [];
+  const readers: Caller[] = [];
+  const proposals: Envelope[] = [];
   let unreadable = 0;
-  for (const it of letters) {
-    try {
-      const event = it.kind === 'raftAdmin' ? decodeAdminRequest(it, now) : decodeMessage(it, now);
-      if (event !== undefined) join(told, event);
-    } catch {
-      unreadable++;
-    }
+  for (const input of inputs) {
+    if (input.type !== 'message') continue;
+    const it = input.envelope;
+    if (it.kind === 'raftRead') readers.push(callerOf(it));
+    else if (it.kind === 'raftPropose') proposals.push(it);
+    else if (!read(it, now, told)) unreadable++;
   }
   if (warnings !== unreadable) return `${warnings} warnings of ${unreadable} unreadable messages`;
-  const heard = events.filter((it) => 'from' in it || 'waiter' in it);
-  if (!isSameData(heard, told)) return `it is told [${told.map((it) => it.type)}], and hears else`;
-  const readers = letters.filter(({ kind }) => kind === 'raftRead').map(callerOf);
-  const reads = events.filter((it) => it.type === 'readsRequested').map((it) => it.waiters);
+  const reads: unknown[] = [];
+  const proposed: EventOf<'propose'>[] = [];
+  let heard = 0;
+  let isSame = true;
+  for (const it of events) {
+    const { type } = it;
+    if (type === 'readsRequested') reads.push(it.waiters);
+    else if (type === 'propose') proposed.push(it);
+    else if ('from' in it || 'waiter' in it) isSame &&= isSameEvent(it, told[heard++]);
+  }
+  if (!isSame || heard !== told.length) {
+    return `it is told [${told.map((it) => it.type)}], and hears else`;
+  }
   if (!isSameData(reads, readers.length > 0 ? [readers] : [])) return 'other reads were asked for';
-  return checkProposals(
-    letters.filter(({ kind }) => kind === 'raftPropose'),
-    events.filter((it) => it.type === 'propose'),
-  );
+  return checkProposals(proposals, proposed);
+}
+
+/** False: it does not decode. */
+function read(it: Envelope, now: number, told: RaftEvent[]): boolean {
+  try {
+    const event = it.kind === 'raftAdmin' ? decodeAdminRequest(it, now) : decodeMessage(it, now);
+    if (event !== undefined) join(told, event);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function isSameEvent(a: RaftEvent, b: RaftEvent | undefined): boolean {
+  if (a.type !== 'appendResult' || b?.type !== 'appendResult') return isSameData(a, b);
+  return a.from === b.from && a.now === b.now && isSameAnswer(a, b);
 }
 
 /** Agreements of a follower, one after the other in one term, say what the best of them says. */
 function join(told: RaftEvent[], event: RaftEvent): void {
   if (event.type === 'appendResult' && event.isSuccess) {
     const at = told.findLastIndex((it) => it.type === event.type && it.from === event.from);
-    const last = told[at] as EventOf<'appendResult'> | undefined;
+    const last = at < 0 ? undefined : (told[at] as EventOf<'appendResult'>);
     if (last?.isSuccess === true && last.term === event.term) {
       const round = Math.max(last.round, event.round);
-      told[at] = { ...(last.matchIndex > event.matchIndex ? last : event), round };
+      told[at] = Object.assign(last.matchIndex > event.matchIndex ? last : event, { round });
       return;
     }
   }

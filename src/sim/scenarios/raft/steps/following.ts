@@ -43,7 +43,7 @@ function checkLog({ was, is, effects }: JudgedStep, event: Append): string | und
   const { prevIndex, count, runs } = event;
   let end = prevIndex;
   let first: number | undefined;
-  for (const [term, length] of runs) {
+  for (const { 0: term, 1: length } of runs) {
     const from = end + 1;
     end += length;
     if (termOf(is.log, from) !== term || termOf(is.log, end) !== term) {
@@ -56,19 +56,24 @@ function checkLog({ was, is, effects }: JudgedStep, event: Append): string | und
   if (first === undefined) {
     return is.log === was.log ? undefined : 'S36: entries that it had changed its log';
   }
-  const from = first;
-  const placed = [
-    ...was.log.configurations.filter(([index]) => index < from),
-    ...event.configurations.filter(([index]) => index >= from),
-  ];
   const own = is.log.configurations;
-  if (own.length !== placed.length || own.some((it, at) => it[0] !== placed[at]?.[0])) {
+  if (!isPlaced(own, was.log.configurations, event.configurations, first)) {
     return `S17: it replaced ${first} …, and has members at [${own.map(([index]) => index)}]`;
   }
   const write = effects.find((it) => it.type === 'persistEntries');
   if (write?.first === first && is.log.lastIndex === prevIndex + count) return undefined;
   const wrote = `it wrote ${write?.first} … ${is.log.lastIndex}`;
   return `S36: of ${prevIndex + 1} … ${end} it had all before ${first}, and ${wrote}`;
+}
+
+type Placed = Append['configurations'];
+
+/** Whether the members stand where they stood before `first`, and from there on as was sent. */
+function isPlaced(own: Placed, before: Placed, sent: Placed, first: number): boolean {
+  let at = 0;
+  for (const { 0: index } of before) if (index < first && own[at++]?.[0] !== index) return false;
+  for (const { 0: index } of sent) if (index >= first && own[at++]?.[0] !== index) return false;
+  return at === own.length;
 }
 
 /** Where a disk takes long, what is on it is acknowledged first. */

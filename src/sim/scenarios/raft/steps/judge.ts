@@ -192,8 +192,9 @@ function checkEffect(step: JudgedStep, effect: RaftEffect, memory: Memory): stri
 }
 
 function checkSizes(step: JudgedStep, effect: RaftEffect): string | undefined {
-  if (effect.type === 'persistEntries') return checkGrowth(step, effect);
-  return effect.type === 'persistSnapshot' ? checkTail(step, effect) : undefined;
+  const { type } = effect;
+  if (type === 'persistEntries') return checkGrowth(step, effect);
+  return type === 'persistSnapshot' ? checkTail(step, effect) : undefined;
 }
 
 /** What must hold of any step. */

@@ -129,8 +129,8 @@ function isKnown(was: RaftContext, is: RaftContext): boolean {
 
 /** Entries of earlier terms are never committed by their own number (thesis §3.6.2, Figure 3.7). */
 export function checkCommit({ event, was, is }: JudgedStep): string | undefined {
-  const isNews =
-    event.type === 'appendResult' || event.type === 'snapshotResult' || event.type === 'persisted';
+  const { type } = event;
+  const isNews = type === 'appendResult' || type === 'snapshotResult' || type === 'persisted';
   const hasGrown = is.commitIndex > was.commitIndex;
   if (!isNews) return hasGrown ? `S37: ${event.type} committed ${is.commitIndex}` : undefined;
   if (was === is || (!hasGrown && is.commitIndex === is.log.lastIndex)) return undefined;
@@ -155,7 +155,7 @@ export function checkCommit({ event, was, is }: JudgedStep): string | undefined 
     return index > is.commitIndex && termOf(is.log, index) === is.currentTerm && holds(index);
   };
   let missed = isMissed(is.durableIndex) ? is.durableIndex : undefined;
-  for (const [, it] of is.leader?.progress ?? [])
+  for (const { 1: it } of is.leader?.progress ?? [])
     if (isMissed(it.matchIndex)) missed = it.matchIndex;
   if (missed !== undefined) return `S37: a quorum has ${missed}, and it is not committed`;
   return undefined;

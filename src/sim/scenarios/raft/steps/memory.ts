@@ -130,10 +130,11 @@ export class Memory {
 
   /** What a step asks for. */
   perform(effect: RaftEffect, now: Micros): void {
-    if (effect.type === 'setTimer') {
+    const { type } = effect;
+    if (type === 'setTimer') {
       this.timers[effect.timer] = now + Math.max(1, effect.delayMicros);
-    } else if (effect.type === 'cancelTimer') this.timers[effect.timer] = undefined;
-    else if (effect.type === 'dropChunks') this.pieces = undefined;
+    } else if (type === 'cancelTimer') this.timers[effect.timer] = undefined;
+    else if (type === 'dropChunks') this.pieces = undefined;
   }
 
   /** Who follows this leader now; somebody new counts as heard. */

@@ -129,7 +129,8 @@ export function checkJoint(is: RaftContext): string | undefined {
   const { log, commitIndex, leader } = is;
   if (leader === null) return undefined;
   const at = log.configurations.at(-1) as (typeof log.configurations)[number];
-  const [index, { outgoing, voters }] = at;
+  const index = at[0];
+  const { outgoing, voters } = at[1];
   if (commitIndex < index || commitIndex < leader.startIndex) return undefined;
   if (outgoing.length > 0) return `S43: the joint configuration at ${index} stays`;
   return voters.includes(is.id) ? undefined : 'S43: it leads, and is no voter any more';

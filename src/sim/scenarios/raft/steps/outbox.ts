@@ -10,36 +10,44 @@ type Sending = Extract<RaftEffect, { type: 'send' | 'replicate' | 'sendSnapshot'
 
 const TYPE_OF = { replicate: 'appendEntries', sendSnapshot: 'installSnapshot' } as const;
 
+/** Its places are used again: to shorten a list takes V8 longer than all else here. */
+class Queue {
+  readonly #items: Sending[] = [];
+  #next = 0;
+  #end = 0;
+
+  get first(): Sending | undefined {
+    return this.#next < this.#end ? this.#items[this.#next] : undefined;
+  }
+
+  push(effect: Sending): void {
+    this.#items[this.#end++] = effect;
+  }
+
+  /** Whether that is the first, which then goes. */
+  takes(to: string, message: RaftMessage): boolean {
+    const { first } = this;
+    if (first === undefined || !isSame(first, to, message)) return false;
+    if (++this.#next === this.#end) this.#next = this.#end = 0;
+    return true;
+  }
+}
+
 /** One life's. */
 export class Outbox {
-  /** What is to leave, in two queues; each begins at its `next`. */
-  readonly #now: Sending[] = [];
-  readonly #durable: Sending[] = [];
-  #nextNow = 0;
-  #nextDurable = 0;
+  readonly #now = new Queue();
+  readonly #durable = new Queue();
 
   expect(effect: RaftEffect): void {
-    if (effect.type === 'replicate' || effect.type === 'sendSnapshot') this.#now.push(effect);
-    else if (effect.type === 'send') {
-      (effect.after === 'now' ? this.#now : this.#durable).push(effect);
-    }
+    const { type } = effect;
+    if (type === 'replicate' || type === 'sendSnapshot') this.#now.push(effect);
+    else if (type === 'send') (effect.after === 'now' ? this.#now : this.#durable).push(effect);
   }
 
   /** A message leaves. What is wrong with it, or undefined. */
   left(to: string, message: RaftMessage): string | undefined {
-    const soon = this.#now[this.#nextNow];
-    if (soon !== undefined && isSame(soon, to, message)) {
-      if (++this.#nextNow === this.#now.length) this.#nextNow = this.#now.length = 0;
-      return undefined;
-    }
-    const late = this.#durable[this.#nextDurable];
-    if (late !== undefined && isSame(late, to, message)) {
-      if (++this.#nextDurable === this.#durable.length) {
-        this.#nextDurable = this.#durable.length = 0;
-      }
-      return undefined;
-    }
-    const wanted = JSON.stringify([soon, late]);
+    if (this.#now.takes(to, message) || this.#durable.takes(to, message)) return undefined;
+    const wanted = JSON.stringify([this.#now.first, this.#durable.first]);
     return `${to} is sent ${message.type} of term ${message.term}, asked for was ${wanted}`;
   }
 }
@@ -65,7 +73,7 @@ function isSame(effect: Sending, to: string, message: RaftMessage): boolean {
 type Answer = Extract<RaftMessage, { type: 'appendResult' }>;
 
 /** Every other message is one: its fields are asked for by name, which is quicker. */
-function isSameAnswer(a: Omit<Answer, 'from' | 'now'>, b: Answer): boolean {
+export function isSameAnswer(a: Omit<Answer, 'from' | 'now'>, b: Answer): boolean {
   return (
     a.term === b.term &&
     a.round === b.round &&

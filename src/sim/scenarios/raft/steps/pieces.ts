@@ -8,7 +8,9 @@ import type { Progress } from '../../../../../machines/raft/state.js';
 import { type JudgedStep, progressIn } from './step.js';
 
 export function checkPieces(step: JudgedStep): string | undefined {
-  for (const entry of step.was.leader?.progress ?? []) {
+  const { leader } = step.was;
+  if (leader === null) return undefined;
+  for (const entry of leader.progress) {
     const { transfer } = entry[1];
     const wrong = transfer === null ? undefined : checkTransfer(step, entry[0], transfer);
     if (wrong !== undefined) return `S41: ${entry[0]} ${wrong}`;

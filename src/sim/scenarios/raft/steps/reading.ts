@@ -83,7 +83,7 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
   if (event.type === 'heartbeatTimer' && !isOther) return checkAlone(is);
   if (event.type !== 'appendResult' || isOther) return undefined;
   let { leaseFrom } = leader;
-  for (const [round, at] of leader.rounds) {
+  for (const { 0: round, 1: at } of leader.rounds) {
     if (!confirms(was, round, memory)) break;
     leaseFrom = at;
   }

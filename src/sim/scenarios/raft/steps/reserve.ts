@@ -78,7 +78,8 @@ function reachedBy(is: RaftContext, { round }: LeaderState, { followers }: Memor
 export function checkRace(step: JudgedStep, memory: Memory): string | undefined {
   const { event, was, is } = step;
   const isNews = event.type === 'persisted' || answererIn(step) !== undefined;
-  const [before, office] = [was.leader, is.leader];
+  const before = was.leader;
+  const office = is.leader;
   if (!isNews || before === null || before.race === null || office === null) return undefined;
   // Who learns, or is to lead, is not kept waiting; who has just joined is not known yet.
   if (before.change !== null || before.transfer !== null) {
@@ -108,12 +109,11 @@ function checkChosen(
   has: (id: NodeId) => boolean,
 ): string | undefined {
   if (!has(is.id)) return reserve.length === 0 ? undefined : `S45: [${reserve}] are needed`;
-  const asked = progress.map(([id]) => id).filter((id) => !reserve.includes(id));
+  const asked = progress.map((it) => it[0]).filter((id) => !reserve.includes(id));
   const late = asked.find((id) => !has(id));
   if (late !== undefined) return `S45: [${reserve}] are in reserve, and ${late} is late`;
   const { voters, outgoing } = configurationOf(is);
-  // A leader that is being removed does not count itself.
-  const needed = Math.floor(voters.length / 2) + Number(!voters.includes(is.id));
-  if (outgoing.length > 0 || asked.length === needed) return undefined;
-  return `S45: of ${voters.length} voters [${asked}] are asked`;
+  const votes = (id: NodeId) => voters.includes(id) || outgoing.includes(id);
+  const isRight = asked.every(votes) && !reserve.some((id) => votes(id) && has(id));
+  return isRight ? undefined : `S45: [${asked}] are asked, and are not the voters who were first`;
 }

@@ -43,7 +43,7 @@ function checkPlace(step: JudgedStep, effect: Replicate): string | undefined {
   if (!fitsAny && termKnown(step, prevIndex) !== prevTerm) return 'it has not that one';
   if (first !== prevIndex + 1) return 'there is a hole';
   let end = prevIndex;
-  for (const [runTerm, length] of runs) {
+  for (const { 0: runTerm, 1: length } of runs) {
     const from = end + 1;
     end += length;
     const isRight = termKnown(step, from) === runTerm && termKnown(step, end) === runTerm;
@@ -107,7 +107,7 @@ function checkReason({ event, was, is }: JudgedStep, effect: Replicate): string 
 
 /** Everybody hears a heartbeat, also who lacks nothing (thesis §3.4). */
 export function checkBeat({ is, effects }: JudgedStep): string | undefined {
-  for (const [id] of is.leader?.progress ?? []) {
+  for (const { 0: id } of is.leader?.progress ?? []) {
     const isTold = effects.some((it) => {
       return (it.type === 'replicate' || it.type === 'sendSnapshot') && it.to === id;
     });

@@ -28,7 +28,8 @@ export function checkGrowth(
   if (Math.abs(totalOf(is.log) - kept - added) > ROUNDING_BYTES) {
     return `S26: ${kept} bytes and ${added} more are taken for ${totalOf(is.log)}`;
   }
-  const [before, after] = [was.log.sizes, is.log.sizes];
+  const before = was.log.sizes;
+  const after = is.log.sizes;
   const isApart = (after.at(-1)?.[1] ?? 0) - (before.at(-2)?.[1] ?? -MARK_BYTES) >= MARK_BYTES;
   if (!isCut && !isThinned(before.length + Number(isApart), after.length)) {
     return `S26: ${after.length} marks of sizes after ${before.length}`;
@@ -45,8 +46,8 @@ function checkPlaces(
   { was, is }: JudgedStep,
   { first, token }: EffectOf<'persistEntries'>,
 ): string | undefined {
-  const at = was.placed.findLastIndex(([from]) => from <= first);
-  const last = was.placed[at];
+  const at = was.placed.findLastIndex((it) => it[0] <= first);
+  const last = at < 0 ? undefined : was.placed[at];
   const apart =
     last === undefined ? Number.POSITIVE_INFINITY : bytesOf(was.log, last[0], first - 1);
   const over = apart - is.options.rewrittenBytesMax / 4;

@@ -59,13 +59,14 @@ export function lastTermOf({ runs, baseTerm }: LogMetadata): Term {
 
 /** About how many bytes there are up to `index`: between two marks all entries are as large. */
 function bytesUpTo({ sizes }: LogMetadata, index: Index): number {
-  let [fromIndex, fromBytes] = sizes[0] ?? [0, 0];
-  for (const [at, bytes] of sizes) {
+  let { 0: fromIndex, 1: fromBytes } = sizes[0] ?? [0, 0];
+  for (const { 0: at, 1: bytes } of sizes) {
     if (at >= index && at > fromIndex) {
       const share = Math.max(0, index - fromIndex) / (at - fromIndex);
       return fromBytes + share * (bytes - fromBytes);
     }
-    [fromIndex, fromBytes] = [at, bytes];
+    fromIndex = at;
+    fromBytes = bytes;
   }
   return fromBytes;
 }
@@ -101,14 +102,16 @@ export function shortestSilence(context: RaftContext, now: Micros): Micros {
   return Math.max(options.electionMinMicros, Math.min(syncs, STRETCHED_MICROS_MAX));
 }
 
-export function progressIn(context: RaftContext, id: NodeId): Progress | undefined {
-  for (const entry of context.leader?.progress ?? []) if (entry[0] === id) return entry[1];
+export function progressIn({ leader }: RaftContext, id: NodeId): Progress | undefined {
+  if (leader === null) return undefined;
+  for (const entry of leader.progress) if (entry[0] === id) return entry[1];
   return undefined;
 }
 
 /** Who has answered this leader; an answer of an earlier term, or of a stranger, is none. */
 export function answererIn({ event, was }: JudgedStep): NodeId | undefined {
-  if (event.type !== 'appendResult' && event.type !== 'snapshotResult') return undefined;
+  const { type } = event;
+  if (type !== 'appendResult' && type !== 'snapshotResult') return undefined;
   const isHeard = event.term === was.currentTerm && progressIn(was, event.from) !== undefined;
   return isHeard ? event.from : undefined;
 }

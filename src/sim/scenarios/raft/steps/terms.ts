@@ -26,21 +26,28 @@ function termTold(event: RaftEvent): number | undefined {
 }
 
 /** Who hears what it is meant for; nobody else makes anything of it. */
-const MEANT_FOR: Readonly<Partial<Record<RaftEvent['type'], string>>> = {
-  appendResult: 'leader',
-  snapshotResult: 'leader',
-  voteResult: 'candidate',
-  preVoteResult: 'preCandidate',
-  propose: 'leader',
-  readsRequested: 'leader',
-  transferRequested: 'leader',
-  changeRequested: 'leader',
-  heartbeatTimer: 'leader',
-  reserveTimer: 'leader',
-  // Changes nobody.
-  preVote: 'nobody',
-  statusRequested: 'nobody',
-};
+function meantFor({ type }: RaftEvent): string | undefined {
+  switch (type) {
+    case 'appendResult':
+    case 'snapshotResult':
+    case 'propose':
+    case 'readsRequested':
+    case 'transferRequested':
+    case 'changeRequested':
+    case 'heartbeatTimer':
+    case 'reserveTimer':
+      return 'leader';
+    case 'voteResult':
+      return 'candidate';
+    case 'preVoteResult':
+      return 'preCandidate';
+    case 'preVote':
+    case 'statusRequested':
+      return 'nobody';
+    default:
+      return undefined;
+  }
+}
 
 export function checkTerms(step: JudgedStep): string | undefined {
   const { event, was, wasRole, is, role } = step;
@@ -50,15 +57,16 @@ export function checkTerms(step: JudgedStep): string | undefined {
   }
   const isNewer = told !== undefined && told > was.currentTerm;
   if (!isNewer) {
-    const meant = MEANT_FOR[event.type];
+    const meant = meantFor(event);
     if (meant !== undefined && meant !== wasRole) {
       return unchanged(step, `${event.type}, which changes no ${wasRole},`);
     }
   }
   if (is.currentTerm !== was.currentTerm) return checkNewTerm(step, isNewer ? told : undefined);
   // Who may ignore it is judged with the votes.
-  const isIgnored = event.type === 'timeoutNow' || event.type === 'requestVote';
-  if (isNewer && !isIgnored) return `S31: ${event.type} told of term ${told}, and nobody listened`;
+  if (isNewer && event.type !== 'timeoutNow' && event.type !== 'requestVote') {
+    return `S31: ${event.type} told of term ${told}, and nobody listened`;
+  }
   return role === wasRole ? undefined : checkRole(step);
 }
 

@@ -20,21 +20,22 @@ export function checkWrites(step: JudgedStep, memory: Memory): string | undefine
   let snapshotIndex = was.log.snapshot.index;
   for (const it of effects) {
     let wrong: string | undefined;
-    if (it.type === 'persistHardState') {
+    const { type } = it;
+    if (type === 'persistHardState') {
       if (it.currentTerm === currentTerm && it.votedFor === votedFor) {
         return `S38: it writes term ${currentTerm} and its vote once more`;
       }
       ({ currentTerm, votedFor } = it);
-    } else if (it.type === 'persistEntries') {
+    } else if (type === 'persistEntries') {
       lastIndex = it.first - 1;
-      for (const [, count] of it.runs) lastIndex += count;
+      for (const run of it.runs) lastIndex += run[1];
       wrong = checkTerms(is, it.first, it.runs);
       noteWritten(memory, it.first, it.token);
-    } else if (it.type === 'persistOwnEntry') {
+    } else if (type === 'persistOwnEntry') {
       lastIndex = it.index;
       wrong = checkTerms(is, it.index, [[it.term, 1]]);
       noteWritten(memory, it.index, it.token);
-    } else if (it.type === 'persistSnapshot') {
+    } else if (type === 'persistSnapshot') {
       ({ currentTerm, votedFor } = it);
       ({ lastIndex } = it.log);
       snapshotIndex = it.snapshot.index;
@@ -57,7 +58,7 @@ function checkTerms(
   runs: readonly TermCount[],
 ): string | undefined {
   let end = first - 1;
-  for (const [term, count] of runs) {
+  for (const { 0: term, 1: count } of runs) {
     const from = end + 1;
     end += count;
     if (termOf(log, from) === term && termOf(log, end) === term) continue;
@@ -114,8 +115,8 @@ export function checkForgotten(
   { snapshots }: Memory,
 ): string | undefined {
   const forgets = effects.find((it) => it.type === 'forgetRecords');
-  const at = snapshots.findLastIndex(({ token }) => token <= upTo);
-  const [latest] = at < 0 ? [] : snapshots.splice(0, at + 1).slice(-1);
+  let latest: Memory['snapshots'][number] | undefined;
+  while (snapshots.length > 0 && (snapshots[0]?.token ?? 0) <= upTo) latest = snapshots.shift();
   if (latest === undefined) {
     return forgets && `S38: records before ${forgets.before} go, and no snapshot is there`;
   }
