@@ -82,12 +82,16 @@ export class Mover implements LeaderWork {
   #entries: Uint8Array[] = [];
   #now: Micros = 0;
 
-  constructor(machine: GroupMachine, options: MoverOptions) {
+  constructor(
+    machine: GroupMachine,
+    options: MoverOptions,
+    meter = new LoadMeter(machine, options),
+  ) {
     this.#machine = machine;
     this.#options = options;
     this.#controllers = options.controllers;
     this.#peers = new Peers();
-    this.#meter = new LoadMeter(machine, options);
+    this.#meter = meter;
     this.#pace = new Pace(options.bytesPerSecond);
   }
 

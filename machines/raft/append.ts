@@ -64,9 +64,6 @@ function store(context: RaftContext, event: Append): Result {
   const conflict = firstConflict(context.log, prevIndex + 1, event.runs);
   const first = conflict ?? context.log.lastIndex + 1;
   if (first > prevIndex + count) return [context, []];
-  if (first <= context.commitIndex) {
-    throw new Error(`'${context.id}' would drop the committed entry ${first}`);
-  }
   const skip = first - prevIndex - 1;
   const runs = skipRuns(event.runs, skip);
   const appended = {

@@ -1,9 +1,7 @@
 /**
  * One actor's disk in virtual time. The log on it is the real one (`src/storage/segmented-log.ts`)
  * on a simulated disk with faults, so that every crash in the simulator tests the real recovery.
- * This file gives syncs their time, and is an oracle of its own: it knows what was synced, and
- * after each restart the log must give back exactly that, with the batch whose sync had not ended
- * whole or not at all.
+ * This file gives syncs their time; `synced-records.ts` judges what each recovery gives back.
  */
 import type { RecordArchive } from '../../actors/ports.js';
 import { ConclaveError, isDiskFull, messageOf } from '../errors.js';
@@ -21,6 +19,7 @@ import {
 import type { StoredSnapshots } from '../storage/snapshot-files.js';
 import { SyncMeter } from '../storage/sync-meter.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
+import { NOTHING_SYNCED, type SyncedCopy, SyncedRecords } from './synced-records.js';
 
 export interface DiskFaults extends StorageFaults {
   /** Syncs do not end, until this is false again. */
@@ -49,12 +48,8 @@ export interface SimDiskOptions {
 }
 
 /** A disk as it was at an earlier time. */
-export interface DiskCopy {
+export interface DiskCopy extends SyncedCopy {
   readonly disk: SimulatedDisk;
-  readonly durable: readonly Uint8Array[];
-  readonly firstSequence: number;
-  readonly forgotten: number;
-  readonly ghosts: readonly Uint8Array[];
 }
 
 export class SimDisk {
@@ -73,27 +68,19 @@ export class SimDisk {
   #meter = new SyncMeter();
   /** Its time has come, and the disk hangs. */
   #isDue = false;
-  /** What the log must have. */
-  #durable: Uint8Array[] = [];
-  /** Written, and not known to be synced: the log may have all of it or none. */
-  #uncertain: readonly Uint8Array[] = [];
+  readonly #synced: SyncedRecords;
   /** Not written yet, as far as is known, with their tokens. */
   #waiting: (readonly [record: Uint8Array, token: number])[] = [];
   /** The token of the last batch. */
   #writtenUpTo = 0;
   #isRotten = false;
-  #firstSequence = 1;
-  /** Records below need not be there: a failed truncation may have dropped them or not. */
-  #forgotten = 1;
-  /** The last of those that such a truncation has dropped: a power failure may bring them back. */
-  #ghosts: Uint8Array[] = [];
-  readonly #watchers: ((record: Uint8Array) => void)[] = [];
 
   constructor(name: string, kernel: Kernel, options: SimDiskOptions = {}) {
     this.#name = name;
     this.#kernel = kernel;
     this.#random = kernel.stream(`disk.${name}`);
     this.#options = options;
+    this.#synced = new SyncedRecords(name, kernel);
     this.#disk = this.#newDisk();
   }
 
@@ -123,13 +110,12 @@ export class SimDisk {
 
   /** What has been synced, oldest first. */
   records(): readonly Uint8Array[] {
-    return this.#durable;
+    return this.#synced.durable;
   }
 
   /** The number that the next record gets, of all that this disk was ever given. */
   get nextSequence(): number {
-    const { length } = this.#durable;
-    return this.#firstSequence + length + this.#uncertain.length + this.#waiting.length;
+    return this.#synced.nextSequence + this.#waiting.length;
   }
 
   /** What the life that is open can read again. */
@@ -139,18 +125,15 @@ export class SimDisk {
 
   /** Sees every record when it is known to be durable, before its owner hears of it. */
   watch(watcher: (record: Uint8Array) => void): void {
-    this.#watchers.push(watcher);
+    this.#synced.watch(watcher);
   }
 
   /** Drops records with a number below `sequence`, as far as the log can. Throws `STORAGE`. */
   truncateBefore(sequence: number): void {
     const { log } = this.#openLog();
-    this.#forgotten = Math.max(this.#forgotten, sequence);
+    this.#synced.forget(sequence);
     log.truncateBefore(sequence);
-    if (log.firstSequence() > this.#firstSequence) {
-      this.#letGo(log.firstSequence());
-      this.#ghosts = [];
-    }
+    this.#synced.truncated(log.firstSequence());
   }
 
   /**
@@ -162,7 +145,7 @@ export class SimDisk {
     const found = this.#recover();
     this.#owner = owner;
     this.#meter = new SyncMeter();
-    this.#settle(found);
+    this.#synced.recovered(this.#openLog().log.firstSequence(), found);
     return found;
   }
 
@@ -224,26 +207,19 @@ export class SimDisk {
    */
   rot(): boolean {
     const before = this.#log?.log.lastBatchOffset();
-    if (before === undefined || this.#durable.length < 2) return false;
+    if (before === undefined || this.records().length < 2) return false;
     this.#isRotten = this.#disk.rot(before) !== undefined || this.#isRotten;
     return this.#isRotten;
   }
 
   /** Loses everything, as when a disk is replaced. */
   wipe(): void {
-    const disk = this.#newDisk();
-    this.putBack({ disk, durable: [], firstSequence: 1, forgotten: 1, ghosts: [] });
+    this.putBack({ disk: this.#newDisk(), ...NOTHING_SYNCED });
   }
 
   /** What is synced now. It can be put back once. */
   backUp(): DiskCopy {
-    return {
-      disk: this.#disk.copy(),
-      durable: [...this.#durable],
-      firstSequence: this.#firstSequence,
-      forgotten: this.#forgotten,
-      ghosts: [...this.#ghosts],
-    };
+    return { disk: this.#disk.copy(), ...this.#synced.copy() };
   }
 
   /** Has what that copy has, and nothing that was written since. */
@@ -252,11 +228,7 @@ export class SimDisk {
     const { faults } = this.#disk;
     this.#disk = copy.disk;
     Object.assign(this.#disk.faults, faults);
-    this.#durable = [...copy.durable];
-    this.#firstSequence = copy.firstSequence;
-    this.#forgotten = copy.forgotten;
-    this.#ghosts = [...copy.ghosts];
-    this.#uncertain = [];
+    this.#synced.putBack(copy);
     this.#isRotten = false;
   }
 
@@ -289,28 +261,6 @@ export class SimDisk {
     }
   }
 
-  /** The log's answer decides what became of the last batch; anything else is a bug. */
-  #settle(found: readonly Uint8Array[]): void {
-    const first = this.#openLog().log.firstSequence();
-    if (first <= this.#forgotten) this.#letGo(first);
-    this.#bringBack(first);
-    const all = [...this.#durable, ...this.#uncertain];
-    const isKept = found.length > this.#durable.length;
-    if (!isSame(found, isKept ? all : this.#durable)) {
-      const wanted = `${this.#durable.length} or ${all.length}`;
-      this.#kernel.violate(
-        'disk.recovery',
-        `'${this.#name}' read ${found.length} records, not the ${wanted} that were written`,
-      );
-    }
-    if (this.#uncertain.length > 0) {
-      const what = isKept ? 'survived a crash' : 'lost';
-      this.#kernel.sometimes(`disk: un-synced write ${what}`);
-    }
-    if (isKept) for (const record of this.#uncertain) this.#keep(record);
-    this.#uncertain = [];
-  }
-
   #openLog(): SimulatedLog {
     if (this.#log === undefined) throw new Error(`'${this.#name}' uses a disk that is not open`);
     return this.#log;
@@ -329,7 +279,7 @@ export class SimDisk {
   }
 
   #flush(): number {
-    this.#uncertain = this.#waiting.map(([record]) => record);
+    this.#synced.uncertain = this.#waiting.map((it) => it[0]);
     this.#waiting = [];
     const micros = this.#openLog().begin() ?? 0;
     const { stallMicros } = this.#disk.faults;
@@ -365,34 +315,18 @@ export class SimDisk {
     hash.fold(0xd15c);
     hash.foldInteger(now);
     hash.foldInteger(upTo);
+    for (const record of this.#synced.uncertain) this.#keep(record);
+    this.#synced.uncertain = [];
     // A buffer that was full has brought earlier batches to the disk, too.
-    const isKept = ([, token]: readonly [Uint8Array, number]) => token <= upTo;
-    const early = this.#waiting.filter(isKept);
+    const early = this.#waiting.filter((it) => it[1] <= upTo);
     if (early.length > 0) this.#waiting = this.#waiting.slice(early.length);
-    for (const record of [...this.#uncertain, ...early.map(([it]) => it)]) {
-      hash.foldBytes(record);
-      this.#keep(record);
-    }
-    this.#uncertain = [];
+    for (const it of early) this.#keep(it[0]);
     return upTo;
   }
 
-  #letGo(first: number): void {
-    this.#ghosts.push(...this.#durable.splice(0, Math.max(0, first - this.#firstSequence)));
-    this.#firstSequence = Math.max(first, this.#firstSequence);
-  }
-
-  #bringBack(first: number): void {
-    const count = this.#firstSequence - first;
-    if (count <= 0 || count > this.#ghosts.length) return;
-    this.#kernel.sometimes('disk: dropped records came back');
-    this.#durable.unshift(...this.#ghosts.splice(this.#ghosts.length - count));
-    this.#firstSequence = first;
-  }
-
   #keep(record: Uint8Array): void {
-    this.#durable.push(record);
-    for (const watcher of this.#watchers) watcher(record);
+    this.#kernel.hash.foldBytes(record);
+    this.#synced.keep(record);
   }
 
   #count(error: unknown): void {
@@ -404,12 +338,4 @@ export class SimDisk {
     this.#kernel.sometimes('disk: damage refused');
     if (!this.#isRotten) this.#kernel.violate('disk.recovery', error.message);
   }
-}
-
-function isSame(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean {
-  return a.length === b.length && a.every((bytes, at) => isEqual(bytes, b[at] as Uint8Array));
-}
-
-function isEqual(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }

@@ -56,6 +56,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S44: ['no vote forgotten', 'Who comes back without its disk, or with an older one, never votes.'],
   S53: ['true ports', 'What enters and leaves a node is what its machine hears and decides.'],
   S54: ['thrift', 'A node sets no needless timer, and lets go only of what it has.'],
+  S55: ['true steps', "A step that is taken without the interpreter is the interpreter's."],
   S45: ['lean quorum', 'Who answers first makes the quorum; the others are in reserve.'],
 
   // What clients and replicas of a store are promised.

@@ -21,6 +21,8 @@ function mixed(name: string, clusters: readonly string[]): readonly string[] {
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
   [/^machines\/raft\//, mixed('node', RAFT)],
   [/\/snapshot-store/, mixed('snapshots', RAFT)],
+  [/^actors\/raft\/records/, mixed('records', RAFT)],
+  [/^actors\/raft\/(inbox|wire|entries|clients|framing)/, mixed('mailbox', RAFT)],
   [/^actors\/raft\//, RAFT],
   [/\/mr-worker/, mixed('worker', ['mapreduce'])],
   [/^machines\/mapreduce\//, mixed('job', ['mapreduce'])],
@@ -41,7 +43,10 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
     drilled(['sessions', 'service', 'sessions', 'group'], RSM),
   ],
   [/\/rsm\//, drilled(['service', 'slices', 'service', 'single'], RSM)],
-  [/^machines\//, ['drills/node', 'raft', 'mapreduce', 'exactly-once', 'pipeline']],
+  [
+    /^machines\//,
+    mixed('charts', ['drills/node', 'raft', 'mapreduce', 'exactly-once', 'pipeline']),
+  ],
 ];
 
 const EVERYTHING = ['raft', 'kv', 'shards', 'redis', 'mapreduce'];

@@ -25,6 +25,11 @@ export const NOT_SIMULATED: readonly NotSimulated[] = [
     tested: 'tests with real clients (`ioredis`, `redis`)',
   },
   {
+    what: 'Servers that join a store, a store that grows, servers that are drained or removed',
+    instead: 'a fixed list of servers; each group of Raft changes its members, and shards move',
+    tested: 'system tests with real servers that come and go (`test/founding`)',
+  },
+  {
     what: "Files and the operating system's cache",
     instead: 'the real log and its recovery on a disk of two layers that tears, rots and fills up',
     tested: 'system tests that kill processes, and damage and shorten their files',

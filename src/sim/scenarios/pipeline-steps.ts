@@ -50,11 +50,13 @@ function checkFollower(step: Step): string | undefined {
   const kept = isCut ? Math.min(was.lastIndex, cut.index) : was.lastIndex;
   const last = follows && prevIndex === kept ? kept + count : kept;
   const answer = effects.find((it) => it.type === 'acknowledge');
+  const writes = effects.filter(({ type }) => type === 'persist');
   const isRight =
     is.epoch === (follows ? epoch : was.epoch) &&
     is.lastIndex === last &&
     answer?.matchIndex === last &&
-    effects.some(({ type }) => type === 'persist') === (isCut || last > kept);
+    writes.length === Number(isCut || last > kept) &&
+    is.writeCount === was.writeCount + writes.length;
   if (!isRight) return `is to have, write and acknowledge ${last} entries`;
   return checkCommit(step, follows ? Math.min(event.commitIndex, prevIndex + count, last) : 0);
 }

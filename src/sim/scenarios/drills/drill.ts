@@ -4,6 +4,7 @@
  * own, so an hour costs nothing, and a limit is met to the microsecond.
  */
 import type { Prng } from '../../../random/prng.js';
+import type { Simulation } from '../../simulation.js';
 
 export const MILLI = 1000;
 export const SECOND = 1_000_000;
@@ -127,6 +128,27 @@ export class Ground {
       throw error;
     }
     throw new Broken(`it takes ${what}`);
+  }
+}
+
+/** `moves`: in one round. */
+export type Row = readonly [
+  name: string,
+  invariant: string,
+  moves: number,
+  new (ground: Ground) => Drill,
+];
+
+/** One round, with a new part. What is wrong becomes a violation. */
+export function playRound(sim: Simulation, ground: Ground, row: Row): void {
+  const [name, invariant, moves, Kind] = row;
+  try {
+    ground.play(new Kind(ground), moves);
+  } catch (error) {
+    const text = error instanceof Broken ? error.message : `S28: ${error}`;
+    // The judges of a cluster name their invariants.
+    const [, id = invariant, detail = text] = /^([SL]\d+b?): (.*)$/s.exec(text) ?? [];
+    sim.violate(`drills.${id}`, `${name}: ${detail}`);
   }
 }
 

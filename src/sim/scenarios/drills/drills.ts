@@ -4,16 +4,19 @@
  */
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { zooOf } from '../zoo.js';
+import { ChartsDrill } from './charts.js';
 import { ClientDrill } from './client.js';
 import { ClocksDrill } from './clocks.js';
 import { ControllerDrill } from './controller.js';
 import { CopyDrill } from './copy.js';
-import { Broken, type Drill, Ground, SECOND } from './drill.js';
+import { Ground, playRound, type Row, SECOND } from './drill.js';
 import { GroupDrill } from './group.js';
 import { JobDrill } from './job.js';
+import { MAILBOX_DRILL } from './mailbox.js';
 import { MoveDrill } from './move.js';
 import { MoverDrill } from './mover.js';
-import { NodeDrill } from './node.js';
+import { NODE_DRILL } from './node.js';
+import { RecordsDrill } from './records.js';
 import { ServiceDrill } from './service.js';
 import { SessionsDrill } from './sessions.js';
 import { ShardedClientDrill } from './sharded-client.js';
@@ -25,11 +28,11 @@ import { TrafficDrill } from './traffic.js';
 import { WorkerDrill } from './worker.js';
 import { DRILLS_ZOO } from './zoo.js';
 
-/** `moves`: in one round. */
-type Row = readonly [name: string, invariant: string, moves: number, new (ground: Ground) => Drill];
-
 const DRILLS: readonly Row[] = [
-  ['node', 'S28', 250, NodeDrill],
+  ['charts', 'S55', 25, ChartsDrill],
+  NODE_DRILL,
+  MAILBOX_DRILL,
+  ['records', 'S53', 6, RecordsDrill],
   ['snapshots', 'S53', 80, SnapshotsDrill],
   ['job', 'S48', 150, JobDrill],
   ['worker', 'S49', 120, WorkerDrill],
@@ -68,17 +71,10 @@ export const SINGLE_DRILLS: readonly Scenario[] = DRILLS.map((row) => {
 function start(world: World, rows: readonly Row[]): ScenarioRun {
   const { sim, durationMicros } = world;
   const wrong = Object.entries(DRILLS_ZOO).find(([name]) => world.hasBug(name))?.[1].part;
-  for (const [name, invariant, moves, Kind] of rows) {
-    const ground = new Ground(sim.stream(`drills.${name}`), wrong);
+  for (const row of rows) {
+    const ground = new Ground(sim.stream(`drills.${row[0]}`), wrong);
     const round = (): void => {
-      try {
-        ground.play(new Kind(ground), moves);
-      } catch (error) {
-        const text = error instanceof Broken ? error.message : `S28: ${error}`;
-        // The judges of a cluster name their invariants.
-        const [, id = invariant, detail = text] = /^([SL]\d+b?): (.*)$/s.exec(text) ?? [];
-        sim.violate(`drills.${id}`, `${name}: ${detail}`);
-      }
+      playRound(sim, ground, row);
       if (sim.now + ROUND_MICROS < durationMicros) sim.after(ROUND_MICROS, round);
     };
     sim.after(0, round);

@@ -48,13 +48,16 @@ export class JobDrill implements Drill {
     [8, () => this.#pass()],
     [3, () => this.#repeat()],
     [1, () => this.#restart()],
+    [1, () => this.#confuse()],
   ];
 
   constructor(ground: Ground) {
     this.#ground = ground;
     const plan = Array.from({ length: ground.oneOf(1, 2, 5) }, (_, index): MapTask => {
-      const split = { input: index, file: 'in', path: 'in', start: 0, end: INPUT_BYTES };
-      return { kind: 'map', index, splits: [split], bytes: INPUT_BYTES };
+      const files = ground.oneOf(['in'], ['in', 'in'], ['in', 'more'], ['in', 'more', 'most']);
+      const range = { input: index, start: 0, end: INPUT_BYTES };
+      const splits = files.map((file) => ({ file, path: file, ...range }));
+      return { kind: 'map', index, splits, bytes: INPUT_BYTES };
     });
     [this.#state] = this.#stepper.initial({ spec: drawSpec(ground), plan, now: 0 });
   }
@@ -143,6 +146,14 @@ export class JobDrill implements Drill {
     this.#tell({ type: 'progressReported', call });
   }
 
+  /** News of an attempt that no coordinator has made. */
+  #confuse(): void {
+    const { worker, incarnation } = this.#ground.oneOf(...this.#workers);
+    const attempt = this.#ground.oneOf('', 'm0', 'x0.1', 'm99.1', 'r0.99');
+    const progress = { bytes: 1, records: 0, pairs: 0 };
+    this.#tell({ type: 'progressReported', call: { worker, incarnation, attempt, progress } });
+  }
+
   #pass(): void {
     this.#now += this.#ground.oneOf(1, 20, 20, 100, 100, 600, 1000) * MILLI;
     if (this.#state.matches('working')) this.#tell({ type: 'sweepDue' });
@@ -179,7 +190,7 @@ function drawSpec(ground: Ground): JobSpec {
     partitioning: { type: 'hash' },
     format: 'text',
     combine: false,
-    splittable: true,
+    splittable: !ground.oneIn(4),
     skipBadRecords: ground.oneIn(2),
     maxAttempts: ground.oneOf(1, 2, 9, 9),
     taskTimeoutMicros: ground.oneOf(1, 4) * SECOND,

@@ -7,6 +7,7 @@ import { encodeResults } from '../../../../actors/rsm/wire.js';
 import * as wire from '../../../../actors/shards/controller-commands.js';
 import { decodeGroupCommand, encodeDelete } from '../../../../actors/shards/group-commands.js';
 import type { GroupMachine } from '../../../../actors/shards/group-machine.js';
+import { LoadMeter } from '../../../../actors/shards/load-meter.js';
 import { Mover, type MoverOptions } from '../../../../actors/shards/mover.js';
 import type { MoveHost, ShardMove } from '../../../../actors/shards/shard-move.js';
 import type { ShardValue } from '../../../../machines/shards/shard.js';
@@ -89,7 +90,8 @@ export class MoverDrill implements Drill {
       idleRate: ground.oneOf(0, 10),
     };
     const group = Object.assign(this.#group, { dropCopies: () => ground.did('drops copies') });
-    this.#mover = new DrilledMover(group as unknown as GroupMachine, this.#options);
+    const parts = [group as unknown as GroupMachine, this.#options] as const;
+    this.#mover = new DrilledMover(...parts, new (ground.part(LoadMeter))(...parts));
     this.#mover.advanced = (...all) => this.#advanced(...all);
     this.#mover.begin(LIFE, { send: (message) => this.#sent(message) }, () => {
       this.#isWoken = true;

@@ -4,6 +4,7 @@
  * about once in thousands of seeds. The judges are those of each step in the scenario `raft`.
  */
 import type { SnapshotFrom } from 'xstate';
+import { NO_MEMBERS, simpleConfiguration } from '../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../machines/raft/effects.js';
 import { checkDelta, checkState } from '../../../../machines/raft/invariants.js';
 import { logAfter } from '../../../../machines/raft/log-metadata.js';
@@ -13,7 +14,8 @@ import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/sta
 import { createStepper, type Stepper } from '../../../../machines/step.js';
 import { EARLY_READS } from '../raft/steps/bounds.js';
 import { StepJudge } from '../raft/steps/judge.js';
-import { Broken, type Drill, type Ground, MILLI, type Move } from './drill.js';
+import { Broken, type Drill, type Ground, MILLI, type Move, type Row } from './drill.js';
+import { nonsenseFor } from './node-nonsense.js';
 import { MEMBERS, PEERS, Peers, type Said, SELF, someBytes } from './node-peers.js';
 
 type State = SnapshotFrom<typeof raftMachine>;
@@ -23,10 +25,12 @@ type Timer = Extract<RaftEffect, { type: 'setTimer' }>['timer'];
 const USUAL = ['propose', 'readsRequested', 'appendEntries', 'persisted', 'heartbeatTimer'];
 /** Who is silent for so long is offered the latest snapshot in the place of its own. */
 const SILENCE_MILLIS = 3100;
+/** It has no vote until a snapshot brings it one. */
+const LEARNING = simpleConfiguration({ voters: PEERS, learners: [SELF] });
 /** More than a log has marks of sizes, and of places on the disk. */
 const FLOOD = { count: 560, bytes: 40_000 };
 
-export class NodeDrill implements Drill {
+class NodeDrill implements Drill {
   readonly #ground: Ground;
   readonly #peers: Peers;
   readonly #stepper: Stepper<typeof raftMachine>;
@@ -54,6 +58,7 @@ export class NodeDrill implements Drill {
     [4, () => this.#read(this.#ground.oneOf(1, 2))],
     [4, () => this.#takeSnapshot()],
     [2, () => this.#administer()],
+    [1, () => this.#sayNonsense()],
   ];
 
   constructor(ground: Ground) {
@@ -64,7 +69,8 @@ export class NodeDrill implements Drill {
       return raftMachine.transition(...given);
     };
     this.#stepper = createStepper(Object.assign(Object.create(raftMachine), { transition }));
-    const log = logAfter({ index: 0, term: 0, configuration: MEMBERS });
+    const configuration = ground.oneIn(8) ? ground.oneOf(LEARNING, NO_MEMBERS) : MEMBERS;
+    const log = logAfter({ index: 0, term: 0, configuration });
     const first = { currentTerm: 0, votedFor: null, log, now: 0, draw: ground.random.uint32() };
     const [state, effects] = this.#stepper.initial({ id: SELF, options: draw(ground), ...first });
     this.#state = state;
@@ -126,6 +132,13 @@ export class NodeDrill implements Drill {
   #repeat(): void {
     const said = this.#heard.at(-1 - this.#ground.random.below(this.#ground.oneOf(3, 20, 200)));
     if (said !== undefined) this.#step(said);
+  }
+
+  /** A machine is pure: the state that it was tried on goes on. */
+  #sayNonsense(): void {
+    const event = this.#ground.oneOf(...nonsenseFor(this.#node, this.#now));
+    const attempt = () => this.#stepper.step(this.#state, event);
+    this.#ground.refuses(Error, attempt, `a ${event.type} that cannot be`);
   }
 
   /** All goes its way for a while. */
@@ -204,6 +217,8 @@ export class NodeDrill implements Drill {
     this.#step({ type, target: names[0], membership, waiter: ++this.#waiters });
   }
 }
+
+export const NODE_DRILL: Row = ['node', 'S28', 250, NodeDrill];
 
 function draw(ground: Ground): RaftOptions {
   const checkQuorum = !ground.oneIn(3);

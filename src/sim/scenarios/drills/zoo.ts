@@ -5,6 +5,7 @@ import { PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
 import { Rsm } from '../../../../actors/rsm/rsm.js';
 import { type ClockReading, TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
 import { GroupMachine } from '../../../../actors/shards/group-machine.js';
+import { LoadMeter } from '../../../../actors/shards/load-meter.js';
 import { ShardMove } from '../../../../actors/shards/shard-move.js';
 import type { Class } from './drill.js';
 
@@ -75,6 +76,22 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     part: class extends GroupMachine {
       override get isOutside(): boolean {
         return super.isOutside && this.slots.every(({ state }) => state.value === 'absent');
+      }
+    },
+  },
+  'load-of-another-leader': {
+    what: 'A new leader of a group without a configuration reports a period that it has not seen.',
+    caughtBy: ['S73'],
+    part: class extends LoadMeter {
+      readonly #group: GroupMachine;
+
+      constructor(...parts: ConstructorParameters<typeof LoadMeter>) {
+        super(...parts);
+        this.#group = parts[0];
+      }
+
+      override reset(): void {
+        if (this.#group.configuration.number > 0) super.reset();
       }
     },
   },

@@ -24,7 +24,8 @@ export function checkAttempts(step: JobStep): string | undefined {
     wrong ??=
       checkEnded(step, was, task) ??
       checkBegun(step, was, task.context) ??
-      checkBlame(step, was, task.context);
+      checkBlame(step, was, task.context) ??
+      checkReason(step, task);
   }
   return wrong && `S48: ${wrong}`;
 }
@@ -119,12 +120,13 @@ function checkBlame(step: JobStep, was: TaskContext, is: TaskContext): string | 
   const keyOf = (record: AttemptFailure['record']) => `${record?.input}:${record?.offset}`;
   const skipped = new Set(was.skip.map(keyOf));
   const deaths = new Map(was.deaths.map(({ record, count }) => [keyOf(record), count]));
+  const { skipBadRecords, splittable } = step.is.spec;
   let count = was.failuresCount;
   for (const { record } of failuresOf(step, was)) {
     const key = keyOf(record);
     if (skipped.has(key)) continue;
     count++;
-    if (record === undefined || !step.is.spec.skipBadRecords) continue;
+    if (record === undefined || !skipBadRecords || !splittable) continue;
     deaths.set(key, 1 + (deaths.get(key) ?? 0));
     if (deaths.get(key) !== DEATHS_ALLOWED) continue;
     deaths.delete(key);
@@ -138,6 +140,23 @@ function checkBlame(step: JobStep, was: TaskContext, is: TaskContext): string | 
     is.deaths.every((it) => deaths.get(keyOf(it.record)) === it.count);
   if (isRight) return undefined;
   return `${is.kind} ${is.index} should have ${count} failures, and skip [${[...skipped]}]`;
+}
+
+/** Whoever reads why a job has failed learns which task it was, of what input, and how often. */
+function checkReason({ was, is }: JobStep, { value, context }: TaskState): string | undefined {
+  const { kind, index, lastFailure: cause, failuresCount: count } = context;
+  if (value !== 'failed' || was.failure !== null) return undefined;
+  if (cause === null || is.failure === null) return `${kind} ${index} fails, and nobody says why`;
+  // Two may fail in one step.
+  if (is.failure.cause !== cause) return undefined;
+  const [first, ...more] = new Set(is.plan[index]?.splits.map(({ file }) => file));
+  const files = cause.file ?? (more.length > 0 ? `${first} and ${more.length} more` : first);
+  const task = kind === 'map' ? `map task ${index} (${files})` : `reduce task ${index}`;
+  const { message } = is.failure;
+  const isRight =
+    message.startsWith(`${task} failed${count === 1 ? '' : ` ${count} times`}: ${cause.message}`) &&
+    message.includes('--task-timeout') === (cause.kind === 'timeout');
+  return isRight ? undefined : `${task} has failed ${count} times, and the job says '${message}'`;
 }
 
 /** The time-out counts anew when an attempt has come further, and only then. */

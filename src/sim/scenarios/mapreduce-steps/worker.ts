@@ -22,6 +22,7 @@ export class WorkerJudge {
   #sequence = 0;
   /** Whether the question of that number is still open. */
   #isAsking = false;
+  #isDismissed = false;
   #inVain = 0;
   #running: string | undefined;
   #records = 0;
@@ -31,7 +32,11 @@ export class WorkerJudge {
 
   judge({ event, after, effects }: Observation): string | undefined {
     const { value } = after as MrWorkerSnapshot;
-    if (value === 'dismissed' && effects.length === 0) return undefined;
+    if (this.#isDismissed && effects.length === 0) return undefined;
+    this.#isDismissed = event.type === 'terminateTold' && this.#isCurrent(event as never);
+    if ((value === 'dismissed') !== this.#isDismissed) {
+      return `S49: after ${event.type} it is ${JSON.stringify(value)}`;
+    }
     if (this.#inVain === TRIES_ALLOWED) return undefined;
     const useless = this.#hear(event as MrWorkerEvent);
     let aborted: string | undefined;
@@ -48,12 +53,16 @@ export class WorkerJudge {
     return wrong && `S49: after ${event.type} ${wrong}`;
   }
 
+  #isCurrent({ sequence }: { readonly sequence: number }): boolean {
+    return this.#isAsking && sequence === this.#sequence;
+  }
+
   /** Returns the attempt that is of no use from now on. */
   #hear(event: MrWorkerEvent): string | undefined {
     if ('attempt' in event)
       return event.attempt === this.#running ? this.#hearOfOwn(event) : undefined;
     if ('sequence' in event) {
-      if (!this.#isAsking || event.sequence !== this.#sequence) return undefined;
+      if (!this.#isCurrent(event)) return undefined;
       const reported = this.#unheard;
       this.#answered();
       this.#isAsking = false;

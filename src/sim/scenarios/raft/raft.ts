@@ -6,7 +6,11 @@
  */
 import { NO_MEMBERS, simpleConfiguration } from '../../../../machines/raft/configuration.js';
 import { roleOf } from '../../../../machines/raft/invariants.js';
+import { stream } from '../../../random/prng.js';
 import type { FaultTargets, Scenario, ScenarioRun, World } from '../../scenario.js';
+import { Ground, playRound } from '../drills/drill.js';
+import { MAILBOX_DRILL } from '../drills/mailbox.js';
+import { NODE_DRILL } from '../drills/node.js';
 import { zooOf } from '../zoo.js';
 import { Ambushes, type Step } from './ambushes.js';
 import { RaftClient, RaftOperator } from './clients.js';
@@ -26,6 +30,9 @@ import { withWorld } from './worlds.js';
 import { RAFT_ZOO, raftDefinition } from './zoo/zoo.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
+  // Some states of a node come about once in thousands of clusters; a drill has them often.
+  const ground = new Ground(stream(world.sim.kernel.seed, 'raft.drill'), undefined);
+  for (const row of [NODE_DRILL, MAILBOX_DRILL]) playRound(world.sim, ground, row);
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
   const plan = withWorld(drawn, world);
   const under = RAFT_ZOO[bugOf(world) ?? '']?.under;

@@ -19,6 +19,8 @@ export interface Reading {
   readonly events: readonly RaftEvent[];
   readonly now: number;
   readonly warnings: number;
+  /** The random number that it was given last. */
+  readonly drawn: number;
 }
 
 export function checkInbox(inputs: readonly Input[], reading: Reading): string | undefined {
@@ -26,9 +28,14 @@ export function checkInbox(inputs: readonly Input[], reading: Reading): string |
   const told: RaftEvent[] = [];
   const readers: Caller[] = [];
   const proposals: Envelope[] = [];
+  const signals: Input[] = [];
   let unreadable = 0;
   for (const input of inputs) {
-    if (input.type !== 'message') continue;
+    if (input.type === 'noReply') continue;
+    if (input.type !== 'message') {
+      signals.push(input);
+      continue;
+    }
     const it = input.envelope;
     if (it.kind === 'raftRead') readers.push(callerOf(it));
     else if (it.kind === 'raftPropose') proposals.push(it);
@@ -44,12 +51,35 @@ export function checkInbox(inputs: readonly Input[], reading: Reading): string |
     if (type === 'readsRequested') reads.push(it.waiters);
     else if (type === 'propose') proposed.push(it);
     else if ('from' in it || 'waiter' in it) isSame &&= isSameEvent(it, told[heard++]);
+    else isSame &&= isSignal(it, signals.shift(), reading);
   }
-  if (!isSame || heard !== told.length) {
-    return `it is told [${told.map((it) => it.type)}], and hears else`;
+  if (!isSame || heard !== told.length || signals.length > 0) {
+    return `it is told [${told.map((it) => it.type)}], and hears [${events.map((it) => it.type)}]`;
   }
   if (!isSameData(reads, readers.length > 0 ? [readers] : [])) return 'other reads were asked for';
   return checkProposals(proposals, proposed);
+}
+
+/** Whether that event says what its disk, a timer or its service has said. */
+export function isSignal(
+  event: RaftEvent | undefined,
+  input: Input | undefined,
+  { now, drawn }: Pick<Reading, 'now' | 'drawn'>,
+): boolean {
+  if (input === undefined || event?.now !== now) return false;
+  const { type } = event;
+  switch (input.type) {
+    case 'persisted':
+      if (type !== 'persisted') return false;
+      return event.upTo === input.upTo && event.syncMicros === (input.syncMicros ?? 0);
+    case 'timer':
+      if (type === 'electionTimer') return input.timer === 'election' && event.draw === drawn;
+      return type === `${input.timer}Timer`;
+    case 'completed':
+      return isSameData(event, { ...(input.event as object), now });
+    default:
+      return false;
+  }
 }
 
 /** False: it does not decode. */

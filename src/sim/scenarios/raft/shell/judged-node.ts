@@ -1,10 +1,10 @@
 /** A node with judges between its machine and its ports: those of its steps see neither side. */
-import type { Input, Outgoing } from '../../../../../actors/ports.js';
+import type { Outgoing } from '../../../../../actors/ports.js';
 import type { RaftPorts } from '../../../../../actors/raft/raft-actor.js';
 import type { RaftOracle } from '../oracle.js';
 import { RECORD_BYTES_MAX } from '../service.js';
 import type { Definition } from '../zoo/mutant.js';
-import { checkInbox } from './inbox.js';
+import { checkInbox, isSignal } from './inbox.js';
 import { checkRecords, type WrittenRecord } from './records.js';
 import { checkReplies, REPLIES, type Reply } from './replies.js';
 
@@ -25,15 +25,34 @@ export function judgedNode(node: Definition, oracle: RaftOracle, name: string): 
   return {
     ...node,
     receive: (inputs, turn, ports) => {
-      if (isPlain(inputs)) return node.receive(inputs, turn, ports);
+      const only = inputs.length === 1 ? inputs[0] : undefined;
+      if (only?.type === 'message' && FREQUENT.has(only.envelope.kind)) {
+        return node.receive(inputs, turn, ports);
+      }
+      const { now } = turn;
+      let drawn = -1;
+      const draw = (): number => {
+        drawn = turn.draw();
+        return drawn;
+      };
       warnings = 0;
-      const events = node.receive(inputs, turn, receiving(ports));
-      report(checkInbox(inputs, { events, now: turn.now, warnings }));
+      const events = node.receive(inputs, { now, draw }, receiving(ports));
+      const isRight = events.length === 1 && isSignal(events[0], only, { now, drawn });
+      if (!isRight) report(checkInbox(inputs, { events, now, warnings, drawn }));
       return events;
     },
     perform: {
       ...node.perform,
       ...Object.fromEntries(REPLIES.map((type) => [type, reply])),
+      forgetRecords: (effect, ports) => {
+        let told: number | undefined;
+        const forget = (before: number): void => {
+          told = before;
+          ports.storage.forget(before);
+        };
+        node.perform.forgetRecords(effect, { ...ports, storage: { ...ports.storage, forget } });
+        if (told !== effect.before) report(`its disk keeps the records before ${effect.before}`);
+      },
       persistSnapshot: (effect, ports) => {
         const records: WrittenRecord[] = [];
         const write = (record: WrittenRecord, token: number): void => {
@@ -56,10 +75,5 @@ function portsWith(others: Partial<RaftPorts>): (ports: RaftPorts) => RaftPorts 
   };
 }
 
+/** Most turns have one alone. To judge these would slow every run; they come in crowds as well. */
 const FREQUENT = new Set(['raftAppend', 'raftAppendResult', 'raftPropose']);
-
-/** Most turns. To judge these too would slow every run; their messages come in crowds as well. */
-function isPlain(inputs: readonly Input[]): boolean {
-  const only = inputs.length === 1 ? inputs[0] : undefined;
-  return only !== undefined && (only.type !== 'message' || FREQUENT.has(only.envelope.kind));
-}

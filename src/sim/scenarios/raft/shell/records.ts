@@ -20,7 +20,10 @@ export function checkRecords(
     const [header, ...parts] = record;
     const [kind] = splitHeader(header as Uint8Array).fields as [number];
     if (kind !== ENTRIES) {
-      for (const { length } of parts) piecesBytes += length;
+      const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+      const isFitting = piecesBytes % RECORD_BYTES === 0 && bytes > 0 && bytes <= RECORD_BYTES;
+      if (!isFitting) return `a piece of ${bytes} bytes behind ${piecesBytes} of a snapshot`;
+      piecesBytes += bytes;
       continue;
     }
     const sizes: number[] = [];

@@ -29,6 +29,15 @@ function isLoyal({ was, wasRole, now }: JudgedStep, { heardAt }: Memory): boolea
   return wasRole === 'leader' || now < heardAt + shortestSilence(was, now);
 }
 
+/** Its loyalty counts from whatever it has last heard of a leader, and from nothing else. */
+export function checkContact({ event, now, was, is }: JudgedStep): string | undefined {
+  const { type } = event;
+  const isLeading = type === 'appendEntries' || type === 'installSnapshot';
+  const heardAt = isLeading && event.term >= was.currentTerm ? now : was.contactAt;
+  if (is.contactAt === heardAt) return undefined;
+  return `S32: it has heard a leader at ${heardAt}, and is loyal from ${is.contactAt} on`;
+}
+
 export function checkVote(
   step: JudgedStep,
   event: EventOf<'requestVote'>,

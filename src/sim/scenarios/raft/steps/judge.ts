@@ -7,7 +7,7 @@ import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invariants.js';
 import type { RaftEvent, RaftMessage } from '../../../../../machines/raft/messages.js';
 import { checkBusy, checkMarks } from './bounds.js';
-import { checkCampaign, checkCount, checkPreVote, checkVote } from './elections.js';
+import { checkCampaign, checkContact, checkCount, checkPreVote, checkVote } from './elections.js';
 import { checkAppend, checkInstall } from './following.js';
 import { checkAnswered, checkCommit, checkOffice } from './leading.js';
 import { Memory } from './memory.js';
@@ -32,7 +32,7 @@ import { checkGrowth, checkTail } from './sizes.js';
 import { configurationOf, type JudgedStep } from './step.js';
 import { checkTerms } from './terms.js';
 import { checkNeeded } from './thrift.js';
-import { checkBoot, checkFirstTimer, checkPatience, checkTimers } from './timers.js';
+import { checkBoot, checkDelay, checkFirstTimer, checkPatience, checkTimers } from './timers.js';
 import { checkDurable, checkForgotten, checkTaken, checkWrites, type Disk } from './writing.js';
 
 export class StepJudge {
@@ -150,7 +150,6 @@ function checkEvent(step: JudgedStep, memory: Memory): string | undefined {
         checkOffice(step, memory) ??
         checkBeat(step) ??
         checkKept(step, memory) ??
-        checkAwaited(step) ??
         checkDeadline(step) ??
         checkStart(step)
       );
@@ -176,7 +175,9 @@ function checkEffect(step: JudgedStep, effect: RaftEffect, memory: Memory): stri
     case 'replicate':
       return checkReplicate(step, effect);
     case 'send':
-      return effect.message.type === 'timeoutNow' ? checkCall(step, effect.to) : undefined;
+      return checkSent(step, effect);
+    case 'setTimer':
+      return checkDelay(step, effect);
     case 'answerReads':
       return checkReads(step, effect, memory);
     case 'admit':
@@ -189,6 +190,16 @@ function checkEffect(step: JudgedStep, effect: RaftEffect, memory: Memory): stri
     default:
       return undefined;
   }
+}
+
+/** What promises nothing waits for no disk. */
+function checkSent(
+  step: JudgedStep,
+  { to, message: { type }, after }: Extract<RaftEffect, { type: 'send' }>,
+): string | undefined {
+  if (type !== 'timeoutNow' && type !== 'preVote') return undefined;
+  if (after !== 'now') return `S54: its ${type} waits for the disk`;
+  return type === 'timeoutNow' ? checkCall(step, to) : undefined;
 }
 
 function checkSizes(step: JudgedStep, effect: RaftEffect): string | undefined {
@@ -207,6 +218,7 @@ function checkAfter(step: JudgedStep, memory: Memory): string | undefined {
     (isWritten || isTold ? checkWrites(step, memory) : undefined) ??
     (is.log === was.log ? undefined : checkMarks(step)) ??
     checkPieces(step) ??
+    checkContact(step) ??
     checkTimers(step, memory) ??
     checkPromised(step, memory);
   if (wrong !== undefined) return wrong;
@@ -220,6 +232,7 @@ function checkAfter(step: JudgedStep, memory: Memory): string | undefined {
     checkOwed(step, memory) ??
     checkLease(step, memory) ??
     (isChanged ? checkChange(step) : undefined) ??
-    checkJoint(is)
+    checkJoint(is) ??
+    checkAwaited(is)
   );
 }

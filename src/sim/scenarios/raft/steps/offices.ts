@@ -184,17 +184,15 @@ function isEqual(a: readonly NodeId[], b: readonly NodeId[]): boolean {
   return a.length === b.length && a.every((id) => b.includes(id));
 }
 
-/** At a heartbeat no change waits for new voters that have caught up. */
-export function checkAwaited({ was, is }: JudgedStep): string | undefined {
+/** After any step: a change waits only for a commit, or for new voters that learn the log. */
+export function checkAwaited(is: RaftContext): string | undefined {
   const { leader, commitIndex, log } = is;
-  if (leader?.change == null || log !== was.log) return undefined;
-  if (commitIndex < Math.max(leader.startIndex, log.configurations.at(-1)?.[0] ?? 0))
-    return undefined;
-  const { voters } = configurationOf(is);
-  const isReady = leader.change.membership.voters.every((id) => {
-    return (
-      voters.includes(id) || (progressIn(was, id)?.mode === 'replicate' && hasCaughtUp(was, is, id))
-    );
-  });
-  return isReady ? 'S43: all new voters have caught up, and the change waits' : undefined;
+  if (leader?.change == null) return undefined;
+  const awaited = Math.max(leader.startIndex, log.configurations.at(-1)?.[0] ?? 0);
+  if (commitIndex < awaited) return undefined;
+  const { voters, learners } = configurationOf(is);
+  const newcomers = leader.change.membership.voters.filter((id) => !voters.includes(id));
+  const lags = (id: NodeId) => progressIn(is, id)?.mode !== 'replicate' || !hasCaughtUp(is, is, id);
+  const learns = newcomers.every((id) => learners.includes(id)) && newcomers.some(lags);
+  return learns ? undefined : 'S43: no new voter lags, and the change waits';
 }

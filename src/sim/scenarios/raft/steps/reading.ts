@@ -18,6 +18,8 @@ export function checkReads(step: JudgedStep, effect: Answer, memory: Memory): st
   if (index > is.commitIndex) return `S35: a read at ${index}, ${is.commitIndex} is committed`;
   if (!hasCommitted(is))
     return `S35: a read before anything of term ${is.currentTerm} is committed`;
+  const startIndex = (is.leader ?? was.leader)?.startIndex ?? 0;
+  if (index < startIndex) return `S35: a read at ${index}, its term begins at ${startIndex}`;
   if (by === 'lease' && !is.options.leaseReads) return 'S35: a read by a lease that nobody grants';
   for (const waiter of waiters) {
     const owed = memory.reads.get(waiter);
@@ -60,6 +62,8 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
       ? checkAlone(is)
       : `S35: its term begins at ${startIndex}`;
   }
+  // A call to campaign may arrive at any later time.
+  if (leader.hasAsked && !is.leader.hasAsked) return 'S35: it has leases again after a transfer';
   const begun = is.leader.rounds.at(-1);
   if (begun !== undefined && begun[0] > leader.round && begun[1] !== now) {
     return `S35: round ${begun[0]} begins at ${now}, not at ${begun[1]}`;

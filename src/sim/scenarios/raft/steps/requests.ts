@@ -11,9 +11,19 @@ type Request = EventOf<'transferRequested' | 'changeRequested'>;
 export function checkRequest(step: JudgedStep, event: Request): string | undefined {
   const outcome = step.effects.find((it) => it.type === 'answerAdmin')?.outcome;
   const due = refusalOf(step, event);
-  if (outcome?.ok !== false) return due && `S43: ${event.type} is not refused as ${due}`;
+  if (outcome?.ok !== false) {
+    return due === undefined ? checkTaken(step) : `S43: ${event.type} is not refused as ${due}`;
+  }
   const isRight = outcome.error === due && outcome.leader === step.was.leaderId;
   return isRight ? undefined : `S43: ${event.type} is refused as ${outcome.error}, not ${due}`;
+}
+
+/** A change that begins has as long as the options say. */
+function checkTaken({ was, is, now }: JudgedStep): string | undefined {
+  const change = is.leader?.change;
+  if (change == null || change === was.leader?.change) return undefined;
+  const micros = change.deadline - now;
+  return micros === is.options.catchUpMicros ? undefined : `S43: a change is given ${micros} µs`;
 }
 
 function refusalOf({ was }: JudgedStep, event: Request): string | undefined {

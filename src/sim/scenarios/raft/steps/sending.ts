@@ -16,6 +16,7 @@ import {
   shortestSilence,
   termOf,
 } from './step.js';
+import { checkStream } from './streams.js';
 
 type Replicate = Extract<RaftEffect, { type: 'replicate' }>;
 
@@ -153,7 +154,9 @@ export function checkWaiting(step: JudgedStep, memory: Memory): string | undefin
     for (let at = 0; at < leader.progress.length; at++) {
       const entry = leader.progress[at] as (typeof leader.progress)[number];
       if (isSame && entry === before?.[at]) continue;
-      const wrong = checkFollower(is, leader, entry[0], entry[1], memory);
+      const wrong =
+        checkFollower(is, leader, entry[0], entry[1], memory) ??
+        checkStream(step, entry[0], entry[1]);
       if (wrong !== undefined) return wrong;
     }
   }

@@ -4,6 +4,7 @@
  * who is no leader keeps none of a leader's (thesis §3.4).
  */
 
+import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
 import { configurationOf, type JudgedStep, shortestSilence } from './step.js';
@@ -30,6 +31,12 @@ export function checkTimers(step: JudgedStep, memory: Memory): string | undefine
   // Who has stood, or led, or hears of a new term, may wait for another leader from then on.
   const isAnew = role !== wasRole || is.currentTerm !== was.currentTerm;
   if (isAnew) memory.patientSince = now;
+  // Or a candidate that cannot win would keep those who can from standing (thesis §3.4).
+  const mayMove = memory.waitsSince === now || (isAnew && was.electionDeadline <= now);
+  if (is.electionDeadline !== was.electionDeadline && !mayMove) {
+    const { type } = step.event;
+    if (type !== 'electionTimer') return `S39: ${type} has put off its election`;
+  }
   const { electionMinMicros, electionMaxMicros } = is.options;
   const least = memory.waitsSince + electionMinMicros;
   if (is.electionDeadline < least) return `S39: its time-out is over before ${least}`;
@@ -43,6 +50,16 @@ export function checkTimers(step: JudgedStep, memory: Memory): string | undefine
   const most = memory.patientSince + electionMaxMicros;
   if (is.electionDeadline <= most || memory.isStretched(is)) return undefined;
   return `S39: its time-out is over at ${is.electionDeadline} only, not by ${most}`;
+}
+
+/** A leader's timers take as long as the options say. */
+export function checkDelay(
+  { is: { options } }: JudgedStep,
+  { timer, delayMicros }: Extract<RaftEffect, { type: 'setTimer' }>,
+): string | undefined {
+  if (timer === 'election') return undefined;
+  const wanted = timer === 'heartbeat' ? options.heartbeatMicros : options.reserveMicros;
+  return delayMicros === wanted ? undefined : `S39: the ${timer}'s timer takes ${delayMicros} µs`;
 }
 
 /** Whoever asks for votes waits as long as the slowest disk among those who answer needs. */

@@ -48,6 +48,17 @@ export const CONDUCT_BUGS: Zoo = {
       },
     }),
   },
+  'disk-is-not-told': {
+    what: 'a node decides that old records may go, and its disk never hears of it',
+    caughtBy: ['S53'],
+    definition: (node) => ({
+      ...node,
+      perform: {
+        ...node.perform,
+        forgetRecords: ({ snapshotIndex }, { snapshots }) => snapshots.forgetOlder(snapshotIndex),
+      },
+    }),
+  },
   'timer-for-each-heartbeat': {
     what: 'a follower sets its timer anew whenever it hears its leader',
     caughtBy: ['S54'],
@@ -182,7 +193,7 @@ export const CONDUCT_BUGS: Zoo = {
   },
   'L11-restless-leader': {
     what: 'a leader sends fifty heartbeats in the place of one',
-    caughtBy: ['L11'],
+    caughtBy: ['L11', 'S39'],
     reducers: {
       beat: (c, e) => {
         const [next, effects] = right.beat(c, e);

@@ -33,6 +33,26 @@ export const DECISION_BUGS: Zoo = {
       },
     },
   },
+  'refusal-puts-off-election': {
+    what: 'a candidate of a later term puts off the election of whoever refuses it',
+    caughtBy: ['S39'],
+    reducers: {
+      answerVote: (c, e) => {
+        const [next, effects] = right.answerVote(c, e);
+        return [e.term > c.currentTerm ? postponeElection(next, e.now) : next, effects];
+      },
+    },
+  },
+  'B19-probe-waits-for-a-beat': {
+    what: 'a leader whose probe is refused looks further back with the next heartbeat only',
+    caughtBy: ['S40'],
+    reducers: {
+      countAppendResult: (c, e) => {
+        const [next, effects] = right.countAppendResult(c, e);
+        return [next, effects.filter((it) => e.isSuccess || it.type !== 'replicate')];
+      },
+    },
+  },
   'B6-match-forgotten': {
     what: 'a leader forgets what a follower has when that refuses something',
     caughtBy: ['S27'],

@@ -19,7 +19,7 @@ export const WORLD_BUGS: Zoo = {
   },
   'E4-lease-after-a-transfer': {
     what: 'a leader whose transfer was given up reads by its lease again',
-    caughtBy: ['S29', 'S16'],
+    caughtBy: ['S29', 'S16', 'S35'],
     reducers: {
       beat: (c, e) => {
         const [next, effects] = right.beat(c, e);

@@ -1,0 +1,51 @@
+/**
+ * S40: what a leader notes as sent has left in that step. A follower that keeps up is sent each
+ * entry once and in order; one whose log may differ is asked at once where the leader looks now.
+ * S27, S34, S35: it knows nothing of a follower but what that one has answered.
+ */
+import type { NodeId } from '../../../../../machines/raft/configuration.js';
+import type { Progress } from '../../../../../machines/raft/state.js';
+import { answererIn, type JudgedStep, progressIn } from './step.js';
+
+export function checkStream(step: JudgedStep, id: NodeId, after: Progress): string | undefined {
+  const before = progressIn(step.was, id);
+  const wrong = checkKnown(step, id, before, after);
+  if (wrong !== undefined || after.mode === 'snapshot') return wrong;
+  if (after.mode === 'probe') return checkProbe(step, id, before, after);
+  let next = Math.max(before?.nextIndex ?? 0, after.matchIndex + 1);
+  for (const it of step.effects) {
+    if (it.type !== 'replicate' || it.to !== id) continue;
+    if (it.first !== next) return `S40: ${id} is sent ${it.first}, and ${next} comes next`;
+    next = it.last + 1;
+  }
+  if (next === after.nextIndex) return undefined;
+  return `S40: ${id} has been sent all before ${next}, not all before ${after.nextIndex}`;
+}
+
+/** Answers are judged by themselves (`leading.ts`); whoever is new counts as just heard. */
+function checkKnown(
+  step: JudgedStep,
+  id: NodeId,
+  before: Progress | undefined,
+  { matchIndex, round, heardAt }: Progress,
+): string | undefined {
+  let wrong: string | undefined;
+  if (matchIndex !== (before?.matchIndex ?? 0)) wrong = 'S27: a match';
+  else if (round !== (before?.round ?? 0)) wrong = 'S35: a round';
+  else if (heardAt !== (before?.heardAt ?? step.now)) wrong = 'S34: a sign of life';
+  if (wrong === undefined || answererIn(step) === id) return undefined;
+  return `${wrong} is noted for ${id}, who has not answered`;
+}
+
+function checkProbe(
+  { effects }: JudgedStep,
+  id: NodeId,
+  before: Progress | undefined,
+  { nextIndex }: Progress,
+): string | undefined {
+  if (before?.mode === 'probe' && before.nextIndex === nextIndex) return undefined;
+  const isAsked = effects.some((it) => {
+    return it.type === 'replicate' && it.to === id && it.first === nextIndex;
+  });
+  return isAsked ? undefined : `S40: ${id} is to be probed at ${nextIndex}, and is not asked`;
+}

@@ -1,0 +1,130 @@
+/**
+ * What a disk's log must have, known from outside: what was synced and not let go. After each
+ * restart the log gives back exactly that, with the batch whose sync had not ended whole or not at
+ * all.
+ */
+import type { Kernel } from './kernel.js';
+
+export interface SyncedCopy {
+  readonly durable: readonly Uint8Array[];
+  readonly firstSequence: number;
+  readonly forgotten: number;
+  readonly ghosts: readonly Uint8Array[];
+}
+
+export const NOTHING_SYNCED: SyncedCopy = {
+  durable: [],
+  firstSequence: 1,
+  forgotten: 1,
+  ghosts: [],
+};
+
+export class SyncedRecords {
+  /** Written, and not known to be synced: the log may have all of it or none. */
+  uncertain: readonly Uint8Array[] = [];
+  readonly #name: string;
+  readonly #kernel: Kernel;
+  #durable: Uint8Array[] = [];
+  #firstSequence = 1;
+  /** Records below need not be there: a failed truncation may have dropped them or not. */
+  #forgotten = 1;
+  /** The last of those that such a truncation has dropped: a power failure may bring them back. */
+  #ghosts: Uint8Array[] = [];
+  readonly #watchers: ((record: Uint8Array) => void)[] = [];
+
+  constructor(name: string, kernel: Kernel) {
+    this.#name = name;
+    this.#kernel = kernel;
+  }
+
+  /** Oldest first. */
+  get durable(): readonly Uint8Array[] {
+    return this.#durable;
+  }
+
+  /** The number of the record behind all that are written. */
+  get nextSequence(): number {
+    return this.#firstSequence + this.#durable.length + this.uncertain.length;
+  }
+
+  watch(watcher: (record: Uint8Array) => void): void {
+    this.#watchers.push(watcher);
+  }
+
+  /** A record is known to be durable. */
+  keep(record: Uint8Array): void {
+    this.#durable.push(record);
+    for (const watcher of this.#watchers) watcher(record);
+  }
+
+  /** The log is about to drop what it can of the records before that one. */
+  forget(sequence: number): void {
+    this.#forgotten = Math.max(this.#forgotten, sequence);
+  }
+
+  /** It has done so, and begins with that one. */
+  truncated(first: number): void {
+    if (first <= this.#firstSequence) return;
+    this.#letGo(first);
+    this.#ghosts = [];
+  }
+
+  /** The log's answer decides what became of the last batch; anything else is a bug. */
+  recovered(first: number, found: readonly Uint8Array[]): void {
+    if (first <= this.#forgotten) this.#letGo(first);
+    this.#bringBack(first);
+    const all = [...this.#durable, ...this.uncertain];
+    const isKept = found.length > this.#durable.length;
+    if (!isSame(found, isKept ? all : this.#durable)) {
+      const wanted = `${this.#durable.length} or ${all.length}`;
+      this.#kernel.violate(
+        'disk.recovery',
+        `'${this.#name}' read ${found.length} records, not the ${wanted} that were written`,
+      );
+    }
+    if (this.uncertain.length > 0) {
+      const what = isKept ? 'survived a crash' : 'lost';
+      this.#kernel.sometimes(`disk: un-synced write ${what}`);
+    }
+    if (isKept) for (const record of this.uncertain) this.keep(record);
+    this.uncertain = [];
+  }
+
+  copy(): SyncedCopy {
+    return {
+      durable: [...this.#durable],
+      firstSequence: this.#firstSequence,
+      forgotten: this.#forgotten,
+      ghosts: [...this.#ghosts],
+    };
+  }
+
+  putBack(copy: SyncedCopy): void {
+    this.#durable = [...copy.durable];
+    this.#firstSequence = copy.firstSequence;
+    this.#forgotten = copy.forgotten;
+    this.#ghosts = [...copy.ghosts];
+    this.uncertain = [];
+  }
+
+  #letGo(first: number): void {
+    this.#ghosts.push(...this.#durable.splice(0, Math.max(0, first - this.#firstSequence)));
+    this.#firstSequence = Math.max(first, this.#firstSequence);
+  }
+
+  #bringBack(first: number): void {
+    const count = this.#firstSequence - first;
+    if (count <= 0 || count > this.#ghosts.length) return;
+    this.#kernel.sometimes('disk: dropped records came back');
+    this.#durable.unshift(...this.#ghosts.splice(this.#ghosts.length - count));
+    this.#firstSequence = first;
+  }
+}
+
+function isSame(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean {
+  return a.length === b.length && a.every((bytes, at) => isEqual(bytes, b[at] as Uint8Array));
+}
+
+function isEqual(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, at) => byte === b[at]);
+}
