@@ -34,7 +34,8 @@ export const DEFAULT_PACE: Pace = {
 
 /**
  * When all replicas of a machine begin at once, clients wait for those that lead. The others let
- * them have the processors: they rest after each slice, for so long after their beginning.
+ * them have the processors: they rest after each slice of what they had at their beginning, for so
+ * long at most.
  */
 const REST_MICROS = 30_000;
 const RESTS_FOR_MICROS = 20_000_000;
@@ -55,8 +56,9 @@ export class PacedRsm extends Rsm {
   #isResting = false;
   #isPatient: boolean;
   readonly #isAnswerFirst: boolean;
-  #follows = true;
-  #patientUntil: Micros | undefined;
+  readonly #log: RsmHost['log'];
+  /** Known from its first slice on. */
+  #patience: { readonly until: Micros; readonly upTo: number } | undefined;
   readonly #wake: () => void;
   /** Reads that wait until the state has caught up. */
   #confirmed: unknown[] = [];
@@ -69,6 +71,7 @@ export class PacedRsm extends Rsm {
     waiters?: Waiters,
   ) {
     super(replicated, options, host, waiters);
+    this.#log = host.log;
     this.#isPatient = isPatient;
     this.#isAnswerFirst = isAnswerFirst;
     this.#wake = () => host.complete('slice', 'next');
@@ -118,7 +121,7 @@ export class PacedRsm extends Rsm {
       if (this.#slice !== undefined) this.#runSlice(this.#slice, turn, ports.timers);
     }
     this.#paced.beginTurn();
-    if (this.#isAnswerFirst && this.#follows) this.#slices.spent(Number.POSITIVE_INFINITY);
+    if (this.#isAnswerFirst && !this.leads) this.#slices.spent(Number.POSITIVE_INFINITY);
     return super.receive(inputs, turn, ports, events);
   }
 
@@ -140,7 +143,6 @@ export class PacedRsm extends Rsm {
   }
 
   override elected(term: number): void {
-    this.#follows = false;
     this.#isPatient = false;
     if (this.#isResting) this.#wake();
     this.#isResting = false;
@@ -148,7 +150,6 @@ export class PacedRsm extends Rsm {
   }
 
   override resigned(): void {
-    this.#follows = true;
     this.#confirmed = [];
     super.resigned();
   }
@@ -166,8 +167,9 @@ export class PacedRsm extends Rsm {
 
   #runSlice(work: () => void, { now }: Turn, timers: TimersPort): void {
     this.#slice = undefined;
-    this.#patientUntil ??= now + RESTS_FOR_MICROS;
-    this.#isResting = this.#isPatient && now < this.#patientUntil;
+    this.#patience ??= { until: now + RESTS_FOR_MICROS, upTo: this.#log.lastIndex };
+    const { until, upTo } = this.#patience;
+    this.#isResting = this.#isPatient && now < until && this.replicated.lastApplied < upTo;
     work();
     if (!this.isCurrent) {
       if (this.#isResting) timers.set(SLICE_TIMER, REST_MICROS);

@@ -43,7 +43,7 @@ export class Reads {
   add(caller: Caller, queries: readonly Uint8Array[]): ReadWaiter {
     const read = ++this.#count;
     this.#open.set(read, { caller, queries });
-    return { ...caller, read };
+    return { client: caller.client, correlation: caller.correlation, read };
   }
 
   /** They are not answered. Returns those of them that still waited. */

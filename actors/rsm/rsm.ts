@@ -118,6 +118,11 @@ export class Rsm implements RaftService {
     return true;
   }
 
+  /** From `elected` to `resigned`. */
+  protected get leads(): boolean {
+    return this.#leads;
+  }
+
   /** How many requests wait for something. */
   get waiterCount(): number {
     return this.#waiters.size + this.#reads.size;
@@ -295,12 +300,14 @@ export class Rsm implements RaftService {
     }
     try {
       if (isRaw) throw new MalformedMessage('only batches of commands can be applied here');
-      const caller = { client: from, correlation };
       if (kind === 'rsmSubmit') {
         checkEntry(payload);
-        taken.proposals.push({ ...caller, entry: payload });
+        taken.proposals.push({ client: from, correlation, entry: payload });
+      } else {
         // The queries outlive the turn.
-      } else taken.reads.push(this.#reads.add(caller, decodeQueries(payload.slice())));
+        const queries = decodeQueries(payload.slice());
+        taken.reads.push(this.#reads.add({ client: from, correlation }, queries));
+      }
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
       logger.log('warn', `dropped a '${kind}' from '${from}': ${error.message}`);

@@ -50,9 +50,7 @@ export function workingReplicaBinding(
         snapshotBytes: () => snapshots.latest?.source.sizeBytes ?? 0,
         ...work,
       } satisfies RsmHost;
-      // A log that was never shortened is short: who rested then would only fall behind.
-      const hasMuchToRead = (context.thread?.archive?.position ?? 0) > 0;
-      const isPatient = beginTogether && context.incarnation === 1 && hasMuchToRead;
+      const isPatient = beginTogether && context.incarnation === 1;
       const service = new PacedRsm(replicated, rsm, host, { ...DEFAULT_PACE, isPatient });
       const gauge = new MemoryGauge(replicated, () => context.thread?.syncMicros() ?? 0);
       const clockWatch = watchClocks(context, rsm.epochMicros);

@@ -8,12 +8,12 @@ import { replicaBinding } from '../../src/rsm/replica-node.js';
 
 const NOTHING = new Uint8Array(0);
 
-/** The timers that a follower sets for more than a slice of entries, when its log begins there. */
-async function timersOf(position: number): Promise<string[]> {
+/** The timers that a follower sets when so many entries of a slice each come in each turn. */
+async function timersOf(...counts: readonly number[]): Promise<string[]> {
   const cleanups: (() => unknown)[] = [];
   const ignore = (): void => {};
   const thread = {
-    archive: { position, has: () => false, read: () => [] },
+    archive: { position: 0, has: () => false, read: () => [] },
     ...{ openSnapshots: ignore, onShow: ignore, onTurn: ignore, onChannel: ignore },
     ...{ now: () => 0, unixMs: () => 0 },
   };
@@ -33,18 +33,20 @@ async function timersOf(position: number): Promise<string[]> {
     { now: 0, draw: () => 0 },
     { timers, logger: { log: ignore } },
   ];
-  service.receive([], turn, ports, []);
-  for (const index of [1, 2, 3]) {
-    const entry = encodeCommand([new Uint8Array(200_000)]);
-    log.append(index, 1, packCommands([entry]));
-    service.apply(index, 1, entry);
+  for (const count of counts) {
+    service.receive([], turn, ports, []);
+    for (let left = count; left > 0; left--) {
+      const entry = encodeCommand([new Uint8Array(200_000)]);
+      log.append(log.lastIndex + 1, 1, packCommands([entry]));
+      service.apply(log.lastIndex, 1, entry);
+    }
+    service.receive([{ type: 'completed', port: 'slice', event: 'next' }], turn, ports, []);
   }
-  service.receive([{ type: 'completed', port: 'slice', event: 'next' }], turn, ports, []);
   for (const cleanup of cleanups) await cleanup();
   return set;
 }
 
-test('replica: a follower rests between slices after a restart, not in a new store', async (t) => {
-  t.same(await timersOf(5000), ['slice']);
-  t.same(await timersOf(0), []);
+test('replica: a follower rests in what it had at first, not in what comes later', async (t) => {
+  t.same(await timersOf(3), ['slice']);
+  t.same(await timersOf(1, 3), []);
 });

@@ -1,6 +1,7 @@
 /**
  * A service that catches up in slices. While it is behind it answers no read, takes no snapshot and
- * has its next slice ahead: at once, or after a rest while it is new and has never led.
+ * has its next slice ahead: at once, or after a rest while it is new, has never led, and has not
+ * executed what it had at first.
  */
 import { LogCache } from '../../../../actors/log-cache.js';
 import type { Input, TimersPort } from '../../../../actors/ports.js';
@@ -30,6 +31,7 @@ export class SlicesDrill implements Drill {
   #now = 0;
   /** Undefined: it is patient, and has had no slice. */
   #restsUntil: number | undefined;
+  #restsUpTo: number | undefined;
   #next: 'none' | 'soon' | 'rested' = 'none';
   #leads = false;
   #reads = 0;
@@ -109,11 +111,13 @@ export class SlicesDrill implements Drill {
     const input = this.#mailbox.shift();
     if (input === undefined) return;
     this.#now += this.#ground.oneOf(0, 1, 5) * SECOND;
+    const { lastApplied } = this.#service.replicated;
     this.#turn(input);
     if (this.#next === 'none') return;
     this.#next = 'none';
     this.#restsUntil ??= this.#now + 20 * SECOND;
-    if (!this.#isCurrent && this.#now < this.#restsUntil) {
+    this.#restsUpTo ??= this.#twin.lastApplied;
+    if (!this.#isCurrent && this.#now < this.#restsUntil && lastApplied < this.#restsUpTo) {
       this.#next = 'rested';
       this.#ground.owes('rests', 30 * MILLI);
     }

@@ -76,7 +76,7 @@ export class JudgedRsm extends PacedRsm {
   /** What was committed when a read was asked for. */
   readonly #asked = new WeakMap<object, number>();
   #stamps = new StampJudge();
-  leads = false;
+  isInOffice = false;
   #fold = 0;
 
   constructor(
@@ -93,7 +93,7 @@ export class JudgedRsm extends PacedRsm {
     this.#replies = new ReplyJudge({
       name: context.name,
       committed: () => raft.committed,
-      leads: () => this.leads,
+      leads: () => this.isInOffice,
       fail: (invariant, detail) => raft.fail(invariant, detail),
     });
     replicated.hear = this.#replies;
@@ -132,7 +132,7 @@ export class JudgedRsm extends PacedRsm {
 
   override receive(...given: Parameters<PacedRsm['receive']>): ReturnType<PacedRsm['receive']> {
     const [inputs, turn, ports, events] = given;
-    if (!this.leads) this.#replies?.checkNobodyWaits();
+    if (!this.isInOffice) this.#replies?.checkNobodyWaits();
     const views: Uint8Array[] = [];
     const lent = inputs.map((input) => this.#lend(input, views));
     const rest = super.receive(lent, turn, ports, events);
@@ -140,7 +140,7 @@ export class JudgedRsm extends PacedRsm {
     for (const view of views) view.fill(0xff);
     const committed = this.#raft?.committed ?? 0;
     for (const event of events) {
-      if (event.type === 'propose' && this.leads && this.isCurrent) {
+      if (event.type === 'propose' && this.isInOffice && this.isCurrent) {
         const wrong = this.#stamps.proposed(event, this.replicated.lastApplied);
         if (wrong !== undefined) this.#replies?.fail('S46', wrong);
       }
@@ -193,14 +193,14 @@ export class JudgedRsm extends PacedRsm {
   }
 
   override elected(term: number): void {
-    this.leads = true;
+    this.isInOffice = true;
     this.#stamps = new StampJudge();
     super.elected(term);
   }
 
   /** Whoever leaves office has told all who waited for it (L12). */
   override resigned(): void {
-    this.leads = false;
+    this.isInOffice = false;
     super.resigned();
     const { waiterCount } = this;
     if (waiterCount === 0) return;

@@ -274,7 +274,7 @@ class ShardsRun {
 
   #noteCrash(gid: GroupId, name: string): void {
     const { sim } = this.#world;
-    const isDriver = this.#services.get(name)?.leads === true;
+    const isDriver = this.#services.get(name)?.isInOffice === true;
     for (const value of new Set(this.#oracle.statesOf(gid).map((state) => state.value))) {
       if (value === 'offered' || value === 'frozen' || value === 'deleting') {
         sim.sometimes(`shards: source crashed, ${value}`);
