@@ -229,6 +229,7 @@ export class LogCache {
 
   /** What is not recent, and can be read again, goes from memory. */
   #letGo(): void {
+    if (this.#archive === undefined) return;
     let recentBytes = 0;
     for (let at = this.#chunks.length - 1; at >= 0; at--) {
       const chunk = this.#chunks[at] as Chunk;
@@ -236,7 +237,7 @@ export class LogCache {
       if (recentBytes <= this.#recentBytes || chunk.isHeld) continue;
       // Those before it went when it did, or earlier.
       if (chunk.bytes === undefined) return;
-      if (this.#archive?.has(chunk.to) !== true) continue;
+      if (!this.#archive.has(chunk.to)) continue;
       const { bytes } = chunk;
       chunk.bytes = undefined;
       const isWanted = this.#isReused && bytes.length === this.#chunkBytes;
