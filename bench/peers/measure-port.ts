@@ -12,21 +12,24 @@ import {
   type SystemSettings,
   startBarePort,
   startEtcd,
+  startMapPort,
   startRedis,
   startServe,
   startServers,
 } from './port-systems.js';
 
 /** What is asked by how many clients, with how many requests outstanding each; and its share. */
-const LOADS = [
+const LOADS: readonly SharedLoad[] = [
   { isWrite: true, clients: 1, pipeline: 1, share: 0.05 },
   { isWrite: true, clients: 50, pipeline: 1, share: 0.4 },
   { isWrite: true, clients: 256, pipeline: 1, share: 0.4 },
   { isWrite: true, clients: 50, pipeline: 16, share: 1 },
+  { isWrite: true, clients: 50, pipeline: 16, share: 1, isOneKey: true },
   { isWrite: false, clients: 50, pipeline: 1, share: 0.6 },
   { isWrite: false, clients: 256, pipeline: 1, share: 0.6 },
   { isWrite: false, clients: 50, pipeline: 16, share: 2 },
-] as const;
+  { isWrite: false, clients: 50, pipeline: 16, share: 2, isOneKey: true },
+];
 
 /** What every system is asked before anything is measured: code that has just started is slow. */
 const WARM_UP = [
@@ -34,7 +37,14 @@ const WARM_UP = [
   { isWrite: false, clients: 50, pipeline: 1 },
 ] as const;
 
-type PortLoad = Pick<Load, 'isWrite' | 'clients' | 'pipeline'>;
+interface PortLoad extends Pick<Load, 'isWrite' | 'clients' | 'pipeline'> {
+  /** Whatever the option `keys` says. */
+  readonly isOneKey?: boolean;
+}
+
+interface SharedLoad extends PortLoad {
+  readonly share: number;
+}
 
 const ONE_PROCESS = 'conclave, one process';
 
@@ -43,13 +53,13 @@ export function hasServers(context: RunContext): boolean {
   return context.option('servers') > 1;
 }
 
-function portLoadsOf(context: RunContext): readonly (typeof LOADS)[number][] {
+function portLoadsOf(context: RunContext): readonly SharedLoad[] {
   return hasServers(context) ? LOADS.filter(({ pipeline }) => pipeline === 1) : LOADS;
 }
 
-function labelOf({ isWrite, clients, pipeline }: PortLoad): string {
+function labelOf({ isWrite, clients, pipeline, isOneKey }: PortLoad): string {
   const who = clients === 1 ? '1 client' : `${clients} clients`;
-  return `${isWrite ? 'SET' : 'GET'}, ${who}, pipeline ${pipeline}`;
+  return `${isWrite ? 'SET' : 'GET'}, ${who}, pipeline ${pipeline}${isOneKey ? ', one key' : ''}`;
 }
 
 export function isInstalled(program: string): boolean {
@@ -98,7 +108,8 @@ export async function measurePort(context: RunContext): Promise<readonly Row[]> 
       systems.push({ ...(await startServe(settings)), name: ONE_PROCESS });
       systems.push(...(await startServers(settings)));
     } else {
-      for (const start of [startBarePort, startServe]) systems.push(await start(settings));
+      for (const start of [startBarePort, startMapPort, startServe])
+        systems.push(await start(settings));
     }
     for (const peer of peersOf(context)) systems.push(await START[peer](settings));
     for (const system of systems) await warmUp(system, directory, context);
@@ -129,7 +140,8 @@ function ask(
   context: RunContext,
 ): Promise<Figures> {
   context.signal.throwIfAborted();
-  const given = { ...load, sizeBytes: context.option('size'), keys: context.option('keys') };
+  const keys = load.isOneKey ? 1 : context.option('keys');
+  const given = { ...load, sizeBytes: context.option('size'), keys };
   return system.name === 'etcd'
     ? etcdLoad(system, given, directory, context.signal)
     : redisLoad(system, given, context.signal);
@@ -146,7 +158,7 @@ function isChecked({ name }: System, { clients }: PortLoad, context: RunContext)
 
 async function measureLoad(
   system: System,
-  load: (typeof LOADS)[number],
+  load: SharedLoad,
   directory: string,
   context: RunContext,
 ): Promise<Row[]> {
@@ -177,8 +189,8 @@ const SLOW_WRITES: Comparison = { of: `conclave: ${SLOW_WRITE}`, to: `redis alon
 export function portComparisons(context: RunContext): readonly Comparison[] {
   if (!isInstalled('redis-benchmark')) return [];
   if (hasServers(context)) return serverComparisons(context);
-  const ofNode = LOADS.filter(({ clients }) => clients > 1).map((load): Comparison => {
-    return compare(load, 'bare port', shareOfNode(load));
+  const ofNode = LOADS.filter(({ clients }) => clients > 1).flatMap((load) => {
+    return [compare(load, 'bare port', shareOfNode(load)), compare(load, 'a Map', {})];
   });
   const ofPeers = peersOf(context).flatMap((peer) => {
     if (peer === 'redis')

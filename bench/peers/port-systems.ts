@@ -1,7 +1,7 @@
 /**
  * Stores that are reached by a port, each as processes of its own that keep their data on disk and
- * sync it: ours, a three-member etcd, and Redis alone (`appendfsync always`). And one that keeps
- * nothing, to know what a port in Node can reach on this machine (`bare-port.ts`).
+ * sync it: ours, a three-member etcd, and Redis alone (`appendfsync always`). And two that
+ * have no disk, to know what Node can reach on this machine (`bare-port.ts`, `map-port.ts`).
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createServer } from 'node:net';
@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { ask } from './resp-ask.js';
 
 const BARE_PORT = fileURLToPath(new URL('./bare-port.js', import.meta.url));
+const MAP_PORT = fileURLToPath(new URL('./map-port.js', import.meta.url));
 const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 
 export interface System {
@@ -117,11 +118,19 @@ export async function startServers(settings: SystemSettings): Promise<readonly [
   ];
 }
 
-export async function startBarePort({ sizeBytes }: SystemSettings): Promise<System> {
+export function startBarePort({ sizeBytes }: SystemSettings): Promise<System> {
+  return inNode('bare port', BARE_PORT, String(sizeBytes));
+}
+
+export function startMapPort(): Promise<System> {
+  return inNode('a Map', MAP_PORT);
+}
+
+async function inNode(name: string, program: string, ...words: string[]): Promise<System> {
   const port = await freePort();
-  const child = started(process.execPath, [BARE_PORT, String(port), String(sizeBytes)]);
+  const child = started(process.execPath, [program, String(port), ...words]);
   await until(async () => (await ask(port, ['SET', 'a', 'b'])) === '+OK\r\n', [child]);
-  return { name: 'bare port', port, close: () => ended([child]) };
+  return { name, port, close: () => ended([child]) };
 }
 
 export async function startRedis({ directory, fsync }: SystemSettings): Promise<System> {

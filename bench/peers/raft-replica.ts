@@ -3,6 +3,8 @@
  * pipelines. Whoever proposed is answered once, when the command has been applied.
  */
 import { defineActor } from '../../actors/define-actor.js';
+import { LogCache } from '../../actors/log-cache.js';
+import { NumberTable } from '../../actors/number-table.js';
 import type { Caller } from '../../actors/raft/clients.js';
 import { commandOf } from '../../actors/raft/entries.js';
 import {
@@ -12,13 +14,14 @@ import {
   raftActor,
   raftPorts,
 } from '../../actors/raft/raft-actor.js';
+import { entriesIn } from '../../actors/raft/records.js';
 import { raftMachine } from '../../machines/raft/machine.js';
 import type { ActorBinding } from '../../src/host/binding.js';
 import { PipelineMap } from './pipeline-map.js';
 
 interface ReplicaPorts extends RaftPorts {
   /** By the index of the entry; of this node's own proposals only. */
-  readonly callers: Map<number, Caller>;
+  readonly callers: NumberTable<Caller>;
   readonly map: PipelineMap;
 }
 
@@ -51,5 +54,9 @@ const definition = defineActor<typeof raftMachine, ReplicaPorts, RaftSpawnInput>
 
 export const replica: ActorBinding = {
   definition,
-  ports: () => ({ ...raftPorts(UNUSED), callers: new Map(), map: new PipelineMap() }),
+  ports: ({ thread }) => {
+    // As in every node, only the latest entries stay in memory.
+    const log = new LogCache({ archive: entriesIn(thread?.archive) });
+    return { ...raftPorts(UNUSED, {}, log), callers: new NumberTable(), map: new PipelineMap() };
+  },
 };
