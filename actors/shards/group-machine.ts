@@ -281,7 +281,7 @@ export class GroupMachine implements StateMachine {
     const content = this.servingAt(shard);
     if (content === undefined) return this.#misrouted(shard);
     const whole = this.wholeAt(unixMicrosAt(context));
-    const results = resultsOf(content, decodeQueries(queries), { ...context, whole });
+    const results = resultsOf(content, decodeQueries(queries), context, whole);
     (this.slots[shard] as ShardSlot).operations += results?.length ?? 0;
     return results && encodeResults(results);
   }

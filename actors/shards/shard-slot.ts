@@ -162,13 +162,13 @@ export function resultsOf(
   content: Replicated,
   queries: readonly Uint8Array[],
   outer: ReadContext,
+  whole: Whole | undefined,
 ): readonly Uint8Array[] | undefined {
   const { offsetMicros } = content;
   const ahead = (outer.offsetMicros ?? 0) - offsetMicros;
   const timeMicros = Math.max(outer.timeMicros + ahead, content.timeMicros);
   const nowMicros = Math.max(outer.nowMicros + ahead, timeMicros);
-  const { index, whole } = outer;
-  const context = { index, timeMicros, nowMicros, offsetMicros, whole };
+  const context = { index: outer.index, timeMicros, nowMicros, offsetMicros, whole };
   const results: Uint8Array[] = [];
   for (const query of queries) {
     const result = content.machine.read(query, context);

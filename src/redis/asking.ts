@@ -82,10 +82,12 @@ export class Asking {
     const isWide = hasScript || WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
     const command = { argv, random: this.#drawFor(spec), database: client.database, isWide };
     const mayLack = spec.group === 'scripting' && !isRead && !isLong(argv);
-    const lack = mayLack ? lackOf(this.#services, this.#loop.unixMs()) : undefined;
+    const lack = mayLack ? lackOf(this.#services, client.lastUsedMs) : undefined;
     const request = lack === undefined ? command : encodeLacking(command, lack);
-    const heard = isRead || !hasScript ? undefined : { finish: this.#sendOn, isHeard: true };
-    if (placement.isTrivial) return new StoreRequest({ request, isRead, shard: 0, ...heard });
+    const isHeard = hasScript && !isRead;
+    const finish = isHeard ? this.#sendOn : undefined;
+    if (placement.isTrivial)
+      return new StoreRequest({ request, isRead, shard: 0, finish, isHeard });
     const keyed = spec.name === 'conclave.session' ? commandOf(argv.slice(SESSION_WORDS)) : spec;
     if (keyed !== undefined && isOfAllKeys(keyed)) return this.#ofAllKeys(client, keyed, command);
     const keys = keysOf(argv, spec);
@@ -93,9 +95,9 @@ export class Asking {
     if (typeof shard !== 'number') return shard;
     const isAlone = shard !== SEVERAL;
     if (isAlone && !this.#mayReachAll(keyed)) {
-      return new StoreRequest({ request, isRead, shard, ...heard });
+      return new StoreRequest({ request, isRead, shard, finish, isHeard });
     }
-    const options = { request, isRead, ...heard };
+    const options = { request, isRead, finish, isHeard };
     const home = isAlone ? shard : placement.shardOf(keys[0] as Uint8Array);
     const apart = (): AnyRequest | Reply => {
       if (isAlone || !isSound(argv)) return new StoreRequest({ ...options, shard: home });

@@ -212,6 +212,7 @@ export class Connection implements ConnectedClient {
   }
 
   #begin(run: Run): void {
+    this.state.lastUsedMs = this.#loop.unixMs();
     const isMore = this.#fill(run);
     if (run.isAsking) this.#ask(run);
     else {
@@ -274,7 +275,6 @@ export class Connection implements ConnectedClient {
       this.#held = argv;
       return false;
     }
-    state.lastUsedMs = this.#loop.unixMs();
     services.counters.commands++;
     const step = execution.execute(state, spec, argv);
     if (isReply(step)) run.reply(step);

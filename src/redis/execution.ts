@@ -161,7 +161,7 @@ export class Execution<D extends ClientServices = PortServices> {
     const { cluster } = this.#services;
     const notInCluster = cluster === undefined ? undefined : refusalInCluster(spec, argv);
     if (notInCluster !== undefined || !isGrowing(argv, spec)) return notInCluster;
-    const lack = this.#lack();
+    const lack = this.#lack(client);
     if (lack === undefined) this.#services.growth.add(spec, argv, this.#services.memory);
     else if (client.collected === undefined && isLeftToScript(this.#services, spec, argv)) {
       return undefined;
@@ -170,8 +170,8 @@ export class Execution<D extends ClientServices = PortServices> {
   }
 
   /** What there is too little of to add anything. */
-  #lack(): ErrorReply | undefined {
-    const lack = lackOf(this.#services, this.#loop.unixMs());
+  #lack({ lastUsedMs }: ClientState): ErrorReply | undefined {
+    const lack = lackOf(this.#services, lastUsedMs);
     return lack && NO_ROOM[lack];
   }
 
@@ -258,7 +258,7 @@ export class Execution<D extends ClientServices = PortServices> {
     for (const argv of commands) {
       this.#services.growth.add(commandOf(argv), argv, this.#services.memory);
     }
-    const lack = this.#lack();
+    const lack = this.#lack(client);
     if (lack !== undefined && commands.some((argv) => isGrowing(argv))) {
       return refusal(`EXECABORT Transaction discarded because of: ${lack.error}`);
     }

@@ -7,7 +7,7 @@
 import { bytesOf } from '../../actors/codec/byte-strings.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
 import type { ErrorCounts } from './error-counts.js';
-import { freshBytes, joined } from './fresh-bytes.js';
+import { copied, freshBytes, joined } from './fresh-bytes.js';
 
 /** The version of RESP. */
 export type ProtocolVersion = 2 | 3;
@@ -57,7 +57,7 @@ export class ReplyWriter {
   /** What has been written, which is the caller's; the writer is empty again. */
   take(): Uint8Array {
     if (this.#long.length > 0) return joined(this.takeAll());
-    const taken = joined([this.#bytes.subarray(0, this.#at)]);
+    const taken = copied(this.#bytes, this.#at);
     this.#at = 0;
     if (this.#bytes.length > SCRATCH_BYTES_MAX) {
       this.#bytes = freshBytes(SCRATCH_BYTES_MIN);
@@ -151,7 +151,7 @@ export class ReplyWriter {
   /** What was written last stands before a long value, or at the end. */
   #gather(): void {
     if (this.#at === 0) return;
-    this.#keep(joined([this.#bytes.subarray(0, this.#at)]));
+    this.#keep(copied(this.#bytes, this.#at));
     this.#at = 0;
   }
 

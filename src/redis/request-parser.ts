@@ -104,8 +104,10 @@ export class RequestParser {
   /** The bytes must not change afterwards. */
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
+    // Views of a `Buffer` are slow to make, and their `slice` copies nothing.
+    const plain = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
     // Even when all of the present chunk is used: others may wait behind it, and come before this.
-    this.#chunks.push(chunk);
+    this.#chunks.push(plain);
     this.#waitingBytes += chunk.length;
   }
 

@@ -10,7 +10,7 @@ import {
   skipRequests,
   writePipeline,
 } from '../../actors/redis/pipeline.js';
-import { isLongValue, longIn } from '../../actors/redis/reply.js';
+import { longIn } from '../../actors/redis/reply.js';
 import { LongRead } from './long-read.js';
 import type { Answer, StoreLink } from './store-link.js';
 
@@ -28,6 +28,7 @@ export class ShardPart {
   #sizeBytes = 0;
   /** What has been asked and not been answered. */
   #pipeline: Uint8Array = NOTHING;
+  #askedCount = 0;
   /** The replies to the requests before those, from `#next` on. */
   #replies: Uint8Array[] = [];
   #next = 0;
@@ -104,9 +105,14 @@ export class ShardPart {
 
   #findLong(from: number): void {
     this.#long = undefined;
-    this.#longAt = this.#replies.findIndex((reply, at) => at >= from && isLongValue(reply));
-    const value = longIn(this.#replies[this.#longAt] ?? NOTHING);
-    if (value !== undefined) this.#long = new LongRead(value);
+    this.#longAt = -1;
+    for (let at = from; at < this.#replies.length; at++) {
+      const value = longIn(this.#replies[at] as Uint8Array);
+      if (value === undefined) continue;
+      this.#long = new LongRead(value);
+      this.#longAt = at;
+      return;
+    }
   }
 
   #readLong(long: LongRead, answer: Answer): void {
@@ -133,6 +139,7 @@ export class ShardPart {
     for (const mark of marks) writer.bytes(mark);
     writePipeline(writer, this.#requests);
     this.#pipeline = writer.finish();
+    this.#askedCount = this.#requests.length;
     this.#requests = [];
   }
 
@@ -144,11 +151,15 @@ export class ShardPart {
     }
     const replies = repliesIn(answer.result);
     this.#isRefused = this.#isOnAllShards && replies.length === 0;
-    const rest = skipRequests(this.#pipeline, replies.length + this.#marks.length);
+    const answeredCount = replies.length + this.#marks.length;
     this.#untilWritten = Math.max(0, this.#untilWritten - replies.length);
-    this.#pipeline = rest.length === 0 ? rest : marked(this.#marks, rest);
-    const left = this.#replies.slice(this.#next);
-    this.#replies = left.length === 0 ? replies : [...left, ...replies];
+    this.#askedCount -= replies.length;
+    const isAll = this.#askedCount === 0;
+    this.#pipeline = isAll
+      ? NOTHING
+      : marked(this.#marks, skipRequests(this.#pipeline, answeredCount));
+    const isTaken = this.#next === this.#replies.length;
+    this.#replies = isTaken ? replies : [...this.#replies.slice(this.#next), ...replies];
     this.#next = 0;
     this.#findLong(0);
   }

@@ -236,3 +236,11 @@ test('requests: a megabyte that comes in single bytes takes linear time', (t) =>
   t.equal(got.requests[0]?.[2]?.length, MIB);
   t.end();
 });
+
+test('parser: a copy of a word does not keep what the socket has brought with it', (t) => {
+  const parser = new RequestParser();
+  parser.push(Buffer.from(`*2\r\n$5\r\nWATCH\r\n$1\r\nk\r\n${'PING\r\n'.repeat(10_000)}`));
+  const [, key] = parser.next() as Uint8Array[];
+  t.equal(key?.slice().buffer.byteLength, 1);
+  t.end();
+});
