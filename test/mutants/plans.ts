@@ -27,7 +27,10 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/\/mr-worker/, mixed('worker', ['mapreduce'])],
   [/^machines\/mapreduce\//, mixed('job', ['mapreduce'])],
   [/^machines\/pipeline\//, ['pipeline']],
-  [/\/shards\/(sharded-client|shard-queue|store-map)/, drilled(['sharded-client'], SHARDS)],
+  [
+    /\/shards\/(sharded-client|shard-queue|shard-routes|deadlines|store-map)/,
+    drilled(['sharded-client'], SHARDS),
+  ],
   [/\/shards\/traffic/, drilled(['traffic'], SHARDS)],
   [/\/shards\/shard-move/, drilled(['move'], SHARDS)],
   [/\/shards\/(mover|peers|pace|load-meter)|\/patience/, drilled(['mover'], SHARDS)],
@@ -37,6 +40,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/\/rsm\/rsm-actor/, RSM],
   [/\/rsm\/(frozen-table|stepwise-map|closing)/, drilled(['tables'], RSM)],
   [/\/rsm\/(client|requests)/, drilled(['client'], RSM)],
+  [/\/rsm\/route/, drilled(['client', 'sharded-client'], RSM)],
   [/\/rsm\/(time-keeper|log-clock)/, drilled(['clocks'], RSM)],
   [
     /\/rsm\/(replicated|sessions|log-time|wire)/,

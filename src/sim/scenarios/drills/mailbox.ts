@@ -16,7 +16,7 @@ import {
 } from '../../../../actors/raft/wire.js';
 import { jointConfiguration } from '../../../../machines/raft/configuration.js';
 import { payloadCopy } from '../../../router/payload.js';
-import { checkInbox } from '../raft/shell/inbox.js';
+import { checkInbox, EVENT_BYTES } from '../raft/shell/inbox.js';
 import { Broken, type Drill, type Ground, type Move, type Row } from './drill.js';
 import { MEMBERS } from './node-peers.js';
 import { messageOf } from './probe.js';
@@ -38,15 +38,24 @@ class MailboxDrill implements Drill {
     [4, () => this.#put(this.#append())],
     [2, () => this.#put(this.#piece())],
     [3, () => this.#put(this.#request())],
-    [4, () => this.finish()],
+    [4, () => this.#turn()],
   ];
 
   constructor(ground: Ground) {
     this.#ground = ground;
   }
 
-  /** A turn. */
+  /** Now and then proposals that fill several events, or just one. */
   finish(): void {
+    const ground = this.#ground;
+    if (ground.oneIn(16)) {
+      const sizes = ground.some(4, () => ground.near(EVENT_BYTES / 2));
+      for (const size of [...sizes, 1]) this.#add('raftPropose', new Uint8Array(size));
+    }
+    this.#turn();
+  }
+
+  #turn(): void {
     const [inputs, now] = [this.#inputs, ++this.#now];
     this.#inputs = [];
     let warnings = 0;
@@ -60,7 +69,12 @@ class MailboxDrill implements Drill {
     const at = ground.random.below(right.length);
     const payload = right.slice(0, ground.oneIn(12) ? at : right.length);
     if (ground.oneIn(3)) payload.fill(ground.oneOf(...WRONG_BYTES), at, at + 1);
-    this.#inputs.push(messageOf(ground.oneOf('b', 'b', 'c'), kind, this.#inputs.length, payload));
+    this.#add(kind, payload);
+  }
+
+  #add(kind: MessageKind, payload: Uint8Array): void {
+    const from = this.#ground.oneOf('b', 'b', 'c');
+    this.#inputs.push(messageOf(from, kind, this.#inputs.length, payload));
   }
 
   #number(): number {

@@ -12,7 +12,7 @@ import { isSameAnswer } from '../steps/outbox.js';
 import { isSameData } from './same-data.js';
 
 /** Proposals of so many bytes fill an event. */
-const EVENT_BYTES = 4 << 20;
+export const EVENT_BYTES = 4 << 20;
 
 /** What a node has made of its mailbox. */
 export interface Reading {

@@ -86,12 +86,13 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
   const isOther = was.log.configurations !== is.log.configurations;
   if (event.type === 'heartbeatTimer' && !isOther) return checkAlone(is);
   if (event.type !== 'appendResult' || isOther) return undefined;
+  const kept = is.leader.rounds[0]?.[0];
   let { leaseFrom } = leader;
   for (const { 0: round, 1: at } of leader.rounds) {
-    if (!confirms(was, round, memory)) break;
-    leaseFrom = at;
+    if (confirms(was, round, memory)) leaseFrom = at;
+    else if (kept !== undefined && kept <= round) break;
+    else return `S35: round ${round} is forgotten, which no quorum has answered`;
   }
-  const kept = is.leader.rounds[0]?.[0];
   if (was !== is && kept !== undefined && confirms(was, kept, memory)) {
     return `S26: round ${kept} is kept, which a quorum has answered`;
   }

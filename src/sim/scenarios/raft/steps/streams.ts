@@ -15,6 +15,7 @@ export function checkStream(step: JudgedStep, id: NodeId, after: Progress): stri
   let next = Math.max(before?.nextIndex ?? 0, after.matchIndex + 1);
   for (const it of step.effects) {
     if (it.type !== 'replicate' || it.to !== id) continue;
+    if (isKeptBack(step, id, before)) return `S45: ${id} is in reserve, and is sent ${it.first}`;
     if (it.first !== next) return `S40: ${id} is sent ${it.first}, and ${next} comes next`;
     next = it.last + 1;
   }
@@ -35,6 +36,14 @@ function checkKnown(
   else if (heardAt !== (before?.heardAt ?? step.now)) wrong = 'S34: a sign of life';
   if (wrong === undefined || answererIn(step) === id) return undefined;
   return `${wrong} is noted for ${id}, who has not answered`;
+}
+
+/** Who stays in reserve hears news only by the reserve's timer, or before a snapshot. */
+function isKeptBack({ event, was, is }: JudgedStep, id: NodeId, before?: Progress): boolean {
+  const reserve = is.leader?.reserve;
+  if (reserve !== was.leader?.reserve || reserve?.includes(id) !== true) return false;
+  const { type } = event;
+  return before?.mode === 'replicate' && type !== 'reserveTimer' && type !== 'snapshotTaken';
 }
 
 function checkProbe(
