@@ -4,7 +4,12 @@
  */
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import type { Request, RequestKind } from '../../../../actors/rsm/requests.js';
-import { encodeRefused, encodeResults, encodeSession } from '../../../../actors/rsm/wire.js';
+import {
+  asHeardFrom,
+  encodeRefused,
+  encodeResults,
+  encodeSession,
+} from '../../../../actors/rsm/wire.js';
 import { type Drill, type Ground, type Move, SECOND, sumOf } from './drill.js';
 import { idOf, numbered, type Unpacked, unpack, wordsOf } from './requests.js';
 import { PAUSES, RouteRules } from './route-rules.js';
@@ -116,6 +121,16 @@ export class ClientDrill implements Drill {
     this.#client.pauseOver();
     for (const { attempt } of this.#network) this.#client.noReply(attempt);
     this.#ground.same(this.#client.openCount, 0, 'what is open in the end');
+    this.#hearOfServers();
+  }
+
+  /** A leader that is named without a server is on the speaker's. */
+  #hearOfServers(): void {
+    const ground = this.#ground;
+    const [speaker, named] = [ground.oneOf('', '@s'), ground.oneOf('', '@t')];
+    const heard = asHeardFrom(`a${speaker}`, `b${named}`);
+    ground.same(heard, `b${named || speaker}`, 'the leader that it has heard of');
+    ground.same(asHeardFrom(`a${speaker}`, null), null, 'a leader that nobody knows');
   }
 
   /** More than a batch takes, or a session's window. */

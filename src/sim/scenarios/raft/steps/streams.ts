@@ -47,12 +47,14 @@ function isKeptBack({ event, was, is }: JudgedStep, id: NodeId, before?: Progres
 }
 
 function checkProbe(
-  { effects }: JudgedStep,
+  { event, effects }: JudgedStep,
   id: NodeId,
   before: Progress | undefined,
   { nextIndex }: Progress,
 ): string | undefined {
-  if (before?.mode === 'probe' && before.nextIndex === nextIndex) return undefined;
+  // A late word of a snapshot moves the place on; the probe that is out stays the only one.
+  const isOut = before?.nextIndex === nextIndex || event.type === 'snapshotResult';
+  if (before?.mode === 'probe' && isOut) return undefined;
   const isAsked = effects.some((it) => {
     return it.type === 'replicate' && it.to === id && it.first === nextIndex;
   });
