@@ -57,7 +57,7 @@ export class PacedRsm extends Rsm {
   #isPatient: boolean;
   readonly #isAnswerFirst: boolean;
   readonly #log: RsmHost['log'];
-  /** Known from its first slice on. */
+  /** Known from its first turn on. */
   #patience: { readonly until: Micros; readonly upTo: number } | undefined;
   readonly #wake: () => void;
   /** Reads that wait until the state has caught up. */
@@ -115,6 +115,7 @@ export class PacedRsm extends Rsm {
     ports: Pick<ActorPorts, 'logger' | 'timers'>,
     events: RaftEvent[],
   ): readonly Input[] {
+    this.#patience ??= { until: turn.now + RESTS_FOR_MICROS, upTo: this.#log.lastIndex };
     let inputs = given;
     if (given.some(isSlice)) {
       inputs = given.filter(isNoSlice);
@@ -167,8 +168,7 @@ export class PacedRsm extends Rsm {
 
   #runSlice(work: () => void, { now }: Turn, timers: TimersPort): void {
     this.#slice = undefined;
-    this.#patience ??= { until: now + RESTS_FOR_MICROS, upTo: this.#log.lastIndex };
-    const { until, upTo } = this.#patience;
+    const { until = 0, upTo = 0 } = this.#patience ?? {};
     this.#isResting = this.#isPatient && now < until && this.replicated.lastApplied < upTo;
     work();
     if (!this.isCurrent) {

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { packCommands } from '../../actors/raft/entries.js';
+import { commandOf, packCommands } from '../../actors/raft/entries.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import type { RsmPorts } from '../../actors/rsm/rsm-actor.js';
 import { encodeCommand } from '../../actors/rsm/wire.js';
@@ -34,12 +34,14 @@ async function timersOf(...counts: readonly number[]): Promise<string[]> {
     { timers, logger: { log: ignore } },
   ];
   for (const count of counts) {
-    service.receive([], turn, ports, []);
+    const [first, isBooting] = [log.lastIndex + 1, log.lastIndex === 0];
+    if (!isBooting) service.receive([], turn, ports, []);
     for (let left = count; left > 0; left--) {
       const entry = encodeCommand([new Uint8Array(200_000)]);
       log.append(log.lastIndex + 1, 1, packCommands([entry]));
-      service.apply(log.lastIndex, 1, entry);
     }
+    if (isBooting) service.receive([], turn, ports, []);
+    log.forEach(first, log.lastIndex, (index, entry) => service.apply(index, 1, commandOf(entry)));
     service.receive([{ type: 'completed', port: 'slice', event: 'next' }], turn, ports, []);
   }
   for (const cleanup of cleanups) await cleanup();

@@ -29,7 +29,7 @@ export class SlicesDrill implements Drill {
   readonly #mailbox: Input[] = [];
   readonly #isAnswerFirst: boolean;
   #now = 0;
-  /** Undefined: it is patient, and has had no slice. */
+  /** Undefined: it is patient, and has had no turn. */
   #restsUntil: number | undefined;
   #restsUpTo: number | undefined;
   #next: 'none' | 'soon' | 'rested' = 'none';
@@ -78,6 +78,8 @@ export class SlicesDrill implements Drill {
       ground.expect(this.#isCurrent, 'nothing is decided by a state that is behind');
       return true;
     };
+    // What it finds on its disk.
+    if (!ground.oneIn(4)) this.#restore();
   }
 
   check(): void {
@@ -99,6 +101,8 @@ export class SlicesDrill implements Drill {
   }
 
   #turn(...inputs: readonly Input[]): readonly RaftEvent[] {
+    this.#restsUntil ??= this.#now + 20 * SECOND;
+    this.#restsUpTo ??= this.#twin.lastApplied;
     const events: RaftEvent[] = [];
     const ports = { timers: this.#timers, logger: { log: () => {} } };
     const turn = { now: this.#now, draw: () => 0 };
@@ -115,9 +119,8 @@ export class SlicesDrill implements Drill {
     this.#turn(input);
     if (this.#next === 'none') return;
     this.#next = 'none';
-    this.#restsUntil ??= this.#now + 20 * SECOND;
-    this.#restsUpTo ??= this.#twin.lastApplied;
-    if (!this.#isCurrent && this.#now < this.#restsUntil && lastApplied < this.#restsUpTo) {
+    const rests = this.#now < (this.#restsUntil ?? 0) && lastApplied < (this.#restsUpTo ?? 0);
+    if (!this.#isCurrent && rests) {
       this.#next = 'rested';
       this.#ground.owes('rests', 30 * MILLI);
     }
