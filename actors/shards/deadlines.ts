@@ -1,6 +1,8 @@
 /**
  * The deadlines of a client's requests. One timer runs, to the earliest; a request that ends in
  * time costs nothing more. When the timer fires, all that is open is looked at.
+ *
+ * Time in which the thread stood still does not count: the answers may lie in its mailbox.
  */
 import type { Micros } from '../ports.js';
 import type { ShardRequest, TimeLimit } from './shard-queue.js';
@@ -18,6 +20,8 @@ export interface OpenRequests {
 const NEVER = Number.POSITIVE_INFINITY;
 /** No timer is longer: one that outlasts its requests would keep a program from ending. */
 const DELAY_MICROS_MAX: Micros = 100_000;
+/** A timer that is later than that has found a thread that stood still. */
+const STILL_MICROS: Micros = 100_000;
 /** The next look waits so long for each request of this one: looks take little of the time. */
 const MICROS_PER_REQUEST: Micros = 1;
 
@@ -46,11 +50,13 @@ export class Deadlines {
   }
 
   #look(): void {
-    this.#lookAt = NEVER;
     const now = this.#host.now();
+    const lateMicros = now - this.#lookAt;
+    this.#lookAt = NEVER;
     const open = this.#requests.open();
     let next = NEVER;
     for (const request of open) {
+      if (lateMicros > STILL_MICROS) request.askedAt = Math.min(now, request.askedAt + lateMicros);
       const deadline = request.askedAt + (request.limit?.micros ?? NEVER);
       if (deadline <= now) this.#requests.giveUp(request);
       else next = Math.min(next, deadline);

@@ -142,11 +142,11 @@ export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
   throw new MalformedMessage(`a command of kind ${kind}`);
 }
 
-/** `queries` as `encodeQueries` makes them. */
 export function writeAskHead(writer: ByteWriter, shard: Shard): ByteWriter {
   return writer.u8(ASK).u32(shard);
 }
 
+/** `queries` as `encodeQueries` makes them. */
 export function encodeAsk(shard: Shard, queries: Uint8Array): Uint8Array {
   const writer = new ByteWriter(SHARD_HEAD_BYTES + queries.length);
   return writeAskHead(writer, shard).raw(queries).finish();

@@ -25,7 +25,7 @@ export class Group {
   readonly reads = new Traffic();
   readonly writes = new Traffic();
   /** These have more for it. */
-  waiting: ShardQueue[] = [];
+  readonly waiting = new Set<ShardQueue>();
   /** Sent, and somebody waits for the answer. */
   out: readonly GroupMessage[] = [];
 
@@ -63,6 +63,8 @@ export class GroupMessage implements Call {
   readonly parts: readonly Part[];
   /** How many requests they have. */
   readonly count: number = 0;
+  /** Those that have not been given up, and the queues that wait for a session. */
+  waiterCount = 0;
 
   /** All parts are queries, or none is. */
   constructor(sender: MessageSender, group: Group, parts: readonly Part[], sentAt: Micros) {
@@ -75,6 +77,7 @@ export class GroupMessage implements Call {
     for (const part of parts) {
       part.message = this;
       this.count += part.requests.length;
+      this.waiterCount += part.kind === 'open' ? 1 : part.requests.length;
     }
   }
 

@@ -52,7 +52,7 @@ export class Part {
   readonly session: ClientSession | undefined;
   /** In the order of their results. */
   requests: readonly ShardRequest[];
-  /** What it left in last. */
+  /** What it is out in. */
   message: GroupMessage | undefined;
 
   constructor(
@@ -126,6 +126,8 @@ export class ShardQueue {
   #waiting: Record<RequestKind, ShardRequest[]> = { once: [], plain: [], read: [] };
   /** Sent in vain. */
   #again: Part[] = [];
+  /** At most so many of all those are over. */
+  #givenUpCount = 0;
 
   constructor(shard: Shard) {
     this.shard = shard;
@@ -159,8 +161,10 @@ export class ShardQueue {
     if (!part.isOver) this.#again.push(part);
   }
 
-  /** What nobody waits for any more is not kept for a group that may never come. */
-  forgetOver(): void {
+  /** One of its requests was given up: those are not kept for a group that may never come. */
+  gaveUp(): void {
+    if (2 * ++this.#givenUpCount < this.countOf(true) + this.countOf(false)) return;
+    this.#givenUpCount = 0;
     const { once, plain, read } = this.#waiting;
     const isOpen = ({ isOver }: { readonly isOver: boolean }): boolean => !isOver;
     this.#waiting = {

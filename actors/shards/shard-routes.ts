@@ -66,19 +66,17 @@ export class ShardRoutes {
   /** The queue waits for its group from now on. Undefined: it has none; the controller is asked. */
   lineUp(queue: ShardQueue): Group | undefined {
     const group = this.#groups.get(queue.gid);
-    if (group === undefined) {
-      queue.forgetOver();
-      this.#map.refresh();
-    } else if (!group.waiting.includes(queue)) group.waiting.push(queue);
+    if (group === undefined) this.#map.refresh();
+    else group.waiting.add(queue);
     return group;
   }
 
   /** Those that still wait for it. */
-  linedUp(group: Group): readonly ShardQueue[] {
-    group.waiting = group.waiting.filter(({ gid, isResting, hasWork }) => {
-      return gid === group.gid && !isResting && hasWork;
-    });
-    return group.waiting;
+  linedUp({ gid, waiting }: Group): ReadonlySet<ShardQueue> {
+    for (const queue of waiting) {
+      if (queue.gid !== gid || queue.isResting || !queue.hasWork) waiting.delete(queue);
+    }
+    return waiting;
   }
 
   /** The group does not have the shard; `hint` says who may. */

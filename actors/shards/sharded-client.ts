@@ -122,11 +122,13 @@ export class ShardedClient {
 
   /** Whoever asked waits no longer. What was sent may still be executed. */
   giveUp(request: ShardRequest): void {
-    const { part } = request;
-    request.end({ ok: false, error: 'timeout', isUnknown: part !== undefined });
-    // The next requests do not wait behind a message that nobody waits for.
+    if (request.isOver) return;
+    const { part, shard } = request;
     const message = part?.message;
-    if (message?.parts.every(({ isOver }) => isOver) === true) this.#takeBack(message);
+    request.end({ ok: false, error: 'timeout', isUnknown: part !== undefined });
+    if (message === undefined) this.#routes.queueOf(shard).gaveUp();
+    // The next requests do not wait behind a message that nobody waits for.
+    else if (--message.waiterCount === 0) this.#takeBack(message);
   }
 
   /** The controller has other replicas. */
@@ -223,10 +225,10 @@ export class ShardedClient {
     if (waitMicros > 0) {
       this.#host.pause(traffic, waitMicros, () => {
         traffic.waited();
-        this.#wake(group);
+        this.#reopen(group);
       });
     }
-    this.#wake(group);
+    this.#reopen(group);
     let at = 0;
     for (const part of message.parts) this.#hear(part, answer.results[at++], sentAt);
   }
@@ -265,7 +267,7 @@ export class ShardedClient {
     group.isPausing = true;
     this.#host.pause(group, pauseMicros(group.route, this.#settings), () => {
       group.isPausing = false;
-      this.#wake(group);
+      this.#reopen(group);
     });
     this.#routes.doubt(group);
   }
@@ -279,12 +281,12 @@ export class ShardedClient {
   #takeBack(message: GroupMessage): void {
     if (!this.#remove(message)) return;
     const { group, isRead, count, parts } = message;
-    group.trafficOf(isRead).lost(count);
+    group.trafficOf(isRead).unanswered(count);
     for (const part of parts) {
       this.#again(part, true);
       this.#want(part.queue);
     }
-    this.#wake(group);
+    this.#reopen(group);
   }
 
   #again(part: Part, isInDoubt: boolean): void {
@@ -319,11 +321,13 @@ export class ShardedClient {
     const { group } = message;
     if (!group.out.includes(message)) return false;
     group.out = group.out.filter((it) => it !== message);
+    // A session keeps its last requests: they must not keep those of other shards.
+    for (const part of message.parts) part.message = undefined;
     return true;
   }
 
   /** What was gathered for it meanwhile may leave. */
-  #wake({ waiting }: Group): void {
+  #reopen({ waiting }: Group): void {
     for (const queue of waiting) this.#want(queue);
   }
 

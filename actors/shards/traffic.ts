@@ -25,7 +25,7 @@ export class Traffic {
   #isSlow = false;
   /** So many are waited for, for a while. */
   #expected = 0;
-  /** The next message takes the place of one that was lost. */
+  /** The next message takes the place of one that was not answered. */
   #isOwed = false;
 
   /** Whether as many as are gathered may leave. */
@@ -45,7 +45,7 @@ export class Traffic {
   }
 
   /** A message will not be answered: what it had waits neither for others nor behind them. */
-  lost(requests: number): void {
+  unanswered(requests: number): void {
     this.#messages--;
     this.#requests -= requests;
     this.#isOwed = true;

@@ -84,8 +84,21 @@ test('port: a request has the time that disks need, and no more', (t) => {
   t.end();
 });
 
+test('port: time in which its process stood still is not taken from a request', (t) => {
+  const { shards, wait } = silentStore();
+  const answers: Answer[] = [];
+  new StoreLink({ shards, requestMs: 5000 }).ask(0, 'write', result, (it) => answers.push(it));
+  wait(1000);
+  wait(60_000, 60_000);
+  wait(3000);
+  t.same(answers, []);
+  wait(1000);
+  t.equal(answers.length, 1);
+  t.end();
+});
+
 /** The real client, of a store that never answers, on a clock of the test's. */
-function silentStore(): { shards: AskedShards; wait: (ms: number) => void } {
+function silentStore(): { shards: AskedShards; wait: (ms: number, stepMs?: number) => void } {
   let now = 0;
   const timers = new Map<object, readonly [at: number, over: () => void]>();
   const times = { sessionTtlMicros: 1, refreshMicros: 1, pauseMicrosMin: 1, pauseMicrosMax: 1 };
@@ -98,9 +111,9 @@ function silentStore(): { shards: AskedShards; wait: (ms: number) => void } {
       wantFlush: () => {},
     },
   );
-  const wait = (ms: number): void => {
-    for (let left = ms; left > 0; left--) {
-      now += 1000;
+  const wait = (ms: number, stepMs = 1): void => {
+    for (let left = ms; left > 0; left -= stepMs) {
+      now += 1000 * stepMs;
       for (const [whose, [at, over]] of timers) if (at <= now && timers.delete(whose)) over();
     }
   };

@@ -1,3 +1,6 @@
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { test } from 'tap';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { Call, Outcome, RequestKind } from '../../../actors/rsm/requests.js';
@@ -169,6 +172,72 @@ test('shards: what comes while a group is at work is gathered; who is alone does
   t.same(sizes(), [3], 'a small one does not follow a large one');
   ask(1);
   t.same(sizes(), [3, 3]);
+  t.end();
+});
+
+/** Makes garbage go, as a full collection does. */
+async function collect(): Promise<void> {
+  setFlagsFromString('--expose-gc');
+  // What a job has made a weak reference to is kept until that job ends.
+  await setImmediate();
+  (runInNewContext('gc') as () => void)();
+}
+
+test('shards: a client keeps nothing of other shards with the last write of one', async (t) => {
+  const world = new World();
+  const write = (shard: number): WeakRef<Uint8Array> => {
+    const bytes = new Uint8Array(1);
+    world.client.ask(shard, 'once', bytes, () => {});
+    return new WeakRef(bytes);
+  };
+  const settle = (): void => {
+    world.client.flush();
+    while (world.asked.length > 0) world.answerAll();
+  };
+  const beside = write(0);
+  write(1);
+  settle();
+  write(0);
+  settle();
+  await collect();
+  t.equal(beside.deref(), undefined);
+});
+
+test('shards: what is given up while no session can be opened is not kept', async (t) => {
+  const world = new World();
+  world.ask('read');
+  world.answerAll();
+  const given = Array.from({ length: 100 }, () => {
+    const bytes = new Uint8Array(1);
+    const request = world.client.ask(0, 'once', bytes, () => {});
+    world.client.flush();
+    world.client.giveUp(request);
+    return new WeakRef(bytes);
+  });
+  await collect();
+  t.equal(given.filter((it) => it.deref() !== undefined).length, 0);
+});
+
+test('shards: to give up all requests of a message looks at each a few times', (t) => {
+  const world = new World();
+  world.ask('read');
+  world.answerAll();
+  world.answerAll();
+  const requests = Array.from({ length: 2000 }, (_, at) => {
+    return world.client.ask(at % SHARDS, 'read', new Uint8Array(1), () => {});
+  });
+  world.client.flush();
+  let looks = 0;
+  for (const request of requests) {
+    let isOver = false;
+    const get = () => ++looks > 0 && isOver;
+    const set = (value: boolean): void => {
+      isOver = value;
+    };
+    Object.defineProperty(request, 'isOver', { get, set });
+  }
+  for (const request of requests) world.client.giveUp(request);
+  t.ok(looks <= 5 * requests.length, `${looks} looks`);
   t.end();
 });
 

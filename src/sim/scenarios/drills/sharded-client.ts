@@ -12,7 +12,7 @@ import {
 } from '../../../../actors/shards/controller-commands.js';
 import { Deadlines } from '../../../../actors/shards/deadlines.js';
 import { Group, type GroupMessage } from '../../../../actors/shards/group-message.js';
-import { ShardQueue } from '../../../../actors/shards/shard-queue.js';
+import { ShardQueue, type TimeLimit } from '../../../../actors/shards/shard-queue.js';
 import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
 import { Traffic } from '../../../../actors/shards/traffic.js';
 import { type Drill, type Ground, MILLI, type Move } from './drill.js';
@@ -48,7 +48,7 @@ export class ShardedClientDrill implements Drill {
   /** Also of those that it has forgotten. */
   readonly #rules = new Map<Group, RouteRules>();
   /** The deadlines of the requests that have one. */
-  readonly #deadlines = new Map<number, () => number>();
+  readonly #deadlines = new Map<number, { askedAt: number; limit: TimeLimit }>();
   /** A limit that many share. */
   readonly #limit = { micros: 5 * MILLI };
   /** When the timer of the deadlines fires. */
@@ -143,8 +143,7 @@ export class ShardedClientDrill implements Drill {
     const done = (outcome: Outcome): void => this.#ground.did(id, wordsOf(outcome));
     const own = { micros: this.#ground.near(5 * MILLI, DUE_MICROS, TTL) };
     const limit = this.#ground.oneOf(undefined, undefined, undefined, own, this.#limit);
-    const askedAt = this.#now;
-    if (limit !== undefined) this.#deadlines.set(id, () => askedAt + limit.micros);
+    if (limit !== undefined) this.#deadlines.set(id, { askedAt: this.#now, limit });
     const request = this.#client.ask(shard, kind, bytes, done, limit);
     const asked = { request, shard, kind, isOut: false, wasSent: false, isInDoubt: false };
     this.#requests.open.set(id, asked);
@@ -168,20 +167,23 @@ export class ShardedClientDrill implements Drill {
   #checkDeadlines(): void {
     const { open } = this.#requests;
     const isSet = [...this.#timers.keys()].some((it) => it instanceof Deadlines);
-    for (const [id, deadline] of this.#deadlines) {
+    for (const [id, { askedAt, limit }] of this.#deadlines) {
+      const latest = askedAt + limit.micros + this.#count;
       if (!open.has(id)) this.#deadlines.delete(id);
-      else this.#ground.expect(isSet && this.#lookAt <= deadline() + this.#count, 'a timer runs');
+      else this.#ground.expect(isSet && this.#lookAt <= latest, 'a timer runs');
     }
     this.#ground.expect(this.#lookAt <= this.#now + 100 * MILLI, 'no timer is long');
   }
 
-  /** The timer of the deadlines fires, which may be early. */
+  /** The timer of the deadlines fires, perhaps early; if it is very late, nobody's time ran. */
   #look(over: () => void): void {
     if (!this.#ground.oneIn(4)) this.#now = Math.max(this.#now, this.#lookAt);
     const { open } = this.#requests;
     const { size } = open;
-    for (const [id, deadline] of this.#deadlines) {
-      if (deadline() <= this.#now)
+    const late = this.#now - this.#lookAt;
+    for (const [id, it] of this.#deadlines) {
+      if (late > 100 * MILLI) it.askedAt = Math.min(this.#now, it.askedAt + late);
+      if (it.askedAt + it.limit.micros <= this.#now)
         this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
     }
     over();

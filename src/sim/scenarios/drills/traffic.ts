@@ -44,7 +44,7 @@ export class TrafficDrill implements Drill {
   #lose(): void {
     const count = this.#ground.takeOne(this.#out);
     if (count === undefined) return;
-    this.#traffic.lost(count);
+    this.#traffic.unanswered(count);
     this.#gathered += this.#ground.oneOf(0, count);
     this.#isOwed = true;
   }
