@@ -49,7 +49,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/\/rsm\//, drilled(['service', 'slices', 'service', 'single'], RSM)],
   [
     /^machines\//,
-    mixed('charts', ['drills/node', 'raft', 'mapreduce', 'exactly-once', 'pipeline']),
+    mixed('charts', ['drills/node', 'raft', 'mapreduce', 'exactly-once', 'drills/group']),
   ],
 ];
 

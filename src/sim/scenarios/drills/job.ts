@@ -118,7 +118,8 @@ export class JobDrill implements Drill {
     const { reduces } = this.#state.context;
     const partitions = task.kind === 'map' ? reduces.map((_, at) => at) : [task.index];
     const files = partitions.map((partition) => {
-      const content = { bytes: INPUT_BYTES, records: 1, checksum: ground.oneOf(1, 1, 1, 2) };
+      const other = ground.oneIn(4) && ground.oneOf({ bytes: 99 }, { records: 2 }, { checksum: 2 });
+      const content = { bytes: INPUT_BYTES, records: 1, checksum: 1, ...other };
       return { partition, path: `${attempt}/${partition}`, offset: 0, ...content };
     });
     return { type: 'finished', attempt, files, counters: COUNTERS };

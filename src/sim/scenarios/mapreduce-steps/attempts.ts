@@ -186,7 +186,9 @@ function checkProgress({ event, was, is }: JobStep): string | undefined {
 /** Reduces begin anew if a map has made something else than before, and only then (K5). */
 function checkEpoch(step: JobStep): string | undefined {
   const { was, is } = step;
-  const contentOf = (it: TaskContext['winner']) => it?.files.map(({ checksum }) => checksum).join();
+  const contentOf = (it: TaskContext['winner']) => {
+    return it?.files.map(({ bytes, records, checksum }) => [bytes, records, checksum]).join();
+  };
   const isOther = is.maps.some(({ context: { winner, lost } }, at) => {
     const isNew = winner !== null && was.maps[at]?.context.winner === null;
     return isNew && lost !== null && contentOf(winner) !== contentOf(lost);

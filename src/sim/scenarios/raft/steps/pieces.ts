@@ -8,7 +8,10 @@ import type { Progress } from '../../../../../machines/raft/state.js';
 import { type JudgedStep, progressIn } from './step.js';
 
 export function checkPieces(step: JudgedStep): string | undefined {
-  const { leader } = step.was;
+  const { leader, incoming } = step.was;
+  if (incoming !== null && step.is.incoming === null && !step.effects.some(endsPieces)) {
+    return `S41: it waits no more for the snapshot at ${incoming.lastIndex}, and keeps its pieces`;
+  }
   if (leader === null) return undefined;
   for (const entry of leader.progress) {
     const { transfer } = entry[1];
@@ -16,6 +19,11 @@ export function checkPieces(step: JudgedStep): string | undefined {
     if (wrong !== undefined) return `S41: ${entry[0]} ${wrong}`;
   }
   return undefined;
+}
+
+/** The follower's side: pieces are installed, or let go. */
+function endsPieces(effect: JudgedStep['effects'][number]): boolean {
+  return effect.type === 'dropChunks' || effect.type === 'restore';
 }
 
 function checkTransfer(
