@@ -373,7 +373,7 @@ export class Connection implements ConnectedClient {
     if (this.#run !== undefined || this.#isClosed || this.#socket.writableEnded) return;
     const isInputUsed = this.#isInputOver && !this.#isScheduled && this.#held === undefined;
     if (!this.#isEnding && !isInputUsed) return;
-    if (!this.#isEnding && this.#isWaiting) return;
+    if (!this.#isEnding && this.#isWaiting()) return;
     if (this.state.passwordFailures >= PASSWORD_FAILURES_MAX) return;
     this.#isEnding = true;
     this.#pace();
@@ -383,7 +383,7 @@ export class Connection implements ConnectedClient {
   }
 
   /** Something keeps it from executing what has come. */
-  get #isWaiting(): boolean {
+  #isWaiting(): boolean {
     return this.#isWaitingForRoom || this.#socket.writableLength > OUTPUT_BYTES_HIGH;
   }
 

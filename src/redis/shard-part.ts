@@ -128,13 +128,13 @@ export class ShardPart {
   }
 
   /** What stands before the requests. */
-  get #marks(): readonly Uint8Array[] {
+  #marks(): readonly Uint8Array[] {
     if (this.#isOnAllShards) return this.#untilWritten > 0 ? WRITING_ALL : READING_ALL;
     return this.#untilWritten > 0 ? WRITING : READING;
   }
 
   #encode(): void {
-    const marks = this.#marks;
+    const marks = this.#marks();
     const writer = new ByteWriter(briefBytes(this.#sizeBytes + bytesOfMarks(marks)));
     for (const mark of marks) writer.bytes(mark);
     writePipeline(writer, this.#requests);
@@ -151,13 +151,13 @@ export class ShardPart {
     }
     const replies = repliesIn(answer.result);
     this.#isRefused = this.#isOnAllShards && replies.length === 0;
-    const answeredCount = replies.length + this.#marks.length;
+    const answeredCount = replies.length + this.#marks().length;
     this.#untilWritten = Math.max(0, this.#untilWritten - replies.length);
     this.#askedCount -= replies.length;
     const isAll = this.#askedCount === 0;
     this.#pipeline = isAll
       ? NOTHING
-      : marked(this.#marks, skipRequests(this.#pipeline, answeredCount));
+      : marked(this.#marks(), skipRequests(this.#pipeline, answeredCount));
     const isTaken = this.#next === this.#replies.length;
     this.#replies = isTaken ? replies : [...this.#replies.slice(this.#next), ...replies];
     this.#next = 0;

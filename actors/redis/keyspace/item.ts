@@ -74,7 +74,7 @@ export class Item implements ItemState {
 
   /** A view, for as long as nothing is changed. */
   get key(): Uint8Array {
-    const start = this.#keyStart;
+    const start = this.#keyStart();
     return this.#slab.bytes.subarray(start, start + this.keyLength);
   }
 
@@ -88,7 +88,7 @@ export class Item implements ItemState {
 
   /** A view, for as long as nothing is changed. */
   get value(): Uint8Array {
-    const start = this.#keyStart + this.keyLength;
+    const start = this.#keyStart() + this.keyLength;
     return this.#slab.bytes.subarray(start, start + this.length);
   }
 
@@ -125,19 +125,19 @@ export class Item implements ItemState {
     const { length } = key;
     if (this.keyLength !== length) return false;
     const { bytes } = this.#slab;
-    const start = this.#keyStart;
+    const start = this.#keyStart();
     for (let at = 0; at < length; at++) if (bytes[start + at] !== key[at]) return false;
     return true;
   }
 
   /** As `key.set`, without the view, which would cost more than the copy. */
   setKey(key: Uint8Array): void {
-    this.#slab.bytes.set(key, this.#keyStart);
+    this.#slab.bytes.set(key, this.#keyStart());
   }
 
   /** Likewise; no more than `length` bytes. */
   setValue(value: Uint8Array): void {
-    this.#slab.bytes.set(value, this.#keyStart + this.keyLength);
+    this.#slab.bytes.set(value, this.#keyStart() + this.keyLength);
   }
 
   /** All but key and value. */
@@ -155,7 +155,7 @@ export class Item implements ItemState {
     words[at + TIME + 1] = NUMBER_WORDS[1] as number;
   }
 
-  get #keyStart(): number {
+  #keyStart(): number {
     return 4 * this.#at + (this.isTimed ? TIMED_HEAD_BYTES : HEAD_BYTES);
   }
 
