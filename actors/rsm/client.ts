@@ -204,9 +204,7 @@ export class RsmClient {
       const batch = ++this.#batchCount;
       for (const request of requests) {
         request.batch = batch;
-        request.session = session;
-        if (session === undefined) continue;
-        session.number(request);
+        session?.number(request);
       }
       this.#batches.set(batch, { kind, session, requests });
       this.#dispatch({ type: 'submitted', batch });

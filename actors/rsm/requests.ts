@@ -31,7 +31,6 @@ export class Request {
   readonly done: Done;
   /** Its number in its session. */
   sequence = 0;
-  session: ClientSession | undefined;
   batch: number | undefined;
   /** A copy that was sent may have been executed. */
   isUnknown = false;

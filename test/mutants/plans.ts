@@ -28,7 +28,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^machines\/mapreduce\//, mixed('job', ['mapreduce'])],
   [/^machines\/pipeline\//, ['pipeline']],
   [
-    /\/shards\/(sharded-client|shard-queue|shard-routes|deadlines|store-map)/,
+    /\/shards\/(sharded-client|shard-queue|shard-routes|deadlines|group-message|store-map)/,
     drilled(['sharded-client'], SHARDS),
   ],
   [/\/shards\/traffic/, drilled(['traffic'], SHARDS)],

@@ -2,6 +2,7 @@
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import { type Ground, MILLI } from './drill.js';
 import { PAUSES } from './route-rules.js';
+import type { ShardRequests } from './shard-requests.js';
 
 export const REFRESH_MICROS = 30 * MILLI;
 /** So long a shard is expected where its old owner has sent the client. */
@@ -29,6 +30,8 @@ export class MapRules {
   /** Since its last question: how often something has called for another, and whether it may. */
   #calls = 0;
   #isAllowed = false;
+  /** A shard that is lost has had work since its last question. */
+  #hadWork = false;
 
   constructor(ground: Ground) {
     this.#ground = ground;
@@ -43,6 +46,17 @@ export class MapRules {
     return route;
   }
 
+  /** What the controller may say next: something older too, or of no group at all. */
+  draw(shards: number, all: readonly number[]): ShardConfiguration {
+    const ground = this.#ground;
+    const gids = all.filter(() => !ground.oneIn(3));
+    return {
+      number: Math.max(0, (this.newest?.number ?? 0) + ground.oneOf(-1, 0, 1, 1, 1)),
+      owners: Array.from({ length: shards }, () => (gids.length > 0 ? ground.oneOf(...gids) : 0)),
+      groups: gids.map((gid) => ({ gid, weight: 1, servers: [gid + ground.oneOf('a', 'a', 'b')] })),
+    };
+  }
+
   /** A question leaves for the controller. */
   asked(): void {
     const hasReason = this.#calls > 0 || this.#isAllowed;
@@ -53,7 +67,8 @@ export class MapRules {
     this.#ground.expect(hasReason, 'the controller is asked for a reason');
     this.controller = 'asked';
     // What came while this one waited for its flush is a reason for the next.
-    this.#isAllowed = this.#calls + Number(this.#isAllowed) > 1;
+    this.#isAllowed = this.#calls + Number(this.#isAllowed) > 1 || this.#hadWork;
+    this.#hadWork = false;
     this.#calls = 0;
   }
 
@@ -107,11 +122,14 @@ export class MapRules {
   }
 
   /** `isFlushed`: all that it means to send has left. */
-  check(isFlushed: boolean, waiting: readonly number[]): void {
+  check(isFlushed: boolean, requests: ShardRequests): void {
     // What was given up may still have it look for a shard that is lost.
-    for (const { isLost } of this.#routes.values()) this.#isAllowed ||= isLost;
+    for (const [shard, { isLost }] of this.#routes) {
+      this.#hadWork ||= isLost && requests.mayKeep(shard);
+    }
+    this.#isAllowed ||= this.#hadWork;
     if (!isFlushed || this.controller !== 'idle') return;
-    const isNeeded = waiting.some((shard) => {
+    const isNeeded = requests.waiting.some(({ shard }) => {
       const { gid, isResting } = this.routeOf(shard);
       return gid === 0 && !isResting;
     });

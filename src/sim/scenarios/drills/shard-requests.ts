@@ -5,7 +5,7 @@
  */
 import type { Request, RequestKind } from '../../../../actors/rsm/requests.js';
 import { decodeGroupCommand, decodeGroupQuery } from '../../../../actors/shards/group-commands.js';
-import { type Ground, SECOND } from './drill.js';
+import { type Ground, SECOND, sumOf } from './drill.js';
 import { idOf, type Unpacked, unpack } from './requests.js';
 
 export const TTL = 20 * SECOND;
@@ -24,6 +24,7 @@ export interface Asked {
 export interface SentPart extends Unpacked {
   readonly shard: number;
   readonly ids: readonly number[];
+  readonly sizeBytes: number;
 }
 
 interface Session {
@@ -37,8 +38,12 @@ export function partsOf(isRead: boolean, payload: Uint8Array): readonly SentPart
     const it = isRead ? decodeGroupQuery(bytes) : decodeGroupCommand(bytes);
     if (it.type !== 'ask' && it.type !== 'operate') throw new Error(`a client sends ${it.type}`);
     const batch = unpack(isRead, it.type === 'ask' ? it.queries : it.entry);
-    return { ...batch, shard: it.shard, ids: batch.parts.map(idOf) };
+    return { ...batch, shard: it.shard, ids: batch.parts.map(idOf), sizeBytes: bytes.length };
   });
+}
+
+export function bytesOf(parts: readonly SentPart[]): number {
+  return sumOf(parts.map(({ sizeBytes }) => sizeBytes));
 }
 
 export class ShardRequests {
@@ -50,6 +55,8 @@ export class ShardRequests {
   /** Shards for which it asks for a session, and whether that question is on its way. */
   readonly openings = new Map<number, boolean>();
   #sessionCount = 0;
+  /** Shards that it has sent something for. */
+  readonly #used = new Set<number>();
 
   constructor(ground: Ground) {
     this.#ground = ground;
@@ -62,6 +69,11 @@ export class ShardRequests {
   /** Somebody waits for it. */
   isLive({ opens, ids }: SentPart): boolean {
     return opens || ids.some((id) => this.open.has(id));
+  }
+
+  /** The client may have something for that shard, if only what was given up. */
+  mayKeep(shard: number): boolean {
+    return this.#used.has(shard) || [...this.open.values()].some((it) => it.shard === shard);
   }
 
   /** What could be sent, and is not on its way. */
@@ -78,6 +90,7 @@ export class ShardRequests {
   sent(part: SentPart, isRead: boolean, now: number): void {
     const ground = this.#ground;
     const { shard, opens, ids } = part;
+    this.#used.add(shard);
     const known = this.#sessions.get(shard);
     const session = known && now - known.usedAt <= TTL / 2 ? known : undefined;
     if (opens) {

@@ -1,9 +1,10 @@
 /**
  * The client of the sharded store, with the drill as its controller and its groups. A request goes
  * where its shard is said to be, with all others that wait for that group, or waits for a reason.
- * It ends at its deadline, not before. Each group has one replica: the drill `client` shows how a
- * leader is found.
+ * It ends at its deadline, not before. Each group lists one replica, which may name another: the
+ * drill `client` shows how a leader is found among more.
  */
+import { RsmClient } from '../../../../actors/rsm/client.js';
 import type { Call, Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import { encodeRefused, encodeResults, encodeSession } from '../../../../actors/rsm/wire.js';
 import {
@@ -12,19 +13,24 @@ import {
 } from '../../../../actors/shards/controller-commands.js';
 import { Deadlines } from '../../../../actors/shards/deadlines.js';
 import { Group, type GroupMessage } from '../../../../actors/shards/group-message.js';
-import { ShardQueue, type TimeLimit } from '../../../../actors/shards/shard-queue.js';
+import { ShardQueue } from '../../../../actors/shards/shard-queue.js';
 import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
 import { Traffic } from '../../../../actors/shards/traffic.js';
+import { DeadlineRules } from './deadline-rules.js';
 import { type Drill, type Ground, MILLI, type Move } from './drill.js';
 import { DUE_MICROS, MapRules, REFRESH_MICROS } from './map-rules.js';
 import { numbered, wordsOf } from './requests.js';
 import { PAUSES, RouteRules } from './route-rules.js';
-import { partsOf, type SentPart, ShardRequests, TTL } from './shard-requests.js';
+import { bytesOf, partsOf, type SentPart, ShardRequests, TTL } from './shard-requests.js';
+import { ThriftRules } from './thrift-rules.js';
 
 const SHARDS = 3;
 const GIDS = [1, 2, 3];
 const NONSENSE = Uint8Array.of(99);
-const COMMAND_BYTES = 15 * 1024 * 1024;
+const MESSAGE_BYTES = 1024 * 1024;
+const COMMAND_BYTES = 15 * MESSAGE_BYTES;
+/** What a part with one query has beside it. */
+const READ_HEAD_BYTES = 9;
 
 interface Message {
   readonly call: Call;
@@ -47,24 +53,27 @@ export class ShardedClientDrill implements Drill {
   readonly #replicas = new Map<number, RouteRules>();
   /** Also of those that it has forgotten. */
   readonly #rules = new Map<Group, RouteRules>();
-  /** The deadlines of the requests that have one. */
-  readonly #deadlines = new Map<number, { askedAt: number; limit: TimeLimit }>();
+  readonly #deadlines: DeadlineRules;
+  readonly #thrift: ThriftRules;
   /** A limit that many share. */
   readonly #limit = { micros: 5 * MILLI };
-  /** When the timer of the deadlines fires. */
-  #lookAt = 0;
+  /** Is called when a request ends. */
+  #onDone = (): void => {};
   #controller = 'c0';
   #question: Call | undefined;
+  #isRepeating = false;
   #isFlushWanted = false;
   #now = 0;
   #count = 0;
 
   readonly moves: readonly Move[] = [
     [20, () => this.#ask(this.#ground.oneOf('once', 'once', 'plain', 'read'))],
+    [1, () => this.#askMuch()],
     [30, () => this.#flush()],
     [20, () => this.#answer()],
     [3, () => this.#lose()],
     [10, () => this.#tell()],
+    [1, () => this.#loseQuestion()],
     [15, () => this.#fire()],
     [4, () => this.#giveUp()],
     [1, () => this.#readdress()],
@@ -75,6 +84,8 @@ export class ShardedClientDrill implements Drill {
     this.#ground = ground;
     this.#map = new MapRules(ground);
     this.#requests = new ShardRequests(ground);
+    this.#deadlines = new DeadlineRules(ground, this.#requests);
+    this.#thrift = new ThriftRules(ground, SHARDS);
     const times = { sessionTtlMicros: TTL, refreshMicros: REFRESH_MICROS, ...PAUSES };
     this.#client = new (ground.part(ShardedClient))(
       { controllers: [this.#controller], ...times },
@@ -85,10 +96,13 @@ export class ShardedClientDrill implements Drill {
           if (whose instanceof ShardQueue) ground.did('rests', whose.shard, delay);
           if (whose instanceof ShardedClient) ground.did('leaves the controller alone', delay);
           if (whose instanceof Group) ground.did('pauses', delay);
-          if (whose instanceof Deadlines) this.#lookAt = this.#now + delay;
+          if (whose instanceof Deadlines) this.#deadlines.lookAt = this.#now + delay;
+          if (whose instanceof RsmClient) ground.expect(delay !== REFRESH_MICROS, 'it pauses so');
+          if (whose instanceof Traffic) ground.expect(delay > 0, 'it waits for some time');
           this.#timers.set(whose, over);
         },
         wantFlush: () => {
+          this.#thrift.wished();
           this.#isFlushWanted = true;
         },
       },
@@ -98,11 +112,9 @@ export class ShardedClientDrill implements Drill {
   check(): void {
     const { waiting } = this.#requests;
     this.#ground.same(this.#client.configuration, this.#map.newest, 'what it knows');
-    this.#map.check(
-      !this.#isFlushWanted,
-      waiting.map(({ shard }) => shard),
-    );
-    this.#checkDeadlines();
+    this.#map.check(!this.#isFlushWanted, this.#requests);
+    this.#deadlines.check(this.#now, this.#count);
+    this.#thrift.check();
     if (this.#isFlushWanted) return;
     const gathers = [...this.#timers.keys()].some((it) => it instanceof Traffic);
     for (const { shard, isRead } of waiting) {
@@ -124,8 +136,9 @@ export class ShardedClientDrill implements Drill {
     this.#client.giveUpController(this.#client.askController('read', numbered(0), done));
     this.#ground.owes('controller', 'timeout', false);
     this.#ground.settle();
-    for (const [id, { wasSent }] of this.#requests.open) this.#requests.end(id, 'closed', wasSent);
-    this.#client.close();
+    this.#client.askController('read', numbered(0), done);
+    this.#ground.owes('controller', 'closed', false);
+    this.#close();
     this.#requests.end(this.#ask('once'), 'closed', false);
     const { length } = this.#network;
     for (const { call } of this.#network) call.noReply();
@@ -134,20 +147,46 @@ export class ShardedClientDrill implements Drill {
     this.#ground.same(this.#network.length, length, 'what it has sent in the end');
   }
 
+  /** Also by who hears the first part of an answer, whose other parts say nothing. */
+  #close(): void {
+    const { open } = this.#requests;
+    const message = this.#network.find(({ parts: [first] }) => {
+      return first?.ids.length === 1 && this.#requests.isLive(first);
+    });
+    for (const id of message?.parts[0]?.ids ?? []) this.#requests.end(id, 'expired', true);
+    for (const [id, { wasSent }] of open) this.#requests.end(id, 'closed', wasSent);
+    this.#onDone = () => {
+      this.#onDone = () => {};
+      this.#client.close();
+    };
+    if (message === undefined) this.#onDone();
+    else message.call.answered(message.call.to, encodeResults([encodeRefused('expired', null)]));
+  }
+
   // ---- its user, and time
 
   #ask(kind: RequestKind, bytes = numbered(this.#count + 1)): number {
     const id = ++this.#count;
     const shard = this.#ground.random.below(SHARDS);
     this.#map.routeOf(shard);
-    const done = (outcome: Outcome): void => this.#ground.did(id, wordsOf(outcome));
+    const done = (outcome: Outcome): void => {
+      this.#ground.did(id, wordsOf(outcome));
+      this.#onDone();
+    };
     const own = { micros: this.#ground.near(5 * MILLI, DUE_MICROS, TTL) };
     const limit = this.#ground.oneOf(undefined, undefined, undefined, own, this.#limit);
-    if (limit !== undefined) this.#deadlines.set(id, { askedAt: this.#now, limit });
+    this.#deadlines.asked(id, this.#now, limit);
     const request = this.#client.ask(shard, kind, bytes, done, limit);
     const asked = { request, shard, kind, isOut: false, wasSent: false, isInDoubt: false };
     this.#requests.open.set(id, asked);
     return id;
+  }
+
+  /** Two of them just fit into a message, or just do not. */
+  #askMuch(): void {
+    if (!this.#ground.oneIn(8)) return;
+    const sizeBytes = () => this.#ground.near(MESSAGE_BYTES / 2 - READ_HEAD_BYTES);
+    this.#ground.some(3, () => this.#ask('read', numbered(this.#count + 1, sizeBytes())));
   }
 
   #giveUp(): void {
@@ -155,6 +194,7 @@ export class ShardedClientDrill implements Drill {
     if (id === undefined || asked === undefined) return;
     this.#requests.end(id, 'timeout', asked.wasSent);
     for (const _ of ['once', 'again']) this.#client.giveUp(asked.request as never);
+    if (!asked.wasSent) this.#thrift.gaveUp(asked.shard);
     this.#forgetDead();
   }
 
@@ -163,48 +203,29 @@ export class ShardedClientDrill implements Drill {
     for (const it of this.#network) if (this.#liveIn(it).length === 0) it.parts = [];
   }
 
-  /** A timer runs to the first deadline, but for a microsecond a request; none runs for long. */
-  #checkDeadlines(): void {
-    const { open } = this.#requests;
-    const isSet = [...this.#timers.keys()].some((it) => it instanceof Deadlines);
-    for (const [id, { askedAt, limit }] of this.#deadlines) {
-      const latest = askedAt + limit.micros + this.#count;
-      if (!open.has(id)) this.#deadlines.delete(id);
-      else this.#ground.expect(isSet && this.#lookAt <= latest, 'a timer runs');
-    }
-    this.#ground.expect(this.#lookAt <= this.#now + 100 * MILLI, 'no timer is long');
-  }
-
-  /** The timer of the deadlines fires, perhaps early; if it is very late, nobody's time ran. */
   #look(over: () => void): void {
-    if (!this.#ground.oneIn(4)) this.#now = Math.max(this.#now, this.#lookAt);
-    const { open } = this.#requests;
-    const { size } = open;
-    const late = this.#now - this.#lookAt;
-    for (const [id, it] of this.#deadlines) {
-      if (late > 100 * MILLI) it.askedAt = Math.min(this.#now, it.askedAt + late);
-      if (it.askedAt + it.limit.micros <= this.#now)
-        this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
-    }
-    over();
+    if (!this.#ground.oneIn(4)) this.#now = Math.max(this.#now, this.#deadlines.lookAt ?? 0);
+    this.#deadlines.look(this.#now, over);
     this.#forgetDead();
-    const isSet = [...this.#timers.keys()].some((it) => it instanceof Deadlines);
-    const isNeeded = [...this.#deadlines.keys()].some((id) => open.has(id));
-    this.#ground.same(isSet, isNeeded, 'that a timer runs');
-    this.#ground.expect(!isSet || this.#lookAt >= this.#now + size, 'it looks seldom');
   }
 
   #flush(): void {
     if (!this.#isFlushWanted) return;
     this.#isFlushWanted = false;
     const before = this.#network.length;
+    this.#thrift.beginFlush();
     this.#client.flush();
-    const left = this.#network.slice(before).map(({ gid, isRead }) => `${gid} ${isRead}`);
+    const sent = this.#network.slice(before);
+    const left = sent.map(({ gid, isRead }) => `${gid} ${isRead}`);
     const isLeftOut = this.#requests.waiting.some(({ shard, isRead }) => {
       const { gid, isResting } = this.#map.routeOf(shard);
       return !isResting && left.includes(`${gid} ${isRead}`);
     });
-    this.#ground.expect(!isLeftOut && new Set(left).size === left.length, 'all leave together');
+    const isCut = sent.every(({ parts: [first] }, at) => {
+      const earlier = left[at - 1] === left[at] ? sent[at - 1]?.parts : undefined;
+      return earlier === undefined || bytesOf([...earlier, first as SentPart]) > MESSAGE_BYTES;
+    });
+    this.#ground.expect(!isLeftOut && isCut, 'all leave together, as far as they fit');
   }
 
   #pass(): void {
@@ -235,8 +256,22 @@ export class ShardedClientDrill implements Drill {
 
   #asksController(call: Call): void {
     this.#ground.same(call.to, this.#controller, 'where the controller is asked');
-    this.#map.asked();
+    if (!this.#isRepeating) this.#map.asked();
     this.#question = call;
+  }
+
+  /** It is asked again: at once, or after a pause. */
+  #loseQuestion(): void {
+    const call = this.#question;
+    if (call === undefined) return;
+    this.#question = undefined;
+    this.#isRepeating = true;
+    call.noReply();
+    for (const [whose, over] of this.#timers) {
+      if (whose instanceof RsmClient && this.#timers.delete(whose)) over();
+    }
+    this.#isRepeating = false;
+    this.#ground.expect(this.#question !== undefined, 'the controller is asked until it answers');
   }
 
   #tell(): void {
@@ -244,12 +279,7 @@ export class ShardedClientDrill implements Drill {
     if (this.#question === undefined) return;
     const call = this.#question;
     this.#question = undefined;
-    const gids = GIDS.filter(() => !ground.oneIn(3));
-    const configuration = {
-      number: Math.max(0, (this.#map.newest?.number ?? 0) + ground.oneOf(-1, 0, 1, 1, 1)),
-      owners: Array.from({ length: SHARDS }, () => (gids.length > 0 ? ground.oneOf(...gids) : 0)),
-      groups: gids.map((gid) => ({ gid, weight: 1, servers: [gid + ground.oneOf('a', 'a', 'b')] })),
-    };
+    const configuration = this.#map.draw(SHARDS, GIDS);
     const isFound = !ground.oneIn(8);
     const gone = this.#map.learned(isFound ? configuration : undefined);
     for (const it of this.#network) if (gone.includes(it.gid)) this.#takeBack(it);
@@ -280,11 +310,13 @@ export class ShardedClientDrill implements Drill {
     const ground = this.#ground;
     const [gid, isRead] = [Number.parseInt(call.to, 10), call.kind === 'rsmRead'];
     const parts = partsOf(isRead, call.encode());
-    ground.same(call.to, this.#map.servers.get(gid), 'the replica that it asks');
     const replicas = this.#replicas.get(gid) ?? new RouteRules(ground);
-    replicas.moved([call.to]);
+    replicas.moved([this.#map.servers.get(gid) as string]);
+    ground.same(call.to, replicas.target, 'the replica that it asks');
+    this.#thrift.sent(call as GroupMessage, parts);
     this.#replicas.set(gid, replicas);
     this.#rules.set((call as GroupMessage).group, replicas);
+    ground.expect(parts.length === 1 || bytesOf(parts) <= MESSAGE_BYTES, 'a message is not long');
     ground.expect(!replicas.isPausing, 'a group is left alone in a pause');
     for (const part of parts) {
       const route = this.#map.routeOf(part.shard);
@@ -304,10 +336,12 @@ export class ShardedClientDrill implements Drill {
     const message = this.#ground.takeOne(this.#network);
     if (message === undefined) return;
     const { call, replicas, gid } = message;
-    const answer = this.#ground.oneOf(undefined, NONSENSE, encodeRefused('notLeader', null));
+    const named = this.#ground.oneOf(undefined, undefined, null, `${gid}new`);
+    const silence = this.#ground.oneOf(undefined, NONSENSE);
+    const answer = named === undefined ? silence : encodeRefused('notLeader', named);
     const wasPausing = replicas.isPausing;
     this.#takeBack(message);
-    replicas.failed(call.to);
+    replicas.failed(call.to, named);
     if (replicas.isPausing && !wasPausing) {
       this.#map.silent(this.#replicas.get(gid) === replicas ? gid : 0);
     }
@@ -322,6 +356,7 @@ export class ShardedClientDrill implements Drill {
     if (parts.length > 0) replicas.answered(call.to);
     const results = parts.map((part) => this.#resultOf(part, message));
     call.answered(call.to, encodeResults(results));
+    if (parts.length > 0) this.#thrift.answered(call as GroupMessage);
   }
 
   #resultOf(part: SentPart, { at }: Message): Uint8Array | undefined {

@@ -1,0 +1,51 @@
+/** When the requests of a client of the sharded store must end, and what its timer may cost. */
+import type { TimeLimit } from '../../../../actors/shards/shard-queue.js';
+import { type Ground, MILLI } from './drill.js';
+import type { ShardRequests } from './shard-requests.js';
+
+/** No timer is longer; one that is later than that has found a thread that stood still. */
+const LOOK_MICROS = 100 * MILLI;
+
+export class DeadlineRules {
+  readonly #ground: Ground;
+  readonly #requests: ShardRequests;
+  readonly #byId = new Map<number, { askedAt: number; readonly limit: TimeLimit }>();
+  /** When the timer fires; undefined: none runs. */
+  lookAt: number | undefined;
+
+  constructor(ground: Ground, requests: ShardRequests) {
+    this.#ground = ground;
+    this.#requests = requests;
+  }
+
+  asked(id: number, askedAt: number, limit: TimeLimit | undefined): void {
+    if (limit !== undefined) this.#byId.set(id, { askedAt, limit });
+  }
+
+  /** A timer runs to the first deadline, but for a microsecond for each of so many requests. */
+  check(now: number, count: number): void {
+    const { lookAt = Number.POSITIVE_INFINITY } = this;
+    for (const [id, { askedAt, limit }] of this.#byId) {
+      if (!this.#requests.open.has(id)) this.#byId.delete(id);
+      else this.#ground.expect(lookAt <= askedAt + limit.micros + count, 'a timer runs');
+    }
+    this.#ground.expect((this.lookAt ?? now) <= now + LOOK_MICROS, 'no timer is long');
+  }
+
+  /** The timer fires, perhaps early; if it is very late, nobody's time ran. */
+  look(now: number, over: () => void): void {
+    const { open } = this.#requests;
+    const { size } = open;
+    const late = now - (this.lookAt ?? now);
+    this.lookAt = undefined;
+    for (const [id, it] of this.#byId) {
+      if (late > LOOK_MICROS) it.askedAt = Math.min(now, it.askedAt + late);
+      if (it.askedAt + it.limit.micros > now) continue;
+      this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
+    }
+    over();
+    const isNeeded = [...this.#byId.keys()].some((id) => open.has(id));
+    this.#ground.same(this.lookAt !== undefined, isNeeded, 'that a timer runs');
+    this.#ground.expect((this.lookAt ?? now + size) >= now + size, 'it looks seldom');
+  }
+}
