@@ -65,6 +65,10 @@ export class Endpoint implements Mailbox, Resident {
     return this.#options.id;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** Sends a message; what one tick sends leaves together. Throws `CLOSED` after `close()`. */
   send(message: Outgoing): void {
     if (this.#isClosed) throw this.#closedError();

@@ -115,12 +115,12 @@ export class Clerk {
 
   /** A lock of that name, with fencing tokens and an end. */
   lock(name: string): Lock {
-    return new Lock(checkedName(name), this.#router.of(name));
+    return new Lock(checkedName(name), this.#router.of(name), this.#options.timeoutMs);
   }
 
   /** Who leads, among those who campaign under that name. */
   election(name: string): Election {
-    return new Election(checkedName(name), this.#router.of(name));
+    return new Election(checkedName(name), this.#router.of(name), this.#options.timeoutMs);
   }
 
   /** Ends the clerk; operations under way reject with `CLOSED`. */

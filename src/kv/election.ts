@@ -26,10 +26,13 @@ const RENEW_SHARE = 1 / 3;
 const MARGIN_SHARE = 1 / 10;
 
 export class Election {
+  /** A leader renews for as long as its time lasts, whatever its clerk's time-out is. */
   readonly #lock: Lock;
+  readonly #timed: Lock;
 
-  constructor(name: string, client: Asker) {
+  constructor(name: string, client: Asker, timeoutMs?: number) {
     this.#lock = new Lock(name, client);
+    this.#timed = new Lock(name, client, timeoutMs);
   }
 
   /** Waits until it leads. */
@@ -41,7 +44,7 @@ export class Election {
 
   /** Who leads now; null when nobody does. */
   async leader(): Promise<Leader | null> {
-    const holder = await this.#lock.holder();
+    const holder = await this.#timed.holder();
     return holder && { value: holder.owner, token: holder.token };
   }
 }

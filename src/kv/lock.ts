@@ -21,7 +21,7 @@ import { ttlMicrosOf } from './arguments.js';
 export interface AcquireOptions {
   /** It ends by itself after that, unless it is renewed; default 10 000. */
   readonly ttlMs?: number;
-  /** Rejects with `TIMEOUT` when somebody else has it for so long; default: waits. */
+  /** Rejects with `TIMEOUT` when it is not free, or nobody answers, for so long; default: waits. */
   readonly timeoutMs?: number;
   /** Rejects with `INTERRUPTED` when it is aborted. */
   readonly signal?: AbortSignal;
@@ -44,13 +44,18 @@ export interface HeldLock {
 const TTL_MS = 10_000;
 const RETRY_MS_MIN = 5;
 const RETRY_MS_MAX = 100;
+/** However little time is left, the store has so long to answer. */
+const ANSWER_MS_MIN = 1_000;
 
 export class Lock {
   readonly name: string;
   readonly #client: Asker;
   readonly #owner = randomUUID();
+  readonly #timeoutMs: number | undefined;
 
-  constructor(name: string, client: Asker) {
+  /** `timeoutMs` is for all that does not wait for the lock. */
+  constructor(name: string, client: Asker, timeoutMs?: number) {
+    this.#timeoutMs = timeoutMs;
     this.name = name;
     this.#client = client;
   }
@@ -61,7 +66,8 @@ export class Lock {
     const end = performance.now() + timeoutMs;
     for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
       if (signal?.aborted) throw interrupted(this.name);
-      const held = await this.tryAcquire(options);
+      const tried = this.#try(options, Math.max(ANSWER_MS_MIN, end - performance.now()));
+      const held = await this.#unlessAborted(tried, signal);
       if (held !== undefined) return held;
       const leftMs = end - performance.now();
       if (leftMs <= 0) {
@@ -72,17 +78,41 @@ export class Lock {
   }
 
   /** Takes it if it is free. */
-  async tryAcquire(options: AcquireOptions = {}): Promise<HeldLock | undefined> {
-    const { ttlMs = TTL_MS, owner = this.#owner } = options;
-    const askedMs = performance.now();
-    const command = encodeAcquire(this.name, owner, ttlMicrosOf(ttlMs));
-    const { isHeld, holder } = await this.#client.result('once', command, decodeAcquired);
-    return isHeld ? this.#held(holder.token, askedMs + ttlMs, ttlMs) : undefined;
+  tryAcquire(options: AcquireOptions = {}): Promise<HeldLock | undefined> {
+    return this.#try(options, this.#timeoutMs);
   }
 
   /** Who has it now; null when nobody has. */
   async holder(): Promise<Holder | null> {
-    return await this.#client.result('read', encodeHolder(this.name), decodeHolder);
+    const query = encodeHolder(this.name);
+    return await this.#client.result('read', query, decodeHolder, this.#timeoutMs);
+  }
+
+  async #try(options: AcquireOptions, timeoutMs?: number): Promise<HeldLock | undefined> {
+    const { ttlMs = TTL_MS, owner = this.#owner } = options;
+    const askedMs = performance.now();
+    const command = encodeAcquire(this.name, owner, ttlMicrosOf(ttlMs));
+    const { isHeld, holder } = await this.#client.result(
+      'once',
+      command,
+      decodeAcquired,
+      timeoutMs,
+    );
+    return isHeld ? this.#held(holder.token, askedMs + ttlMs, ttlMs) : undefined;
+  }
+
+  /** A lock that comes when nobody waits for it any more is given back. */
+  #unlessAborted(tried: Promise<HeldLock | undefined>, signal: AbortSignal | undefined) {
+    return new Promise<HeldLock | undefined>((resolve, reject) => {
+      const abort = (): void => {
+        reject(interrupted(this.name));
+        // If that fails, it ends with its time.
+        tried.then((held) => held?.release()).catch(() => {});
+      };
+      signal?.addEventListener('abort', abort);
+      const end = (): void => signal?.removeEventListener('abort', abort);
+      tried.finally(end).then(resolve, reject);
+    });
   }
 
   #held(token: number, untilMs: number, ttlMs: number): HeldLock {
@@ -92,12 +122,13 @@ export class Lock {
       renew: async (nextMs = ttlMs): Promise<boolean> => {
         const askedMs = performance.now();
         const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
-        const isHeld = await this.#client.result('once', command, decodeWasHeld);
+        const isHeld = await this.#client.result('once', command, decodeWasHeld, this.#timeoutMs);
         if (isHeld) held.untilMs = Math.max(held.untilMs, askedMs + nextMs);
         return isHeld;
       },
       release: async (): Promise<boolean> => {
-        return await this.#client.result('once', encodeRelease(this.name, token), decodeWasHeld);
+        const command = encodeRelease(this.name, token);
+        return await this.#client.result('once', command, decodeWasHeld, this.#timeoutMs);
       },
     };
     return held;

@@ -226,6 +226,7 @@ export class KvStore {
 
   /** A clerk in this thread; they cost little, and share one endpoint on the network. */
   clerk(options: StoreClerkOptions = {}): Clerk {
+    refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
     const { ownEndpoint = false, ...rest } = options;
     if (!ownEndpoint) {
       this.#shared ??= this.#system.router();

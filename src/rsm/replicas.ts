@@ -149,8 +149,7 @@ export class Replicas {
       const leaders = asked.flatMap((it) => {
         return it.status === 'fulfilled' && it.value.isLeader ? [it.value] : [];
       });
-      const closed = asked.find((it) => it.status === 'rejected' && isClosed(it.reason));
-      if (closed?.status === 'rejected') throw closed.reason;
+      if (this.#operator.isClosed) throw new ConclaveError('CLOSED', 'the replicas were stopped');
       leaders.sort((a, b) => b.currentTerm - a.currentTerm);
       if (leaders[0] !== undefined) return leaders[0].id;
       await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
@@ -241,10 +240,6 @@ export class Replicas {
     const address = this.#options.addressOf?.(to) ?? to;
     return this.#operator.request({ to: address, kind: 'raftAdmin', payload, timeoutMs });
   }
-}
-
-function isClosed(error: unknown): boolean {
-  return error instanceof ConclaveError && error.code === 'CLOSED';
 }
 
 /** What a replica could not boot for has a code of its own. */

@@ -1,0 +1,48 @@
+/** Who waits for a store without a majority is let go: by time, by a signal, or at its end. */
+import { test } from 'tap';
+import { startStore } from '../../src/kv/index.js';
+
+test('store: without a majority every call of a lock ends by its time-out or signal', async (t) => {
+  const store = await startStore({ replicas: 3 });
+  t.teardown(() => store.close());
+  const held = await store.clerk().lock('held').acquire();
+  const clerk = store.clerk({ timeoutMs: 2000 });
+  const timed = await clerk.lock('timed').acquire();
+  for (const _ of ['one', 'another']) await store.kill(store.leader());
+  const signal = AbortSignal.timeout(10);
+  const calls = {
+    TIMEOUT: [
+      clerk.lock('a').acquire({ timeoutMs: 10 }),
+      clerk.lock('a').tryAcquire(),
+      clerk.lock('a').holder(),
+      clerk.election('b').leader(),
+      timed.renew(),
+      timed.release(),
+    ],
+    INTERRUPTED: [
+      clerk.lock('a').acquire({ signal }),
+      clerk.election('b').campaign({ value: 'me', signal }),
+    ],
+  };
+  const ends = Object.entries(calls).flatMap(([code, all]) => {
+    return all.map((call: Promise<unknown>) => t.rejects(call, { code }));
+  });
+  const untimed = t.rejects(held.release(), { code: 'CLOSED' });
+  await Promise.all(ends);
+  await store.close();
+  await untimed;
+});
+
+test('store: who looks for a leader among dead replicas hears that it is closed', async (t) => {
+  const store = await startStore({ replicas: 1 });
+  await store.kill(store.leader());
+  const looked = t.rejects(store.leader(), { code: 'CLOSED' });
+  await store.close();
+  await looked;
+});
+
+test('store: a misspelt option of a clerk is refused', async (t) => {
+  const store = await startStore({ replicas: 1 });
+  t.teardown(() => store.close());
+  t.throws(() => store.clerk({ timeout: 100 } as object), /did you mean 'timeoutMs'/);
+});
