@@ -73,7 +73,7 @@ test('proof: the page has each figure with what it is of', (t) => {
   has('| raft | 20 | 7 200 | 120 |');
   has('| Known bugs caught | 1 of 2 (50.0 %) |');
   has('| `b2` |  | kv | **nobody** | 200 |');
-  has('| Ways of the statecharts gone | 3 of 4 (75.0 %) |');
+  has('| Transitions and guards covered | 3 of 4 (75.0 %) |');
   has('| Pieces of code that no seed ran | 2 |');
   has('| raft, role | `preVote / a\\|b` | never taken | nobody asks |');
   has('| `machines/a.ts` | 3, 9 |');
@@ -119,8 +119,8 @@ test('proof: wrong changes that nobody noticed are named, and why', (t) => {
   t.match(mutants, { total: 5, caught: 3, explained: 1, endless: 1, medianSeeds: 5 });
   t.same(mutants?.passedOver, [['a wording', 1]]);
   const page = proofPage({ ...EVIDENCE, mutants });
-  t.match(page, '| Wrong changes by rule caught | 3 of 5 (60.0 %) |');
-  t.match(page, '| The same, drawn by seed 7 | 1 of 1 (100.0 %) |');
+  t.match(page, '| Mutants caught, of the draw that we tuned on | 3 of 5 (60.0 %) |');
+  t.match(page, '| Mutants caught, of a later draw (seed 7) | 1 of 1 (100.0 %) |');
   t.match(
     page,
     '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | **not reached** in 400 seeds |',

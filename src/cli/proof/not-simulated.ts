@@ -25,6 +25,11 @@ export const NOT_SIMULATED: readonly NotSimulated[] = [
     tested: 'tests with real clients (`ioredis`, `redis`)',
   },
   {
+    what: 'Scripts and functions in Lua, publish and subscribe',
+    instead: 'nothing',
+    tested: "Redis's own tests, and packages from npm",
+  },
+  {
     what: 'Servers that join a store, a store that grows, servers that are drained or removed',
     instead: 'a fixed list of servers; each group of Raft changes its members, and shards move',
     tested: 'system tests with real servers that come and go (`test/founding`)',

@@ -10,6 +10,7 @@ import type { Batch, Draw, Evidence, Mutants } from './evidence.js';
 import { NOT_SIMULATED } from './not-simulated.js';
 
 const COLUMNS = 100;
+const HOUR = 3600;
 
 type Row = readonly (string | number)[];
 
@@ -56,18 +57,32 @@ function summary(evidence: Evidence): string {
   };
   const rows: Row[] = [
     ['Seeds run', `${formatCount(total.seeds)}, ${plural(failed.length, 'failure')}`],
+    ['Faults in each', `${faultsOf(evidence.runs.batches)} s, then time to recover`],
     ['Speed', `${speedOf(total)} seeds an hour and core, ${ratioOf(total)} times real time`],
-    ['Virtual time', formatDuration(total.simSeconds * 1000)],
+    [
+      'Virtual time',
+      total.simSeconds < HOUR
+        ? formatDuration(total.simSeconds * 1000)
+        : `${Math.round(total.simSeconds / HOUR)} h`,
+    ],
     ['Invariants', `${INVARIANTS.size}, those of safety after every event`],
     ['Known bugs caught', share(caught.length, kills.length)],
-    ['Wrong changes by rule caught', wrong ? share(wrong.caught, wrong.total) : 'not measured'],
+    [
+      'Mutants caught, of the draw that we tuned on',
+      wrong ? share(wrong.caught, wrong.total) : 'not measured',
+    ],
     ...(wrong?.others ?? []).map((it) => {
-      return [`The same, drawn by seed ${it.seed}`, share(it.caught, it.total)];
+      return [`Mutants caught, of a later draw (seed ${it.seed})`, share(it.caught, it.total)];
     }),
-    ['Ways of the statecharts gone', share(litWays, ways)],
+    ['Transitions and guards covered', share(litWays, ways)],
     ['Pieces of code that no seed ran', pieces.filter(({ reason }) => reason === null).length],
   ];
   return table(['', ''], rows);
+}
+
+function faultsOf(batches: readonly Batch[]): string {
+  const seconds = new Set(batches.flatMap(({ durationSeconds }) => durationSeconds ?? []));
+  return [...seconds].sort((a, b) => a - b).join(' or ') || '?';
 }
 
 function failures({ runs: { failures: failed } }: Evidence): string {
@@ -92,7 +107,8 @@ function runs({ runs: { batches, scenarios } }: Evidence): string {
     '',
     paragraph(
       '`swarm` draws a scenario for each seed. Faults last for a while; then they stop, and what',
-      'was promised must come true. A seed with brief faults is cheaper, and shows less.',
+      'was promised must come true. A seed with brief faults is cheaper, and shows less;',
+      '`--duration` sets their time. In `drills` each part runs alone against plain rules.',
     ),
     '',
     table(
@@ -156,12 +172,12 @@ function zoo({ zoo: kills }: Evidence): string {
 }
 
 function mutants(found: Mutants | null): string {
-  const title = '## Wrong changes made by rule\n\n';
+  const title = '## Mutants: wrong changes made by rule\n\n';
   if (found === null) {
     return `${title}Not measured for this page.`;
   }
   const caveat = paragraph(
-    'We wrote judges and drills with the survivors of earlier draws at hand, most of all with',
+    'We wrote checks and drills with the survivors of earlier draws at hand, most of all with',
     'those of seed 1. So the score of that draw flatters. The draw of the highest seed here is one',
     'that nobody had seen: it says better what a new bug can expect.',
   );
@@ -223,13 +239,13 @@ function coverage({ coverage: { batches, report } }: Evidence): string {
     '',
     rows.length === 0 ? 'None is dark.' : table(['State', 'Transition', 'Dark', 'Why'], rows),
     '',
+    ...(idleFiles.length === 0 ? [] : [paragraph(`Nothing ran of ${byFolder(idleFiles)}.`), '']),
     paragraph(
       'Code of the product that never ran, in the files that the simulator runs;',
       '`conclave sim --coverage` shows its text:',
     ),
     '',
     table(['File', 'Lines at which it begins'], places),
-    ...(idleFiles.length === 0 ? [] : ['', paragraph(`Nothing ran of ${byFolder(idleFiles)}.`)]),
   ].join('\n');
 }
 
@@ -253,11 +269,11 @@ const METHOD = [
   '',
   'The same in pieces, where a machine has no hour to spare:',
   '',
-  '    npm start -- sim --seeds 1..1000 --json > seeds.json',
+  '    npm start -- sim --seeds 1..1000 --duration 1 --json > seeds.json',
   '    npm start -- sim --seeds 1..200 --duration 10 --coverage --json > coverage.json',
   '    npm start -- sim --zoo all --duration 10 --json > zoo.json',
   '    npm run mutants -- --count 500 --seeds 400 --json mutants.json',
-  '    npm run mutants -- --count 200 --seed 3 --json fresh.json',
+  '    npm run mutants -- --count 500 --seed 6 --json fresh.json',
   '    npm start -- proof {seeds,coverage,zoo,mutants,fresh}.json --out docs/proof.md',
 ].join('\n');
 
