@@ -65,6 +65,11 @@ function showStatus(output: Output, { configuration, groups, disk, servers }: St
   ] as const;
   output.print(renderTable(columns, rows, output.colours));
   output.print(`configuration ${configuration ?? 'unknown: the controller does not answer'}`);
+  for (const { group, replicas } of groups) {
+    if (replicas.some(({ isAlive, isLeader }) => isAlive && isLeader)) continue;
+    const aliveCount = replicas.filter(({ isAlive }) => isAlive).length;
+    output.print(`group ${group} has no leader: ${aliveCount} of ${replicas.length} replicas run`);
+  }
   if (disk?.isShort === true) {
     output.print('the disk is nearly full: commands that add data are refused');
   }

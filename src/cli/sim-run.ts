@@ -193,6 +193,9 @@ class Hunt {
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
       this.#output.print(`never reached: ${unreached.join('; ')}`);
     }
+    if (this.#values.zoo !== undefined && failures.length === 0) {
+      this.#output.print(`the bug was on and not seen; that may take ${ZOO_SEEDS.last} seeds`);
+    }
     this.#output.print(
       `${plural(seeds, 'seed')}, ${plural(failures.length, 'failure')}; ` +
         `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +

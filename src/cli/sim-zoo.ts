@@ -75,7 +75,7 @@ export async function runZoo(
   output.report({ kills, survivors });
   const rows = kills.map(({ bug, scenario: name, expected, invariant, seeds }) => {
     const seen = invariant ?? `survives ${plural(seeds, 'seed')}`;
-    return [bug, name, expected.join(' '), seen, invariant === null ? '' : String(seeds)];
+    return [bug, name, expected.join(' ') || 'any', seen, invariant === null ? '' : String(seeds)];
   });
   const titles = ['bug', 'scenario', 'must be seen by', 'seen by'];
   const columns = titles.map((title) => ({ title, align: 'left' }) as const);
