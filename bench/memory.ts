@@ -14,7 +14,8 @@ import { ask } from './peers/resp-ask.js';
 
 const MB = 2 ** 20;
 /** A follower that rests between its slices reads some megabytes a second. */
-const SETTLED_MS = 1_000;
+/** Followers that rest grow slowly, and not in every second. */
+const SETTLED_MS = 5_000;
 const SETTLED_MB = 1;
 
 async function measure(context: RunContext): Promise<Row[]> {
