@@ -42,8 +42,9 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/\/rsm\/(client|requests)/, drilled(['client'], RSM)],
   [/\/rsm\/route/, drilled(['client', 'sharded-client'], RSM)],
   [/\/rsm\/(time-keeper|log-clock)/, drilled(['clocks'], RSM)],
+  [/\/rsm\/wire/, drilled(['sessions', 'service', 'client', 'group'], RSM)],
   [
-    /\/rsm\/(replicated|sessions|log-time|wire)/,
+    /\/rsm\/(replicated|sessions|log-time)/,
     drilled(['sessions', 'service', 'sessions', 'group'], RSM),
   ],
   [/\/rsm\//, drilled(['service', 'slices', 'service', 'single'], RSM)],

@@ -114,7 +114,7 @@ export class SlicesDrill implements Drill {
   #slice(): void {
     const input = this.#mailbox.shift();
     if (input === undefined) return;
-    this.#now += this.#ground.oneOf(0, 1, 5) * SECOND;
+    this.#now += this.#ground.oneOf(0, 0, 1, 5, 20) * SECOND;
     const { lastApplied } = this.#service.replicated;
     this.#turn(input);
     if (this.#next === 'none') return;
