@@ -97,6 +97,9 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
     return `S26: round ${kept} is kept, which a quorum has answered`;
   }
   if (was === is || is.leader.leaseFrom === leaseFrom) return undefined;
+  // Whoever needs no other voter confirms the round that it has just begun.
+  const isOwn = is.leader.round > leader.round && confirms(is, is.leader.round, memory);
+  if (isOwn && is.leader.leaseFrom === now) return undefined;
   return `S35: a lease from ${is.leader.leaseFrom}, the quorum was asked at ${leaseFrom}`;
 }
 
