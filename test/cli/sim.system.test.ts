@@ -53,7 +53,7 @@ test('sim: --zoo all tells for each bug which invariant saw it, and after how ma
   t.match(kills[0], { scenario: 'exactly-once', bug: 'answers-early', invariant: String });
   t.ok(kills.every(({ seed, seeds }: Record<string, number>) => seed === seeds));
   t.equal(blind.code, 1, 'a bug that survives is a failure');
-  t.match(blind.stdout, /^bug .* seeds\n(.*\n)*adds-twice +exactly-once +survives 1 seed\n/);
+  t.match(blind.stdout, /^bug .* seeds\n(.*\n)*adds-twice +exactly-once +any +survives 1 seed\n/);
   t.match(blind.stdout, new RegExp(`\\d of ${kills.length} bugs caught`));
 });
 
