@@ -86,3 +86,6 @@ interface EmittingScope<F> {
 export function unchanged<C, F>(context: C): Reduced<C, F> {
   return [context, []];
 }
+
+/** A chart's `options`: eventless transitions that never end throw, instead of filling the heap. */
+export const BOUNDED = { maxIterations: 1000 } as const;

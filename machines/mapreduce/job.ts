@@ -6,7 +6,7 @@
  * stands under its final names.
  */
 import { setup } from 'xstate';
-import { type Reduced, reducerFor } from '../reducer.js';
+import { BOUNDED, type Reduced, reducerFor } from '../reducer.js';
 import type { JobEffect } from './effects.js';
 import {
   initialJob,
@@ -77,6 +77,7 @@ export const jobMachine = setup({
 }).createMachine({
   id: 'job',
   description: 'A MapReduce job: its tasks, who runs them, and how it ends.',
+  options: BOUNDED,
   initial: 'working',
   context: ({ input }) => initialJob(input),
   on: {

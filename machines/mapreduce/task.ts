@@ -5,7 +5,7 @@
  * the output of a map is lost with the machine that has it), so only `failed` is final.
  */
 import { type SnapshotFrom, setup } from 'xstate';
-import { reducerFor } from '../reducer.js';
+import { BOUNDED, reducerFor } from '../reducer.js';
 import { createResolver, createStepper } from '../step.js';
 import type {
   AttemptFailure,
@@ -170,6 +170,7 @@ export const taskMachine = setup({
 }).createMachine({
   id: 'task',
   description: 'One map or reduce task, in one attempt or several.',
+  options: BOUNDED,
   initial: 'idle',
   context: ({ input }) => ({
     kind: input.kind,

@@ -1,6 +1,6 @@
 /** The chart of one replica of the pipeline: roles are given, not won. */
 import { setup } from 'xstate';
-import { reducerFor } from '../reducer.js';
+import { BOUNDED, reducerFor } from '../reducer.js';
 import type { PipelineContext, PipelineEffect, PipelineEvent, PipelineInput } from './messages.js';
 import {
   append,
@@ -34,6 +34,7 @@ export const pipelineMachine = setup({
 }).createMachine({
   id: 'pipeline',
   description: 'One replica of a log that a fixed leader replicates.',
+  options: BOUNDED,
   context: ({ input }) => initialContext(input),
   initial: 'starting',
   states: {

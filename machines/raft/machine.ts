@@ -4,7 +4,7 @@
  * from the log and from messages, in whatever role the node is.
  */
 import { setup } from 'xstate';
-import { reducerFor } from '../reducer.js';
+import { BOUNDED, reducerFor } from '../reducer.js';
 import { isJoint } from './configuration.js';
 import type { RaftEffect } from './effects.js';
 import { canCampaign, hasVotes, isLoyal } from './election.js';
@@ -138,6 +138,7 @@ export const raftMachine = setup({
 }).createMachine({
   id: 'raft',
   description: 'One server of a replicated log.',
+  options: BOUNDED,
   type: 'parallel',
   context: ({ input }) => initialContext(input),
   states: {

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { type Test, test } from 'tap';
 import {
   type AnyStateMachine,
+  type AnyStateNode,
   assign,
   createMachine,
   emit,
@@ -12,7 +13,8 @@ import {
   spawnChild,
   transition,
 } from 'xstate';
-import { REDUCE, reducerFor, unchanged } from '../../machines/reducer.js';
+import { CHARTS } from '../../machines/charts.js';
+import { BOUNDED, REDUCE, reducerFor, unchanged } from '../../machines/reducer.js';
 import { SteadySteps } from '../../machines/steady-step.js';
 import { createStepper } from '../../machines/step.js';
 
@@ -337,4 +339,21 @@ test('reducerFor: assigns, emits in order, and leaves the context alone when not
   const context = { n: 1 };
   t.equal(unchanged(context)[0], context);
   t.same(unchanged(context)[1], []);
+});
+
+test('eventless transitions that never end throw, in each chart that has any', async (t) => {
+  const isEventless = (node: AnyStateNode): boolean => {
+    return node.always !== undefined || Object.values(node.states).some(isEventless);
+  };
+  const charts = CHARTS.filter(({ machine }) => isEventless(machine.root));
+  t.ok(charts.length > 0);
+  for (const { name, machine } of charts) t.match(machine.options, BOUNDED, name);
+  const stepper = createStepper(
+    createMachine({
+      options: BOUNDED,
+      initial: 'idle',
+      states: { idle: { on: { go: 'ping' } }, ping: { always: 'pong' }, pong: { always: 'ping' } },
+    }),
+  );
+  t.throws(() => stepper.step(stepper.initial(undefined)[0], { type: 'go' }), /Infinite loop/);
 });

@@ -13,7 +13,7 @@ import {
   not,
   transition,
 } from 'xstate';
-import { REDUCE, reducerFor } from '../../../../machines/reducer.js';
+import { BOUNDED, REDUCE, reducerFor } from '../../../../machines/reducer.js';
 import { createStepper, type Stepper } from '../../../../machines/step.js';
 import type { Drill, Ground, Move } from './drill.js';
 
@@ -38,6 +38,14 @@ function saying(name: number) {
   });
 }
 
+const isDue = ({ context }: Given) => context.count % 4 === 3;
+
+/** Ends the `always` that runs it. Only the first region counts: four would make it due again. */
+const ending = on('*', (context) => {
+  const count = context.count + (isDue({ context }) ? 1 : 0);
+  return [{ count }, [{ type: `always at ${context.count}` }]];
+});
+
 export class ChartsDrill implements Drill {
   readonly #ground: Ground;
   readonly #forms: readonly (typeof FORMS)[number][];
@@ -56,7 +64,7 @@ export class ChartsDrill implements Drill {
     this.#ground = ground;
     this.#forms = ground.some(3, () => ground.oneOf(...FORMS));
     const machine: AnyStateMachine = createMachine(
-      { context: { count: 0 }, ...this.#drawState(2) } as never,
+      { context: { count: 0 }, options: BOUNDED, ...this.#drawState(2) } as never,
       {
         actions: { named: saying(1) },
         guards: {
@@ -135,11 +143,9 @@ export class ChartsDrill implements Drill {
     return { ...state, ...kind, states: Object.fromEntries(children) };
   }
 
-  /** It counts, and so ends itself. */
   #drawAlways(): Shape {
-    const isDue = ({ context }: Given) => context.count % 4 === 3;
     const guard = this.#ground.oneIn(2) ? isDue : not(((it: Given) => !isDue(it)) as never);
-    return { guard, actions: saying(3) };
+    return { guard, actions: ending };
   }
 
   #drawTransition(type: string, sibling: string | undefined): Shape {
