@@ -24,6 +24,16 @@ export interface SeedResult {
   readonly counters: Readonly<Record<string, number>>;
 }
 
+/** A run that breaks off is a find like any other, and its seed must not be lost. */
+export function brokenOff(
+  { seed, scenario, nodes }: Pick<SeedResult, 'seed' | 'scenario' | 'nodes'>,
+  detail: string,
+): SeedResult {
+  const failure = { step: 0, invariant: 'exception', detail };
+  const nothing = { simMicros: 0, threadMs: 0, traceHash: '0'.repeat(16), counters: {} };
+  return { seed, scenario, nodes, ...nothing, failure };
+}
+
 export interface SeedPlan {
   readonly first: number;
   /** Included. */

@@ -3,7 +3,6 @@ import { randomInt } from 'node:crypto';
 import { accessSync, constants, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { ConclaveError, messageOf } from '../errors.js';
-import { TaskPool } from '../host/task-pool.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
 import { TraceHash } from '../trace/hash.js';
@@ -15,6 +14,7 @@ import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
 import { originOf } from './proof/origin.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
+import { SeedPool } from './seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { SimCoverage } from './sim-coverage.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
@@ -26,11 +26,6 @@ const WHOLE_ZOO = 'all';
 const RANDOM_SEED_MAX = 2 ** 32;
 /** So many seeds should reach every rare state. */
 const SEEDS_TO_REACH_ALL = 1000;
-
-/** A thread that has done its seed soon gets another. */
-const IDLE_MS = 1_000;
-
-type SeedPool = TaskPool<SeedTask, SeedOutcome>;
 
 export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
   const { values, output, signal } = invocation;
@@ -51,18 +46,17 @@ export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
   }
   const hunt = new Hunt(scenario, { first, last }, invocation);
   const worker = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
-  const pool: SeedPool = new TaskPool({
-    what: `a thread of --jobs ${values.jobs}`,
-    filename: new URL(worker, import.meta.url).href,
-    maxThreads: isZoo ? values.jobs : Math.min(values.jobs, last - first + 1),
-    idleTimeout: IDLE_MS,
+  const pool = new SeedPool({
+    worker: new URL(worker, import.meta.url),
+    jobs: values.jobs,
+    signal,
   });
   const startedMs = performance.now();
   try {
     if (isZoo)
       return await runZoo(scenario, { first, last }, zooRunner(pool, invocation), invocation);
     const plan = { first, last, jobs: values.jobs, signal };
-    await runSeeds(plan, hunt.runner(pool, signal), (result) => hunt.add(result));
+    await runSeeds(plan, hunt.runner(pool), (result) => hunt.add(result));
   } finally {
     await pool.destroy();
     output.close();
@@ -70,12 +64,12 @@ export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
   return hunt.finish((performance.now() - startedMs) / 1000);
 }
 
-function zooRunner(pool: SeedPool, { values, signal }: SimInvocation) {
+function zooRunner(pool: SeedPool, { values }: SimInvocation) {
   const durationMicros = Math.round(values.durationSeconds * 1_000_000);
   return async (scenario: string, bug: string, seed: number): Promise<SeedResult> => {
     const fixed = { nodes: values.nodes, durationMicros, isTraced: false, hasHistory: false };
     const task: SeedTask = { scenario, seed, bug, ...fixed };
-    return (await aborted(pool.run(task, { signal }), signal)).result;
+    return (await pool.run(task)).result;
   };
 }
 
@@ -102,7 +96,7 @@ class Hunt {
     this.#coverage = values.coverage ? new SimCoverage() : undefined;
   }
 
-  runner(pool: SeedPool, signal: AbortSignal) {
+  runner(pool: SeedPool) {
     const { nodes, durationSeconds, zoo, trace, history } = this.#values;
     return async (seed: number): Promise<SeedResult> => {
       const task: SeedTask = {
@@ -114,7 +108,7 @@ class Hunt {
         isTraced: trace !== undefined,
         hasHistory: history !== undefined,
       };
-      const outcome = await aborted(pool.run(task, { signal }), signal);
+      const outcome = await pool.run(task);
       if (outcome.coverage !== undefined) this.#coverage?.add(outcome.coverage);
       if (trace !== undefined && outcome.trace !== undefined) {
         writeFile('trace', trace, outcome.trace);
@@ -287,16 +281,6 @@ function replayOf({ scenario, seed, nodes }: SeedResult, values: SimValues): str
   words.push(`--duration ${values.durationSeconds}`);
   if (values.zoo !== undefined) words.push(`--zoo ${values.zoo}`);
   return words.join(' ');
-}
-
-/** Piscina rejects aborted tasks with an error of its own; the caller wants the signal's reason. */
-async function aborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    signal.throwIfAborted();
-    throw error;
-  }
 }
 
 function list(output: Output): ExitCode {

@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import { messageOf } from '../errors.js';
 import { type Histories, type Simulation, simulateVerified, usualNodes } from '../sim/index.js';
 import { formatTrace, type Trace } from '../trace/trace-file.js';
-import type { SeedResult } from './seed-runs.js';
+import { brokenOff, type SeedResult } from './seed-runs.js';
 import type { SeedCoverage } from './sim-coverage-worker.js';
 
 /** Plain data. */
@@ -56,20 +56,7 @@ export default function runSeed(
       ...(task.hasHistory && histories && { histories: textsOf(histories) }),
     };
   } catch (error) {
-    // A run that breaks off is a find like any other, and its seed must not be lost.
-    const failure = { step: 0, invariant: 'exception', detail: messageOf(error) };
-    return {
-      result: {
-        seed,
-        scenario,
-        nodes: task.nodes,
-        simMicros: 0,
-        threadMs: threadMs() - startedMs,
-        traceHash: '0'.repeat(16),
-        counters: {},
-        failure,
-      },
-    };
+    return { result: { ...brokenOff(task, messageOf(error)), threadMs: threadMs() - startedMs } };
   }
 }
 

@@ -1,8 +1,9 @@
 /** Measures parts of the page of proof: each seed once for its time, once more for its coverage. */
-import { TaskPool } from '../../host/task-pool.js';
+
 import { findScenario } from '../../sim/index.js';
 import type { ProofInvocation } from '../commands/proof.js';
 import type { SeedRange } from '../commands/sim.js';
+import { SeedPool } from '../seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from '../seed-runs.js';
 import { SimCoverage } from '../sim-coverage.js';
 import type { SeedOutcome, SeedTask } from '../sim-worker.js';
@@ -78,21 +79,10 @@ export class Measurement {
 
   async #withPool<T>(worker: string, work: (run: Run) => Promise<T>): Promise<T> {
     const { values, signal } = this.#invocation;
-    const pool = new TaskPool<SeedTask, SeedOutcome>({
-      what: `a thread of --jobs ${values.jobs}`,
-      filename: new URL(worker, import.meta.url).href,
-      maxThreads: values.jobs,
-    });
+    const { jobs } = values;
+    const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal });
     const fixed = { nodes: undefined, durationMicros: DURATION_MICROS };
-    const run: Run = async (task) => {
-      try {
-        const all = { ...fixed, ...task, isTraced: false, hasHistory: false };
-        return await pool.run(all, { signal });
-      } catch (error) {
-        signal.throwIfAborted();
-        throw error;
-      }
-    };
+    const run: Run = (task) => pool.run({ ...fixed, ...task, isTraced: false, hasHistory: false });
     try {
       return await work(run);
     } finally {
