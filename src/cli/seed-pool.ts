@@ -1,4 +1,4 @@
-/** The threads that run seeds. A seed that uses up its thread's heap fails, and the others go on. */
+/** The threads that run seeds. A seed that uses up its heap fails, and the others go on. */
 import { TaskPool } from '../host/task-pool.js';
 import { brokenOff } from './seed-runs.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
