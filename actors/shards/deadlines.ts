@@ -1,6 +1,6 @@
 /**
- * The deadlines of a client's requests. One timer runs, to the earliest; a request that ends in
- * time costs nothing more. When the timer fires, all that is open is looked at.
+ * The deadlines of a client's requests. One timer runs, to the earliest or for a tenth of a second;
+ * when it fires, all that is open is looked at. A request that ends in time costs nothing more.
  *
  * Time in which the thread stood still does not count: the answers may lie in its mailbox.
  */

@@ -197,12 +197,16 @@ export class Replicas {
     const channel = this.#system.channel(node);
     try {
       const end = performance.now() + SNAPSHOT_MS;
-      for (let asked = 0; (await this.status(node)).snapshotIndex < commitIndex; asked++) {
+      let before: number | undefined;
+      for (let looks = 0; ; looks++) {
+        const { snapshotIndex } = await this.status(node);
+        if (snapshotIndex >= commitIndex) return;
         if (performance.now() > end) {
           throw new ConclaveError('TIMEOUT', `'${node}' has written no snapshot`);
         }
-        // It may have been writing an older one.
-        if (asked % ASK_AGAIN === 0) channel.postMessage('snapshot');
+        // It begins none while it writes an older one, or has entries to execute.
+        if (snapshotIndex !== before || looks % ASK_AGAIN === 0) channel.postMessage('snapshot');
+        before = snapshotIndex;
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
       }
     } finally {
