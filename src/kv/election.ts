@@ -25,14 +25,18 @@ const TTL_MS = 5_000;
 const RENEW_SHARE = 1 / 3;
 const MARGIN_SHARE = 1 / 10;
 
+/** A leader renews for as long as its time lasts, whatever its clerk's time-out is. */
+class Office extends Lock {
+  protected override renewalMs(): undefined {
+    return undefined;
+  }
+}
+
 export class Election {
-  /** A leader renews for as long as its time lasts, whatever its clerk's time-out is. */
   readonly #lock: Lock;
-  readonly #timed: Lock;
 
   constructor(name: string, client: Asker, timeoutMs?: number) {
-    this.#lock = new Lock(name, client);
-    this.#timed = new Lock(name, client, timeoutMs);
+    this.#lock = new Office(name, client, timeoutMs);
   }
 
   /** Waits until it leads. */
@@ -44,7 +48,7 @@ export class Election {
 
   /** Who leads now; null when nobody does. */
   async leader(): Promise<Leader | null> {
-    const holder = await this.#timed.holder();
+    const holder = await this.#lock.holder();
     return holder && { value: holder.owner, token: holder.token };
   }
 }

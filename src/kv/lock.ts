@@ -15,8 +15,9 @@ import {
   type Holder,
 } from '../../actors/kv/commands.js';
 import { ConclaveError } from '../errors.js';
-import type { Asker } from '../rsm/asker.js';
+import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { ttlMicrosOf } from './arguments.js';
+import { LateTries } from './late-tries.js';
 
 export interface AcquireOptions {
   /** It ends by itself after that, unless it is renewed; default 10 000. */
@@ -65,9 +66,7 @@ export class Lock {
     const { timeoutMs = Number.POSITIVE_INFINITY, signal } = options;
     const end = performance.now() + timeoutMs;
     for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
-      if (signal?.aborted) throw interrupted(this.name);
-      const tried = this.#try(options, Math.max(ANSWER_MS_MIN, end - performance.now()));
-      const held = await this.#unlessAborted(tried, signal);
+      const held = await this.#try(options, Math.max(ANSWER_MS_MIN, end - performance.now()));
       if (held !== undefined) return held;
       const leftMs = end - performance.now();
       if (leftMs <= 0) {
@@ -79,7 +78,8 @@ export class Lock {
 
   /** Takes it if it is free. */
   tryAcquire(options: AcquireOptions = {}): Promise<HeldLock | undefined> {
-    return this.#try(options, this.#timeoutMs);
+    const own = options.timeoutMs;
+    return this.#try(options, own === undefined ? this.#timeoutMs : Math.max(ANSWER_MS_MIN, own));
   }
 
   /** Who has it now; null when nobody has. */
@@ -88,31 +88,49 @@ export class Lock {
     return await this.#client.result('read', query, decodeHolder, this.#timeoutMs);
   }
 
-  async #try(options: AcquireOptions, timeoutMs?: number): Promise<HeldLock | undefined> {
-    const { ttlMs = TTL_MS, owner = this.#owner } = options;
+  /** So long a renewal waits for its answer; undefined: for as long as it takes. */
+  protected renewalMs(): number | undefined {
+    return this.#timeoutMs;
+  }
+
+  /** Who has been told of a time-out or an abort does not hold the lock: a late one goes back. */
+  #try(options: AcquireOptions, timeoutMs = Number.POSITIVE_INFINITY) {
+    return new Promise<HeldLock | undefined>((resolve, reject) => {
+      const { ttlMs = TTL_MS, owner = this.#owner, signal } = options;
+      if (signal?.aborted) throw interrupted(this.name);
+      const command = encodeAcquire(this.name, owner, ttlMicrosOf(ttlMs));
+      const late = LateTries.of(this.#client);
+      let tried: Promise<HeldLock | undefined> | undefined;
+      const end = (): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', abort);
+        forget();
+      };
+      const stop = (error: ConclaveError): void => {
+        end();
+        reject(error);
+        if (tried !== undefined) late.add(this.name, this.#giveBack(tried));
+      };
+      const abort = (): void => stop(interrupted(this.name));
+      const timeOut = (): void => stop(unanswered(this.name));
+      const timer = timeoutMs > TIMEOUT_MS_MAX ? undefined : setTimeout(timeOut, timeoutMs);
+      signal?.addEventListener('abort', abort);
+      const forget = late.whenNone(this.name, () => {
+        tried = this.#ask(command, ttlMs);
+        tried.finally(end).then(resolve, reject);
+      });
+    });
+  }
+
+  async #ask(command: Uint8Array, ttlMs: number): Promise<HeldLock | undefined> {
     const askedMs = performance.now();
-    const command = encodeAcquire(this.name, owner, ttlMicrosOf(ttlMs));
-    const { isHeld, holder } = await this.#client.result(
-      'once',
-      command,
-      decodeAcquired,
-      timeoutMs,
-    );
+    const { isHeld, holder } = await this.#client.result('once', command, decodeAcquired);
     return isHeld ? this.#held(holder.token, askedMs + ttlMs, ttlMs) : undefined;
   }
 
-  /** A lock that comes when nobody waits for it any more is given back. */
-  #unlessAborted(tried: Promise<HeldLock | undefined>, signal: AbortSignal | undefined) {
-    return new Promise<HeldLock | undefined>((resolve, reject) => {
-      const abort = (): void => {
-        reject(interrupted(this.name));
-        // If that fails, it ends with its time.
-        tried.then((held) => held?.release()).catch(() => {});
-      };
-      signal?.addEventListener('abort', abort);
-      const end = (): void => signal?.removeEventListener('abort', abort);
-      tried.finally(end).then(resolve, reject);
-    });
+  async #giveBack(tried: Promise<HeldLock | undefined>): Promise<void> {
+    const held = await tried;
+    if (held !== undefined) await this.#client.ask('once', encodeRelease(this.name, held.token));
   }
 
   #held(token: number, untilMs: number, ttlMs: number): HeldLock {
@@ -122,7 +140,7 @@ export class Lock {
       renew: async (nextMs = ttlMs): Promise<boolean> => {
         const askedMs = performance.now();
         const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
-        const isHeld = await this.#client.result('once', command, decodeWasHeld, this.#timeoutMs);
+        const isHeld = await this.#client.result('once', command, decodeWasHeld, this.renewalMs());
         if (isHeld) held.untilMs = Math.max(held.untilMs, askedMs + nextMs);
         return isHeld;
       },
@@ -137,6 +155,10 @@ export class Lock {
 
 function interrupted(name: string): ConclaveError {
   return new ConclaveError('INTERRUPTED', `waiting for '${name}' was aborted`);
+}
+
+function unanswered(name: string): ConclaveError {
+  return new ConclaveError('TIMEOUT', `no answer came in time; '${name}' is not held`);
 }
 
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {

@@ -48,12 +48,21 @@ class OwnAsker extends Asker {
   }
 
   request(kind: RequestKind, bytes: Uint8Array, done: Done): Pending {
+    return this.requestWithin(kind, bytes, undefined, done);
+  }
+
+  override requestWithin(
+    kind: RequestKind,
+    bytes: Uint8Array,
+    timeoutMs: number | undefined,
+    done: Done,
+  ): Pending {
     if (this.#isClosed) {
       done(REFUSED);
       return OVER;
     }
     let request: Pending | undefined;
-    request = this.#shared.request(kind, bytes, (outcome) => {
+    request = this.#shared.requestWithin(kind, bytes, timeoutMs, (outcome) => {
       if (request !== undefined) this.#open.delete(request);
       done(this.#isClosed && !outcome.ok ? { ...outcome, error: 'closed' } : outcome);
     });

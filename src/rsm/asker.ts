@@ -5,7 +5,7 @@ import { ConclaveError, type ErrorCode } from '../errors.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
 
 /** Node's longest timer. */
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+export const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /** A request that was made, as its asker sees it. */
 export interface Pending {
@@ -29,7 +29,7 @@ export abstract class Asker<P extends Pending = Pending> {
    * long as it takes.
    */
   ask(kind: RequestKind, bytes: Uint8Array, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => this.askWithin(kind, bytes, timeoutMs, resolve));
+    return new Promise((resolve) => this.requestWithin(kind, bytes, timeoutMs, resolve));
   }
 
   /**
@@ -43,7 +43,7 @@ export abstract class Asker<P extends Pending = Pending> {
     timeoutMs?: number,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.askWithin(kind, bytes, timeoutMs, (outcome) => {
+      this.requestWithin(kind, bytes, timeoutMs, (outcome) => {
         if (!outcome.ok) {
           reject(failure(outcome, kind));
           return;
@@ -57,17 +57,16 @@ export abstract class Asker<P extends Pending = Pending> {
     });
   }
 
-  /** With a timer of its own, for a client that knows no deadlines. */
-  protected askWithin(
+  /** As `request`, with a time-out: by a timer of its own, for a client without deadlines. */
+  requestWithin(
     kind: RequestKind,
     bytes: Uint8Array,
     timeoutMs: number | undefined,
     done: Done,
-  ): void {
+  ): P {
     // A longer timer of Node fires at once.
     if (timeoutMs === undefined || timeoutMs > TIMEOUT_MS_MAX) {
-      this.request(kind, bytes, done);
-      return;
+      return this.request(kind, bytes, done);
     }
     let timer: Timer | undefined;
     const request = this.request(kind, bytes, (outcome) => {
@@ -75,6 +74,7 @@ export abstract class Asker<P extends Pending = Pending> {
       done(outcome);
     });
     if (!request.isOver) timer = this.#loop.after(timeoutMs, () => this.giveUp(request));
+    return request;
   }
 }
 

@@ -155,16 +155,16 @@ class ShardAsker extends Asker<ShardRequest> {
     this.#endpoint.giveUp(request);
   }
 
-  protected override askWithin(
+  override requestWithin(
     kind: RequestKind,
     bytes: Uint8Array,
     timeoutMs: number | undefined,
     done: Done,
-  ): void {
+  ): ShardRequest {
     // As with a timer of Node, what is no time is a millisecond.
     const limit =
       timeoutMs === undefined ? undefined : { micros: 1000 * Math.max(1, timeoutMs || 0) };
-    this.#endpoint.request(this.#shard, kind, bytes, done, limit);
+    return this.#endpoint.request(this.#shard, kind, bytes, done, limit);
   }
 }
 

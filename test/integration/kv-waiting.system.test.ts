@@ -46,3 +46,12 @@ test('store: a misspelt option of a clerk is refused', async (t) => {
   t.teardown(() => store.close());
   t.throws(() => store.clerk({ timeout: 100 } as object), /did you mean 'timeoutMs'/);
 });
+
+test('store: an answer that came while the thread stood still is no time-out', async (t) => {
+  const store = await startStore({ groups: 1 });
+  t.teardown(() => store.close());
+  await store.clerk().put('a', '1');
+  const read = store.clerk({ timeoutMs: 2000 }).get('a');
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500);
+  await t.resolves(read);
+});

@@ -1,0 +1,45 @@
+/**
+ * Tries for a lock that nobody waits for any more. Each may still get the lock, and then gives it
+ * back. The next try for that lock waits for this: it would find the lock held, and those who try
+ * again and again while no majority answers would each leave a request behind.
+ */
+import type { Asker } from '../rsm/asker.js';
+
+interface Late {
+  count: number;
+  readonly waiters: Set<() => void>;
+}
+
+const OF_CLIENTS = new WeakMap<Asker, LateTries>();
+
+export class LateTries {
+  readonly #byName = new Map<string, Late>();
+
+  /** Those of all locks that ask this client. */
+  static of(client: Asker): LateTries {
+    const tries = OF_CLIENTS.get(client) ?? new LateTries();
+    OF_CLIENTS.set(client, tries);
+    return tries;
+  }
+
+  /** One is under way until `givenBack` settles. If that fails, the lock ends with its time. */
+  add(name: string, givenBack: Promise<unknown>): void {
+    const late = this.#byName.get(name) ?? { count: 0, waiters: new Set() };
+    this.#byName.set(name, late);
+    late.count++;
+    const over = (): void => {
+      if (--late.count > 0) return;
+      this.#byName.delete(name);
+      for (const waiter of late.waiters) waiter();
+    };
+    givenBack.then(over, over);
+  }
+
+  /** Calls `then` as soon as none is under way, perhaps at once. Returns what ends the waiting. */
+  whenNone(name: string, then: () => void): () => void {
+    const waiters = this.#byName.get(name)?.waiters;
+    if (waiters === undefined) then();
+    else waiters.add(then);
+    return () => waiters?.delete(then);
+  }
+}

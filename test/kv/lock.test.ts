@@ -1,0 +1,102 @@
+/** Who stops waiting for a lock does not hold it, and leaves little behind. */
+import { setImmediate } from 'node:timers/promises';
+import { test } from 'tap';
+import { KvMachine } from '../../actors/kv/kv-machine.js';
+import type { Done, RequestKind } from '../../actors/rsm/requests.js';
+import { Election } from '../../src/kv/election.js';
+import { Lock } from '../../src/kv/lock.js';
+import { Asker } from '../../src/rsm/asker.js';
+
+interface Asked {
+  isOver: boolean;
+  readonly kind: RequestKind;
+  readonly bytes: Uint8Array;
+  readonly done: Done;
+}
+
+/** A store without a majority: it executes all that was sent when it heals, given up or not. */
+class CutStore extends Asker<Asked> {
+  readonly sent: Asked[] = [];
+  readonly #machine = new KvMachine();
+  #index = 0;
+  #isCut = false;
+
+  request(kind: RequestKind, bytes: Uint8Array, done: Done): Asked {
+    const asked = { isOver: false, kind, bytes, done };
+    if (this.#isCut) this.sent.push(asked);
+    else this.#execute(asked);
+    return asked;
+  }
+
+  giveUp(asked: Asked): void {
+    asked.isOver = true;
+    asked.done({ ok: false, error: 'timeout', isUnknown: true });
+  }
+
+  cut(): void {
+    this.#isCut = true;
+  }
+
+  async heal(): Promise<void> {
+    this.#isCut = false;
+    for (const asked of this.sent.splice(0)) this.#execute(asked);
+    await setImmediate();
+  }
+
+  #execute(asked: Asked): void {
+    const { kind, bytes, done, isOver } = asked;
+    const context = { index: ++this.#index, timeMicros: 0 } as never;
+    const result =
+      kind === 'read' ? this.#machine.read(bytes, context) : this.#machine.apply(bytes, context);
+    asked.isOver = true;
+    if (!isOver && result !== undefined) done({ ok: true, result, isRepeated: false });
+  }
+}
+
+const soon = () => {
+  const controller = new AbortController();
+  setTimeout(() => controller.abort());
+  return { signal: controller.signal };
+};
+
+const WAYS: readonly (readonly [code: string, (store: Asker) => Promise<unknown>])[] = [
+  ['TIMEOUT', (store) => new Lock('a', store).acquire({ timeoutMs: 1 })],
+  ['TIMEOUT', (store) => new Lock('a', store).tryAcquire({ timeoutMs: 1 })],
+  ['TIMEOUT', (store) => new Lock('a', store, 1).tryAcquire()],
+  ['INTERRUPTED', (store) => new Lock('a', store).acquire(soon())],
+  ['INTERRUPTED', (store) => new Lock('a', store).tryAcquire(soon())],
+  ['INTERRUPTED', (store) => new Election('a', store).campaign({ value: 'me', ...soon() })],
+];
+
+test('lock: one that comes after a time-out or an abort goes back', async (t) => {
+  const tries = WAYS.map(async ([code, take]) => {
+    const store = new CutStore();
+    store.cut();
+    await t.rejects(take(store), { code }, String(take));
+    t.equal(store.sent.length, 1);
+    await store.heal();
+    t.equal(await new Lock('a', store).holder(), null);
+  });
+  await Promise.all(tries);
+});
+
+test('lock: tries in vain leave one request behind, and the next one gets the lock', async (t) => {
+  const store = new CutStore();
+  store.cut();
+  for (let tries = 0; tries < 20; tries++) {
+    await t.rejects(new Lock('a', store).acquire(soon()), { code: 'INTERRUPTED' });
+  }
+  const next = new Lock('a', store).tryAcquire({ owner: 'next' });
+  t.equal(store.sent.length, 1);
+  await store.heal();
+  t.ok(await next);
+  t.match(await new Lock('a', store).holder(), { owner: 'next' });
+});
+
+test("election: resigning ends by the clerk's time-out", async (t) => {
+  const store = new CutStore();
+  const leadership = await new Election('a', store, 1).campaign({ value: 'me' });
+  store.cut();
+  await t.rejects(leadership.resign(), { code: 'TIMEOUT' });
+  t.equal(leadership.isLeading, false);
+});
