@@ -71,6 +71,8 @@ export class RsmClient {
   readonly #batches = new NumberTable<Batch>();
   readonly #attempts = new NumberTable<Attempt>();
   #session: ClientSession | undefined;
+  /** Waiting requests that were given up since the last sifting. */
+  #givenUpCount = 0;
   #batchCount = 0;
   #attemptCount = 0;
   #isClosed = false;
@@ -116,6 +118,7 @@ export class RsmClient {
     const { batch } = request;
     const wasSent = batch !== undefined;
     request.end({ ok: false, error: 'timeout', isUnknown: wasSent });
+    if (!wasSent) this.#sift(request.kind);
     // Those that were waiting for room in the window.
     if (wasSent && this.#waiting.once.length > 0) this.#wantFlush();
     if (batch === undefined || this.#batches.get(batch)?.requests.some((it) => !it.isOver)) return;
@@ -196,6 +199,13 @@ export class RsmClient {
   }
 
   // ---- batches
+
+  /** One that waited was given up: those are not kept for a session that may never come. */
+  #sift(kind: RequestKind): void {
+    if (2 * ++this.#givenUpCount < this.#waiting[kind].length) return;
+    this.#givenUpCount = 0;
+    this.#waiting[kind] = [...openAmong(this.#waiting[kind])];
+  }
 
   #submit(kind: RequestKind, session: ClientSession | undefined): void {
     while (this.#waiting[kind].length > 0) {

@@ -7,6 +7,7 @@ import {
   encodeSession,
   readEntry,
 } from '../../../actors/rsm/wire.js';
+import { collect } from '../../garbage.js';
 
 const SETTINGS = {
   nodes: ['a', 'b', 'c'],
@@ -266,4 +267,18 @@ test('rsm client: a name without a server is one of the server that says it', (t
   table.answer(encodeRefused('notLeader', 'e@near'), 'd@far');
   t.equal(table.sent[0]?.to, 'e@near');
   t.end();
+});
+
+test('what is given up while no session can be opened is not kept', async (t) => {
+  const { client } = new Table();
+  const given = Array.from({ length: 100 }, () => {
+    const bytes = new Uint8Array(1);
+    const request = client.ask('once', bytes, () => {});
+    client.flush();
+    client.giveUp(request);
+    return new WeakRef(bytes);
+  });
+  await collect();
+  t.equal(given.filter((it) => it.deref() !== undefined).length, 0);
+  client.close();
 });

@@ -1,6 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { test } from 'tap';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { Call, Outcome, RequestKind } from '../../../actors/rsm/requests.js';
@@ -20,6 +17,7 @@ import {
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
 import { ShardedClient } from '../../../actors/shards/sharded-client.js';
+import { collect } from '../../garbage.js';
 
 const SHARDS = 4;
 const TTL_MICROS = 1_000_000_000;
@@ -174,14 +172,6 @@ test('shards: what comes while a group is at work is gathered; who is alone does
   t.same(sizes(), [3, 3]);
   t.end();
 });
-
-/** Makes garbage go, as a full collection does. */
-async function collect(): Promise<void> {
-  setFlagsFromString('--expose-gc');
-  // What a job has made a weak reference to is kept until that job ends.
-  await setImmediate();
-  (runInNewContext('gc') as () => void)();
-}
 
 test('shards: a client keeps nothing of other shards with the last write of one', async (t) => {
   const world = new World();

@@ -1,0 +1,12 @@
+/** For tests of what is not kept. */
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+/** Makes garbage go, as a full collection does. */
+export async function collect(): Promise<void> {
+  setFlagsFromString('--expose-gc');
+  // What a job has made a weak reference to is kept until that job ends.
+  await setImmediate();
+  (runInNewContext('gc') as () => void)();
+}
