@@ -29,6 +29,8 @@ export class Deadlines {
   readonly #host: DeadlinesHost;
   readonly #requests: OpenRequests;
   #lookAt: Micros = NEVER;
+  /** The last look came after a standstill, and ended nobody. */
+  #hasSpared = false;
 
   constructor(host: DeadlinesHost, requests: OpenRequests) {
     this.#host = host;
@@ -53,12 +55,16 @@ export class Deadlines {
     const now = this.#host.now();
     const lateMicros = now - this.#lookAt;
     this.#lookAt = NEVER;
+    const wasStill = lateMicros > STILL_MICROS;
+    // The mailbox comes first; not twice in a row, or an overloaded thread would end nobody.
+    const spares = wasStill && !this.#hasSpared;
+    this.#hasSpared = spares;
     const open = this.#requests.open();
     let next = NEVER;
     for (const request of open) {
-      if (lateMicros > STILL_MICROS) request.askedAt = Math.min(now, request.askedAt + lateMicros);
+      if (wasStill) request.askedAt = Math.min(now, request.askedAt + lateMicros);
       const deadline = request.askedAt + (request.limit?.micros ?? NEVER);
-      if (deadline <= now) this.#requests.giveUp(request);
+      if (deadline <= now && !spares) this.#requests.giveUp(request);
       else next = Math.min(next, deadline);
     }
     if (next === NEVER) return;

@@ -97,6 +97,19 @@ test('port: time in which its process stood still is not taken from a request', 
   t.end();
 });
 
+test('port: after a standstill the mailbox comes before any time-out, but not for ever', (t) => {
+  for (const requestMs of [1, 50, 100]) {
+    const { shards, wait } = silentStore();
+    const answers: Answer[] = [];
+    new StoreLink({ shards, requestMs }).ask(0, 'write', result, (it) => answers.push(it));
+    wait(700, 700);
+    t.same(answers, []);
+    wait(700, 700);
+    t.equal(answers.length, 1);
+  }
+  t.end();
+});
+
 /** The real client, of a store that never answers, on a clock of the test's. */
 function silentStore(): { shards: AskedShards; wait: (ms: number, stepMs?: number) => void } {
   let now = 0;

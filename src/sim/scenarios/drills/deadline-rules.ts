@@ -12,6 +12,8 @@ export class DeadlineRules {
   readonly #byId = new Map<number, { askedAt: number; readonly limit: TimeLimit }>();
   /** When the timer fires; undefined: none runs. */
   lookAt: number | undefined;
+  /** Looks in a row that came after a standstill. */
+  #stillCount = 0;
 
   constructor(ground: Ground, requests: ShardRequests) {
     this.#ground = ground;
@@ -32,16 +34,18 @@ export class DeadlineRules {
     this.#ground.expect((this.lookAt ?? now) <= now + LOOK_MICROS, 'no timer is long');
   }
 
-  /** The timer fires, perhaps early; if it is very late, nobody's time ran. */
+  /** The timer fires, perhaps early; if very late, nobody's time ran, and the mail comes first. */
   look(now: number, over: () => void): void {
     const { open } = this.#requests;
     const { size } = open;
     const late = now - (this.lookAt ?? now);
     this.lookAt = undefined;
+    this.#stillCount = late > LOOK_MICROS ? this.#stillCount + 1 : 0;
     for (const [id, it] of this.#byId) {
       if (late > LOOK_MICROS) it.askedAt = Math.min(now, it.askedAt + late);
       if (it.askedAt + it.limit.micros > now) continue;
-      this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
+      if (this.#stillCount % 2 === 1) it.askedAt = now - it.limit.micros;
+      else this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
     }
     over();
     const isNeeded = [...this.#byId.keys()].some((id) => open.has(id));
