@@ -68,7 +68,8 @@ function showStatus(output: Output, { configuration, groups, disk, servers }: St
   for (const { group, replicas } of groups) {
     if (replicas.some(({ isAlive, isLeader }) => isAlive && isLeader)) continue;
     const aliveCount = replicas.filter(({ isAlive }) => isAlive).length;
-    output.print(`group ${group} has no leader: ${aliveCount} of ${replicas.length} replicas run`);
+    const answering = `${aliveCount} of ${replicas.length} replicas answer`;
+    output.print(`no leader of group ${group} is in reach of this server: ${answering}`);
   }
   if (disk?.isShort === true) {
     output.print('the disk is nearly full: commands that add data are refused');

@@ -4,6 +4,7 @@ import { createServer, type Socket } from 'node:net';
 import { t as file, test } from 'tap';
 import { askServer } from '../../src/redis/admin-client.js';
 import { ReplyReader } from '../../src/redis/reply-reader.js';
+import { conclave } from '../cli/child.js';
 import { eachChunk, listening, writeCut } from '../cut-streams.js';
 
 file.setTimeout(0);
@@ -58,4 +59,24 @@ test('admin client: what is no answer is no success', async (t) => {
   await t.rejects(asked, reason);
   await once(socket.resume(), 'close');
   await t.rejects(askServer({ host, port }, ['status'], controller.signal), reason, 'not begun');
+});
+
+test('admin status: a group whose leader this server does not reach is named', async (t) => {
+  const replica = (node: string, isAlive: boolean, isLeader = false) => ({
+    node,
+    isAlive,
+    isLeader,
+  });
+  const groups = [
+    { group: 1, shards: [0], replicas: [replica('a', true, true)] },
+    { group: 2, shards: [1], replicas: [replica('b', true), replica('c', false)] },
+  ];
+  const status = JSON.stringify({ groups, configuration: 1, disk: null });
+  const server = createServer((socket) => {
+    socket.once('data', () => socket.end(`$${status.length}\r\n${status}\r\n`));
+  });
+  const { stdout } = await conclave(['admin', '--port', `${await listening(t, server)}`, 'status']);
+  t.same(stdout.match(/^no leader.*/gm), [
+    'no leader of group 2 is in reach of this server: 1 of 2 replicas answer',
+  ]);
 });
