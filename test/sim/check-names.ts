@@ -15,7 +15,7 @@ const CALLED = /\b(?:fail|violate|invariant)\(\s*['`]([^'`$]+)['`]/g;
 /** `'S17: two configurations …'`, `'L8'`, and the `L1:` of a table of promises. */
 const NUMBERED = /(?:['`.]|^\s+)([SL]\d+[a-z]?)(?=['`:])/gm;
 /** What the run as a whole is judged by. */
-const GENERAL = /'(final|liveness|determinism|exception)'/g;
+const GENERAL = /(?:nameOf\(|invariant: )'(final|liveness|determinism|exception)'/g;
 
 /** Name → the files that fail by it. */
 export function namesOfChecks(): ReadonlyMap<string, readonly string[]> {

@@ -40,8 +40,10 @@ export const NOT_SIMULATED: readonly NotSimulated[] = [
     tested: 'system tests that kill processes, and damage and shorten their files',
   },
   {
-    what: 'Worker threads, shared memory and `Atomics`',
-    instead: 'one thread that runs the same actors, a turn at a time',
+    what: 'Worker threads, shared memory and `Atomics`; the endpoint of a thread',
+    instead:
+      'one thread that runs the same actors, a turn at a time; an endpoint that numbers and ' +
+      "times calls on the simulator's network",
     tested: 'system tests on threads, some of them the same scripts as in the simulator',
   },
   {

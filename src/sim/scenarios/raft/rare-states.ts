@@ -50,6 +50,7 @@ export const RARE_STATES = [
   'lease refused for the drift of clocks',
   'linearizable read',
   'link cut one way for good',
+  'link cut one way for good, with learners',
   'log truncated by ten entries or more',
   'node lost for good where members change',
   'pre-candidate caught up with a later term',
@@ -87,6 +88,7 @@ export class RareStates {
   readonly #grants = new Map<string, number>();
   /** By term, the entries that a client knows of. */
   readonly #told = new Map<number, number[]>();
+  #hadLearners = false;
 
   constructor(sim: Simulation, oracle: RaftOracle) {
     this.#sim = sim;
@@ -101,6 +103,7 @@ export class RareStates {
   forGood(lost: number, membership: boolean, isSevered: boolean): void {
     if (lost > 0 && membership) this.#count('node lost for good where members change');
     if (isSevered) this.#count('link cut one way for good');
+    if (isSevered && this.#hadLearners) this.#count('link cut one way for good, with learners');
   }
 
   // ---- lives
@@ -262,7 +265,10 @@ export class RareStates {
     if (was === null || is === null || was === is) return;
     if (is.transfer !== null && was.transfer === null) this.#count('transfer begun');
     if (is.transfer === null && was.transfer !== null) this.#count('transfer timed out');
-    if (is.change !== null && was.change === null) this.#count('change waits for learners');
+    if (is.change !== null && was.change === null) {
+      this.#count('change waits for learners');
+      this.#hadLearners = true;
+    }
     const isGivenUp = is.change === null && was.change !== null && event.type === 'heartbeatTimer';
     if (isGivenUp && b.log === a.log && event.now >= was.change.deadline) {
       this.#count('change given up: a learner lags');

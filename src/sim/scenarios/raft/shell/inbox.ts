@@ -82,15 +82,29 @@ export function isSignal(
   }
 }
 
-/** False: it does not decode. */
+/** False: it does not decode, or should not. */
 function read(it: Envelope, now: number, told: RaftEvent[]): boolean {
   try {
     const event = it.kind === 'raftAdmin' ? decodeAdminRequest(it, now) : decodeMessage(it, now);
+    if (event !== undefined && !isSound(event)) return false;
     if (event !== undefined) join(told, event);
     return true;
   } catch {
     return false;
   }
+}
+
+/** Whether a leader's log can be like that; not by the decoder, which may be at fault. */
+function isSound(event: RaftEvent): boolean {
+  if (event.type === 'installSnapshot') return event.lastTerm <= event.term;
+  if (event.type !== 'appendEntries') return true;
+  let [last, left] = [event.prevTerm, event.count];
+  let least = Math.max(1, last);
+  for (const [term, count] of event.runs) {
+    if (term < least || count === 0) return false;
+    [last, least, left] = [term, term + 1, left - count];
+  }
+  return left === 0 && last <= event.term;
 }
 
 function isSameEvent(a: RaftEvent, b: RaftEvent | undefined): boolean {
