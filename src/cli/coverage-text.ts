@@ -33,10 +33,11 @@ export function placeOf({ chart, state }: Way): string {
 }
 
 function printWays({ idleCharts, transitions }: CoverageReport, seeds: string, output: Output) {
+  const ways = transitions.filter(({ chart }) => !idleCharts.includes(chart));
+  if (ways.length === 0) return;
   output.narrate(`${seeds}: how many took a transition, and in how many its guard refused it`);
   let place = '';
-  for (const way of transitions) {
-    if (idleCharts.includes(way.chart)) continue;
+  for (const way of ways) {
     const next = placeOf(way);
     if (next !== place) output.narrate(`\n  taken refused  ${output.colours.bold(next)}`);
     place = next;
@@ -55,13 +56,13 @@ function countedLine(way: CountedWay, { colours }: Output): string {
 function printCode({ code, idleFiles }: CoverageReport, output: Output): void {
   const { colours, columns } = output;
   const open = code.filter(({ reason }) => reason === null);
-  if (open.length > 0) output.print('\nCode that no seed ran:\n');
+  if (open.length > 0) output.print('\nCode that no seed ran, and the line that it is in:\n');
   for (const { file, line, lines, text, within } of open) {
     const place = `${file}:${line}  `;
     const more = lines > 1 ? ` (${lines} lines)` : '';
     const room = Math.max(20, columns - place.length - more.length);
     const piece = cut(text, room);
-    const rest = within === null ? '' : cut(`  of  ${within}`, room - piece.length);
+    const rest = within === null ? '' : cut(`  in  ${within}`, room - piece.length);
     output.print(`${colours.dim(place)}${piece}${colours.dim(rest + more)}`);
   }
   const reasons = new Map<string, number>();
