@@ -83,9 +83,7 @@ export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M>
   const run = (advance: (scope: Scope) => unknown): Stepped<M> => {
     effects = [];
     const state = advance(scope as Scope) as SnapshotFrom<M>;
-    const emitted = effects;
-    effects = [];
-    return [state, emitted];
+    return [state, effects];
   };
 
   return {

@@ -140,7 +140,6 @@ export class PacedService implements RaftService {
   #startAt(index: number): void {
     this.#next = index + 1;
     this.#last = index;
-    this.#behind = [];
   }
 
   restoreFrom(index: number, term: number, source: SnapshotSource): void {
@@ -198,6 +197,5 @@ export class PacedService implements RaftService {
       this.#next = index + 1;
       this.#service.apply(index, term, commandOf(entry));
     });
-    if (!this.isBehind) this.#behind = [];
   }
 }

@@ -97,7 +97,7 @@ function firstCampaign(
   const place = effectiveConfiguration(log).voters.indexOf(name);
   if (place < 0) return undefined;
   const { electionMinMicros } = input.options;
-  const replayMicros = MICROS_PER_BYTE * bytesOf(log, log.snapshot.index + 1, log.lastIndex);
+  const replayMicros = MICROS_PER_BYTE * bytesOf(log, log.firstIndex, log.lastIndex);
   const firstMicros = place * FIRST_SHARE * electionMinMicros + replayMicros;
   return { firstMicros: Math.round(Math.min(firstMicros, electionMinMicros)) };
 }

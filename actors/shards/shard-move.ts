@@ -160,7 +160,7 @@ export class ShardMove {
       return;
     }
     if (this.#isAsking || applied < this.#nextProposed) return;
-    if (this.#isFrozen || !this.#mayFreeze(now)) this.#askForRest();
+    if (this.#isFrozen || !this.#decideFreeze(now)) this.#askForRest();
     else {
       const next = { copy: this.#copy, at: this.#nextProposed };
       this.#askStep(now, encodeFreeze(this.of, next), (result) => {
@@ -176,7 +176,7 @@ export class ShardMove {
    * Little is left, and a disk or a thread that stands still would not be felt twice: clients wait
    * from here until all is committed.
    */
-  #mayFreeze(now: Micros): boolean {
+  #decideFreeze(now: Micros): boolean {
     if (this.#rounds === 0 || this.#restBytes > REST_BYTES) return this.#rounds >= ROUNDS_MAX;
     if (this.#restBytes === 0) return true;
     const tookMicros = now - this.#roundAt;

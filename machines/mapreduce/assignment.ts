@@ -73,7 +73,7 @@ function slowest(
   if (median === undefined) return undefined;
   const after = Math.trunc((context.spec.taskTimeoutMicros * BACKUP_AFTER_TENTHS) / 10);
   let found: number | undefined;
-  let earliest = now + 1;
+  let earliest = Number.POSITIVE_INFINITY;
   for (const task of running) {
     const attempt = onlyAttempt(task);
     const elapsed = now - attempt.startedAt;
@@ -99,8 +99,8 @@ function medianDuration(tasks: readonly TaskState[]): number | undefined {
 /** How much longer an attempt needs at its pace so far; 0 when it has not told its pace. */
 function remaining(attempt: LiveAttempt, bytesTotal: number, elapsed: number): number {
   const { bytes } = attempt.progress;
-  if (bytes <= 0 || bytes >= bytesTotal) return 0;
-  return Math.trunc((elapsed * (bytesTotal - bytes)) / bytes);
+  if (bytes <= 0) return 0;
+  return Math.trunc((elapsed * Math.max(0, bytesTotal - bytes)) / bytes);
 }
 
 function inputBytes(context: JobContext, kind: TaskKind, index: number): number {

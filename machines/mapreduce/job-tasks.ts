@@ -68,8 +68,8 @@ export function changeTask(
     const splits = next.plan[index]?.splits ?? [];
     next = { ...next, failure: describeFailure(after, splits) };
   }
-  const isNewlyDone = after.value === 'done' && before.value !== 'done';
-  return isNewlyDone && hasOtherOutput(after) ? changeEpoch(next) : next;
+  // It was not done before: all that changes a task that is done makes it idle.
+  return after.value === 'done' && hasOtherOutput(after) ? changeEpoch(next) : next;
 }
 
 function replaceTask(
@@ -89,8 +89,7 @@ function replaceTask(
 
 function noteEffect(context: JobContext, effect: TaskEffect): JobContext {
   if (effect.type === 'attemptEnded') {
-    const names = namesOfEnd(effect.end, effect.attempt.isBackup);
-    const counted = names.length === 0 ? context : tallied(context, ...names);
+    const counted = tallied(context, ...namesOfEnd(effect.end, effect.attempt.isBackup));
     const message = messageOfEnd(context, effect);
     return message === undefined ? counted : noted(counted, 'info', message);
   }
@@ -140,20 +139,11 @@ function fileOf(context: JobContext, input: number): string {
 
 /** The map ran before, readers may have used what it made, and this is something else. */
 function hasOtherOutput({ context: { winner, lost } }: TaskState): boolean {
-  if (winner === null || lost === null || winner.files.length !== lost.files.length) {
-    return lost !== null;
-  }
-  return winner.files.some((file, i) => !isSameContent(file, lost.files[i]));
+  return lost !== null && contentOf(winner?.files) !== contentOf(lost.files);
 }
 
-function isSameContent(a: ResultFile, b: ResultFile | undefined): boolean {
-  return (
-    b !== undefined &&
-    a.partition === b.partition &&
-    a.bytes === b.bytes &&
-    a.records === b.records &&
-    a.checksum === b.checksum
-  );
+function contentOf(files: readonly ResultFile[] = []): string {
+  return files.map((it) => [it.partition, it.bytes, it.records, it.checksum]).join();
 }
 
 /**
@@ -176,12 +166,11 @@ export function loseMapOutput(
   lost: AttemptId | undefined,
   failure: AttemptFailure,
 ): JobContext {
-  const parts = lost === undefined ? undefined : parseAttemptId(lost);
-  if (lost === undefined || parts?.kind !== 'map') return context;
-  const task = context.maps[parts.index];
-  if (task?.context.winner?.id !== lost) return context;
+  if (lost === undefined) return context;
+  const task = context.maps.find((it) => it.context.winner?.id === lost);
+  if (task === undefined) return context;
   const event = { type: 'outputLost', attempt: lost, failure } as const;
-  return tallied(changeTask(context, 'map', parts.index, event), 'mapsLost');
+  return tallied(changeTask(context, 'map', task.context.index, event), 'mapsLost');
 }
 
 /** Why a task has failed for good. `splits` are a map's input, and nothing for a reduce. */

@@ -104,7 +104,7 @@ export function start(context: Context, event: On<'taskGiven'>): Result {
   if (spec === null || timings === null)
     throw new Error('a worker that runs has its configuration');
   return [
-    { ...context, assignment, progress: NO_PROGRESS, isBeatOut: false },
+    { ...context, assignment, progress: NO_PROGRESS },
     [
       { type: 'startAttempt', assignment, spec },
       { type: 'setTimer', timer: 'beat', delayMicros: timings.beatMicros },

@@ -111,10 +111,10 @@ export function answerTask(context: JobContext, event: On<'taskAsked'>): Result 
 function answerAgain(context: JobContext, record: WorkerRecord, event: On<'taskAsked'>): Result {
   const { call, replyTo, now } = event;
   const next = tallied(context, 'repeatedCalls');
-  const parts = record.attempt === null ? undefined : parseAttemptId(record.attempt);
-  const isLive = parts !== undefined && liveAttempt(next, record.attempt ?? '') !== undefined;
+  const live = liveAttempt(next, record.attempt ?? '');
+  const parts = live && parseAttemptId(live.id);
   // While a map's output is missing, a reduce cannot be told its inputs again.
-  if (isLive && (parts.kind === 'map' || phaseOf(next) !== 'map')) {
+  if (parts !== undefined && (parts.kind === 'map' || phaseOf(next) !== 'map')) {
     const assignment = assignmentOf(next, parts.kind, parts.index, parts.attempt);
     return [next, [answerNext(replyTo, record, { type: 'task', assignment })]];
   }
@@ -166,31 +166,37 @@ function answerNext(
 export function serve(context: JobContext, now: number): Result {
   let next = context;
   const effects: JobEffect[] = [];
-  for (const name of waiting(context)) {
+  for (const asker of waiting(context)) {
     const choice = chooseTask(next, now);
     if (choice === undefined) break;
-    const [given, effect] = give(next, name, choice, now);
+    const [given, effect] = give(next, asker, choice, now);
     next = given;
     effects.push(effect);
   }
   return [next, effects];
 }
 
-function waiting(context: JobContext): readonly string[] {
-  const since = (name: string) => context.workers[name]?.parked?.since ?? 0;
-  return workerNames(context)
-    .filter((name) => context.workers[name]?.parked)
-    .sort((a, b) => since(a) - since(b));
+/** A worker whose call waits. */
+interface Asker extends NonNullable<WorkerRecord['parked']> {
+  readonly name: string;
+  readonly record: WorkerRecord;
+}
+
+function waiting(context: JobContext): readonly Asker[] {
+  const askers: Asker[] = [];
+  for (const name of workerNames(context)) {
+    const record = recordOf(context, name);
+    if (record.parked !== null) askers.push({ name, record, ...record.parked });
+  }
+  return askers.sort((a, b) => a.since - b.since);
 }
 
 function give(
   context: JobContext,
-  name: string,
+  { name, record, replyTo }: Asker,
   { kind, index, reason }: Choice,
   now: number,
 ): readonly [JobContext, JobEffect] {
-  const record = recordOf(context, name);
-  if (record.parked === null) throw new Error(`worker '${name}' has not asked`);
   const { incarnation } = record;
   const { epoch } = context;
   const event = { type: 'attemptAssigned', now, worker: name, incarnation, epoch } as const;
@@ -199,7 +205,7 @@ function give(
   const assignment = assignmentOf(changed, kind, index, number);
   const served = { ...record, attempt: assignment.id, parked: null };
   const next = tallied(withWorker(changed, name, served), ...tallyNamesOf(reason));
-  return [next, answerNext(record.parked.replyTo, record, { type: 'task', assignment })];
+  return [next, answerNext(replyTo, record, { type: 'task', assignment })];
 }
 
 function tallyNamesOf(reason: Choice['reason']): readonly ('attempts' | 'reissues' | 'backups')[] {
@@ -212,11 +218,10 @@ export function unpark(context: JobContext, now: number): Result {
   let next = context;
   const effects: JobEffect[] = [];
   const { parkMicros } = context.timings;
-  for (const name of waiting(context)) {
-    const record = recordOf(next, name);
-    if (record.parked === null || now - record.parked.since < parkMicros) continue;
+  for (const { name, record, replyTo, since } of waiting(context)) {
+    if (now - since < parkMicros) continue;
     const micros = Math.trunc(parkMicros / 10);
-    effects.push(answerNext(record.parked.replyTo, record, { type: 'wait', micros }));
+    effects.push(answerNext(replyTo, record, { type: 'wait', micros }));
     next = withWorker(next, name, { ...record, parked: null });
   }
   return [next, effects];
@@ -253,10 +258,8 @@ export function terminateAsker(context: JobContext, event: On<'taskAsked'>): Res
 export function terminateWaiting(context: JobContext): Result {
   let next = context;
   const effects: JobEffect[] = [];
-  for (const name of waiting(context)) {
-    const record = recordOf(next, name);
-    if (record.parked === null) continue;
-    effects.push(answerNext(record.parked.replyTo, record, { type: 'terminate' }));
+  for (const { name, record, replyTo } of waiting(context)) {
+    effects.push(answerNext(replyTo, record, { type: 'terminate' }));
     next = tallied(withWorker(next, name, { ...record, parked: null }), 'terminations');
   }
   return [next, effects];

@@ -100,10 +100,10 @@ export function lastIndexOfTermUpTo(log: LogMetadata, index: Index, term: Term):
   let end = Math.min(index, log.lastIndex);
   for (let at = log.runs.length - 1; at >= 0; at--) {
     const [runTerm, from] = log.runs[at] as TermRun;
-    if (from <= end && runTerm <= term) return end;
+    if (runTerm <= term) break;
     end = Math.min(end, from - 1);
   }
-  return Math.max(Math.min(end, log.firstIndex - 1), 0);
+  return end;
 }
 
 /** The first index from `first` on at which the log has another term; undefined if none has. */

@@ -139,7 +139,7 @@ export function reviewChange(context: RaftContext, now: Micros): Result {
 
 /** A leader that is not in the committed configuration gives up its office (thesis §4.2.2; D11). */
 export function isRemoved(context: RaftContext): boolean {
-  if (context.leader === null || !mayAppendConfiguration(context)) return false;
+  if (!mayAppendConfiguration(context)) return false;
   const configuration = configurationOf(context);
   return !isJoint(configuration) && !configuration.voters.includes(context.id);
 }

@@ -54,10 +54,10 @@ export function askNextRound(context: RaftContext, now: Micros): Result {
   return chain(startRound(context, now, 'round'), confirmRounds);
 }
 
-/** Reads that waited for the first commit of the term. */
+/** After a commit: reads that waited for the first of the term. */
 export function askEarlyReads(context: RaftContext, now: Micros): Result {
   const { early: waiters } = leaderOf(context);
-  if (waiters.length === 0 || !isSettled(context)) return [context, []];
+  if (waiters.length === 0) return [context, []];
   const next = withLeader(context, { early: [] });
   return askReads(next, { type: 'readsRequested', waiters, now });
 }

@@ -101,14 +101,14 @@ export function refuse(
   return [context, [{ type: 'refuse', request, waiters, error, term, leader }]];
 }
 
-/** Every follower is sent what there is for it; those in reserve wait, but for beats. */
+/** Every follower is sent what there is for it; those in reserve wait. A beat finds none there. */
 export function replicateAll(context: RaftContext, cause: Cause): Result {
   const leader = draftOfOffice(leaderOf(context));
   const effects: RaftEffect[] = [];
   let isKeptBack = false;
   leader.progress = leader.progress.map((entry) => {
     const to = entry[0];
-    if (mayWait(leader, to, entry[1], cause)) {
+    if (mayWait(leader, to, entry[1])) {
       isKeptBack = true;
       return entry;
     }
@@ -120,8 +120,8 @@ export function replicateAll(context: RaftContext, cause: Cause): Result {
 }
 
 /** Whether that follower is sent it later, with what else there will be (`reserve.ts`). */
-function mayWait(leader: LeaderState, id: NodeId, { mode }: Progress, cause: Cause): boolean {
-  return cause !== 'beat' && mode === 'replicate' && leader.reserve.includes(id);
+function mayWait(leader: LeaderState, id: NodeId, { mode }: Progress): boolean {
+  return mode === 'replicate' && leader.reserve.includes(id);
 }
 
 /** Something was kept back from the reserve: its timer runs from the first such thing. */
@@ -140,7 +140,7 @@ export function replicateTo(context: RaftContext, to: NodeId): Result {
   const leader = leaderOf(context);
   const progress = progressOf(leader, to);
   if (progress === undefined) return [context, []];
-  if (mayWait(leader, to, progress, 'news')) {
+  if (mayWait(leader, to, progress)) {
     return progress.nextIndex > context.log.lastIndex ? [context, []] : awaitReserve(context);
   }
   const effects: RaftEffect[] = [];
