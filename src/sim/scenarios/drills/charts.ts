@@ -7,6 +7,7 @@ import {
   type AnyMachineSnapshot,
   type AnyStateMachine,
   assign,
+  createActor,
   createMachine,
   emit,
   log,
@@ -14,7 +15,7 @@ import {
   transition,
 } from 'xstate';
 import { BOUNDED, REDUCE, reducerFor } from '../../../../machines/reducer.js';
-import { createStepper, type Stepper } from '../../../../machines/step.js';
+import { createResolver, createStepper, type Stepper } from '../../../../machines/step.js';
 import type { Drill, Ground, Move } from './drill.js';
 
 type Counter = { readonly count: number };
@@ -53,6 +54,9 @@ export class ChartsDrill implements Drill {
   readonly #stepper: Stepper<AnyStateMachine>;
   #state: AnyMachineSnapshot;
   #isInterpreted = false;
+  #isLookedAt = false;
+  /** The active states and the event of each step so far. */
+  readonly #taken = new Set<string>();
   #actions = 0;
 
   readonly moves: readonly Move[] = [
@@ -78,12 +82,18 @@ export class ChartsDrill implements Drill {
       return machine.transition(...given);
     };
     this.#machine = machine;
-    this.#stepper = createStepper(Object.assign(Object.create(machine), { transition: watched }));
+    const root = (): unknown => {
+      this.#isLookedAt = true;
+      return machine.root;
+    };
+    const fields = { transition: { value: watched }, root: { get: root } };
+    this.#stepper = createStepper(Object.create(machine, fields));
     [this.#state] = this.#stepper.initial(undefined);
   }
 
   /** What no host could perform, and what a chart's author has got wrong, stops the machine. */
   finish(): void {
+    this.#checkOtherHosts();
     this.#step('xstate.stop');
     this.#step('x');
     const fails = (): never => {
@@ -91,7 +101,7 @@ export class ChartsDrill implements Drill {
     };
     const [what, wrong] = this.#ground.oneOf<readonly [string, Shape]>(
       ['an action that nobody performs', { on: { x: { actions: log('x') } } }],
-      ['a reducer of another event', { on: { x: { actions: on('y', (it) => [it, []]) } } }],
+      ['a reducer of another event', { on: { x: { actions: on('xy', (it) => [it, []]) } } }],
       ['a first state that throws', { context: fails }],
     );
     const run = (): void => {
@@ -102,10 +112,32 @@ export class ChartsDrill implements Drill {
     this.#ground.refuses(Error, run, what);
   }
 
+  /** A chart may be kept as plain data, or be run by XState's own actor. */
+  #checkOtherHosts(): void {
+    const states = { p: { on: { x: { target: 'q', actions: saying(1) } } }, q: {} };
+    const machine: AnyStateMachine = createMachine({
+      context: { count: 0 },
+      initial: 'p',
+      states,
+    } as never);
+    const resolve = createResolver(machine);
+    const [after, effects] = createStepper(machine).step(resolve('p', { count: 0 }), { type: 'x' });
+    const actor = createActor(machine).start();
+    const said: Told[] = [];
+    actor.on('*', (it) => said.push(it));
+    actor.send({ type: 'x' });
+    this.#ground.same([seen(after), effects], [seen(actor.getSnapshot()), said], "an actor's step");
+    this.#ground.expect(resolve('p', 1).tags === resolve('p', 2).tags, 'a name is looked for once');
+  }
+
   #step(type: string): void {
     const [ground, before] = [this.#ground, this.#state];
     this.#isInterpreted = false;
+    this.#isLookedAt = false;
     const [after, effects] = this.#stepper.step(before, { type });
+    const key = `${before._nodes.map(({ id }) => id)} ${type}`;
+    ground.expect(!this.#isLookedAt || !this.#taken.has(key), 'a kind of step is worked out once');
+    this.#taken.add(key);
     const [wanted, actions] = transition(this.#machine, before, { type });
     const said = (actions as unknown as readonly { type: string; params: unknown }[]).flatMap(
       (it) => {

@@ -1,8 +1,9 @@
 /** A keeper of time, while entries come early and late, and its machine's clock is set. */
+import { afterReading } from '../../../../actors/rsm/log-time.js';
 import { later, TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
 import { encodeClock, encodeTime, stamp } from '../../../../actors/rsm/wire.js';
 import { type Drill, type Ground, type Move, SECOND } from './drill.js';
-import { AWAY_MAX, EPOCH, TimeRules } from './log-time.js';
+import { AWAY_MAX, afterClock, EPOCH, TimeRules } from './log-time.js';
 import { probed } from './probe.js';
 
 const UNITS = { seconds: 1, minutes: 60, hours: 3600, days: 86_400 };
@@ -37,6 +38,8 @@ export class ClocksDrill implements Drill {
       [now, stamp, now - this.#log.timeMicros, wasSet, told !== undefined],
       'time, stamp, silence, whether its clock was set, whether it tells the log,',
     );
+    const reading = [this.#log, this.#rules.unix, AWAY_MAX] as const;
+    this.#ground.same(afterReading(...reading), afterClock(...reading), 'the time by its clock');
   }
 
   #pass(): void {

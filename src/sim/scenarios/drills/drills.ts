@@ -32,7 +32,7 @@ const DRILLS: readonly Row[] = [
   ['charts', 'S55', 25, ChartsDrill],
   NODE_DRILL,
   MAILBOX_DRILL,
-  ['records', 'S53', 6, RecordsDrill],
+  ['records', 'S53', 16, RecordsDrill],
   ['snapshots', 'S53', 80, SnapshotsDrill],
   ['job', 'S48', 150, JobDrill],
   ['worker', 'S49', 120, WorkerDrill],

@@ -4,6 +4,7 @@
  * The judges are those of each step in the scenario `mapreduce`.
  */
 import type { SnapshotFrom } from 'xstate';
+import { chooseTask } from '../../../../machines/mapreduce/assignment.js';
 import type { JobEffect } from '../../../../machines/mapreduce/effects.js';
 import { checkDelta, checkState } from '../../../../machines/mapreduce/invariants.js';
 import { jobMachine } from '../../../../machines/mapreduce/job.js';
@@ -13,13 +14,14 @@ import type { Report, WorkerId } from '../../../../machines/mapreduce/messages.j
 import { createStepper } from '../../../../machines/step.js';
 import { checkEvent } from '../mapreduce-checks.js';
 import { checkJobStep } from '../mapreduce-steps/observers.js';
+import { tasksOf } from '../mapreduce-steps/step.js';
 import { Broken, type Drill, type Ground, MILLI, type Move, SECOND } from './drill.js';
+import { COUNTERS, checkTimings, someProgress, tryTask } from './job-tasks.js';
 
 type Without<E> = E extends unknown ? Omit<E, 'now' | 'replyTo'> : never;
 type Told = Without<JobEvent>;
 
 const INPUT_BYTES = 100;
-const COUNTERS = { bytesIn: 1, recordsIn: 1, pairsOut: 1, bytesOut: 1, spills: 0, cpuMicros: 1 };
 
 interface Worker {
   readonly worker: string;
@@ -43,12 +45,13 @@ export class JobDrill implements Drill {
   readonly moves: readonly Move[] = [
     [30, () => this.#ask(this.#ground.oneOf(...this.#workers))],
     [12, () => this.#end((running) => this.#finished(running))],
-    [4, () => this.#end((running) => this.#failed(running))],
-    [10, () => this.#beat()],
+    [6, () => this.#end((running) => this.#failed(running))],
+    [20, () => this.#beat()],
     [8, () => this.#pass()],
     [3, () => this.#repeat()],
     [1, () => this.#restart()],
     [1, () => this.#confuse()],
+    [1, () => tryTask(this.#ground, this.#ground.oneOf(...tasksOf(this.#state.context)))],
   ];
 
   constructor(ground: Ground) {
@@ -60,16 +63,20 @@ export class JobDrill implements Drill {
       return { kind: 'map', index, splits, bytes: INPUT_BYTES };
     });
     [this.#state] = this.#stepper.initial({ spec: drawSpec(ground), plan, now: 0 });
+    checkTimings(ground, this.#state.context.spec);
   }
 
   finish(): void {
     const type = this.#ground.oneOf('outputCommitted', 'commitFailed', 'jobCancelled');
     this.#tell({ type, message: 'full' } as Told);
     for (const worker of this.#workers) this.#ask(worker);
+    const { context } = this.#state;
+    if (context.ended === null) return;
+    this.#ground.same(chooseTask(context, this.#now), undefined, 'the next task after the end');
   }
 
   #tell(told: Told): void {
-    if ('call' in told) this.#told.push(told);
+    if ('call' in told || 'worker' in told) this.#told.push(told);
     const address = 'call' in told ? addressOf(told.call) : 'client';
     const replyTo = { address, correlation: ++this.#calls };
     const event = { ...told, now: this.#now, replyTo } as JobEvent;
@@ -129,10 +136,13 @@ export class JobDrill implements Drill {
     const ground = this.#ground;
     const head = { type: 'failed', attempt: running.id } as const;
     if ('inputs' in running && !ground.oneIn(4)) {
-      const lostMap = ground.oneOf(...running.inputs).attempt;
-      return { ...head, failure: { kind: 'inputLost', message: 'gone', lostMap } };
+      const lostMap = ground.oneOf(...running.inputs.map(({ attempt }) => attempt), 'r0.99');
+      const which = !ground.oneIn(6) && { lostMap };
+      return { ...head, failure: { kind: 'inputLost', message: 'gone', ...which } };
     }
-    const record = { input: running.task.index, offset: ground.oneOf(0, 9) };
+    if (ground.oneIn(60)) return { ...head, failure: { kind: 'badInput', message: 'no text' } };
+    const { index } = running.task;
+    const record = { input: ground.oneOf(index, index, 0), offset: ground.oneOf(0, 0, 9) };
     const where = running.task.kind === 'map' && { record };
     return { ...head, failure: { kind: 'exception', message: 'bad', ...where } };
   }
@@ -141,16 +151,17 @@ export class JobDrill implements Drill {
     const own = this.#ground.oneOf(...this.#workers);
     const { worker, incarnation, running } = own;
     if (running === undefined) return;
-    own.bytes += this.#ground.oneOf(0, 1, 30);
-    const progress = { bytes: own.bytes, records: 0, pairs: 0 };
+    own.bytes += this.#ground.oneOf(0, 0, 1, 30);
+    const progress = someProgress(this.#ground, own.bytes);
     const call = { worker, incarnation, attempt: running.id, progress };
     this.#tell({ type: 'progressReported', call });
   }
 
-  /** News of an attempt that no coordinator has made. */
+  /** News of an attempt that no coordinator has made, or that is another worker's. */
   #confuse(): void {
     const { worker, incarnation } = this.#ground.oneOf(...this.#workers);
-    const attempt = this.#ground.oneOf('', 'm0', 'x0.1', 'm99.1', 'r0.99');
+    const others = this.#workers.flatMap(({ running }) => running?.id ?? []);
+    const attempt = this.#ground.oneOf('', 'm0', 'x0.1', 'm99.1', 'r0.99', ...others);
     const progress = { bytes: 1, records: 0, pairs: 0 };
     this.#tell({ type: 'progressReported', call: { worker, incarnation, attempt, progress } });
   }

@@ -4,8 +4,8 @@
  */
 import { packEntries } from '../../../../actors/log-cache.js';
 import type { MessageKind } from '../../../../actors/message-kinds.js';
-import type { Input } from '../../../../actors/ports.js';
-import { encodeAdminRequest } from '../../../../actors/raft/clients.js';
+import type { Envelope, Input } from '../../../../actors/ports.js';
+import { decodeAdminRequest, encodeAdminRequest } from '../../../../actors/raft/clients.js';
 import { ownEntry } from '../../../../actors/raft/entries.js';
 import { eventsOf } from '../../../../actors/raft/inbox.js';
 import {
@@ -38,6 +38,7 @@ class MailboxDrill implements Drill {
     [4, () => this.#put(this.#append())],
     [2, () => this.#put(this.#piece())],
     [3, () => this.#put(this.#request())],
+    [1, () => this.#inputs.push({ type: 'noReply', to: 'b', kind: 'custom', correlation: 1 })],
     [4, () => this.#turn()],
   ];
 
@@ -127,7 +128,10 @@ class MailboxDrill implements Drill {
       { type: 'transfer', target: 'b' },
       { type: 'change', membership: JOINT },
     );
-    return [kind, encodeAdminRequest(request)];
+    const payload = encodeAdminRequest(request);
+    const { type } = decodeAdminRequest({ from: 'b', payload } as Envelope, 0);
+    ground.same(type, `${request.type}Requested`, 'what a request is read as');
+    return [kind, payload];
   }
 }
 

@@ -1,7 +1,21 @@
 /** What no right peer or service ever says to a Raft node. It must stop when it hears it. */
+import type { Membership } from '../../../../machines/raft/configuration.js';
 import type { RaftEvent } from '../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
+import { MEMBERS_MAX } from '../raft/steps/requests.js';
+import type { Ground } from './drill.js';
 import { MEMBERS, someBytes } from './node-peers.js';
+
+/** What an operator may ask for by mistake, and the most members that it may have. */
+export function oddMembers(ground: Ground): Membership {
+  const { voters } = MEMBERS;
+  const length = MEMBERS_MAX - voters.length + ground.oneOf(0, 1, 1);
+  return ground.oneOf(
+    { voters: [], learners: voters },
+    { voters, learners: voters.slice(1) },
+    { voters, learners: Array.from({ length }, (_, at) => `l${at}`) },
+  );
+}
 
 export function nonsenseFor(node: RaftContext, now: number): readonly RaftEvent[] {
   const { currentTerm: term, commitIndex, leader, log } = node;

@@ -3,8 +3,15 @@
  * terms with logs that have what the node has committed, stand for office, and answer whatever the
  * node has ever sent.
  */
-import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
+import {
+  afterJoint,
+  type Configuration,
+  isJoint,
+  jointConfiguration,
+  simpleConfiguration,
+} from '../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../machines/raft/effects.js';
+import type { PlacedConfiguration } from '../../../../machines/raft/log-metadata.js';
 import type { RaftMessage } from '../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
 import { termOf } from '../raft/steps/step.js';
@@ -14,10 +21,19 @@ export const SELF = 'a';
 export const PEERS = ['b', 'c', 'd'] as const;
 export const MEMBERS = simpleConfiguration({ voters: [SELF, 'b', 'c'], learners: [] });
 
+const WANTED = [
+  MEMBERS,
+  { voters: [SELF, 'b'], learners: ['c'] },
+  { voters: [SELF, 'c', 'd'], learners: [] },
+  { voters: [SELF, ...PEERS], learners: [] },
+  { voters: ['b', 'c'], learners: [SELF] },
+];
+
 /** Entries and pieces are views of this: a machine reads none. */
 const BYTES = new Uint8Array(1 << 17);
 const PIECE_BYTES = 10;
 const PIECES = 3;
+const LATEST = 8;
 
 type Without<M> = M extends unknown ? Omit<M, 'now'> : never;
 export type Said = Without<RaftMessage>;
@@ -28,6 +44,8 @@ interface Reign {
   readonly term: number;
   /** The terms of its log, by index. */
   readonly terms: number[];
+  /** Its members: those of the node's snapshot, and those in its log behind that. */
+  readonly members: PlacedConfiguration[];
   commitIndex: number;
   round: number;
 }
@@ -76,17 +94,21 @@ export class Peers {
     const runs = [...new Set(sent)].map((it) => [it, sent.filter((t) => t === it).length] as const);
     const place = { prevIndex, prevTerm: terms[prevIndex] as number, commitIndex, round };
     const entries = { runs, count: sent.length, entries: someBytes(40 * sent.length) };
-    return { type: 'appendEntries', from, term, ...place, ...entries, configurations: [] };
+    const configurations = reign.members.filter(([at]) => {
+      return at > prevIndex && at <= prevIndex + sent.length;
+    });
+    return { type: 'appendEntries', from, term, ...place, ...entries, configurations };
   }
 
   /** Mostly the one that comes next. */
   piece(node: RaftContext): Said {
     const ground = this.#ground;
-    const { from, term, terms, commitIndex, round } = this.#reignOver(node);
-    const goesOn = node.incoming !== null && node.incoming.lastIndex <= commitIndex;
+    const { from, term, terms, members, commitIndex, round } = this.#reignOver(node);
+    const goesOn = (node.incoming?.lastIndex ?? 0) <= commitIndex && !ground.oneIn(6);
     const { lastIndex = commitIndex, nextOffset = 0 } = (goesOn && node.incoming) || {};
     const offset = ground.oneIn(4) ? PIECE_BYTES * ground.random.below(PIECES) : nextOffset;
-    const snapshot = { lastIndex, lastTerm: terms[lastIndex] as number, configuration: MEMBERS };
+    const configuration = membersAt(members, lastIndex);
+    const snapshot = { lastIndex, lastTerm: terms[lastIndex] as number, configuration };
     const isLast = offset === PIECE_BYTES * (PIECES - 1);
     const bytes = someBytes(PIECE_BYTES);
     return { type: 'installSnapshot', from, term, round, ...snapshot, offset, bytes, isLast };
@@ -112,14 +134,32 @@ export class Peers {
   answer(isGood: boolean): Said | undefined {
     const ground = this.#ground;
     const back = ground.random.below(ground.oneOf(2, 4, 4, 30));
-    const piece = ground.oneIn(8) ? this.#sent.findIndex((it) => it.type === 'sendSnapshot') : -1;
-    const at = piece < 0 ? Math.max(0, this.#sent.length - 1 - back) : piece;
-    const [sent] = this.#sent.splice(at, 1);
+    const at = Math.max(0, this.#sent.length - 1 - back);
+    const late = ground.oneIn(8) ? this.lateAnswer(isGood) : undefined;
+    return late ?? this.#answerTo(this.#sent.splice(at, 1)[0], isGood);
+  }
+
+  /** To the oldest piece of a snapshot that has no answer. */
+  lateAnswer(isGood = true): Said | undefined {
+    const at = this.#sent.findIndex((it) => it.type === 'sendSnapshot');
+    return at < 0 ? undefined : this.#answerTo(this.#sent.splice(at, 1)[0], isGood);
+  }
+
+  /** What the node wants to hear of all that it has sent to these of late, in order. */
+  goodAnswers(from: readonly string[]): readonly (Said | undefined)[] {
+    const isTheirs = (it: RaftEffect) => 'to' in it && from.includes(it.to);
+    const latest = this.#sent.splice(-LATEST);
+    this.#sent.push(...latest.filter((it) => !isTheirs(it)));
+    return latest.filter(isTheirs).map((it) => this.#answerTo(it, true));
+  }
+
+  #answerTo(sent: RaftEffect | undefined, isGood: boolean): Said | undefined {
+    const ground = this.#ground;
     if (sent?.type === 'replicate') return this.#appended(sent, isGood);
     if (sent?.type === 'sendSnapshot') {
       const { to: from, term, round, lastIndex, offset } = sent;
       const nextOffset = isGood ? offset + PIECE_BYTES : ground.oneOf(0, offset);
-      const isDone = nextOffset >= PIECES * PIECE_BYTES || ground.oneIn(6);
+      const isDone = nextOffset >= PIECES * PIECE_BYTES || ground.oneIn(3);
       return { type: 'snapshotResult', from, term, round, lastIndex, nextOffset, isDone };
     }
     if (sent?.type !== 'send') return undefined;
@@ -141,32 +181,63 @@ export class Peers {
       const matchIndex = ground.oneOf(last, last, last, prevIndex, Math.max(last, commitIndex));
       return { ...head, ...none, term, isSuccess: true, matchIndex };
     }
-    const conflictIndex = ground.random.below(prevIndex);
-    const where = { rejectedIndex: prevIndex, conflictIndex, conflictTerm: ground.near(prevTerm) };
+    // It has an entry of an earlier term there, or its log parts from the node's further back.
+    const isThere = ground.oneIn(3);
+    const conflictIndex = isThere ? prevIndex : ground.random.below(prevIndex);
+    const conflictTerm = isThere ? prevTerm - 1 : ground.near(prevTerm);
+    const where = { rejectedIndex: prevIndex, conflictIndex, conflictTerm };
     // Who is in a later term confirms no round.
     const later = ground.oneIn(20) && { term: term + 1, round: 0 };
     return { ...head, ...none, ...where, term, isSuccess, ...later };
   }
 
   /** The leader that the node is to follow; it has gone on since it last spoke. */
-  #reignOver({ currentTerm, commitIndex, log }: RaftContext): Reign {
+  #reignOver(node: RaftContext): Reign {
     const ground = this.#ground;
     let reign = this.#reign;
-    if (reign === undefined || reign.term < currentTerm || ground.oneIn(12)) {
-      let term = Math.max(currentTerm, 1);
-      while (this.#led.has(term)) term++;
-      this.#led.add(term);
-      const terms = this.#terms.slice(0, 1 + ground.random.uniform(commitIndex, log.lastIndex));
-      reign = { from: ground.oneOf('b', 'c'), term, terms, commitIndex, round: 0 };
+    const isOver = ground.oneIn(node.incoming === null ? 12 : 4);
+    if (reign === undefined || reign.term < node.currentTerm || isOver) {
+      reign = this.#nextReign(node);
       this.#reign = reign;
     }
     const { term, terms } = reign;
     terms.push(...ground.some(2, () => term));
     if (terms.at(-1) !== term) terms.push(term);
+    this.#changeMembers(reign);
     if (ground.oneIn(3)) {
       reign.commitIndex = ground.random.uniform(reign.commitIndex, terms.length - 1);
     }
     reign.round += ground.oneOf(0, 1);
     return reign;
   }
+
+  /** The last leader again, with all that it had; or one with a part of the node's log. */
+  #nextReign({ currentTerm, commitIndex, log }: RaftContext): Reign {
+    const ground = this.#ground;
+    let term = Math.max(currentTerm, 1);
+    while (this.#led.has(term)) term++;
+    this.#led.add(term);
+    const last = this.#reign;
+    const mayWin = last !== undefined && last.terms[commitIndex] === this.#terms[commitIndex];
+    if (mayWin && ground.oneIn(2)) return { ...last, term, round: 0 };
+    const terms = this.#terms.slice(0, 1 + ground.random.uniform(commitIndex, log.lastIndex));
+    const members = log.configurations.filter(([at]) => at < terms.length);
+    return { from: ground.oneOf('b', 'c'), term, terms, members, commitIndex, round: 0 };
+  }
+
+  /** One change at a time. The node mostly keeps its vote. */
+  #changeMembers({ term, terms, members, commitIndex }: Reign): void {
+    const ground = this.#ground;
+    if ((members.at(-1)?.[0] ?? 0) > commitIndex) return;
+    const current = membersAt(members, commitIndex);
+    if (!ground.oneIn(isJoint(current) ? 2 : 6)) return;
+    const wanted = ground.oneOf(...WANTED);
+    const next = isJoint(current) ? afterJoint(current) : jointConfiguration(current, wanted);
+    members.push([terms.push(term) - 1, next]);
+  }
+}
+
+/** A node that joins does not know those of the beginning. */
+function membersAt(members: readonly PlacedConfiguration[], index: number): Configuration {
+  return members.findLast(([at]) => at > 0 && at <= index)?.[1] ?? MEMBERS;
 }

@@ -14,8 +14,10 @@ import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/sta
 import { createStepper, type Stepper } from '../../../../machines/step.js';
 import { EARLY_READS } from '../raft/steps/bounds.js';
 import { StepJudge } from '../raft/steps/judge.js';
-import { Broken, type Drill, type Ground, MILLI, type Move, type Row } from './drill.js';
-import { nonsenseFor } from './node-nonsense.js';
+import { ROUNDS_MAX } from '../raft/steps/reading.js';
+import { Broken, type Drill, type Ground, MILLI, type Move, type Row, SECOND } from './drill.js';
+import { checkCopies, questionLog } from './node-log.js';
+import { nonsenseFor, oddMembers } from './node-nonsense.js';
 import { MEMBERS, PEERS, Peers, type Said, SELF, someBytes } from './node-peers.js';
 
 type State = SnapshotFrom<typeof raftMachine>;
@@ -23,8 +25,16 @@ type Timer = Extract<RaftEffect, { type: 'setTimer' }>['timer'];
 
 /** Where these leave the states of the chart as they are, they need no interpreter. */
 const USUAL = ['propose', 'readsRequested', 'appendEntries', 'persisted', 'heartbeatTimer'];
-/** Who is silent for so long is offered the latest snapshot in the place of its own. */
-const SILENCE_MILLIS = 3100;
+/** Beyond the time for which a snapshot is kept for the silent, and a slow disk is remembered. */
+const STOPS = [3100 * MILLI, 61 * SECOND];
+const REQUESTS = [
+  'transferRequested',
+  'changeRequested',
+  'changeRequested',
+  'statusRequested',
+] as const;
+/** Two of them may be new at once. */
+const KNOWN = [...PEERS, 'e'];
 /** It has no vote until a snapshot brings it one. */
 const LEARNING = simpleConfiguration({ voters: PEERS, learners: [SELF] });
 /** More than a log has marks of sizes, and of places on the disk. */
@@ -41,24 +51,27 @@ class NodeDrill implements Drill {
   readonly #heard: Said[] = [];
   #state: State;
   #isInterpreted = false;
-  #now = 0;
+  #now: number;
   #waiters = 0;
 
   readonly moves: readonly Move[] = [
-    [3, () => this.#hear(this.#peers.append(this.#node))],
-    [2, () => this.#hear(this.#peers.piece(this.#node))],
-    [1, () => this.#hear(this.#peers.request(this.#node))],
+    [3, () => this.#hearSome(() => this.#peers.append(this.#node))],
+    [2, () => this.#hearSome(() => this.#peers.piece(this.#node))],
+    [2, () => this.#hearSome(() => this.#peers.request(this.#node))],
     [40, () => this.#hear(this.#peers.answer(!this.#ground.oneIn(5)))],
     [5, () => this.#repeat()],
     [3, () => this.#elect()],
+    [4, () => this.#serve()],
     [15, () => this.#sync()],
     [8, () => this.#fire()],
     [3, () => this.#pass()],
+    [3, () => this.#meetLimit()],
     [10, () => this.#propose(this.#ground.oneOf(1, 1, 4), this.#ground.oneOf(8, 90, 20_000))],
     [4, () => this.#read(this.#ground.oneOf(1, 2))],
     [4, () => this.#takeSnapshot()],
-    [2, () => this.#administer()],
+    [3, () => this.#administer()],
     [1, () => this.#sayNonsense()],
+    [3, () => questionLog(this.#ground, this.#node.log)],
   ];
 
   constructor(ground: Ground) {
@@ -71,14 +84,30 @@ class NodeDrill implements Drill {
     this.#stepper = createStepper(Object.assign(Object.create(raftMachine), { transition }));
     const configuration = ground.oneIn(8) ? ground.oneOf(LEARNING, NO_MEMBERS) : MEMBERS;
     const log = logAfter({ index: 0, term: 0, configuration });
-    const first = { currentTerm: 0, votedFor: null, log, now: 0, draw: ground.random.uint32() };
+    // A clock may begin anywhere: 0 is a time like any other, and null is none.
+    this.#now = ground.oneOf(0, 0, -1000 * SECOND);
+    const first = {
+      currentTerm: 0,
+      votedFor: null,
+      log,
+      now: this.#now,
+      draw: ground.random.uint32(),
+    };
     const [state, effects] = this.#stepper.initial({ id: SELF, options: draw(ground), ...first });
     this.#state = state;
     this.#perform(undefined, { type: 'boot' }, effects);
   }
 
-  /** A leader at its limits: of reads that wait for its first commit, of marks in its log. */
+  /** A leader at its limits: of rounds, of reads that wait for its first commit, of marks. */
   finish(): void {
+    if (!this.#node.options.checkQuorum && this.#ground.oneIn(3)) {
+      this.#elect();
+      this.#serve();
+      const round = (): number => this.#node.leader?.round ?? Number.NaN;
+      for (const last = round() + ROUNDS_MAX; round() < last; ) this.#fire();
+      this.#read(1);
+      for (const said of this.#peers.goodAnswers(KNOWN)) this.#hear(said);
+    }
     if (!this.#ground.oneIn(10)) return;
     this.#hear(this.#peers.append(this.#node));
     this.#elect();
@@ -129,9 +158,15 @@ class NodeDrill implements Drill {
     this.#step(said);
   }
 
+  /** Peers seldom say one thing only. */
+  #hearSome(say: () => Said): void {
+    for (let left = this.#ground.oneOf(1, 1, 4); left > 0; left--) this.#hear(say());
+  }
+
   #repeat(): void {
     const said = this.#heard.at(-1 - this.#ground.random.below(this.#ground.oneOf(3, 20, 200)));
     if (said !== undefined) this.#step(said);
+    if (this.#ground.oneIn(4) && !this.#timers.has('reserve')) this.#step({ type: 'reserveTimer' });
   }
 
   /** A machine is pure: the state that it was tried on goes on. */
@@ -147,6 +182,19 @@ class NodeDrill implements Drill {
       if (this.#state.matches({ role: 'follower' }) || left % 6 === 0) this.#fire();
       this.#sync();
       this.#hear(this.#peers.answer(true));
+    }
+  }
+
+  /** Some peers keep up with it for a while, and the others are silent. */
+  #serve(silent?: string): void {
+    const ground = this.#ground;
+    for (let left = 3; left > 0 && this.#node.leader !== null; left--) {
+      if (ground.oneIn(2)) this.#propose(ground.oneOf(1, 3), 8);
+      if (!ground.oneIn(4)) this.#sync();
+      const quick = KNOWN.filter((id) => id !== silent && !ground.oneIn(3));
+      for (const said of this.#peers.goodAnswers(quick)) this.#hear(said);
+      if (ground.oneIn(2)) this.#fire();
+      if (ground.oneIn(4)) this.#takeSnapshot();
     }
   }
 
@@ -180,11 +228,33 @@ class NodeDrill implements Drill {
 
   /** What was due meanwhile happens before the time is over. */
   #pass(): void {
-    const sends = this.#node.leader?.progress.some(([, it]) => it.transfer !== null) === true;
-    const millis = sends && this.#ground.oneIn(2) ? SILENCE_MILLIS : this.#ground.oneOf(1, 13, 100);
-    const until = this.#now + millis * MILLI;
+    const behind = this.#node.leader?.progress.find(([, it]) => it.transfer !== null)?.[0];
+    // Its process has stood still: the timers come late, and answers may come before them.
+    if (behind !== undefined || this.#ground.oneIn(8)) {
+      this.#now += this.#ground.oneOf(...STOPS);
+      if (behind === undefined) return;
+      // Whoever is sent a snapshot is silent while the others go on, and answers late.
+      this.#serve(behind);
+      this.#takeSnapshot();
+      this.#serve(behind);
+      this.#hear(this.#peers.lateAnswer());
+      return;
+    }
+    const until = this.#now + this.#ground.oneOf(1, 13, 100) * MILLI;
     while ([...this.#timers.values()].some((at) => at <= until)) this.#fire();
     this.#now = until;
+  }
+
+  /** It is asked in the last microsecond of its lease or its loyalty, or in the first behind. */
+  #meetLimit(): void {
+    const { leader, contactAt, options } = this.#node;
+    const { electionMinMicros: micros, clockDriftPpm: drift } = options;
+    const from = leader === null ? contactAt : leader.leaseFrom;
+    if (from === null) return;
+    const span = leader === null ? micros : Math.floor((micros * (1e6 - drift)) / (1e6 + drift));
+    this.#now = Math.max(this.#now, from + span - this.#ground.oneOf(0, 1));
+    if (leader === null) this.#hear(this.#peers.request(this.#node));
+    else this.#read(1);
   }
 
   // ---- clients, its service, an operator
@@ -195,7 +265,9 @@ class NodeDrill implements Drill {
 
   #propose(count: number, sizeBytes: number): void {
     const entries = someBytes(count * sizeBytes);
+    const was = this.#node;
     this.#step({ type: 'propose', count, entries, waiters: this.#someWaiters(count) });
+    if (sizeBytes !== FLOOD.bytes) checkCopies(was, this.#node);
   }
 
   #read(count: number): void {
@@ -209,16 +281,20 @@ class NodeDrill implements Drill {
 
   #administer(): void {
     const ground = this.#ground;
-    const type = ground.oneOf('transferRequested', 'changeRequested', 'statusRequested');
-    const names = ground.random.shuffle([SELF, ...PEERS]);
-    const count = ground.oneOf(1, 2, 3, 3, 4);
+    const type = ground.oneOf(...REQUESTS);
+    const names = ground.random.shuffle([SELF, ...KNOWN]);
+    const count = ground.oneOf(1, 2, 3, 3, 4, 5);
     const learners = names.slice(count, count + ground.oneOf(0, 1));
     const membership = { voters: names.slice(0, count), learners };
+    if (ground.oneIn(8)) Object.assign(membership, oddMembers(ground));
+    if (ground.oneIn(2)) this.#serve();
+    if (ground.oneIn(2)) this.#propose(1, 8);
     this.#step({ type, target: names[0], membership, waiter: ++this.#waiters });
+    for (let left = ground.oneOf(0, 1, 3); left > 0; left--) this.#serve();
   }
 }
 
-export const NODE_DRILL: Row = ['node', 'S28', 250, NodeDrill];
+export const NODE_DRILL: Row = ['node', 'S28', 180, NodeDrill];
 
 function draw(ground: Ground): RaftOptions {
   const checkQuorum = !ground.oneIn(3);
@@ -226,7 +302,7 @@ function draw(ground: Ground): RaftOptions {
     ...DEFAULT_OPTIONS,
     checkQuorum,
     preVote: checkQuorum && !ground.oneIn(4),
-    leaseReads: checkQuorum && ground.oneIn(3),
+    leaseReads: ground.oneIn(3),
     reserveMicros: ground.oneOf(0, 5000, 5000),
     windowEntries: ground.oneOf(1, 3, 65_536),
     windowBytes: ground.oneOf(100, 30_000, 8 << 20),

@@ -1,99 +1,173 @@
 /**
- * What a node writes of entries and snapshots of megabytes, which no cluster's run could afford.
- * Records are full and of bounded size, and a life that begins with them has what the last one had.
+ * What a node writes, and what a new life makes of it: of any part that a crash or a compaction
+ * leaves, and of entries and snapshots of megabytes, which no cluster's run could afford. Records
+ * are full and of bounded size, and a life that begins with them has what the last one had.
  */
 import { LogCache } from '../../../../actors/log-cache.js';
 import type { StoragePort } from '../../../../actors/ports.js';
 import { packCommands } from '../../../../actors/raft/entries.js';
 import { type RaftPorts, raftActor } from '../../../../actors/raft/raft-actor.js';
-import { recover } from '../../../../actors/raft/records.js';
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
-import { appendTo, compactTo, logAfter } from '../../../../machines/raft/log-metadata.js';
+import {
+  appendTo,
+  compactTo,
+  type LogMetadata,
+  logAfter,
+} from '../../../../machines/raft/log-metadata.js';
+import type { SnapshotBytes } from '../../../../machines/raft/messages.js';
 import { payloadCopy } from '../../../router/payload.js';
 import { checkRecords, type WrittenRecord } from '../raft/shell/records.js';
+import { termOf } from '../raft/steps/step.js';
 import { Broken, type Drill, type Ground, type Move } from './drill.js';
 import { MEMBERS } from './node-peers.js';
+import { checkArchive, checkDamage, checkLife } from './records-life.js';
+import { Files } from './snapshots.js';
 
 const RECORD_BYTES = 1 << 20;
 const TOKENS = 100;
-const TERM = 1;
+/** Its marker has a header of more than 255 bytes. */
+const LONG_NAMED = { ...MEMBERS, learners: ['l'.repeat(300)] };
 
 export class RecordsDrill implements Drill {
   readonly #ground: Ground;
   readonly #ports: RaftPorts;
-  readonly #records: WrittenRecord[] = [];
+  readonly #files = new Files();
+  /** The records of each write; a disk lets go of whole writes. */
+  readonly #writes: WrittenRecord[][] = [];
+  /** The writes before this one may go. */
+  #needed = 0;
   /** Most rounds have none, and cost nothing. */
-  readonly #isLarge: boolean;
+  #largeCount: number;
   #log = logAfter({ index: 0, term: 0, configuration: MEMBERS });
-  /** The bytes of each command, by index. */
+  /** By index: the bytes of each command, and the write that has it, if this life knows. */
   readonly #sizes = [0];
+  #places: (number | undefined)[] = [];
   #snapshotBytes: number | undefined;
   #token = 0;
+  #term = 1;
 
   readonly moves: readonly Move[] = [
-    [3, () => this.#append()],
-    [2, () => this.#takeSnapshot()],
+    [6, () => this.#append()],
+    [3, () => this.#takeSnapshot()],
+    [1, () => this.#install()],
   ];
 
   constructor(ground: Ground) {
     this.#ground = ground;
-    this.#isLarge = ground.oneIn(4);
+    this.#largeCount = ground.oneIn(4) ? 6 : 0;
     const write: StoragePort['write'] = (record, token) => {
       ground.expect(token > this.#token, 'tokens go up');
       this.#token = token;
-      this.#records.push(record);
+      this.#writes.at(-1)?.push(record);
     };
-    const ports = { log: new LogCache(), snapshots: new SnapshotStore(), storage: { write } };
-    this.#ports = ports as RaftPorts;
+    const snapshots = new SnapshotStore({ files: this.#files });
+    this.#ports = { log: new LogCache(), snapshots, storage: { write } } as RaftPorts;
+  }
+
+  check(): void {
+    if (this.#ground.oneIn(3)) this.#beginLife();
   }
 
   finish(): void {
-    const [log, snapshots] = [new LogCache(), new SnapshotStore()];
-    const found = recover(this.#records.map(payloadCopy), MEMBERS, log, snapshots).log;
-    const { snapshot, lastIndex } = this.#log;
-    const sizes: number[] = [];
-    log.forEach(snapshot.index + 1, lastIndex, (_, entry) => sizes.push(entry.length - 1));
-    this.#ground.same(
-      [found.snapshot, found.lastIndex, sizes, snapshots.latest?.source.sizeBytes],
-      [snapshot, lastIndex, this.#sizes.slice(snapshot.index + 1), this.#snapshotBytes],
-      'what a new life has',
-    );
+    const records = this.#beginLife();
+    checkArchive(this.#ground, records);
+    checkDamage(this.#ground);
+  }
+
+  #beginLife(): readonly Uint8Array[] {
+    const kept = this.#writes.slice(this.#ground.random.uniform(0, this.#needed));
+    const records = kept.flat().map(payloadCopy);
+    const [log, sizes, snapshotBytes] = [this.#log, this.#sizes, this.#snapshotBytes];
+    checkLife(this.#ground, records, this.#files, { log, sizes, snapshotBytes });
+    return records;
   }
 
   /** Sizes that fill a record alone or in twos, or nearly. An entry has a byte more: its kind. */
   #someBytes(): Uint8Array {
     const ground = this.#ground;
-    const large = ground.near(RECORD_BYTES / 2 - 1, RECORD_BYTES / 2 - 1, RECORD_BYTES);
-    return new Uint8Array(this.#isLarge && !ground.oneIn(4) ? large : ground.oneOf(1, 30));
+    if (this.#largeCount === 0 || ground.oneIn(4)) return new Uint8Array(ground.oneOf(1, 300));
+    this.#largeCount--;
+    return new Uint8Array(ground.near(RECORD_BYTES / 2 - 1, RECORD_BYTES / 2 - 1, RECORD_BYTES));
   }
 
+  /** Now and then in the place of what an earlier leader has left. */
   #append(): void {
-    const commands = Array.from({ length: this.#ground.oneOf(1, 2) }, () => this.#someBytes());
-    const first = this.#log.lastIndex + 1;
-    const runs = [[TERM, commands.length]] as const;
+    const ground = this.#ground;
+    const commands = Array.from({ length: ground.oneOf(1, 2) }, () => this.#someBytes());
+    const { snapshot, lastIndex } = this.#log;
+    const before = ground.oneIn(4) ? ground.random.uniform(snapshot.index, lastIndex) : lastIndex;
+    if (before < lastIndex) this.#term++;
+    const first = before + 1;
+    const runs = [[this.#term, commands.length]] as const;
     const entries = packCommands(commands);
     const written = { first, runs, skip: 0, entries, token: this.#token + 1 };
+    const place = this.#writes.push([]) - 1;
     raftActor.perform.persistEntries({ type: 'persistEntries', ...written }, this.#ports);
     this.#log = appendTo(this.#log, { first, runs, configurations: [], sizeBytes: entries.length });
-    this.#sizes.push(...commands.map(({ length }) => length));
+    for (const [at, { length }] of commands.entries()) {
+      this.#sizes[first + at] = length;
+      this.#places[first + at] = place;
+    }
   }
 
   #takeSnapshot(): void {
-    const index = this.#log.snapshot.index + 1;
-    if (index > this.#log.lastIndex) return;
-    const snapshot = { index, term: TERM, configuration: MEMBERS };
-    const log = compactTo(this.#log, snapshot);
-    const bytes = this.#someBytes();
+    const ground = this.#ground;
+    const index = this.#log.snapshot.index + ground.oneOf(1, 1, 3);
+    const term = termOf(this.#log, index);
+    if (term === undefined) return;
+    const snapshot = { index, term, configuration: ground.oneOf(MEMBERS, LONG_NAMED) };
+    const log = compactTo(this.#log, snapshot, index - ground.oneOf(0, 1));
+    const place = index < log.lastIndex && ground.oneIn(2) ? this.#places[index + 1] : undefined;
+    const needed = this.#needed;
+    const [records, tail] = this.#write(log, false, place);
+    if (tail === 0 || !ground.oneIn(6)) return;
+    // A crash has kept the marker, and not the tail behind it.
+    records.length -= tail;
+    this.#places = [];
+    this.#needed = needed;
+  }
+
+  /** A leader's, with which its log does not agree. */
+  #install(): void {
+    const { snapshot, lastIndex } = this.#log;
+    const index = this.#ground.random.uniform(snapshot.index + 1, lastIndex + 2);
+    this.#write(logAfter({ index, term: ++this.#term, configuration: MEMBERS }), true, undefined);
+  }
+
+  /** `place`: of the tail, if that stays. Returns the records, and how many hold the tail. */
+  #write(log: LogMetadata, isReset: boolean, place: number | undefined) {
+    const ground = this.#ground;
+    const { snapshot, lastIndex, firstIndex } = log;
+    const bytes = this.#someSnapshot();
+    const records: WrittenRecord[] = [];
+    const at = this.#writes.push(records) - 1;
     const tokens = { firstToken: this.#token + 1, token: this.#token + TOKENS };
-    const how = { isReset: false, writesTail: !this.#ground.oneIn(4) };
-    const state = { snapshot, bytes, log, currentTerm: TERM, votedFor: null };
-    const from = this.#records.length;
-    const effect = { type: 'persistSnapshot', ...state, ...how, ...tokens } as const;
+    const writesTail = place === undefined;
+    const state = { snapshot, bytes, log, currentTerm: this.#term, votedFor: null };
+    const effect = { type: 'persistSnapshot', ...state, isReset, writesTail, ...tokens } as const;
     raftActor.perform.persistSnapshot(effect, this.#ports);
-    this.#log = log;
-    this.#snapshotBytes = bytes.length;
-    this.#ground.same(this.#token, tokens.token, 'the token of the last record');
-    const wrong = checkRecords(this.#records.slice(from), bytes.length);
+    ground.same(this.#token, tokens.token, 'the token of the last record');
+    ground.same(this.#ports.log.firstIndex, firstIndex, 'the first entry in memory');
+    const wrong = checkRecords(records, bytes instanceof Uint8Array ? bytes.length : 0);
     if (wrong !== undefined) throw new Broken(wrong);
+    // Only the marker has no payload.
+    const marker = records.findIndex((it) => it instanceof Uint8Array);
+    const tail = records.length - 1 - marker;
+    ground.same(tail > 0, writesTail && lastIndex > snapshot.index, 'that it writes the tail');
+    // A crash has kept the first piece of an earlier attempt.
+    if (marker > 0 && ground.oneIn(4)) records.unshift(records[0] as WrittenRecord);
+    if (writesTail) this.#places = new Array<number>(lastIndex + 1).fill(at);
+    this.#needed = place ?? at;
+    this.#log = log;
+    return [records, tail] as const;
+  }
+
+  #someSnapshot(): SnapshotBytes {
+    const bytes = this.#ground.oneIn(6) ? new Uint8Array(0) : this.#someBytes();
+    this.#snapshotBytes = bytes.length;
+    if (!this.#ground.oneIn(3)) return bytes;
+    const writer = this.#files.create();
+    writer.append(bytes);
+    return writer.finish();
   }
 }

@@ -22,7 +22,7 @@ interface Kept {
   readonly file: string | null;
 }
 
-class Files implements SnapshotFiles {
+export class Files implements SnapshotFiles {
   readonly whole = new Map<string, Uint8Array>();
   readonly opened: string[] = [];
   begun = 0;
@@ -36,7 +36,10 @@ class Files implements SnapshotFiles {
         return concatenate(pieces).length;
       },
       append: (bytes) => void pieces.push(bytes.slice()),
-      whenWritten: () => false,
+      whenWritten: (then) => {
+        then();
+        return true;
+      },
       end: () => {},
       finish: () => {
         const [file, bytes] = [`f${++this.#count}`, concatenate(pieces)];
@@ -148,6 +151,9 @@ export class SnapshotsDrill implements Drill {
     const writer = this.#ground.oneIn(3) ? undefined : this.#store.begin();
     writer?.append(content);
     this.#ground.same(writer?.sizeBytes ?? 4, 4, 'what is written');
+    if (writer !== undefined) this.#ground.owes('goes on');
+    const waits = writer?.whenWritten(() => this.#ground.did('goes on'));
+    this.#ground.same(waits ?? true, true, 'that it waits for its disk');
     if (this.#ground.oneIn(6)) writer?.discard();
     else this.#taken.push([writer?.finish() ?? content, content]);
   }

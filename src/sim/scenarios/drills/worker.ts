@@ -106,7 +106,7 @@ export class WorkerDrill implements Drill {
     if (call.kind === 'nextTask') {
       const type = ground.oneIn(40) ? 'terminateTold' : ground.oneOf('taskGiven', 'waitTold');
       const { sequence } = call.body;
-      const previous = call.body.previous === null ? null : ground.oneOf('accepted', 'rejected');
+      const previous = ground.oneOf('accepted', 'rejected', 'none');
       const assignment = { id: `m0.${++this.#attempts}` };
       this.#step({ type, sequence, previous, assignment, micros: SECOND });
     } else if (call.kind === 'taskProgress') {

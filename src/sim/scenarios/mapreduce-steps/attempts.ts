@@ -20,7 +20,8 @@ export function checkAttempts(step: JobStep): string | undefined {
   const before = tasksOf(step.was);
   for (const [at, task] of tasksOf(step.is).entries()) {
     const was = (before[at] as TaskState).context;
-    if (was === task.context) continue;
+    if (before[at] === task) continue;
+    if (was === task.context) wrong ??= `${was.kind} ${was.index} is as it was, and is copied`;
     wrong ??=
       checkEnded(step, was, task) ??
       checkBegun(step, was, task.context) ??
@@ -111,7 +112,8 @@ function failuresOf(
   if (event.type !== 'taskAsked' || event.call.previous?.type !== 'failed') return [];
   const { attempt, failure } = event.call.previous;
   if (attemptOf(job, event.call)?.id !== attempt) return [];
-  if (failure.kind === 'inputLost') return was.winner?.id === failure.lostMap ? [failure] : [];
+  const isLost = was.winner !== null && was.winner.id === failure.lostMap;
+  if (failure.kind === 'inputLost') return isLost ? [failure] : [];
   return was.live.some(({ id }) => id === attempt) ? [failure] : [];
 }
 
@@ -169,18 +171,24 @@ function checkProgress({ event, was, is }: JobStep): string | undefined {
   // While its thread starts, and once it has, it cannot have done anything.
   const isStart = call.progress.isStarting === true || before.progress.isStarting === true;
   const isFurther = isStart
-    ? counts.every((it) => before.progress[it] === 0)
+    ? counts.every((it) => before.progress[it] === 0) && before.progress.record === undefined
     : counts.some((it) => call.progress[it] > before.progress[it]);
   const known = isFurther ? call.progress : before.progress;
   // With the same counts only the record in hand may have gone on.
   const isSame = counts.every((it) => call.progress[it] === known[it]);
-  const record = known.record ?? (isSame ? call.progress.record : undefined);
+  const told = isSame ? call.progress.record : undefined;
+  const record = placeOf(told) > placeOf(known.record) ? told : known.record;
   const isRight =
-    after.progress.record?.offset === record?.offset &&
+    placeOf(after.progress.record) === placeOf(record) &&
     after.heardAt === now &&
     after.progressAt === (isFurther ? now : before.progressAt) &&
     counts.every((it) => after.progress[it] === known[it]);
   return isRight ? undefined : `${after.id} tells its progress, and something else is noted`;
+}
+
+/** No input of a run has a gigabyte. */
+function placeOf(record: AttemptFailure['record']): number {
+  return record === undefined ? -1 : record.input * 2 ** 30 + record.offset;
 }
 
 /** Reduces begin anew if a map has made something else than before, and only then (K5). */
@@ -193,6 +201,8 @@ function checkEpoch(step: JobStep): string | undefined {
     const isNew = winner !== null && was.maps[at]?.context.winner === null;
     return isNew && lost !== null && contentOf(winner) !== contentOf(lost);
   });
+  const lost = is.maps.filter(({ context }, at) => context.lost !== was.maps[at]?.context.lost);
+  if (counted(step, 'mapsLost') !== lost.length) return 'lost maps miscounted';
   if (is.epoch !== was.epoch + Number(isOther)) return `generation ${is.epoch} after ${was.epoch}`;
   const begun = isOther ? was.reduces.filter(({ value }) => value !== 'idle').length : 0;
   return counted(step, 'reducesReset') === begun ? undefined : `${begun} reduces are void`;

@@ -64,12 +64,25 @@ function checkAsked(step: JobStep, event: EventOf<'taskAsked'>): string | undefi
     counted(step, 'repeatedCalls') === Number(isRepeated) &&
     counted(step, 'rejectedReports') === Number(!isRepeated && verdict === 'rejected');
   if (!isCounted) return `the call of ${worker} is miscounted`;
+  if (isRepeated && !isToldAgain(step, event)) return `${worker} is not told its attempt again`;
   const { parked } = record;
   if (answerTo(step, replyTo) !== undefined) return parked ? `${worker} waits on` : undefined;
   // Who asks again keeps its place in the line.
   const since = (isRepeated ? step.was.workers[worker]?.parked?.since : undefined) ?? now;
   const waits = parked?.replyTo === replyTo && parked.since === since && record.attempt === null;
   return waits ? undefined : `${worker} has no answer, and does not wait since ${since}`;
+}
+
+/** Whoever has missed its attempt gets the same one; a reduce only while all its input is there. */
+function isToldAgain(step: JobStep, { call, replyTo }: EventOf<'taskAsked'>): boolean {
+  const { maps, mapsDone } = step.was;
+  const attempt = attemptOf(step.was, call);
+  if (attempt === undefined) return true;
+  const isMap = maps.some(({ context }) => context.live.includes(attempt));
+  if (!isMap && mapsDone < maps.length) return true;
+  const answer = answerTo(step, replyTo);
+  const next = answer?.kind === 'nextTaskResult' ? answer.body.next : undefined;
+  return next?.type === 'task' && next.assignment.id === attempt.id;
 }
 
 function checkBeat(
@@ -105,7 +118,11 @@ function checkParked(step: JobStep): string | undefined {
   for (const [name, { parked }] of Object.entries(was.workers)) {
     if (parked === null || name === workerOf(event)?.worker) continue;
     const answer = answerTo(step, parked.replyTo);
-    const told = answer?.kind === 'nextTaskResult' ? answer.body.next.type : undefined;
+    const next = answer?.kind === 'nextTaskResult' ? answer.body.next : undefined;
+    const told = next?.type;
+    if (next?.type === 'wait' && next.micros !== Math.trunc(is.timings.parkMicros / 10)) {
+      return `${name} is to ask again after ${next.micros} µs`;
+    }
     if ((told === undefined) !== (is.workers[name]?.parked === parked)) {
       return `the call of ${name} is forgotten, or kept behind its answer`;
     }

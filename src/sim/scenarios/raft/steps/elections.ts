@@ -38,6 +38,13 @@ export function checkContact({ event, now, was, is }: JudgedStep): string | unde
   return `S32: it has heard a leader at ${heardAt}, and is loyal from ${is.contactAt} on`;
 }
 
+/** A vote for itself that is still to count is in the write of its present term. */
+export function checkBallot({ is }: JudgedStep): string | undefined {
+  const { ballotToken, termToken, votedFor, id } = is;
+  if (ballotToken === null || (ballotToken === termToken && votedFor === id)) return undefined;
+  return `S33: write ${ballotToken} is to count as a vote for itself in term ${is.currentTerm}`;
+}
+
 export function checkVote(
   step: JudgedStep,
   event: EventOf<'requestVote'>,
@@ -104,7 +111,10 @@ export function checkCount(step: JudgedStep): string | undefined {
     if (isWon) return undefined;
     return is.votes.length === votes.size ? undefined : `S33: of [${[...votes]}], [${is.votes}]`;
   }
-  if (role !== 'candidate' || event.type !== 'persisted') return undefined;
+  if (role !== 'candidate') {
+    const isSame = is.votes === was.votes || was.ballotToken !== null;
+    return isSame ? undefined : 'S33: its disk has brought it a vote that it has not given';
+  }
   if (is.termToken !== null && is.votes.includes(is.id)) return 'S33: its vote counts unwritten';
   const isNoted = is.termToken !== null || is.votes.includes(is.id);
   return isNoted ? undefined : 'S33: its vote for itself is on disk, and does not count';
@@ -176,6 +186,8 @@ function checkPatience({ event, now, was, wasRole, is }: JudgedStep, memory: Mem
     memory.patientSince = now;
     return undefined;
   }
+  const isOver = was.electionMicros !== null && now >= was.electionDeadline;
+  if (isOver) return 'S32: its time-out is over in vain';
   // Only when the shortest time-out has passed is the rest drawn, and waited for.
   if (was.electionMicros === null || memory.isStretched(was)) return undefined;
   const waited = now - memory.patientSince;
@@ -192,6 +204,9 @@ function checkQuestions(
   // Its own vote counts when that is on the disk; a pre-vote needs none.
   if (`${is.votes}` !== (role === 'candidate' ? '' : is.id) || is.leaderId !== null) {
     return `S33: it begins to ask with the votes [${is.votes}], and follows ${is.leaderId}`;
+  }
+  if (role === 'preCandidate' && is.votersSyncMicros > 0) {
+    return 'S39: it asks anew how slow the voters are, and keeps what they said before';
   }
   const type = role === 'candidate' ? 'requestVote' : 'preVote';
   const { voters, outgoing } = configurationOf(was);

@@ -76,23 +76,25 @@ function isPlaced(own: Placed, before: Placed, sent: Placed, first: number): boo
   return at === own.length;
 }
 
-/** Where a disk takes long, what is on it is acknowledged first. */
+/**
+ * All that is verified is acknowledged, once it is on disk. Where that takes long, what is there
+ * already is acknowledged at once; a heartbeat has no other answer then.
+ */
 function checkAnswer(step: JudgedStep, event: Append, verified: number): string | undefined {
   const { is, effects } = step;
-  // A heartbeat is answered at once, with what is on the disk.
-  const least = event.count === 0 ? Math.min(verified, is.durableIndex) : verified;
+  if (!isPrompt(step, event.from)) return 'S36: its answer waits for the disk, or does not';
   let count = 0;
   let isWhole = false;
   let isTrue = true;
   for (const it of effects) {
     if (it.type !== 'send' || it.message.type !== 'appendResult' || it.to !== event.from) continue;
     const { isSuccess, matchIndex, round, term } = it.message;
-    count++;
-    isWhole = matchIndex >= least;
-    if (!isSuccess || matchIndex > verified) isTrue = false;
+    const has = it.after === 'now' ? Math.min(verified, is.durableIndex) : verified;
+    if (isWhole || !isSuccess || matchIndex !== has) isTrue = false;
     if (round !== event.round || term !== is.currentTerm) isTrue = false;
+    isWhole = matchIndex === verified || event.count === 0;
+    count++;
   }
-  if (!isPrompt(step, event.from)) return 'S36: its answer waits for the disk, or does not';
   if (isWhole && isTrue && count <= 2) return undefined;
   const answers = saidTo(effects, event.from, 'appendResult');
   return `S36: ${verified} is verified, the answer is ${JSON.stringify(answers)}`;
@@ -148,7 +150,7 @@ export function checkInstall(step: JudgedStep, event: Install, memory: Memory): 
   if (!isDone && (is.incoming?.lastIndex !== lastIndex || is.incoming.term !== term)) {
     return `S41: ${lastIndex} is on its way, and it waits for ${JSON.stringify(is.incoming)}`;
   }
-  if (answer.isDone !== isDone || (!isDone && answer.nextOffset !== size)) {
+  if (answer.isDone !== isDone || (isNeeded && answer.nextOffset !== size)) {
     return `S41: it has ${size} bytes of ${lastIndex}, and says ${JSON.stringify(answer)}`;
   }
   if (!isWhole) return is.log === was.log ? undefined : 'S41: a piece has changed the log';

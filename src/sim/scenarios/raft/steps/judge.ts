@@ -7,9 +7,16 @@ import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invariants.js';
 import type { RaftEvent, RaftMessage } from '../../../../../machines/raft/messages.js';
 import { checkBusy, checkMarks } from './bounds.js';
-import { checkCampaign, checkContact, checkCount, checkPreVote, checkVote } from './elections.js';
+import {
+  checkBallot,
+  checkCampaign,
+  checkContact,
+  checkCount,
+  checkPreVote,
+  checkVote,
+} from './elections.js';
 import { checkAppend, checkInstall } from './following.js';
-import { checkAnswered, checkCommit, checkOffice } from './leading.js';
+import { checkAnswered, checkCommit, checkElected, checkOffice } from './leading.js';
 import { Memory } from './memory.js';
 import {
   checkAdmitted,
@@ -24,16 +31,23 @@ import {
 } from './offices.js';
 import { Outbox } from './outbox.js';
 import { checkPieces } from './pieces.js';
-import { checkLease, checkOwed, checkReads } from './reading.js';
+import { checkLease, checkOwed, checkReads, checkRound } from './reading.js';
 import { checkDeadline, checkRequest, checkStatus } from './requests.js';
-import { checkRace, checkReserve, checkStart } from './reserve.js';
-import { checkBeat, checkKept, checkReplicate, checkWaiting } from './sending.js';
+import { checkRace, checkReserve, checkStart, checkWaitedFor } from './reserve.js';
+import { checkBeat, checkFarewell, checkKept, checkReplicate, checkWaiting } from './sending.js';
 import { checkGrowth, checkTail } from './sizes.js';
 import { configurationOf, type JudgedStep } from './step.js';
 import { checkTerms } from './terms.js';
 import { checkNeeded } from './thrift.js';
 import { checkBoot, checkDelay, checkFirstTimer, checkPatience, checkTimers } from './timers.js';
-import { checkDurable, checkForgotten, checkTaken, checkWrites, type Disk } from './writing.js';
+import {
+  checkApplied,
+  checkDurable,
+  checkForgotten,
+  checkTaken,
+  checkWrites,
+  type Disk,
+} from './writing.js';
 
 export class StepJudge {
   readonly #view: Disk;
@@ -192,12 +206,19 @@ function checkEffect(step: JudgedStep, effect: RaftEffect, memory: Memory): stri
   }
 }
 
-/** What promises nothing waits for no disk. */
+/** A promise waits for the disk, and so does a new term. What promises nothing waits for none. */
 function checkSent(
   step: JudgedStep,
-  { to, message: { type }, after }: Extract<RaftEffect, { type: 'send' }>,
+  { to, message, after }: Extract<RaftEffect, { type: 'send' }>,
 ): string | undefined {
-  if (type !== 'timeoutNow' && type !== 'preVote') return undefined;
+  const { type } = message;
+  if (type !== 'timeoutNow' && type !== 'preVote') {
+    if (after === 'durable') return undefined;
+    const isPromise =
+      (type === 'voteResult' && message.isGranted) || (type === 'snapshotResult' && message.isDone);
+    const isEarly = isPromise || step.is.termToken !== null;
+    return isEarly ? `S30: its ${type} does not wait for the disk` : undefined;
+  }
   if (after !== 'now') return `S54: its ${type} waits for the disk`;
   return type === 'timeoutNow' ? checkCall(step, to) : undefined;
 }
@@ -217,20 +238,31 @@ function checkAfter(step: JudgedStep, memory: Memory): string | undefined {
   const wrong =
     (isWritten || isTold ? checkWrites(step, memory) : undefined) ??
     (is.log === was.log ? undefined : checkMarks(step)) ??
+    (is.commitIndex === was.commitIndex ? undefined : checkApplied(step)) ??
     checkPieces(step) ??
+    checkBallot(step) ??
     checkContact(step) ??
     checkTimers(step, memory) ??
     checkPromised(step, memory);
   if (wrong !== undefined) return wrong;
-  if (is.leader === null) return was.leader === null ? undefined : checkOwed(step, memory);
+  if (is.leader === null) {
+    if (was.leader === null) return undefined;
+    // It has committed its own removal.
+    const isOut = is.currentTerm === was.currentTerm && is.commitIndex > was.commitIndex;
+    return (
+      (isOut ? (checkCommit(step) ?? checkFarewell(step)) : undefined) ?? checkOwed(step, memory)
+    );
+  }
   const isChanged = is.log.configurations !== was.log.configurations;
   return (
-    (was.leader === null ? undefined : checkCommit(step)) ??
+    (was.leader === null ? checkElected(step) : checkCommit(step)) ??
     checkWaiting(step, memory) ??
     checkRace(step, memory) ??
+    checkWaitedFor(step) ??
     checkTransfer(step) ??
     checkOwed(step, memory) ??
     checkLease(step, memory) ??
+    checkRound(step) ??
     (isChanged ? checkChange(step) : undefined) ??
     checkJoint(is) ??
     checkAwaited(is)

@@ -10,6 +10,7 @@ import type { RaftEvent } from '../../../../../machines/raft/messages.js';
 import type { Progress, RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
 import {
+  answererIn,
   configurationOf,
   isAgreed,
   type JudgedStep,
@@ -21,14 +22,26 @@ import {
 
 type EventOf<T extends RaftEvent['type']> = Extract<RaftEvent, { type: T }>;
 
+/**
+ * An office begins with one entry of its term, which names the members if no entry does yet.
+ * Nothing is left of the election, or of another leader's snapshot.
+ */
+export function checkElected({ was, is, effects }: JudgedStep): string | undefined {
+  if (is.votes.length > 0 || is.incoming !== null)
+    return 'S28: it leads, and keeps votes or pieces';
+  const [first, ...more] = effects.filter((it) => it.type === 'persistOwnEntry');
+  const members = was.log.configurations.at(-1)?.[0] === 0 ? configurationOf(was) : null;
+  const isRight = first?.configuration === members && more.length === 0;
+  return isRight ? undefined : `S17: its term begins with ${JSON.stringify(first)}`;
+}
+
 /** The heartbeat's timer has fired: it stays, or it goes. */
 export function checkOffice({ now, was, is }: JudgedStep, memory: Memory): string | undefined {
   const { checkQuorum } = was.options;
-  if (!checkQuorum) return undefined;
   const since = now - shortestSilence(was, now);
   const isHeard = (id: NodeId) => id === was.id || (memory.followers.get(id)?.at ?? since) > since;
   const isStuck = (was.unsynced[0]?.at ?? now) < since;
-  const mayStay = isAgreed(configurationOf(was), isHeard) && !isStuck;
+  const mayStay = !checkQuorum || (isAgreed(configurationOf(was), isHeard) && !isStuck);
   const stays = is.leader !== null;
   if (stays === mayStay) return undefined;
   if (stays) {
@@ -37,7 +50,7 @@ export function checkOffice({ now, was, is }: JudgedStep, memory: Memory): strin
     return `S34: it stays in office, and has heard only [${who}]${disk}`;
   }
   // Who has just left the members goes, too.
-  return isGone(is) ? undefined : 'S34: a quorum answers it, and it leaves its office';
+  return isGone(is) ? undefined : 'S34: it leaves its office without a reason';
 }
 
 function isGone(context: RaftContext): boolean {
@@ -110,12 +123,13 @@ function checkNext(
   const isOld =
     rejectedIndex <= before.matchIndex ||
     (before.mode === 'probe' && rejectedIndex !== before.nextIndex - 1);
-  if (after.mode === 'snapshot') return undefined;
   const agreed = Math.max(lastAgreeable(log, conflictIndex, conflictTerm), before.matchIndex);
   const next = isOld ? before.nextIndex : Math.max(Math.min(agreed, rejectedIndex - 1) + 1, 1);
-  if (isOld ? after.nextIndex >= next : after.nextIndex === next && after.mode === 'probe') {
-    return undefined;
-  }
+  const goesOn = isOld && before.mode === 'replicate';
+  const mode = next < log.firstIndex ? 'snapshot' : goesOn ? 'replicate' : 'probe';
+  // Who is in reserve waits for its snapshot, too.
+  const isRight = after.mode === mode || (goesOn && after.mode === 'replicate');
+  if (isRight && (goesOn ? after.nextIndex >= next : after.nextIndex === next)) return undefined;
   const place = `${rejectedIndex}, they may agree at ${conflictIndex} of term ${conflictTerm}`;
   return `S40: ${from} refused behind ${place}: it is sent ${after.nextIndex}, not ${next}`;
 }
@@ -128,7 +142,8 @@ function isKnown(was: RaftContext, is: RaftContext): boolean {
 }
 
 /** Entries of earlier terms are never committed by their own number (thesis §3.6.2, Figure 3.7). */
-export function checkCommit({ event, was, is }: JudgedStep): string | undefined {
+export function checkCommit(step: JudgedStep): string | undefined {
+  const { event, was, is } = step;
   const { type } = event;
   const isNews = type === 'appendResult' || type === 'snapshotResult' || type === 'persisted';
   const hasGrown = is.commitIndex > was.commitIndex;
@@ -136,21 +151,20 @@ export function checkCommit({ event, was, is }: JudgedStep): string | undefined 
   if (was === is || (!hasGrown && is.commitIndex === is.log.lastIndex)) return undefined;
   // Nobody has more than before.
   if (!hasGrown && was.durableIndex === is.durableIndex && isKnown(was, is)) return undefined;
-  // A commit may have brought the next configuration: it was by the one before.
-  const configuration = configurationOf(was);
-  const holds = (index: number) =>
-    isAgreed(configuration, (id) => {
-      const has = id === is.id ? is.durableIndex : (progressIn(is, id)?.matchIndex ?? 0);
-      return has >= index;
-    });
+  const answerer = answererIn(step);
+  const told = type === 'persisted' ? 0 : toldBy(event);
+  const has = (id: NodeId): number => {
+    if (id === is.id) return is.durableIndex;
+    return Math.max(progressIn(was, id)?.matchIndex ?? 0, id === answerer ? told : 0);
+  };
+  // A commit may have brought the next members, or ended the office: it was by those before.
+  const holds = (index: number) => isAgreed(configurationOf(was), (id) => has(id) >= index);
   if (hasGrown && termOf(is.log, is.commitIndex) !== is.currentTerm) {
     return `S37: it committed ${is.commitIndex}, which is not of its own term`;
   }
-  const isOther = was.log.configurations !== is.log.configurations;
-  if (hasGrown && !isOther && !holds(is.commitIndex)) {
+  if (hasGrown && !holds(is.commitIndex)) {
     return `S37: it committed ${is.commitIndex}, which no quorum has`;
   }
-  if (isOther) return undefined;
   const isMissed = (index: number) => {
     return index > is.commitIndex && termOf(is.log, index) === is.currentTerm && holds(index);
   };

@@ -144,6 +144,9 @@ export function checkChange({ was, is }: JudgedStep): string | undefined {
   }
   const [from, to] = [a[1], b[1]];
   const detail = `S43: from ${JSON.stringify(from)} to ${JSON.stringify(to)}`;
+  if (is.commitIndex < Math.max(a[0], was.leader.startIndex)) {
+    return `S17: new members before those at ${a[0]}, and an entry of its term, are committed`;
+  }
   if (from.outgoing.length > 0) return isLeft(from, to) ? undefined : detail;
   const wanted = was.leader.change?.membership ?? is.leader?.change?.membership;
   if (wanted === undefined) return `${detail}, which nobody wanted`;
@@ -163,7 +166,9 @@ export function checkChange({ was, is }: JudgedStep): string | undefined {
     isEqual(to.voters, wanted.voters) &&
     isEqual([...to.learners, ...to.learnersNext], wanted.learners);
   if (!isRight) return detail;
-  const late = newcomers.find((id) => !hasCaughtUp(was, is, id));
+  // Whoever has never answered is not near the end of a log, however short that is.
+  const keepsUp = (id: NodeId) => [was, is].some((it) => progressIn(it, id)?.mode === 'replicate');
+  const late = newcomers.find((id) => !keepsUp(id) || !hasCaughtUp(was, is, id));
   return late === undefined ? undefined : `S43: ${late} is to vote, and has not caught up`;
 }
 

@@ -5,9 +5,12 @@
  * leaves office owes nobody an answer.
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
-import type { RaftContext } from '../../../../../machines/raft/state.js';
+import type { LeaderState, RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { configurationOf, isAgreed, type JudgedStep, termOf } from './step.js';
+import { answererIn, configurationOf, isAgreed, type JudgedStep, termOf } from './step.js';
+
+/** So many rounds without an answer are remembered. */
+export const ROUNDS_MAX = 64;
 
 type Answer = Extract<RaftEffect, { type: 'answerReads' }>;
 
@@ -57,7 +60,12 @@ export function checkLease(step: JudgedStep, memory: Memory): string | undefined
   const { leader, options } = was;
   if (is.leader === null) return undefined;
   if (leader === null) {
-    const { startIndex } = is.leader;
+    const { startIndex, leaseFrom, rounds } = is.leader;
+    // Votes promise no loyalty.
+    const from = confirms(is, 1, memory) ? leaseFrom : rounds[0]?.[1];
+    if (from !== now || (rounds.length > 0 && leaseFrom !== null)) {
+      return `S35: it is elected at ${now}, with a lease from ${leaseFrom} and rounds [${rounds}]`;
+    }
     return startIndex === was.log.lastIndex + 1
       ? checkAlone(is)
       : `S35: its term begins at ${startIndex}`;
@@ -110,15 +118,39 @@ function checkAlone(is: RaftContext): string | undefined {
   return 'S35: it leads nobody else who votes, and waits for answers';
 }
 
+/** A round begins with a heartbeat, or for reads when none waits for an earlier one. */
+export function checkRound({ event, was, is, effects }: JudgedStep): string | undefined {
+  if (was.leader === null || is.leader === null) return undefined;
+  const { round } = was.leader;
+  const begun = is.leader.round - round;
+  const isBeat = event.type === 'heartbeatTimer';
+  if (begun === Number(isBeat)) return isBeat ? checkNoted(was.leader, is) : undefined;
+  const [first] = is.leader.reads;
+  const isNeeded = first ? first.round > round : effects.some((it) => it.type === 'answerReads');
+  if (begun === 1 && isNeeded) return checkNoted(was.leader, is);
+  return `S35: ${event.type} begins ${begun} rounds`;
+}
+
+/** A leader remembers when it began a round, unless too many have no answer: it may be a lease. */
+function checkNoted({ rounds }: LeaderState, is: RaftContext): string | undefined {
+  if (is.leader?.rounds.at(-1)?.[0] === is.leader?.round) return undefined;
+  if (rounds.length >= ROUNDS_MAX || isAgreed(configurationOf(is), (id) => id === is.id)) {
+    return undefined;
+  }
+  return `S35: round ${is.leader?.round} is forgotten at its beginning`;
+}
+
 /** After each step of a leader, and when it leaves. */
-export function checkOwed({ event, was, is }: JudgedStep, memory: Memory): string | undefined {
+export function checkOwed(step: JudgedStep, memory: Memory): string | undefined {
   if (memory.reads.size === 0) return undefined;
+  const { was, is } = step;
   const { leader } = is;
   if (leader === null) return `S35: ${memory.reads.size} reads are forgotten with the office`;
   if (leader.early.length > 0 && hasCommitted(is)) return 'S35: reads wait for a commit that was';
   const [first] = leader.reads;
-  const isNews = event.type === 'appendResult' && was.log.configurations === is.log.configurations;
-  if (isNews && first !== undefined && was !== is && confirms(is, first.round, memory)) {
+  const isNews = answererIn(step) !== undefined || leader.round !== was.leader?.round;
+  const isSame = was.log.configurations === is.log.configurations;
+  if (isNews && isSame && first !== undefined && confirms(is, first.round, memory)) {
     return `S35: a quorum has answered round ${first.round}, and a read still waits`;
   }
   if (first !== undefined && first.round > leader.round) {

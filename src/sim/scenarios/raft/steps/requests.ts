@@ -4,7 +4,7 @@ import type { EventOf } from '../../../../../machines/raft/messages.js';
 import { isSameData } from '../shell/same-data.js';
 import { configurationOf, type JudgedStep } from './step.js';
 
-const MEMBERS_MAX = 31;
+export const MEMBERS_MAX = 31;
 
 type Request = EventOf<'transferRequested' | 'changeRequested'>;
 

@@ -52,6 +52,15 @@ export function checkReserve({ was, is, effects }: JudgedStep, memory: Memory): 
     : `S45: no quorum has ${awaited.lastIndex}, and [${reserve}] are not asked`;
 }
 
+/** The reserve's timer is armed for all that there is at that moment. */
+export function checkWaitedFor({ was, is }: JudgedStep): string | undefined {
+  const awaited = is.leader?.awaited;
+  if (awaited == null || awaited === was.leader?.awaited) return undefined;
+  const isRight =
+    awaited.lastIndex >= was.log.lastIndex && awaited.round >= (was.leader?.round ?? 0);
+  return isRight ? undefined : `S45: its timer waits only for ${JSON.stringify(awaited)}`;
+}
+
 /** Each heartbeat begins a race for what comes after it. */
 export function checkStart({ is: { leader, log, options } }: JudgedStep): string | undefined {
   if (leader === null) return undefined;

@@ -6,7 +6,7 @@
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
-import type { LeaderState, Progress, RaftContext } from '../../../../../machines/raft/state.js';
+import type { LeaderState, Progress } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
 import {
   bytesOf,
@@ -117,6 +117,18 @@ export function checkBeat({ is, effects }: JudgedStep): string | undefined {
   return undefined;
 }
 
+/** A leader that has committed its own removal tells those who stay, as its last act. */
+export function checkFarewell({ was, is, effects }: JudgedStep): string | undefined {
+  const untold = was.leader?.progress.find(([id]) => {
+    return !effects.some((it) => {
+      if (it.type === 'sendSnapshot') return it.to === id;
+      const isNews = it.type === 'replicate' && it.commitIndex === is.commitIndex;
+      return it.type === 'replicate' && it.to === id && (isNews || it.prevIndex === 0);
+    });
+  });
+  return untold && `S40: it leaves the members, and does not tell ${untold[0]}`;
+}
+
 /** So many time-outs of silence, and a follower may be gone for good. */
 const SILENCES = 20;
 
@@ -155,7 +167,7 @@ export function checkWaiting(step: JudgedStep, memory: Memory): string | undefin
       const entry = leader.progress[at] as (typeof leader.progress)[number];
       if (isSame && entry === before?.[at]) continue;
       const wrong =
-        checkFollower(is, leader, entry[0], entry[1], memory) ??
+        checkFollower(step, leader, entry[0], entry[1], memory) ??
         checkStream(step, entry[0], entry[1]);
       if (wrong !== undefined) return wrong;
     }
@@ -165,16 +177,16 @@ export function checkWaiting(step: JudgedStep, memory: Memory): string | undefin
 }
 
 function checkFollower(
-  { log, options }: RaftContext,
+  { event, is: { log, options } }: JudgedStep,
   { reserve }: LeaderState,
   id: NodeId,
   progress: Progress,
   memory: Memory,
 ): string | undefined {
   const { mode, isPaused, nextIndex, matchIndex } = progress;
-  if (mode === 'snapshot') return undefined;
-  if (mode === 'probe') return isPaused ? undefined : `S40: ${id} is to be probed, and is not`;
-  if (nextIndex > log.lastIndex) return undefined;
+  if (isPaused !== (mode === 'probe'))
+    return `S40: ${id} is in ${mode}; a probe is out: ${isPaused}`;
+  if (mode !== 'replicate' || nextIndex > log.lastIndex) return undefined;
   const count = nextIndex - 1 - matchIndex;
   // A window that holds the whole log is not full of bytes; what was let go has no size any more.
   const sizeBytes = (log.sizes.at(-1)?.[1] ?? 0) - (log.sizes[0]?.[1] ?? 0);
@@ -184,6 +196,10 @@ function checkFollower(
     return `S26: ${count} entries are on their way to ${id}`;
   }
   const isFull = count >= options.windowEntries || (count > 0 && mayBeFull);
-  if (isFull || (reserve.includes(id) && memory.timers.reserve !== undefined)) return undefined;
+  // The reserve gets all by its timer, and before a snapshot takes it away.
+  const isDue = event.type === 'reserveTimer' || event.type === 'snapshotTaken';
+  if (isFull || (reserve.includes(id) && !isDue && memory.timers.reserve !== undefined)) {
+    return undefined;
+  }
   return `S40: ${id} lacks ${nextIndex}, and nothing is on its way`;
 }

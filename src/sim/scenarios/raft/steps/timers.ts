@@ -37,19 +37,32 @@ export function checkTimers(step: JudgedStep, memory: Memory): string | undefine
     const { type } = step.event;
     if (type !== 'electionTimer') return `S39: ${type} has put off its election`;
   }
+  const isOverdue = isAnew && role === 'follower' && was.electionDeadline <= now;
+  if (beginsTimeout(step) || isOverdue) {
+    const isWhole = is.electionDeadline === now + shortestSilence(is, now);
+    if (!isWhole || is.electionMicros !== null) return 'S39: its time-out does not begin anew';
+  }
   const { electionMinMicros, electionMaxMicros } = is.options;
   const least = memory.waitsSince + electionMinMicros;
   if (is.electionDeadline < least) return `S39: its time-out is over before ${least}`;
-  const isLed = step.event.type === 'appendEntries' && step.event.term === is.currentTerm;
-  if (
-    isLed &&
-    (is.votersSyncMicros > 0 || is.electionDeadline !== now + shortestSilence(is, now))
-  ) {
-    return `S39: it has heard its leader at ${now}, and waits until ${is.electionDeadline}`;
-  }
+  if (isLed(step) && is.votersSyncMicros > 0) return 'S39: it has a leader, and waits for voters';
   const most = memory.patientSince + electionMaxMicros;
   if (is.electionDeadline <= most || memory.isStretched(is)) return undefined;
   return `S39: its time-out is over at ${is.electionDeadline} only, not by ${most}`;
+}
+
+function isLed({ event, is }: JudgedStep): boolean {
+  const isLeading = event.type === 'appendEntries' || event.type === 'installSnapshot';
+  return isLeading && event.term === is.currentTerm;
+}
+
+/** Only the timer that draws the rest of a time-out changes it and begins no new one. */
+function beginsTimeout(step: JudgedStep): boolean {
+  const { event, was, is } = step;
+  if (event.type === 'electionTimer' && was.electionMicros === null) return false;
+  const isSame =
+    is.electionDeadline === was.electionDeadline && is.electionMicros === was.electionMicros;
+  return !isSame || isLed(step);
 }
 
 /** A leader's timers take as long as the options say. */

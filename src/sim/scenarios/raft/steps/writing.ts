@@ -7,6 +7,7 @@ import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { Index, TermCount } from '../../../../../machines/raft/log-metadata.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { DurableView } from '../durable-view.js';
+import { isSameData } from '../shell/same-data.js';
 import type { Memory } from './memory.js';
 import { type JudgedStep, SYNCS, termOf } from './step.js';
 
@@ -76,11 +77,14 @@ type PersistSnapshot = Extract<RaftEffect, { type: 'persistSnapshot' }>;
 
 /** Some entries stay that it covers; and of those behind it all records. */
 function checkSnapshot(
-  { was, is }: JudgedStep,
+  step: JudgedStep,
   { snapshot, bytes, writesTail, firstToken, token, isReset }: PersistSnapshot,
   { written, snapshots }: Memory,
 ): string | undefined {
+  const { was, is } = step;
   const { log, options } = is;
+  const wrong = checkCovered(step, snapshot, isReset);
+  if (wrong !== undefined) return wrong;
   const next = snapshot.index + 1;
   const kept = bytes === 'incoming' ? 0 : options.keepEntries;
   const firstIndex = isReset ? next : Math.max(next - kept, was.log.firstIndex);
@@ -100,6 +104,38 @@ function checkSnapshot(
   if (writesTail) written.splice(0, written.length, [next, firstToken]);
   else if (at > 0) written.splice(0, at);
   return undefined;
+}
+
+/** S17: a snapshot has the term and the members of its last entry; later members stay in force. */
+function checkCovered(
+  { event, was: { log }, is }: JudgedStep,
+  { index, term, configuration }: PersistSnapshot['snapshot'],
+  isReset: boolean,
+): string | undefined {
+  const own = log.configurations.findLast(([at]) => at <= index)?.[1];
+  const isSent = event.type === 'installSnapshot';
+  const later = isReset ? [] : log.configurations.filter(([at]) => at > index);
+  const isRight =
+    term === (isSent ? event.lastTerm : termOf(log, index)) &&
+    isSameData(configuration, isSent ? event.configuration : own) &&
+    isSameData(is.log.configurations, [[index, configuration], ...later]);
+  return isRight ? undefined : `S17: the snapshot at ${index} has another term, or other members`;
+}
+
+/** S9: what a step commits goes to the service in that step, in order, with its terms. */
+export function checkApplied({ was, is, effects }: JudgedStep): string | undefined {
+  let index = was.commitIndex;
+  for (const it of effects) {
+    if (it.type === 'restore') index = it.snapshot.index;
+    if (it.type !== 'apply') continue;
+    if (it.first !== index + 1) return `S9: it applies ${it.first} after ${index}`;
+    for (const run of it.runs) {
+      index += run[1];
+      if (termOf(is.log, index) !== run[0]) return `S9: it applies ${index} as of term ${run[0]}`;
+    }
+    if (it.last !== index) return `S9: it applies all up to ${it.last}, with terms up to ${index}`;
+  }
+  return index === is.commitIndex ? undefined : `S9: it commits ${is.commitIndex}, not ${index}`;
 }
 
 /** A snapshot of the service is written, or let go if there is as new a one. */

@@ -104,7 +104,7 @@ export const REPLICATION_BUGS: Zoo = {
   },
   'G1-early-answer-says-all': {
     what: 'the answer that waits for no disk acknowledges what is on its way to the disk',
-    caughtBy: ['S12'],
+    caughtBy: ['S12', 'S36'],
     reducers: {
       acceptAppend: (c, e) => {
         const [next, effects] = right.acceptAppend(c, e);
