@@ -76,8 +76,13 @@ export function judge(
   { run, parties }: Task,
   onParty?: (party: readonly number[]) => void,
 ): Outcome {
-  const usual = runWith(watcher, [], run);
-  const watched = watcher.watched();
+  let usual = runWith(watcher, [], run);
+  let watched = watcher.watched();
+  if (usual.failure !== undefined) {
+    // An expression that was taken for pure may have changed something: then all of them run.
+    usual = runWith(chooser, [], run);
+    watched = { reached: parties.flat(), differed: parties.flat() };
+  }
   if (usual.failure !== undefined) {
     return { ...watched, verdicts: [], spoilt: usual.failure, isUnclean: false };
   }
