@@ -14,6 +14,8 @@ export class DeadlineRules {
   lookAt: number | undefined;
   /** Looks in a row that came after a standstill. */
   #stillCount = 0;
+  /** Who was spared then is due from then on. */
+  #lookedAt = 0;
 
   constructor(ground: Ground, requests: ShardRequests) {
     this.#ground = ground;
@@ -28,8 +30,9 @@ export class DeadlineRules {
   check(now: number, count: number): void {
     const { lookAt = Number.POSITIVE_INFINITY } = this;
     for (const [id, { askedAt, limit }] of this.#byId) {
+      const dueAt = Math.max(askedAt + limit.micros, this.#lookedAt);
       if (!this.#requests.open.has(id)) this.#byId.delete(id);
-      else this.#ground.expect(lookAt <= askedAt + limit.micros + count, 'a timer runs');
+      else this.#ground.expect(lookAt <= dueAt + count, 'a timer runs');
     }
     this.#ground.expect((this.lookAt ?? now) <= now + LOOK_MICROS, 'no timer is long');
   }
@@ -40,12 +43,12 @@ export class DeadlineRules {
     const { size } = open;
     const late = now - (this.lookAt ?? now);
     this.lookAt = undefined;
+    this.#lookedAt = now;
     this.#stillCount = late > LOOK_MICROS ? this.#stillCount + 1 : 0;
     for (const [id, it] of this.#byId) {
       if (late > LOOK_MICROS) it.askedAt = Math.min(now, it.askedAt + late);
-      if (it.askedAt + it.limit.micros > now) continue;
-      if (this.#stillCount % 2 === 1) it.askedAt = now - it.limit.micros;
-      else this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
+      if (it.askedAt + it.limit.micros > now || this.#stillCount % 2 === 1) continue;
+      this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
     }
     over();
     const isNeeded = [...this.#byId.keys()].some((id) => open.has(id));
