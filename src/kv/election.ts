@@ -2,6 +2,7 @@
  * Leader election for applications: whoever has the lock leads, and keeps it by renewing it. A
  * leader that cannot renew in time stops leading before anybody else can begin, by its own clock.
  */
+import { refuseMisspelt } from '../misspelt.js';
 import type { Asker } from '../rsm/asker.js';
 import { type HeldLock, Lock, pause } from './lock.js';
 
@@ -30,20 +31,29 @@ class Office extends Lock {
   protected override renewalMs(): undefined {
     return undefined;
   }
+
+  /** Its time counts from the request: after a late answer little of it is certain. */
+  protected override async granted(held: HeldLock, ttlMs: number): Promise<HeldLock | undefined> {
+    return msToRenewal(held, ttlMs) > 0 || (await held.renew()) ? held : undefined;
+  }
 }
 
 export class Election {
   readonly #lock: Lock;
+  readonly #client: Asker;
 
   constructor(name: string, client: Asker, timeoutMs?: number) {
     this.#lock = new Office(name, client, timeoutMs);
+    this.#client = client;
   }
 
   /** Waits until it leads. */
-  async campaign({ value, ttlMs = TTL_MS, signal }: CampaignOptions): Promise<Leadership> {
+  async campaign(options: CampaignOptions): Promise<Leadership> {
+    refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
+    const { value, ttlMs = TTL_MS, signal } = options;
     const wait = signal === undefined ? {} : { signal };
     const held = await this.#lock.acquire({ ttlMs, owner: value, ...wait });
-    return new Leadership(held, value, ttlMs);
+    return new Leadership(held, value, ttlMs, this.#client);
   }
 
   /** Who leads now; null when nobody does. */
@@ -60,15 +70,20 @@ export class Leadership implements Leader {
   readonly #ttlMs: number;
   readonly #end = new AbortController();
 
-  constructor(held: HeldLock, value: string, ttlMs: number) {
+  /** It ends when `client` closes. */
+  constructor(held: HeldLock, value: string, ttlMs: number, client?: Pick<Asker, 'onClose'>) {
     this.value = value;
     this.token = held.token;
     this.#held = held;
     this.#ttlMs = ttlMs;
+    const forget = client?.onClose(() => this.#stop('its clerk was closed'));
+    this.#end.signal.addEventListener('abort', () => forget?.());
     void this.#keep();
   }
 
+  /** By the clock, not by the last timer: the thread may have stood still since. */
   get isLeading(): boolean {
+    this.#check();
     return !this.#end.signal.aborted;
   }
 
@@ -79,7 +94,7 @@ export class Leadership implements Leader {
 
   /** Gives the office to whoever campaigns. */
   async resign(): Promise<void> {
-    this.#end.abort();
+    this.#stop('it has resigned');
     await this.#held.release();
   }
 
@@ -87,16 +102,26 @@ export class Leadership implements Leader {
     const watch = setInterval(() => this.#check(), Math.ceil(this.#ttlMs * MARGIN_SHARE));
     this.#end.signal.addEventListener('abort', () => clearInterval(watch));
     while (this.isLeading) {
-      await pause(this.#ttlMs * RENEW_SHARE, this.#end.signal);
+      await pause(Math.max(0, msToRenewal(this.#held, this.#ttlMs)), this.#end.signal);
       if (!this.isLeading) return;
       const isHeld = await this.#held.renew(this.#ttlMs).catch(() => false);
-      if (!isHeld) this.#end.abort();
+      if (!isHeld) this.#stop('its lock was lost');
     }
   }
 
   /** No answer to a renewal: the time that is certain is nearly over. */
   #check(): void {
     const marginMs = 2 * this.#ttlMs * MARGIN_SHARE;
-    if (performance.now() + marginMs > this.#held.untilMs) this.#end.abort();
+    if (performance.now() + marginMs > this.#held.untilMs) this.#stop('no renewal came in time');
   }
+
+  /** The reason is an `AbortError`, as that of any signal. */
+  #stop(why: string): void {
+    if (this.#end.signal.aborted) return;
+    this.#end.abort(new DOMException(`'${this.value}' leads no more: ${why}`, 'AbortError'));
+  }
+}
+
+function msToRenewal({ untilMs }: HeldLock, ttlMs: number): number {
+  return untilMs - (1 - RENEW_SHARE) * ttlMs - performance.now();
 }

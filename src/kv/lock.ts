@@ -15,6 +15,7 @@ import {
   type Holder,
 } from '../../actors/kv/commands.js';
 import { ConclaveError } from '../errors.js';
+import { refuseMisspelt } from '../misspelt.js';
 import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { ttlMicrosOf } from './arguments.js';
 import { LateTries } from './late-tries.js';
@@ -93,10 +94,21 @@ export class Lock {
     return this.#timeoutMs;
   }
 
+  /** What a try gives when the store has granted the lock; undefined: it is lost again. */
+  protected granted(held: HeldLock, _ttlMs: number): Promise<HeldLock | undefined> | HeldLock {
+    return held;
+  }
+
   /** Who has been told of a time-out or an abort does not hold the lock: a late one goes back. */
   #try(options: AcquireOptions, timeoutMs = Number.POSITIVE_INFINITY) {
     return new Promise<HeldLock | undefined>((resolve, reject) => {
       const { ttlMs = TTL_MS, owner = this.#owner, signal } = options;
+      refuseMisspelt('a lock', options, {
+        ttlMs: true,
+        timeoutMs: true,
+        signal: true,
+        owner: true,
+      });
       if (signal?.aborted) throw interrupted(this.name);
       const command = encodeAcquire(this.name, owner, ttlMicrosOf(ttlMs));
       const late = LateTries.of(this.#client);
@@ -125,7 +137,9 @@ export class Lock {
   async #ask(command: Uint8Array, ttlMs: number): Promise<HeldLock | undefined> {
     const askedMs = performance.now();
     const { isHeld, holder } = await this.#client.result('once', command, decodeAcquired);
-    return isHeld ? this.#held(holder.token, askedMs + ttlMs, ttlMs) : undefined;
+    return isHeld
+      ? this.granted(this.#held(holder.token, askedMs + ttlMs, ttlMs), ttlMs)
+      : undefined;
   }
 
   async #giveBack(tried: Promise<HeldLock | undefined>): Promise<void> {

@@ -74,8 +74,17 @@ class OwnAsker extends Asker {
     if (!request.isOver) this.#shared.giveUp(request);
   }
 
+  /** When this clerk closes, or the store. */
+  override onClose(listener: () => void): () => void {
+    const ends = [super.onClose(listener), this.#shared.onClose(listener)];
+    return () => {
+      for (const end of ends) end();
+    };
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const request of this.#open) this.#shared.giveUp(request);
+    this.tellClosed();
   }
 }

@@ -15,6 +15,7 @@ export interface Pending {
 
 export abstract class Asker<P extends Pending = Pending> {
   readonly #loop: EventLoop;
+  readonly #closeListeners = new Set<() => void>();
 
   constructor(loop = THREAD_LOOP) {
     this.#loop = loop;
@@ -55,6 +56,18 @@ export abstract class Asker<P extends Pending = Pending> {
         }
       });
     });
+  }
+
+  /** For who has timers of its own between its requests. Returns what ends the listening. */
+  onClose(listener: () => void): () => void {
+    this.#closeListeners.add(listener);
+    return () => this.#closeListeners.delete(listener);
+  }
+
+  /** By whoever closes its client. */
+  tellClosed(): void {
+    for (const listener of this.#closeListeners) listener();
+    this.#closeListeners.clear();
   }
 
   /** As `request`, with a time-out: by a timer of its own, for a client without deadlines. */

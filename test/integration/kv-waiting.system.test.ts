@@ -55,3 +55,18 @@ test('store: an answer that came while the thread stood still is no time-out', a
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500);
   await t.resolves(read);
 });
+
+test('store: a leadership ends when its clerk closes, or the store', async (t) => {
+  for (const options of [{ replicas: 1 }, { replicas: 1, groups: 1 }]) {
+    const store = await startStore(options);
+    const clerks = [store.clerk(), store.clerk(), store.clerk({ ownEndpoint: true })];
+    const leaderships = await Promise.all(
+      clerks.map((it, at) => it.election(`e${at}`).campaign({ value: 'me', ttlMs: 600_000 })),
+    );
+    const ended = () => leaderships.map(({ signal }) => signal.aborted);
+    clerks[0]?.close();
+    t.same(ended(), [true, false, false]);
+    await store.close();
+    t.same(ended(), [true, true, true]);
+  }
+});

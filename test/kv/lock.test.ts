@@ -1,6 +1,6 @@
 /** Who stops waiting for a lock does not hold it, and leaves little behind. */
 import { setImmediate } from 'node:timers/promises';
-import { test } from 'tap';
+import { type Test, test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import type { Done, RequestKind } from '../../actors/rsm/requests.js';
 import { Election } from '../../src/kv/election.js';
@@ -99,4 +99,33 @@ test("election: resigning ends by the clerk's time-out", async (t) => {
   store.cut();
   await t.rejects(leadership.resign(), { code: 'TIMEOUT' });
   t.equal(leadership.isLeading, false);
+});
+
+/** Lets `performance.now()` jump, as it does for a thread that stood still. */
+function clockOf(t: Test): { pass(ms: number): void } {
+  const { now } = performance;
+  let passedMs = 0;
+  performance.now = () => now.call(performance) + passedMs;
+  t.teardown(() => Reflect.deleteProperty(performance, 'now'));
+  return { pass: (ms) => (passedMs += ms) };
+}
+
+test('election: a campaign that waited for a majority leads for its whole time', async (t) => {
+  const [clock, store, ttlMs] = [clockOf(t), new CutStore(), 600_000];
+  store.cut();
+  const campaign = new Election('a', store).campaign({ value: 'me', ttlMs });
+  clock.pass(2 * ttlMs);
+  await store.heal();
+  const leadership = await campaign;
+  clock.pass(ttlMs / 2);
+  t.equal(leadership.isLeading, true);
+  clock.pass(ttlMs / 2);
+  t.equal(leadership.isLeading, false, 'though no timer has fired');
+  t.match(leadership.signal.reason, { name: 'AbortError', message: /no renewal came in time/ });
+});
+
+test('lock: a misspelt option is refused', async (t) => {
+  const [store, ttl] = [new CutStore(), { ttl: 100 } as object];
+  await t.rejects(new Lock('a', store).acquire(ttl), /did you mean 'ttlMs'/);
+  await t.rejects(new Election('a', store).campaign({ value: 'me', ...ttl }), /did you mean/);
 });
