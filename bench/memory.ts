@@ -32,6 +32,7 @@ async function measureSystem(start: StartSystem, context: RunContext): Promise<R
   try {
     let system = await start(settings);
     const row = async (when: string): Promise<void> => {
+      context.progress(`${system.name}: ${when}, until its memory is steady`);
       rows.push({ name: `${system.name}: ${when}`, unit: 'MB', value: await residentMb(system) });
     };
     try {

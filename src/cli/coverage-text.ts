@@ -15,7 +15,8 @@ export function printCoverage(report: CoverageReport, seeds: string, output: Out
   const openCode = code.filter(({ reason }) => reason === null);
   const sum =
     `${formatCount(litWays)} of ${plural(ways, 'way')} lit; dark: ` +
-    `${plural(open.length, 'transition')}, ${plural(openCode.length, 'piece')} of code`;
+    `${plural(open.length, 'transition')}, ${plural(openCode.length, 'piece')} of code; ` +
+    `${plural(dark.length - open.length, 'transition')} that no seed can light`;
   output.print(`\n${hanging('', `${seeds}: ${sum}`, output.columns)}`);
 }
 

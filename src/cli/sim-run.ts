@@ -57,6 +57,9 @@ export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
       return await runZoo(scenario, { first, last }, zooRunner(pool, invocation), invocation);
     const plan = { first, last, jobs: values.jobs, signal };
     await runSeeds(plan, hunt.runner(pool), (result) => hunt.add(result));
+  } catch (error) {
+    hunt.tellHowFar();
+    throw error;
   } finally {
     await pool.destroy();
     output.close();
@@ -113,7 +116,7 @@ class Hunt {
       if (trace !== undefined && outcome.trace !== undefined) {
         writeFile('trace', trace, outcome.trace);
       }
-      if (history !== undefined) writeHistories(history, outcome);
+      if (history !== undefined) writeHistories(history, outcome, this.#output);
       return outcome.result;
     };
   }
@@ -130,6 +133,16 @@ class Hunt {
       unit: 'seeds',
       ...(this.#failures.length > 0 && { detail: plural(this.#failures.length, 'failure') }),
     });
+  }
+
+  /** The run is cut short: what it has shown need not be run again. */
+  tellHowFar(): void {
+    const { first, last } = this.#range;
+    const next = first + this.#totals.seeds;
+    if (next === first || next > last) return;
+    const failed = this.#failures.map(({ seed }) => seed).join(', ') || 'none';
+    this.#output.note(`seeds ${first}..${next - 1} have run; failed: ${failed}`);
+    this.#output.note(`go on with --seeds ${next}..${last}`);
   }
 
   #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
@@ -249,7 +262,7 @@ function checkFile(kind: 'trace' | 'history', file: string, isOneSeed: boolean):
 }
 
 /** The first model's history into the file itself, others beside it: `run.versioned-kv.jsonl`. */
-function writeHistories(file: string, { histories = {}, result }: SeedOutcome): void {
+function writeHistories(file: string, { histories = {}, result }: SeedOutcome, output: Output) {
   const [first, ...others] = Object.entries(histories);
   if (first === undefined) {
     const message = `the scenario '${result.scenario}' keeps no history; 'kv' does`;
@@ -258,7 +271,9 @@ function writeHistories(file: string, { histories = {}, result }: SeedOutcome): 
   writeFile('history', file, first[1]);
   const { dir, name, ext } = parse(file);
   for (const [model, text] of others) {
-    writeFile('history', join(dir, `${name}.${model}${ext}`), text);
+    const other = join(dir, `${name}.${model}${ext}`);
+    writeFile('history', other, text);
+    output.note(`the history of ${model} is in ${other}`);
   }
 }
 

@@ -107,6 +107,21 @@ test('sim: --coverage counts seeds, whatever the number of jobs, and changes no 
   );
 });
 
+test('sim: a run that is stopped says how far it has come', async (t) => {
+  let isStopped = false;
+  const words = ['sim', '--seeds', '1..1000000', '--zoo', 'answers-early', '--duration', '8'];
+  const { code, stderr } = await conclave(words, {
+    onStdout: (_, kill) => {
+      if (!isStopped) kill('SIGINT');
+      isStopped = true;
+    },
+  });
+  t.equal(code, 130);
+  const [, last, next] =
+    /seeds 1\.\.(\d+) have run; failed: \d.*\n.*--seeds (\d+)\.\./.exec(stderr) ?? [];
+  t.equal(Number(next), Number(last) + 1);
+});
+
 test('sim: bad options are refused before anything runs', async (t) => {
   const cases: [string, RegExp][] = [
     ['--seed 1 --seeds 1..2', /exclude each other/],
