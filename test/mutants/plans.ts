@@ -27,7 +27,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^actors\/raft\//, RAFT],
   [/\/mr-worker/, mixed('worker', ['mapreduce'])],
   [/^machines\/mapreduce\//, mixed('job', ['mapreduce'])],
-  [/^machines\/pipeline\//, ['pipeline']],
+  [/^machines\/pipeline\//, mixed('pipeline', ['pipeline'])],
   [
     /\/shards\/(sharded-client|shard-queue|shard-routes|deadlines|group-message|store-map)/,
     drilled(['sharded-client'], SHARDS),

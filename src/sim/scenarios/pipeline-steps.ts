@@ -11,6 +11,9 @@ import type {
   Progress,
 } from '../../../machines/pipeline/messages.js';
 
+/** So many entries may be on their way to a follower. */
+export const WINDOW_ENTRIES = 16_384;
+
 interface Step {
   readonly event: PipelineEvent;
   readonly was: PipelineContext;
@@ -68,15 +71,15 @@ function checkLeader(step: Step): string | undefined {
     if (after.matchIndex !== matchIndex || after.cut?.index !== cut?.index) {
       return `takes ${id} to be at ${JSON.stringify(after)}`;
     }
-    // No run fills the window.
-    const lacks = nextIndex <= is.lastIndex;
+    const last = Math.min(is.lastIndex, (cut?.index ?? matchIndex) + WINDOW_ENTRIES);
+    const lacks = nextIndex <= last;
     const sent = effects.filter((it) => it.type === 'replicate').find(({ to }) => to === id);
     const isSent =
       lacks || event.type === 'heartbeat'
-        ? sent?.first === nextIndex && sent.last === is.lastIndex
+        ? sent?.first === nextIndex && sent.last === last
         : sent === undefined;
     if (!isSent) return `is to send ${id} what there is from ${nextIndex} on`;
-    if (after.nextIndex !== is.lastIndex + 1) return `forgets what ${id} was sent`;
+    if (after.nextIndex !== Math.max(nextIndex, last + 1)) return `forgets what ${id} was sent`;
   }
   const held = is.followers.map(([, it]) => it.matchIndex).sort((a, b) => b - a);
   return checkCommit(step, Math.min(is.durableIndex, held[(held.length - 1) >> 1] as number));
@@ -89,7 +92,8 @@ function known({ event, was }: Step, id: string, before: Progress): Progress {
   }
   if (event.type !== 'appendResult' || event.from !== id) return before;
   if (event.epoch === was.epoch) {
-    return { ...before, matchIndex: Math.max(before.matchIndex, event.matchIndex), cut: null };
+    const matchIndex = Math.max(before.matchIndex, event.matchIndex);
+    return { matchIndex, nextIndex: Math.max(before.nextIndex, matchIndex + 1), cut: null };
   }
   if (before.matchIndex > 0) return before;
   const index = was.bases.find(([epoch]) => epoch > event.epoch)?.[1] ?? 0;

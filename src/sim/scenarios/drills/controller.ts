@@ -22,7 +22,7 @@ import {
 import { isMeant } from '../shards/controller-answers.js';
 import { ControllerOracle } from '../shards/controller-oracle.js';
 import { oddChanges } from '../shards/odd-changes.js';
-import { Broken, type Drill, type Ground, type Move, sumOf } from './drill.js';
+import { Broken, type Drill, failingBytes, type Ground, type Move, sumOf } from './drill.js';
 
 const RATES = [
   [1, 1],
@@ -73,6 +73,9 @@ export class ControllerDrill implements Drill {
   /** What makes no sense changes nothing. */
   finish(): void {
     const [ground, machine] = [this.#ground, this.#machine];
+    for (const way of ['apply', 'read'] as const) {
+      ground.refuses(Broken, () => machine[way](failingBytes()), 'a fault for a bad request');
+    }
     const before = machine.snapshot();
     const strange = new Uint8Array(40).with(0, 99);
     const gids = Array<number>(ground.near(GROUPS_MAX)).fill(99);

@@ -172,6 +172,14 @@ function textOf(value: unknown): string {
   return `${JSON.stringify(value, brief)}`.slice(0, 400);
 }
 
+/** Whoever reads these meets a fault of the program, and must not take it for malformed input. */
+export function failingBytes(): Uint8Array {
+  const get = (): never => {
+    throw new Broken('a fault');
+  };
+  return new Proxy(new Uint8Array(0), { get });
+}
+
 export function sumOf(numbers: readonly number[]): number {
   return numbers.reduce((sum, it) => sum + it, 0);
 }

@@ -16,6 +16,7 @@ import { MAILBOX_DRILL } from './mailbox.js';
 import { MoveDrill } from './move.js';
 import { MoverDrill } from './mover.js';
 import { NODE_DRILL } from './node.js';
+import { PipelineDrill } from './pipeline.js';
 import { RecordsDrill } from './records.js';
 import { ServiceDrill } from './service.js';
 import { SessionsDrill } from './sessions.js';
@@ -34,6 +35,7 @@ const DRILLS: readonly Row[] = [
   MAILBOX_DRILL,
   ['records', 'S53', 16, RecordsDrill],
   ['snapshots', 'S53', 80, SnapshotsDrill],
+  ['pipeline', 'S28', 30, PipelineDrill],
   ['job', 'S48', 150, JobDrill],
   ['worker', 'S49', 120, WorkerDrill],
   ['tables', 'S70', 80, TablesDrill],

@@ -2,6 +2,8 @@
  * What the drill `node` looks at beside the judges of a step: the answers that its log gives to any
  * question, and that a step copies nothing that it leaves as it is.
  */
+
+import { advanceCommit, lacksQuorum } from '../../../../machines/raft/leadership.js';
 import {
   bytesOf,
   firstConflict,
@@ -11,7 +13,10 @@ import {
   type TermCount,
   truncateFrom,
 } from '../../../../machines/raft/log-metadata.js';
-import type { RaftContext } from '../../../../machines/raft/state.js';
+import { confirmRounds, leaseEnd } from '../../../../machines/raft/reads.js';
+import { replicateTo } from '../../../../machines/raft/replication.js';
+import { sendToReserve } from '../../../../machines/raft/reserve.js';
+import { joined, type RaftContext, type Result } from '../../../../machines/raft/state.js';
 import { isSameData } from '../raft/shell/same-data.js';
 import { lastAgreeable, termOf } from '../raft/steps/step.js';
 import { Broken, type Ground } from './drill.js';
@@ -36,15 +41,37 @@ export function questionLog(ground: Ground, log: LogMetadata): void {
   ground.same(marks.length, 1, 'the count of marks at the end of a log that is cut');
 }
 
+/** S54: these are tried after every answer. Where nothing comes of them, they copy nothing. */
+export function checkIdle(node: RaftContext, now: number): void {
+  const { leader } = node;
+  if (leader === null) {
+    if (leaseEnd(node) === null && !lacksQuorum(node, now)) return;
+    throw new Broken('S35: it has a lease, or lacks a quorum, and holds no office');
+  }
+  const results = [
+    confirmRounds(node),
+    advanceCommit(node, now),
+    ...(leader.reserve.length === 0 ? [sendToReserve(node)] : []),
+    ...leader.progress.map(([id]) => replicateTo(node, id)),
+  ];
+  for (const [after, effects] of results) {
+    if (effects.length === 0) checkShared(node, after, 'its state');
+  }
+  const busy: Result = [node, [{ type: 'dropChunks' }]];
+  checkShared(busy[1], joined(busy, [node, []])[1], 'the effects of a first step');
+  checkShared(busy[1], joined([node, []], busy)[1], 'the effects of a second step');
+}
+
+function checkShared(before: unknown, after: unknown, what: string): void {
+  if (before !== after && isSameData(before, after)) throw new Broken(`S54: it copies ${what}`);
+}
+
 /** S54: a proposal is the way of every entry, and copies nothing that it leaves as it is. */
 export function checkCopies(was: RaftContext, is: RaftContext): void {
-  const check = (before: unknown, after: unknown, what: string): void => {
-    if (before !== after && isSameData(before, after)) throw new Broken(`S54: it copies ${what}`);
-  };
-  check(was.log.runs, is.log.runs, 'the terms of its log');
-  check(was.log.configurations, is.log.configurations, 'its members');
-  check(was.placed, is.placed, 'the places of its entries');
+  checkShared(was.log.runs, is.log.runs, 'the terms of its log');
+  checkShared(was.log.configurations, is.log.configurations, 'its members');
+  checkShared(was.placed, is.placed, 'the places of its entries');
   for (const [at, entry] of (was.leader?.progress ?? []).entries()) {
-    check(entry, is.leader?.progress[at], 'what it knows of a follower');
+    checkShared(entry, is.leader?.progress[at], 'what it knows of a follower');
   }
 }

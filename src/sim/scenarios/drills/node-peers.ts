@@ -140,7 +140,7 @@ export class Peers {
   }
 
   /** To the oldest piece of a snapshot that has no answer. */
-  lateAnswer(isGood = true): Said | undefined {
+  lateAnswer(isGood: boolean): Said | undefined {
     const at = this.#sent.findIndex((it) => it.type === 'sendSnapshot');
     return at < 0 ? undefined : this.#answerTo(this.#sent.splice(at, 1)[0], isGood);
   }
@@ -160,7 +160,8 @@ export class Peers {
       const { to: from, term, round, lastIndex, offset } = sent;
       const nextOffset = isGood ? offset + PIECE_BYTES : ground.oneOf(0, offset);
       const isDone = nextOffset >= PIECES * PIECE_BYTES || ground.oneIn(3);
-      return { type: 'snapshotResult', from, term, round, lastIndex, nextOffset, isDone };
+      const later = !isGood && ground.oneIn(2) && { term: term + 1, round: 0, isDone: false };
+      return { type: 'snapshotResult', from, term, round, lastIndex, nextOffset, isDone, ...later };
     }
     if (sent?.type !== 'send') return undefined;
     const { to: from, message } = sent;

@@ -16,7 +16,7 @@ import { EARLY_READS } from '../raft/steps/bounds.js';
 import { StepJudge } from '../raft/steps/judge.js';
 import { ROUNDS_MAX } from '../raft/steps/reading.js';
 import { Broken, type Drill, type Ground, MILLI, type Move, type Row, SECOND } from './drill.js';
-import { checkCopies, questionLog } from './node-log.js';
+import { checkCopies, checkIdle, questionLog } from './node-log.js';
 import { nonsenseFor, oddMembers } from './node-nonsense.js';
 import { MEMBERS, PEERS, Peers, type Said, SELF, someBytes } from './node-peers.js';
 
@@ -49,6 +49,7 @@ class NodeDrill implements Drill {
   readonly #writes: Extract<RaftEffect, { token: number }>[] = [];
   readonly #timers = new Map<Timer, number>();
   readonly #heard: Said[] = [];
+  readonly #latest = new Map<Said['type'], Said>();
   #state: State;
   #isInterpreted = false;
   #now: number;
@@ -60,6 +61,7 @@ class NodeDrill implements Drill {
     [2, () => this.#hearSome(() => this.#peers.request(this.#node))],
     [40, () => this.#hear(this.#peers.answer(!this.#ground.oneIn(5)))],
     [5, () => this.#repeat()],
+    [2, () => this.#repeatAll()],
     [3, () => this.#elect()],
     [4, () => this.#serve()],
     [15, () => this.#sync()],
@@ -71,6 +73,7 @@ class NodeDrill implements Drill {
     [4, () => this.#takeSnapshot()],
     [3, () => this.#administer()],
     [1, () => this.#sayNonsense()],
+    [2, () => checkIdle(this.#node, this.#now)],
     [3, () => questionLog(this.#ground, this.#node.log)],
   ];
 
@@ -155,6 +158,7 @@ class NodeDrill implements Drill {
   #hear(said: Said | undefined): void {
     if (said === undefined) return;
     this.#heard.push(said);
+    this.#latest.set(said.type, said);
     this.#step(said);
   }
 
@@ -169,6 +173,11 @@ class NodeDrill implements Drill {
     if (this.#ground.oneIn(4) && !this.#timers.has('reserve')) this.#step({ type: 'reserveTimer' });
   }
 
+  /** The latest message of each kind: so rare ones meet rare states. */
+  #repeatAll(): void {
+    for (const said of this.#ground.random.shuffle([...this.#latest.values()])) this.#step(said);
+  }
+
   /** A machine is pure: the state that it was tried on goes on. */
   #sayNonsense(): void {
     const event = this.#ground.oneOf(...nonsenseFor(this.#node, this.#now));
@@ -180,6 +189,7 @@ class NodeDrill implements Drill {
   #elect(): void {
     for (let left = 12; left > 0 && this.#node.leader === null; left--) {
       if (this.#state.matches({ role: 'follower' }) || left % 6 === 0) this.#fire();
+      if (this.#ground.oneIn(12)) this.#repeatAll();
       this.#sync();
       this.#hear(this.#peers.answer(true));
     }
@@ -237,7 +247,7 @@ class NodeDrill implements Drill {
       this.#serve(behind);
       this.#takeSnapshot();
       this.#serve(behind);
-      this.#hear(this.#peers.lateAnswer());
+      this.#hear(this.#peers.lateAnswer(!this.#ground.oneIn(4)));
       return;
     }
     const until = this.#now + this.#ground.oneOf(1, 13, 100) * MILLI;

@@ -6,6 +6,7 @@
 import { LogCache } from '../../../../actors/log-cache.js';
 import type { Input, TimersPort } from '../../../../actors/ports.js';
 import { packCommands } from '../../../../actors/raft/entries.js';
+import { CountedSlices, PacedService } from '../../../../actors/raft/paced-service.js';
 import { memorySource } from '../../../../actors/raft/snapshot-store.js';
 import { PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
 import { DEFAULT_RSM_OPTIONS } from '../../../../actors/rsm/rsm.js';
@@ -94,6 +95,18 @@ export class SlicesDrill implements Drill {
   finish(): void {
     for (let left = 2000; left > 0 && !this.#isCurrent; left--) this.#slice();
     this.#ground.expect(this.#isCurrent, 'it catches up');
+    // A service that takes no pieces gets a large snapshot at once.
+    const service = { apply: () => {}, restore: () => this.#ground.did('restores') };
+    const slices = new CountedSlices(1);
+    const parts = {
+      log: this.#log,
+      slices,
+      later: () => {},
+      afterSlice: () => {},
+      wholeBytesMax: 0,
+    };
+    new PacedService(service, parts).restoreFrom(1, 1, memorySource(Uint8Array.of(1)));
+    this.#ground.owes('restores');
   }
 
   get #isCurrent(): boolean {
