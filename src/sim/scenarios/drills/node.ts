@@ -15,6 +15,7 @@ import { createStepper, type Stepper } from '../../../../machines/step.js';
 import { EARLY_READS } from '../raft/steps/bounds.js';
 import { StepJudge } from '../raft/steps/judge.js';
 import { ROUNDS_MAX } from '../raft/steps/reading.js';
+import { configurationOf } from '../raft/steps/step.js';
 import { Broken, type Drill, type Ground, MILLI, type Move, type Row, SECOND } from './drill.js';
 import { checkCopies, checkIdle, questionLog } from './node-log.js';
 import { nonsenseFor, oddMembers } from './node-nonsense.js';
@@ -205,7 +206,21 @@ class NodeDrill implements Drill {
       for (const said of this.#peers.goodAnswers(quick)) this.#hear(said);
       if (ground.oneIn(2)) this.#fire();
       if (ground.oneIn(4)) this.#takeSnapshot();
+      if (this.#state.matches({ membership: 'joint' }) && ground.oneIn(3)) this.#disturb();
     }
+  }
+
+  /** Members are joint for a moment only: just then its office is to go on, or is lost. */
+  #disturb(): void {
+    const { voters, outgoing } = configurationOf(this.#node);
+    if (this.#ground.oneIn(2)) {
+      const target = this.#ground.oneOf(...outgoing, ...voters);
+      this.#step({ type: 'transferRequested', target, waiter: ++this.#waiters });
+      return;
+    }
+    const term = this.#node.currentTerm + 1;
+    this.#hear({ type: 'voteResult', from: 'b', term, isGranted: false });
+    this.#elect();
   }
 
   // ---- its disk and its clock

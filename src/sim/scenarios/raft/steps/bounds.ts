@@ -34,6 +34,7 @@ export function checkMarks({ was, is, effects }: JudgedStep): string | undefined
     if (it.type === 'persistEntries') kept = it.first - 1;
     else if (it.type === 'persistSnapshot' && it.isReset) kept = was.commitIndex;
   }
+  if (is.durableIndex > kept) return `S38: all behind ${kept} is new, and counts as on its disk`;
   const wrong = was.unsynced.find(({ token, lastIndex: had }, at) => {
     const write = is.unsynced[at];
     return write?.token === token && write.lastIndex !== Math.min(had, kept);
