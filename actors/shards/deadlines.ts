@@ -29,7 +29,7 @@ export class Deadlines {
   readonly #host: DeadlinesHost;
   readonly #requests: OpenRequests;
   #lookAt: Micros = NEVER;
-  /** The last look came after a standstill, and ended nobody. */
+  /** The last look came after a standstill, and spared somebody whose time was over. */
   #hasSpared = false;
 
   constructor(host: DeadlinesHost, requests: OpenRequests) {
@@ -58,7 +58,6 @@ export class Deadlines {
     const wasStill = lateMicros > STILL_MICROS;
     // The mailbox comes first; not twice in a row, or an overloaded thread would end nobody.
     const spares = wasStill && !this.#hasSpared;
-    this.#hasSpared = spares;
     const open = this.#requests.open();
     let next = NEVER;
     for (const request of open) {
@@ -67,6 +66,7 @@ export class Deadlines {
       if (deadline <= now && !spares) this.#requests.giveUp(request);
       else next = Math.min(next, deadline);
     }
+    this.#hasSpared = spares && next <= now;
     if (next === NEVER) return;
     const delayMicros = Math.min(next - now, DELAY_MICROS_MAX);
     this.#lookBy(now + Math.max(delayMicros, MICROS_PER_REQUEST * open.length), now);

@@ -106,6 +106,8 @@ export class Leadership implements Leader {
       if (!this.isLeading) return;
       const isHeld = await this.#held.renew(this.#ttlMs).catch(() => false);
       if (!isHeld) this.#stop('its lock was lost');
+      // A renewal that came too late would keep the office for nobody.
+      else if (!this.isLeading) await this.#held.release().catch(() => false);
     }
   }
 

@@ -125,8 +125,8 @@ export class Lock {
       };
       const abort = (): void => stop(interrupted(this.name));
       const timeOut = (): void => stop(unanswered(this.name));
-      const timer = timeoutMs > TIMEOUT_MS_MAX ? undefined : setTimeout(timeOut, timeoutMs);
       signal?.addEventListener('abort', abort);
+      const timer = timeoutMs > TIMEOUT_MS_MAX ? undefined : setTimeout(timeOut, timeoutMs);
       const forget = late.whenNone(this.name, () => {
         tried = this.#ask(command, ttlMs);
         tried.finally(end).then(resolve, reject);

@@ -16,6 +16,7 @@ export interface Pending {
 export abstract class Asker<P extends Pending = Pending> {
   readonly #loop: EventLoop;
   readonly #closeListeners = new Set<() => void>();
+  #hasTold = false;
 
   constructor(loop = THREAD_LOOP) {
     this.#loop = loop;
@@ -61,11 +62,13 @@ export abstract class Asker<P extends Pending = Pending> {
   /** For who has timers of its own between its requests. Returns what ends the listening. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener);
+    if (this.#hasTold) queueMicrotask(() => this.tellClosed());
     return () => this.#closeListeners.delete(listener);
   }
 
   /** By whoever closes its client. */
   tellClosed(): void {
+    this.#hasTold = true;
     for (const listener of this.#closeListeners) listener();
     this.#closeListeners.clear();
   }

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { type Test, test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import type { Done, RequestKind } from '../../actors/rsm/requests.js';
-import { Election } from '../../src/kv/election.js';
+import { Election, Leadership } from '../../src/kv/election.js';
 import { Lock } from '../../src/kv/lock.js';
 import { Asker } from '../../src/rsm/asker.js';
 
@@ -20,17 +20,25 @@ class CutStore extends Asker<Asked> {
   readonly #machine = new KvMachine();
   #index = 0;
   #isCut = false;
+  #onSent = (): void => {};
 
   request(kind: RequestKind, bytes: Uint8Array, done: Done): Asked {
     const asked = { isOver: false, kind, bytes, done };
     if (this.#isCut) this.sent.push(asked);
     else this.#execute(asked);
+    this.#onSent();
     return asked;
   }
 
   giveUp(asked: Asked): void {
     asked.isOver = true;
     asked.done({ ok: false, error: 'timeout', isUnknown: true });
+  }
+
+  nextSent(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onSent = resolve;
+    });
   }
 
   cut(): void {
@@ -128,4 +136,28 @@ test('lock: a misspelt option is refused', async (t) => {
   const [store, ttl] = [new CutStore(), { ttl: 100 } as object];
   await t.rejects(new Lock('a', store).acquire(ttl), /did you mean 'ttlMs'/);
   await t.rejects(new Election('a', store).campaign({ value: 'me', ...ttl }), /did you mean/);
+});
+
+test('election: a renewal that comes after the end gives the office back', async (t) => {
+  const store = new CutStore();
+  const election = new Election('a', store);
+  const clock = clockOf(t);
+  const held = await new Lock('a', store).acquire({ ttlMs: 600_000 });
+  clock.pass(300_000);
+  const leadership = new Leadership(held, 'me', 600_000);
+  store.cut();
+  await store.nextSent();
+  clock.pass(300_000);
+  t.equal(leadership.isLeading, false);
+  await store.heal();
+  t.equal(await election.leader(), null);
+});
+
+test('election: a leadership that begins as its clerk closes ends', async (t) => {
+  const store = new CutStore();
+  const campaign = new Election('a', store).campaign({ value: 'me', ttlMs: 600_000 });
+  store.tellClosed();
+  const leadership = await campaign;
+  await setImmediate();
+  t.equal(leadership.isLeading, false);
 });

@@ -101,6 +101,9 @@ test('port: after a standstill the mailbox comes before any time-out, but not fo
   for (const requestMs of [1, 50, 100]) {
     const { shards, wait } = silentStore();
     const answers: Answer[] = [];
+    // A standstill in which nobody had to be spared does not count.
+    shards.giveUp(shards.request(0, 'read', new Uint8Array(1), () => {}, { micros: 1000 }));
+    wait(700, 700);
     new StoreLink({ shards, requestMs }).ask(0, 'write', result, (it) => answers.push(it));
     wait(700, 700);
     t.same(answers, []);

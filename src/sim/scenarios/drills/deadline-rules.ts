@@ -12,8 +12,8 @@ export class DeadlineRules {
   readonly #byId = new Map<number, { askedAt: number; readonly limit: TimeLimit }>();
   /** When the timer fires; undefined: none runs. */
   lookAt: number | undefined;
-  /** Looks in a row that came after a standstill. */
-  #stillCount = 0;
+  /** The last look left somebody whose time was over. */
+  #hasSpared = false;
   /** Who was spared then is due from then on. */
   #lookedAt = 0;
 
@@ -44,11 +44,13 @@ export class DeadlineRules {
     const late = now - (this.lookAt ?? now);
     this.lookAt = undefined;
     this.#lookedAt = now;
-    this.#stillCount = late > LOOK_MICROS ? this.#stillCount + 1 : 0;
+    const maySpare = late > LOOK_MICROS && !this.#hasSpared;
+    this.#hasSpared = false;
     for (const [id, it] of this.#byId) {
       if (late > LOOK_MICROS) it.askedAt = Math.min(now, it.askedAt + late);
-      if (it.askedAt + it.limit.micros > now || this.#stillCount % 2 === 1) continue;
-      this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
+      if (it.askedAt + it.limit.micros > now) continue;
+      if (maySpare) this.#hasSpared ||= open.has(id);
+      else this.#requests.end(id, 'timeout', open.get(id)?.wasSent === true);
     }
     over();
     const isNeeded = [...this.#byId.keys()].some((id) => open.has(id));
