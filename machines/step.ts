@@ -83,7 +83,10 @@ export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M>
   const run = (advance: (scope: Scope) => unknown): Stepped<M> => {
     effects = [];
     const state = advance(scope as Scope) as SnapshotFrom<M>;
-    return [state, effects];
+    // They may hold payloads, and the next step of the interpreter may be far.
+    const emitted = effects;
+    effects = [];
+    return [state, emitted];
   };
 
   return {

@@ -140,6 +140,7 @@ export class PacedService implements RaftService {
   #startAt(index: number): void {
     this.#next = index + 1;
     this.#last = index;
+    this.#behind = [];
   }
 
   restoreFrom(index: number, term: number, source: SnapshotSource): void {

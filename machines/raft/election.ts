@@ -65,6 +65,7 @@ export function askPreVotes(context: RaftContext, event: RaftEvent): Result {
   const asking = changeContext(context, {
     votes: [context.id],
     votersSyncMicros: 0,
+    ballotToken: null,
     leaderId: null,
   });
   const sends = requests(asking, 'preVote', context.currentTerm + 1, false);

@@ -137,7 +137,10 @@ export function reviewChange(context: RaftContext, now: Micros): Result {
   return [withLeader(context, { change: null }), [answerAdmin(change.waiter, outcome)]];
 }
 
-/** A leader that is not in the committed configuration gives up its office (thesis §4.2.2; D11). */
+/**
+ * For leaders only: one that is not in the committed configuration gives up its office (thesis
+ * §4.2.2; D11).
+ */
 export function isRemoved(context: RaftContext): boolean {
   if (!mayAppendConfiguration(context)) return false;
   const configuration = configurationOf(context);

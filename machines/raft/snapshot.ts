@@ -62,7 +62,7 @@ function writeSnapshot(
   const token = context.writtenToken + SNAPSHOT_TOKENS;
   const { currentTerm, votedFor } = context;
   const { snapshot } = log;
-  const tail = tailThatStays(context, log);
+  const tail = isReset ? undefined : tailThatStays(context, log);
   const kept = isReset ? cutWrites(context.unsynced, context.commitIndex) : context.unsynced;
   const next = changeContext(context, {
     log,
