@@ -119,8 +119,8 @@ test('proof: wrong changes that nobody noticed are named, and why', (t) => {
   t.match(mutants, { total: 5, caught: 3, explained: 1, endless: 1, medianSeeds: 5 });
   t.same(mutants?.passedOver, [['a wording', 1]]);
   const page = proofPage({ ...EVIDENCE, mutants });
-  t.match(page, '| Mutants caught, of the draw that we tuned on | 3 of 5 (60.0 %) |');
-  t.match(page, '| Mutants caught, of a later draw (seed 7) | 1 of 1 (100.0 %) |');
+  t.match(page, '| Mutants caught, drawn by seed 1 | 3 of 5 (60.0 %) |');
+  t.match(page, '| Mutants caught, drawn by seed 7 | 1 of 1 (100.0 %) |');
   t.match(
     page,
     '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | **not reached** in 400 seeds |',

@@ -1,5 +1,6 @@
 /**
- * Mutants that change nothing anybody could observe, each with the reason. They stand in
+ * Mutants that no run can tell from the product, each with the reason: most change nothing, some
+ * only time or memory, which no run measures. They count as not caught. They stand in
  * `explained/` beside the sources of this file, a file for each area:
  *
  *     { "machines/raft/append.ts": { "0a1b2c3d": ["the changed line", "why it is as good"] } }

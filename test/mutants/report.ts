@@ -56,7 +56,7 @@ export function reportOf(results: readonly Result[], totals: Totals): string {
     `  ${caught.length} caught (${score.toFixed(1)} %), half of them within ${median} seeds`,
     `  ${open.length - unreached.length} survived`,
     `  ${unreached.length} that no seed reached`,
-    `  ${explained.length} explained: nobody could observe them`,
+    `  ${explained.length} explained: no run can tell them from the product`,
     ...(passed > 0 ? [`  the draw passed over ${passed} that are harmless by their form`] : []),
     ...(stale.length > 0 ? [`  explanations without a mutant: ${stale.join(', ')}`] : []),
   ].join('\n');

@@ -68,11 +68,11 @@ function summary(evidence: Evidence): string {
     ['Invariants', `${INVARIANTS.size}, those of safety after every event`],
     ['Known bugs caught', share(caught.length, kills.length)],
     [
-      'Mutants caught, of the draw that we tuned on',
+      wrong ? `Mutants caught, drawn by seed ${wrong.seed}` : 'Mutants caught',
       wrong ? share(wrong.caught, wrong.total) : 'not measured',
     ],
     ...(wrong?.others ?? []).map((it) => {
-      return [`Mutants caught, of a later draw (seed ${it.seed})`, share(it.caught, it.total)];
+      return [`Mutants caught, drawn by seed ${it.seed}`, share(it.caught, it.total)];
     }),
     ['Transitions and guards covered', share(litWays, ways)],
     ['Pieces of code that no seed ran', pieces.filter(({ reason }) => reason === null).length],
@@ -177,15 +177,14 @@ function mutants(found: Mutants | null): string {
     return `${title}Not measured for this page.`;
   }
   const caveat = paragraph(
-    'We wrote checks and drills with the survivors of earlier draws at hand, most of all with',
-    'those of seed 1. So the score of that draw flatters. The draw of the highest seed here is one',
-    'that nobody had seen: it says better what a new bug can expect.',
+    'We wrote checks and drills with the survivors of all these changes at hand. So every score',
+    'here flatters: a bug of another form can expect less.',
   );
   const never = paragraph(
     'The rules change no type, no `throw` and no check that only throws, no call of the logger, no',
     'description, no invariant, and no file that only lists or shows (`test/mutants/sources.ts`).',
   );
-  const parts = [never, ...(found.others.length > 0 ? [caveat] : [])];
+  const parts = [never, caveat];
   return title + [...parts, ...[found, ...found.others].map(draw)].join('\n\n');
 }
 
