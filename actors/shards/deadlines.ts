@@ -66,7 +66,7 @@ export class Deadlines {
       if (deadline <= now && !spares) this.#requests.giveUp(request);
       else next = Math.min(next, deadline);
     }
-    this.#hasSpared = spares && next <= now;
+    this.#hasSpared = next <= now;
     if (next === NEVER) return;
     const delayMicros = Math.min(next - now, DELAY_MICROS_MAX);
     this.#lookBy(now + Math.max(delayMicros, MICROS_PER_REQUEST * open.length), now);
