@@ -178,7 +178,8 @@ function mutants(found: Mutants | null): string {
   }
   const caveat = paragraph(
     'We wrote checks and drills with the survivors of all these changes at hand. So every score',
-    'here flatters: a bug of another form can expect less.',
+    'here flatters: a bug of another form can expect less. With `--known` the seed that caught',
+    'a mutant before runs first, so fewer seeds are counted than a search from seed 1 takes.',
   );
   const never = paragraph(
     'The rules change no type, no `throw` and no check that only throws, no call of the logger, no',
