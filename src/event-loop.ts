@@ -2,6 +2,15 @@
  * The event loop of a thread, its clocks and its chance, as code beside the actors uses them: what
  * takes them from here runs in the simulator too.
  */
+import {
+  clearTimeout,
+  performance,
+  queueMicrotask,
+  setImmediate,
+  setInterval,
+  setTimeout,
+  unixMs,
+} from './timers.js';
 
 /** Something that is to happen; for `cancel`. */
 export type Timer = object;
@@ -39,7 +48,7 @@ function runGathered(): void {
 
 /** The one of this thread. */
 export const THREAD_LOOP: EventLoop = {
-  unixMs: () => Date.now(),
+  unixMs,
   elapsedMs: () => performance.now(),
   random: () => Math.floor(Math.random() * 2 ** 32),
   after: (delayMs, run) => setTimeout(run, delayMs),

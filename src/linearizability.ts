@@ -5,9 +5,11 @@
  *     const result = checkLinearizable(history, models.kv, { timeoutMs: 10_000 });
  *     if (result.verdict === 'violation') console.log(result.failure);
  */
+
 import { type CheckOptions, type CheckResult, sinceFirstCall, verify } from './checker/index.js';
 import type { Model } from './checker/model.js';
 import type { RecordedOperation } from './checker/operation.js';
+import { performance } from './timers.js';
 
 export {
   type CheckOptions,

@@ -2,9 +2,9 @@
  * How a server comes to its cluster: its data directory knows it, or it asks all that its list
  * names until one has a cluster or all agree to found one.
  */
+
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ConclaveError, messageOf, usage } from '../errors.js';
 import { Certificates } from '../gateway/certificates.js';
 import { IdentityFile } from '../gateway/identity-file.js';
@@ -15,6 +15,7 @@ import type { Place, Transport } from '../gateway/transport.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
 import type { StoreLayout } from '../shards/store-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
+import { performance, sleep } from '../timers.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
 import {
   decide,
@@ -196,7 +197,7 @@ class Search {
         const heard = await this.#ask();
         const membership = this.#alone(heard) ?? (await this.#step(heard));
         if (membership !== undefined) return membership;
-        await sleep(AGAIN_MS, undefined, { signal }).catch(() => {});
+        await sleep(AGAIN_MS, { signal });
       }
     } finally {
       lobby.close();

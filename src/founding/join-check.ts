@@ -2,6 +2,7 @@
  * What a server can find wrong with its own options, told before it writes anything or asks
  * anybody: a cluster that was founded with them would keep them.
  */
+
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { ConclaveError, usage } from '../errors.js';
 import { Certificates } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { checkedName } from '../gateway/servers.js';
+import { unixMs } from '../timers.js';
 import type { JoinOptions } from './found-or-join.js';
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
@@ -54,5 +56,5 @@ function troubleIn(folder: string): string | undefined {
     return `is of another authority than ca.crt: ${remedy}, and copy its whole folder`;
   }
   const { validTo } = new X509Certificate(cert);
-  return Date.parse(validTo) < Date.now() ? `has expired on ${validTo}: ${remedy}` : undefined;
+  return Date.parse(validTo) < unixMs() ? `has expired on ${validTo}: ${remedy}` : undefined;
 }

@@ -2,6 +2,7 @@
  * The peer port of a server that belongs to no cluster yet: it answers questions, and tells whoever
  * wants to be connected to come later.
  */
+
 import { BadFrame, FrameReader, frameOf, HELLO, QUESTION } from '../gateway/frames.js';
 import { encodeGreeting } from '../gateway/hello.js';
 import { type Answerer, answerQuestion } from '../gateway/questions.js';
@@ -12,6 +13,7 @@ import type {
   Place,
   Transport,
 } from '../gateway/transport.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 
 /** A connection that has asked nothing by then is ended, and so is one that takes no answer. */
 const PATIENCE_MS = 5_000;

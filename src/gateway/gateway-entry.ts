@@ -1,9 +1,10 @@
 /** The gateway as a thread of the system: `actor` is what `ActorSystem` spawns it by. */
+
 import { randomUUID } from 'node:crypto';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { ConclaveError, messageOf } from '../errors.js';
 import type { EndpointBinding, EndpointContext, Relay } from '../host/binding.js';
+import { nextTurn, setImmediate, setInterval, unixMs } from '../timers.js';
 import { Certificates } from './certificates.js';
 import { Gateway } from './gateway.js';
 import type { FromGateway, ToGateway } from './gateway-protocol.js';
@@ -87,7 +88,7 @@ function open(
       onClock: (seconds) => tell(port, { type: 'clock', at: context.now(), seconds }),
     });
     const look = (): void => {
-      const message = certificates?.warning(Date.now());
+      const message = certificates?.warning(unixMs());
       if (message !== undefined) tell(port, { type: 'warning', at: context.now(), message });
     };
     look();

@@ -3,10 +3,12 @@
  * sent to `counter@b` comes here in the same buffers as all messages, crosses a connection, and is
  * put into the thread of `counter` by the gateway of `b`. Machines and actors do not notice.
  */
+
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Relay } from '../host/binding.js';
 import { serverAddress, splitAddress } from '../router/server-address.js';
 import { type ServerIdentity, withTwin } from '../router/server-identity.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../timers.js';
 import { type Acquaintance, type Identity, refusalOf, strangeDisk, whyNotMeant } from './hello.js';
 import { IncomingConnection } from './incoming-connection.js';
 import { MajorityClock } from './majority-clock.js';

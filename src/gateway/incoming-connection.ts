@@ -2,8 +2,10 @@
  * A connection that somebody else has begun. Until he has said who he is, and that is believed, he
  * is a stranger: he has one small frame and two seconds.
  */
+
 import type { Envelope } from '../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
+import { unixMs } from '../timers.js';
 import {
   BadFrame,
   FRAME_BYTES_MAX,
@@ -131,6 +133,6 @@ export class IncomingConnection implements ConnectionHandler {
 
   #tell(): void {
     this.#toldBytes = this.#receivedBytes;
-    this.#options.connection.write([receivedFrame(this.#receivedBytes, Date.now() * 1000)]);
+    this.#options.connection.write([receivedFrame(this.#receivedBytes, unixMs() * 1000)]);
   }
 }

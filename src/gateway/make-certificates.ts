@@ -2,6 +2,7 @@
  * Makes the certificates by which servers know each other: an authority of the cluster's own, and
  * for each server one that it has signed.
  */
+import { unixMs } from '../timers.js';
 import 'reflect-metadata';
 import { createPrivateKey, randomBytes, webcrypto } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -86,7 +87,7 @@ export async function makeServerCertificate(
 
 function common(days: number) {
   x509.cryptoProvider.set(webcrypto);
-  const now = Date.now();
+  const now = unixMs();
   return {
     serialNumber: `00${randomBytes(16).toString('hex')}`,
     signingAlgorithm: ALGORITHM,

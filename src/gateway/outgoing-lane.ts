@@ -3,8 +3,10 @@
  * is, and writes what has gathered. Nobody waits for it: a message that finds the lane full, or the
  * other server gone, is dropped and counted, as on any network.
  */
+
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
+import { queueMicrotask, unixMs } from '../timers.js';
 import { BadFrame, FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
 import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
@@ -228,7 +230,7 @@ export class OutgoingLane {
     this.#arrivedBytes = bytes;
     if (this.#ping === undefined || bytes < this.#ping.bytes) return;
     this.#roundTripMicros = this.#options.now() - this.#ping.at;
-    const clockMicros = unixMicros + this.#roundTripMicros / 2 - Date.now() * 1000;
+    const clockMicros = unixMicros + this.#roundTripMicros / 2 - unixMs() * 1000;
     const isBeyondDoubt = Math.abs(clockMicros - (this.#clockMicros ?? 0)) > this.#roundTripMicros;
     if (this.#roundTripMicros < SLOW_PING_MICROS || isBeyondDoubt) this.#clockMicros = clockMicros;
     this.#ping = undefined;

@@ -3,7 +3,9 @@
  * answer, both JSON, on a connection of their own. So servers find out who is who, and a new one
  * asks to be let in.
  */
+
 import { ConclaveError, messageOf } from '../errors.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { BadFrame, FrameReader, frameOf, QUESTION } from './frames.js';
 import type { Connection, Place, Transport } from './transport.js';
 

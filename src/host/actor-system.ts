@@ -3,6 +3,7 @@
  * network between them. All of it runs in the thread that started the system, which is itself part
  * of the network: its endpoints talk to the actors.
  */
+
 import { stat } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
@@ -13,6 +14,7 @@ import { LinkTable } from '../router/link-table.js';
 import { Network } from '../router/network.js';
 import { ThreadRouter } from '../router/thread-router.js';
 import { DataDirectory } from '../storage/data-directory.js';
+import { setImmediate } from '../timers.js';
 import type { Interest } from '../trace/event-ring.js';
 import { ActorThread, type ThreadDeath } from './actor-thread.js';
 import { ActorThreadPool } from './actor-thread-pool.js';

@@ -4,9 +4,11 @@
  * rejected: a killed thread was measured to go on writing its file for 88 ms after the rejection
  * and never after the close. Only then may its storage be opened again.
  */
+
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { Address } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { ActorThreadPool, ResourceLimits, RunningThread } from './actor-thread-pool.js';
 import {

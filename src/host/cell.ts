@@ -3,7 +3,9 @@
  * next life begins, and that it never does while anything of the last one runs, whoever asks:
  * the operator, the supervisor, or both at once. The last order of the operator wins.
  */
+
 import { ConclaveError } from '../errors.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import { moduleUrl } from '../user-module.js';
 import type { ActorThread, ThreadDeath } from './actor-thread.js';
 import { Supervisor } from './supervision.js';

@@ -3,11 +3,13 @@
  * `hrtime` has one origin for the whole process; `performance.now()`, which is cheaper, has one for
  * each thread, so the difference is taken once.
  */
+
 import type { ClockPort, Micros } from '../../actors/ports.js';
+import { hrtimeNanos, performance } from '../timers.js';
 
 /** A moment that all threads of this process agree on, in µs. */
 export function processMicros(): Micros {
-  return Number(process.hrtime.bigint() / 1000n);
+  return Number(hrtimeNanos() / 1000n);
 }
 
 export class SystemClock implements ClockPort {

@@ -88,6 +88,7 @@ export class Directory {
 
   /** Unix time, as most servers have it. */
   unixMs(): number {
+    // biome-ignore lint/plugin: only actor threads call this, and tests set their clock here.
     return Date.now() + 1000 * Atomics.load(this.words, CLOCK);
   }
 

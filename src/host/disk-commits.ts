@@ -5,10 +5,12 @@
  * is written when the one before is durable. Not at once: those who have waited for that one ask
  * again, and would find a sync under way each time.
  */
+
 import type { Micros } from '../../actors/ports.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import { SyncMeter } from '../storage/sync-meter.js';
+import { setTimeout } from '../timers.js';
 
 /** A fifth of the usual heartbeat: longer than this no turn is to wait, if it can be known. */
 const SLOW_MICROS = 10_000;

@@ -3,11 +3,13 @@
  * actors talks to them (a library's user, a server, a benchmark). Its messages pass the same
  * network as everybody's.
  */
+
 import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
 import { firstCorrelation } from '../../machines/correlation.js';
 import { ConclaveError } from '../errors.js';
 import { type Pending, PendingRequests } from '../router/pending-requests.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
+import { queueMicrotask } from '../timers.js';
 import type { DropReason } from '../trace/record.js';
 import type { Resident } from './thread-host.js';
 

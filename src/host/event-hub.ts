@@ -4,7 +4,9 @@
  * that (its thread stood still) is given out when it comes, with the time of what was last: a trace
  * never goes back.
  */
+
 import type { Micros } from '../../actors/ports.js';
+import { clearInterval, setInterval } from '../timers.js';
 import { type EventBatch, type UnplacedEvent, unpackEvents } from '../trace/event-ring.js';
 import type { TraceEvent } from '../trace/record.js';
 

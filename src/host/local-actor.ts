@@ -2,6 +2,7 @@
  * An actor in its thread: a bounded mailbox in front of `Actor`, its log behind it, and the ports
  * between. The thread's loop (`thread-host.ts`) says when a turn runs.
  */
+
 import type { MessagePort } from 'node:worker_threads';
 import { Actor, type ActorHost } from '../../actors/actor.js';
 import type { ActorPorts, Address, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
@@ -13,6 +14,7 @@ import { openDiskSnapshots } from '../storage/disk-log.js';
 import { MemorySnapshots } from '../storage/memory-snapshots.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import { TokenSequences } from '../storage/token-sequences.js';
+import { setImmediate } from '../timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import type { DropReason } from '../trace/record.js';
 import { encodeRecording } from '../trace/recording-codec.js';

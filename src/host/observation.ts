@@ -2,9 +2,10 @@
  * Who observes a system, seen from the main thread: turns the observers of all threads on and off,
  * adds what only the main thread knows (lives and deaths), and hands on what threads ship.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import type { Address, Micros } from '../../actors/ports.js';
 import type { ThreadRouter } from '../router/thread-router.js';
+import { sleep } from '../timers.js';
 import { ALL_EVENTS, type EventBatch, type Interest } from '../trace/event-ring.js';
 import type { TraceBody } from '../trace/record.js';
 import type { ActorThread, ThreadDeath } from './actor-thread.js';
@@ -148,7 +149,7 @@ export class Observation {
       threads.map((thread) => (isLast ? thread.unobserve() : thread.shipEvents())),
     );
     // One that stands still does not answer.
-    await Promise.race([all, sleep(LAST_EVENTS_MS, undefined, { ref: false })]);
+    await Promise.race([all, sleep(LAST_EVENTS_MS, { ref: false })]);
     if (!isLast) {
       this.#own.flush();
     } else if (this.#observers.size > 1) {

@@ -4,7 +4,9 @@
  * statechart has moved; a large state less often, so that observing takes a small share of the
  * actor's time whatever it holds.
  */
+
 import type { Address, Micros } from '../../actors/ports.js';
+import { performance } from '../timers.js';
 import { plainCopy } from '../trace/plain-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
 

@@ -2,8 +2,10 @@
  * The loop of one thread: messages arrive at mailboxes, then every actor that has something takes
  * a turn. One timer per thread, at the earliest deadline of all its actors and delayed messages.
  */
+
 import type { Address, Micros } from '../../actors/ports.js';
 import type { ThreadRouter } from '../router/thread-router.js';
+import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import { PAUSE_FLAG } from './control-protocol.js';
 
 /** What lives in a thread and takes turns: an actor, or an endpoint. */

@@ -3,9 +3,11 @@
  * the main thread when that has taken the one before, and not more often than every so many
  * milliseconds. So observing never blocks a message, and its cost has a bound.
  */
+
 import type { Address, Micros, Outgoing } from '../../actors/ports.js';
 import type { FrameHeader } from '../router/frame.js';
 import type { ThreadRouter } from '../router/thread-router.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { ALL_EVENTS, type EventBatch, EventRing, type Interest } from '../trace/event-ring.js';
 import type { DropReason, Recorder, StateValue, TraceBody } from '../trace/record.js';
 import type { StateSampler } from './state-sampler.js';

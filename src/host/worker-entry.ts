@@ -15,6 +15,7 @@ import { openDiskLog } from '../storage/disk-log.js';
 import { mendIfInDoubt } from '../storage/disk-mending.js';
 import { CUT_LOG } from '../storage/log-mending.js';
 import { MemoryLog } from '../storage/memory-log.js';
+import { performance } from '../timers.js';
 import type { Interest } from '../trace/event-ring.js';
 import { UserModule } from '../user-module.js';
 import {

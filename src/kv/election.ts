@@ -2,8 +2,10 @@
  * Leader election for applications: whoever has the lock leads, and keeps it by renewing it. A
  * leader that cannot renew in time stops leading before anybody else can begin, by its own clock.
  */
+
 import { refuseMisspelt } from '../misspelt.js';
 import type { Asker } from '../rsm/asker.js';
+import { clearInterval, performance, setInterval } from '../timers.js';
 import { type HeldLock, Lock, pause } from './lock.js';
 
 export interface CampaignOptions {

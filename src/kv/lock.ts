@@ -3,6 +3,7 @@
  * until a time that the log decides: a resource that refuses smaller tokens than it has seen is
  * safe from a holder that was late and does not know it.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   decodeAcquired,
@@ -17,6 +18,7 @@ import {
 import { ConclaveError } from '../errors.js';
 import { refuseMisspelt } from '../misspelt.js';
 import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import { ttlMicrosOf } from './arguments.js';
 import { LateTries } from './late-tries.js';
 

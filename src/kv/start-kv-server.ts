@@ -2,11 +2,13 @@
  * `startKvServer()`: the key/value server on one machine, in memory, behind the same clerks as the
  * replicated store: the server of the labs' second lab.
  */
+
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import type { Network } from '../router/network.js';
 import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
+import { unixMs } from '../timers.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
 import { groupRouter } from './key-router.js';
 import type { SingleInput } from './kv-single.js';
@@ -23,7 +25,7 @@ export async function startKvServer(options: KvServerOptions = {}): Promise<KvSe
   const { network } = options;
   const system = await ActorSystem.start(network === undefined ? {} : { network });
   const { sessionTtlMicros } = DEFAULT_RSM_OPTIONS;
-  const epochMicros = Date.now() * 1000 - system.now();
+  const epochMicros = unixMs() * 1000 - system.now();
   const input: SingleInput = { sessionTtlMicros, epochMicros };
   await system.spawn({ name: SERVER, module: MODULE, input, supervision: { restart: 'never' } });
   return new KvServer(system, sessionTtlMicros);

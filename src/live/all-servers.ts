@@ -2,6 +2,7 @@
  * All servers of a store as one system that can be observed: while somebody looks, each is asked
  * for its events (`server-feed.ts`), which are put into the time of this one.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Micros } from '../../actors/ports.js';
 import type { ActorSystem } from '../host/actor-system.js';
@@ -10,6 +11,7 @@ import type { BatchListener } from '../host/observation.js';
 import { serverAddress } from '../router/server-address.js';
 import type { Fleet, ServerReport } from '../shards/fleet.js';
 import type { SimAction } from '../sim/actions.js';
+import { clearInterval, setInterval } from '../timers.js';
 import { batchOf, firstMessageOf, type Interest, type UnplacedEvent } from '../trace/event-ring.js';
 import { REAL_LINKS } from '../viz/live/protocol.js';
 import {

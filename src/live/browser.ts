@@ -3,9 +3,11 @@
  * and soon; it may ask for so much in a second. When it does not read as fast as things happen,
  * events are left out and counted: nobody waits for it, and it holds little memory.
  */
+
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { WebSocket } from 'ws';
 import type { HistoryOperation } from '../sim/history.js';
+import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../timers.js';
 import type { TraceEvent } from '../trace/record.js';
 import { type Deed, readFromPage, type ToPage } from '../viz/live/protocol.js';
 

@@ -2,9 +2,11 @@
  * A client of the store's own port, as any other: what the page asks for goes the way of all
  * commands. Replies come as `redis-cli` shows them.
  */
+
 import { connect, type Socket } from 'node:net';
 import { ConclaveError } from '../errors.js';
 import { ReplyReader } from '../redis/reply-reader.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { CommandPort } from './live-protocol.js';
 
 const REPLY_MS_MAX = 15_000;

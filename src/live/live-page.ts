@@ -3,6 +3,7 @@
  * somebody looks, the system is observed and its events go there, a few at a time. The thread may
  * stand still or die: then events are left out, or it is started again.
  */
+
 import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:net';
 import { Worker } from 'node:worker_threads';
@@ -14,6 +15,7 @@ import { threadsHeader } from '../host/trace-writer.js';
 import { listenAt } from '../redis/listening.js';
 import type { SimAction } from '../sim/actions.js';
 import { HAS_SOCKET_FILES } from '../system.js';
+import { setTimeout } from '../timers.js';
 import {
   type EventBatch,
   firstMessageOf,

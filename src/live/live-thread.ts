@@ -2,6 +2,7 @@
  * The thread that shows a running system to browsers: an HTTP server with the page, and a WebSocket
  * to each browser. What it does, or fails to do, costs the system nothing but the observing.
  */
+
 import type { MessagePort } from 'node:worker_threads';
 import { WebSocketServer } from 'ws';
 import type { Address, Micros } from '../../actors/ports.js';
@@ -9,6 +10,7 @@ import { messageOf } from '../errors.js';
 import { SystemClock } from '../host/clock.js';
 import { EventHub } from '../host/event-hub.js';
 import type { HistoryOperation } from '../sim/history.js';
+import { setTimeout } from '../timers.js';
 import type { TraceEvent } from '../trace/record.js';
 import { OperationLog } from '../viz/live/operation-log.js';
 import { type Deed, LIVE_PATH, type ToPage, WORD_BYTES_MAX } from '../viz/live/protocol.js';

@@ -2,12 +2,14 @@
  * What a server gives to the pages of all servers, its own included: its events, for as long as a
  * page comes for them. Its own password and `--allow-faults` decide what any page sees and does.
  */
+
 import type { Address, Micros } from '../../actors/ports.js';
 import { hasCode, messageOf } from '../errors.js';
 import { PORT_THREAD_NAME } from '../redis/port-thread-link.js';
 import { serverAddress } from '../router/server-address.js';
 import type { ShardedSystem } from '../shards/sharded-system.js';
 import type { SimAction } from '../sim/actions.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { type UnplacedEvent, unpackEvents } from '../trace/event-ring.js';
 import {
   decodeFeed,

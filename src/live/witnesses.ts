@@ -3,9 +3,10 @@
  * word: they put and get a few keys, and what they asked and were told is shown and checked. Who
  * gets no answer asks again; a put has a number, under which the store executes it once.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import type { Micros } from '../../actors/ports.js';
 import type { HistoryOperation } from '../sim/history.js';
+import { sleep, unixMs } from '../timers.js';
 import { CommandClient } from './command-client.js';
 import type { CommandPort } from './live-protocol.js';
 
@@ -35,7 +36,7 @@ export class Witnesses {
   readonly #options: WitnessesOptions;
   readonly #clients: readonly CommandClient[];
   /** No key or session of another time begins so. */
-  readonly #run = `page:${Date.now().toString(36)}`;
+  readonly #run = `page:${unixMs().toString(36)}`;
   #count = 0;
   #isOver = false;
 

@@ -4,8 +4,10 @@
  * is, and ends at once when that actor is gone. When V8 cannot give the thread the memory that it
  * asks for, it aborts this process and no other. The other end is process-pool.ts.
  */
+
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
 import { STOP_SIGNALS } from '../system.js';
+import { clearInterval, setInterval } from '../timers.js';
 import { AttemptPool } from './attempt-pool.js';
 import { makeProgressBuffer, reportMillis } from './attempt-progress.js';
 import type { WorkerReply, WorkerRequest } from './attempt-worker.js';

@@ -3,8 +3,8 @@
  * reduce attempt at a time, and turns whatever goes wrong into an `AttemptFailure`. What it cannot
  * catch (an exit, no memory, an endless loop) its owner sees from outside (attempt-pool.ts).
  */
+
 import { readFileSync } from 'node:fs';
-import { performance } from 'node:perf_hooks';
 import type { MessagePort } from 'node:worker_threads';
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
 import type {
@@ -18,6 +18,7 @@ import type {
 } from '../../machines/mapreduce/job-spec.js';
 import { messageOf } from '../errors.js';
 import { removeFile, removeTree } from '../storage/held-files.js';
+import { performance } from '../timers.js';
 import { type App, type AppTraits, traitsOf } from './app.js';
 import { loadApp } from './app-loader.js';
 import {

@@ -1,5 +1,7 @@
 /** Tells a caller how a job goes on: seldom enough for a terminal, and at the end of each phase. */
+
 import type { JobStatusResult, TaskCounts } from '../../machines/mapreduce/messages.js';
+import { performance } from '../timers.js';
 import type { JobProgress, MapReduceOptions } from './options.js';
 
 const INTERVAL_MILLIS = 100;

@@ -3,10 +3,12 @@
  * job's client: it asks the coordinator how things stand, and when every task has a winner it gives
  * the output its final names. It does that in one go, so that no signal can come between.
  */
+
 import { decodeJobStatusResult, encodeClientNews } from '../../actors/mapreduce/wire.js';
 import type { ClientNews, JobStatusResult } from '../../machines/mapreduce/messages.js';
 import { ConclaveError } from '../errors.js';
 import { refuseMisspelt } from '../misspelt.js';
+import { performance, setTimeout } from '../timers.js';
 import { JobActors } from './job-actors.js';
 import { asJobFailed } from './job-failure.js';
 import { type JobPlan, planJob } from './job-plan.js';

@@ -2,6 +2,7 @@
  * Runs one task of a job by itself, where no coordinator is: the same `task` chart decides what
  * becomes of its attempts, and the same port runs them. For jobs whose tasks others start.
  */
+
 import type { TaskEvent as PortEvent } from '../../actors/mapreduce/tasks-port.js';
 import type {
   Assignment,
@@ -25,6 +26,7 @@ import {
 } from '../../machines/mapreduce/task.js';
 import { NO_PROGRESS } from '../../machines/mapreduce/task-attempts.js';
 import { ConclaveError } from '../errors.js';
+import { clearInterval, performance, setInterval } from '../timers.js';
 import { blameKey, describeKey } from './frequent-key.js';
 import { asJobFailed } from './job-failure.js';
 import { PiscinaTasks } from './piscina-tasks.js';

@@ -5,6 +5,7 @@
  * A process that is killed leaves its `.conclave-` directory; the next job removes it, or, if the
  * renames had begun, finishes them first, so that old and new files never stand side by side.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -14,6 +15,7 @@ import { writeFileAtomic } from '../storage/atomic-file.js';
 import { removeFile, removeTree, renameFile } from '../storage/held-files.js';
 import { makeDirectories } from '../storage/make-directories.js';
 import { holdDirectory } from '../storage/process-lock.js';
+import { unixMs } from '../timers.js';
 
 const PREFIX = '.conclave-';
 /** A job's own directory. Others that begin with the prefix are somebody's data. */
@@ -38,7 +40,7 @@ export function isNameOfJob(name: string): boolean {
 
 /** The name of a job, which is in that of its directory. */
 export function newJobId(): string {
-  return `${Date.now().toString(36)}-${randomBytes(4).toString('hex')}`;
+  return `${unixMs().toString(36)}-${randomBytes(4).toString('hex')}`;
 }
 
 export function directoryOfJob(out: string, jobId: string): string {

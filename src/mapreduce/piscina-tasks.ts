@@ -3,6 +3,7 @@
  * them as events of the actor. Attempts of a built-in app run in a nested thread of their own,
  * those of a user's module in a process.
  */
+
 import {
   TASKS_PORT,
   type TaskAttempt,
@@ -17,6 +18,7 @@ import type {
 } from '../../machines/mapreduce/job-spec.js';
 import type { PortContext } from '../host/binding.js';
 import { removeFile, removeTree } from '../storage/held-files.js';
+import { clearInterval, setInterval } from '../timers.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { AttemptPool, type AttemptRunner, type RunningAttempt } from './attempt-pool.js';
 import { makeProgressBuffer, ProgressReader, reportMillis } from './attempt-progress.js';

@@ -4,12 +4,14 @@
  * abort. A thread alone cannot hold what runs out of memory: V8 lets it have some more, and when
  * one allocation exceeds that it aborts the whole process (Node 20).
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
 import type { AttemptFailure } from '../../machines/mapreduce/job-spec.js';
 import { startFailure } from '../host/start-failure.js';
 import { signalBehind } from '../system.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { typescriptFlags } from '../user-module.js';
 import { positionPath } from './attempt-files.js';
 import {

@@ -5,6 +5,7 @@
  * The proxy keeps nothing that matters: a call that is lost with a leader is taken to the next one,
  * and one that is lost altogether is made again by its caller.
  */
+
 import { join } from 'node:path';
 import type { CoordinatorInput } from '../../actors/mapreduce/coordinator-actor.js';
 import {
@@ -19,6 +20,7 @@ import type { Endpoint } from '../host/endpoint.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { ReplicaGroup } from '../rsm/replica-group.js';
 import type { RsmEndpoint } from '../rsm/rsm-endpoint.js';
+import { clearInterval, setInterval, unixMs } from '../timers.js';
 
 const REPLICA = {
   module: new URL('./coordinator-replica.js', import.meta.url),
@@ -47,7 +49,7 @@ export class ReplicatedCoordinator {
     onEvent: (event: SystemEvent) => void,
   ): Promise<ReplicatedCoordinator> {
     const dataDir = join(input.spec.directory, 'coordinator');
-    const job: ReplicatedJobInput = { ...input, startedMicros: Date.now() * 1000 };
+    const job: ReplicatedJobInput = { ...input, startedMicros: unixMs() * 1000 };
     const options = { dataDir, fsync: false, maxRaftState: MAX_RAFT_STATE, onEvent };
     // Workers that have booted before the replicas wait for them.
     const early: Uint8Array[] = [];

@@ -2,7 +2,7 @@
  * A network file system answers from what a machine has seen before, so what another machine has
  * made may show late. Whoever knows that something must be there waits for it here.
  */
-import { setTimeout as pause } from 'node:timers/promises';
+import { performance, sleep } from '../timers.js';
 
 /** NFS believes what it knows of a directory for up to 60 s (`acdirmax`). */
 export const LATE_MS = 70_000;
@@ -25,6 +25,7 @@ export async function onceSeen<T>(
     const seen = look();
     if (seen !== undefined && seen !== false) return seen;
     if (isLast) return undefined;
-    await pause(LOOK_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
+    await sleep(LOOK_MS, { signal });
+    signal.throwIfAborted();
   }
 }

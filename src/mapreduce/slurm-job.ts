@@ -3,10 +3,11 @@
  * first. This process only looks on, in the job's directory and at Slurm; when it is gone the job
  * goes on, and the same command takes it up.
  */
+
 import { existsSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, messageOf } from '../errors.js';
+import { performance, sleep } from '../timers.js';
 import type { MapReduceOptions, MapReduceReport } from './options.js';
 import { planElsewhere, requestOf, sourcesOf } from './plan-elsewhere.js';
 import { PlannedJob } from './planned-job.js';
@@ -165,7 +166,7 @@ class SlurmJob {
         askMs = Math.min(ASK_MS_MAX, askMs * 1.5);
         askAtMs = performance.now() + askMs;
       }
-      await pause(LOOK_MS, undefined, { signal }).catch(() => {});
+      await sleep(LOOK_MS, { signal });
     }
   }
 

@@ -3,7 +3,7 @@
  * pairs would be missing from a job that looks well. So an attempt is not over before that work is:
  * then what it throws, or emits too late, costs the attempt.
  */
-import { setTimeout as pause, setImmediate as turn } from 'node:timers/promises';
+import { nextTurn, performance, sleep } from '../timers.js';
 
 /** What never ends, such as a connection of the app's own, holds up one attempt for so long. */
 const PATIENCE_MS = 5_000;
@@ -39,7 +39,7 @@ export class Strays {
     this.#lateEmit = undefined;
     this.#before = this.#active();
     for (let same = 0; same < LOOKS; ) {
-      await pause(1);
+      await sleep(1);
       const lasting = without(this.#before, without(this.#before, this.#active()));
       same = lasting.length === this.#before.length ? same + 1 : 0;
       this.#before = lasting;
@@ -59,13 +59,13 @@ export class Strays {
   async ended(stalledMs: number): Promise<void> {
     const endMs = performance.now() + Math.min(PATIENCE_MS, stalledMs / 2);
     // Promises that wait for nothing but each other are settled by then.
-    await turn();
+    await nextTurn();
     while (this.#isPatient && this.#lateEmit === undefined && this.#left().length > 0) {
       if (performance.now() > endMs) {
         this.#isPatient = false;
         const kinds = [...new Set(this.#left())].join(', ');
         this.#tell(`the app goes on after its end (${kinds}): what it emits then is lost`);
-      } else await pause(AGAIN_MS);
+      } else await sleep(AGAIN_MS);
     }
     if (this.#lateEmit !== undefined) throw this.#lateEmit;
   }

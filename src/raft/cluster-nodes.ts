@@ -2,6 +2,7 @@
  * The nodes of a Raft system on threads: their lives, the network between them, and the endpoint
  * through which their owner asks them.
  */
+
 import type { MessageKind } from '../../actors/message-kinds.js';
 import type { Envelope } from '../../actors/ports.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
@@ -10,6 +11,7 @@ import { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { SystemEvent } from '../host/system-options.js';
 import type { Network } from '../router/network.js';
+import { queueMicrotask } from '../timers.js';
 import { ClusterLayout } from './cluster-layout.js';
 import {
   type NodeName,

@@ -1,5 +1,7 @@
 /** Who leads, as the nodes tell it, and waiting for that to change. */
+
 import { ConclaveError } from '../errors.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { NodeLink } from './node-link.js';
 
 /** Until when somebody waits. */

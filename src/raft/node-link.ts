@@ -1,8 +1,10 @@
 /**
  * A node as its owner sees it, over all its lives: its state, its apply streams, what it is asked.
  */
+
 import type { MessagePort } from 'node:worker_threads';
 import { ConclaveError } from '../errors.js';
+import { queueMicrotask } from '../timers.js';
 import type { ApplyStream } from './apply-stream.js';
 import type { FromNode, NodeState, Outcome, ToNode } from './node-protocol.js';
 

@@ -2,9 +2,10 @@
  * What a leader could not do yet is asked for again while the caller waits. Only what the caller
  * has to decide comes back: a membership that cannot be, a change that somebody else has begun.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import type { AdminRequest } from '../../actors/raft/clients.js';
 import type { AdminOutcome, Refusal } from '../../machines/raft/effects.js';
+import { sleep } from '../timers.js';
 import type { Deadline } from './leader-watch.js';
 
 /**

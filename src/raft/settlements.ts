@@ -3,7 +3,9 @@
  * leader that comes later: the one that took it may have been cut off, and whoever has applied
  * another entry at its index knows that it is lost.
  */
+
 import { ConclaveError } from '../errors.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { Deadline } from './leader-watch.js';
 import type { NodeLink, Settled } from './node-link.js';
 

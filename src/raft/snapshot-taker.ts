@@ -2,6 +2,7 @@
  * The service's own state, pulled and written a slice at a time between the turns of a node, so
  * that no turn waits for a whole one.
  */
+
 import type { SnapshotTaken } from '../../actors/raft/inbox.js';
 import type { Slices } from '../../actors/raft/paced-service.js';
 import {
@@ -11,6 +12,7 @@ import {
   type SnapshotWriter,
 } from '../../actors/raft/snapshot-store.js';
 import type { PortContext } from '../host/binding.js';
+import { performance, setImmediate, setTimeout } from '../timers.js';
 
 /** A slice ends after this long, or after so many bytes, whichever comes first. */
 const SLICE = { ms: 2, bytes: 256 * 1024 } as const;

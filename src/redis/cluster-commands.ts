@@ -1,8 +1,10 @@
 /** What clients of Redis Cluster ask: which port has which slots. And `WAIT`. */
+
 import type { Status } from '../../actors/raft/clients.js';
 import type { Reply } from '../../actors/redis/reply.js';
 import { SLOTS, slotOf } from '../../actors/redis/slots.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
+import { performance, setTimeout } from '../timers.js';
 import { addressFor } from './announced.js';
 import { clusterNodeId, type SlotRange } from './cluster-map.js';
 import {

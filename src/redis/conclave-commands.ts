@@ -1,6 +1,8 @@
 /** `CONCLAVE.STATUS` and `CONCLAVE.ADMIN`: the state of the system, and how to change it. */
+
 import type { Reply } from '../../actors/redis/reply.js';
 import { isShort } from '../rsm/disk-space.js';
+import { unixMs } from '../timers.js';
 import { hostIn, isLoopback } from './addresses.js';
 import { bulk, type LocalCommand, type LocalCommands, refusal, wordAt } from './local-command.js';
 import { groupReports, type PortServices } from './port-services.js';
@@ -14,7 +16,7 @@ async function statusDocument(services: PortServices): Promise<string> {
     version: input.about.version,
     pid: input.about.pid,
     resp: `${input.host}:${port}`,
-    upSeconds: Math.floor((Date.now() - startedMs) / 1000),
+    upSeconds: Math.floor((unixMs() - startedMs) / 1000),
     dataDir: input.about.dataDir,
     fsync: input.about.fsync ? 'always' : 'never',
     shards: input.about.shards,

@@ -2,6 +2,7 @@
  * The owner's end of the port's thread: opens its ports in every life that it has, tells it which
  * replicas are alive, and takes what only the owner can do.
  */
+
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
@@ -9,6 +10,7 @@ import type { ActorSystem } from '../host/actor-system.js';
 import type { SystemEvent } from '../host/system-options.js';
 import type { DiskSpace } from '../rsm/disk-space.js';
 import type { MemorySpace } from '../rsm/memory-space.js';
+import { setImmediate, setTimeout } from '../timers.js';
 import { listenError } from './listening.js';
 import type { Administered } from './port-services.js';
 import type {

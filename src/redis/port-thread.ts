@@ -3,6 +3,7 @@
  * from here to the leader of the group that has the shard and back, and never through the main
  * thread; that one only tells it which replicas are alive, which ports to open, and to stop.
  */
+
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
 import { decodeStatus, encodeAdminRequest, type Status } from '../../actors/raft/clients.js';
@@ -17,6 +18,7 @@ import type { Endpoint } from '../host/endpoint.js';
 import type { DiskSpace } from '../rsm/disk-space.js';
 import type { MemorySpace } from '../rsm/memory-space.js';
 import { ShardEndpoint } from '../shards/shard-endpoint.js';
+import { clearInterval, setInterval, setTimeout, unixMs } from '../timers.js';
 import { type Announced, addressFor, type PortAddress } from './announced.js';
 import { clientBytesMax, heaviest } from './client-memory.js';
 import { ClusterMap } from './cluster-map.js';
@@ -62,7 +64,7 @@ export const portThread: EndpointBinding = {
 
 class PortThread implements PortServices {
   readonly input: PortThreadInput;
-  readonly startedMs = Date.now();
+  readonly startedMs = unixMs();
   readonly counters: PortCounters = {
     connections: 0,
     refusedConnections: 0,

@@ -2,8 +2,10 @@
  * The listening socket and its connections: how many there may be, and how long one may stand
  * still. Everything here is of one thread.
  */
+
 import { createServer, type Server, type Socket } from 'node:net';
 import type { GroupId } from '../../machines/shards/configuration.js';
+import { clearInterval, performance, setInterval, setTimeout, unixMs } from '../timers.js';
 import { ClientState } from './client-state.js';
 import { Connection } from './connection.js';
 import { Execution } from './execution.js';
@@ -102,7 +104,7 @@ export class RespServer {
   }
 
   #sweep(): void {
-    const nowMs = Date.now();
+    const nowMs = unixMs();
     for (const connection of this.#own()) {
       if (connection.check(nowMs)) this.#services.counters.cutConnections++;
     }

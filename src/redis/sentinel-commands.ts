@@ -4,8 +4,10 @@
  * goes on there. So does one whose server is cut off, which names nobody. Any name stands for the
  * store.
  */
+
 import { createHash } from 'node:crypto';
 import type { Reply } from '../../actors/redis/reply.js';
+import { unixMs } from '../timers.js';
 import { addressFor, type PortAddress } from './announced.js';
 import type { Connection } from './connection.js';
 import {
@@ -107,7 +109,7 @@ export function sendAway(services: PortServices, clients: Iterable<Connection>):
   const { host, port } = addressFor({ localHost: services.input.host }, services);
   const message = bulk(`master ${NAME} ${host} ${port}`);
   services.subscriptions.publish({ channel: bulk('+sdown'), message, isOfShard: false });
-  const latestMs = Date.now() - NEW_MS;
+  const latestMs = unixMs() - NEW_MS;
   for (const client of clients) if (client.state.connectedMs < latestMs) client.end();
 }
 

@@ -24,6 +24,7 @@ import { whyUnserved } from '../shards/group-standing.js';
 import { replicaCountOf } from '../shards/sharded-layout.js';
 import { type ShardedOptions, ShardedSystem } from '../shards/sharded-system.js';
 import { addressOf } from '../shards/store-layout.js';
+import { setImmediate } from '../timers.js';
 import { isLoopback, plainHost } from './addresses.js';
 import { announcedAs } from './announce-option.js';
 import type { Announced } from './announced.js';

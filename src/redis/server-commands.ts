@@ -5,6 +5,7 @@ import { decodeReply } from '../../actors/redis/reply.js';
 import { encodeStatistics } from '../../actors/redis/request.js';
 import { type DiskSpace, isShort } from '../rsm/disk-space.js';
 import { isMemoryShort } from '../rsm/memory-space.js';
+import { performance, unixMs } from '../timers.js';
 import { command } from './command-command.js';
 import { config } from './config-command.js';
 import { REDIS_VERSION } from './connection-commands.js';
@@ -16,7 +17,7 @@ type Section = (services: PortServices) => Fields | Promise<Fields>;
 
 const SECTIONS: Readonly<Record<string, Section>> = {
   Server: ({ input, port, startedMs, cluster }) => {
-    const upSeconds = Math.floor((Date.now() - startedMs) / 1000);
+    const upSeconds = Math.floor((unixMs() - startedMs) / 1000);
     return [
       ['redis_version', REDIS_VERSION],
       ['redis_mode', cluster === undefined ? 'standalone' : 'cluster'],
@@ -26,7 +27,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
       ['node_version', process.version],
       ['process_id', input.about.pid],
       ['tcp_port', port],
-      ['server_time_usec', Date.now() * 1000],
+      ['server_time_usec', unixMs() * 1000],
       ['uptime_in_seconds', upSeconds],
       ['uptime_in_days', Math.floor(upSeconds / 86_400)],
     ];

@@ -1,8 +1,10 @@
 /** Promises, time-outs and errors around whoever asks a replicated state machine. */
+
 import type { Done, Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { COMMAND_BYTES_MAX } from '../../actors/rsm/wire.js';
 import { ConclaveError, type ErrorCode } from '../errors.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
+import { queueMicrotask } from '../timers.js';
 
 /** Node's longest timer. */
 export const TIMEOUT_MS_MAX = 2 ** 31 - 1;

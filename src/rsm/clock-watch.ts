@@ -3,9 +3,11 @@
  * actors have, which stands still while a machine sleeps, and how long the machine is up, which
  * goes on.
  */
+
 import { uptime } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
 import type { ClockReading } from '../../actors/rsm/time-keeper.js';
+import { clearInterval, setInterval } from '../timers.js';
 
 export interface ClockWatchOptions {
   /** The steady clock. */

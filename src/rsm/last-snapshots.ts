@@ -2,7 +2,9 @@
  * What a clean stop does for the next start. That would execute again all that the last snapshots
  * do not have, which takes some three times as long as to read as many bytes of a snapshot.
  */
+
 import type { Status } from '../../actors/raft/clients.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { type DiskSpace, isShort } from './disk-space.js';
 
 /** Docker kills ten seconds after its SIGTERM. A snapshot that is not done by then is given up. */

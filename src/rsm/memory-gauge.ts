@@ -2,12 +2,14 @@
  * Tells a replica's owner what memory it takes, from within its thread. How much of the heap is
  * alive is known only after a collection; from then on what the state machine counts is added.
  */
+
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { type MessagePort, resourceLimits } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
 import type { Replicated } from '../../actors/rsm/replicated.js';
 import type { MemoryUse } from '../../actors/rsm/state-machine.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { ReplicaMemory } from './memory-space.js';
 
 /** What the owner sends to hear of it from then on, over a channel of the replica. */

@@ -2,9 +2,11 @@
  * Looks after the memory of a store's replicas: they tell what they take, and their owner decides
  * for all of them whether anything may be added, before it enters a log.
  */
+
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
 import { hasCode } from '../errors.js';
+import { clearInterval, performance, setInterval } from '../timers.js';
 import { WATCH_MEMORY } from './memory-gauge.js';
 import {
   foremostOf,

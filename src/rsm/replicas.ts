@@ -16,6 +16,7 @@ import { ConclaveError, hasCode, isDiskFull, messageOf, usage } from '../errors.
 import type { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { SystemEvent } from '../host/system-options.js';
+import { performance, setTimeout } from '../timers.js';
 
 /** A client in this thread that need not wait for the dead. */
 export interface MortalityListener {

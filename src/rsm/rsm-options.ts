@@ -3,6 +3,7 @@
 import { DEFAULT_RSM_OPTIONS, type RsmOptions } from '../../actors/rsm/rsm.js';
 import { usage } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
+import { unixMs } from '../timers.js';
 
 export interface GivenRsmOptions {
   /** A snapshot is taken at the latest when the log has more bytes; default 64 MiB. -1: never. */
@@ -24,5 +25,5 @@ export function rsmOptions(given: GivenRsmOptions, system: Pick<ActorSystem, 'no
   if (!(Number.isSafeInteger(sessionTtlMicros) && sessionTtlMicros > 0)) {
     throw usage(`sessionTtlMs must be a number of milliseconds above 0, not ${sessionTtlMs}`);
   }
-  return { maxRaftState, sessionTtlMicros, epochMicros: Date.now() * 1000 - system.now() };
+  return { maxRaftState, sessionTtlMicros, epochMicros: unixMs() * 1000 - system.now() };
 }

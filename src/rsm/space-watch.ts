@@ -3,6 +3,7 @@
  * less than snapshots need: only behind a snapshot may a log go, so a store that filled its disk
  * to the end could not even delete.
  */
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import { type DiskSpace, isShort } from './disk-space.js';
 
 export interface SpaceWatchOptions {

@@ -4,13 +4,14 @@
  * leader, one replica at a time; what it has begun stands in the layout, so the next leader's goes
  * on with it.
  */
-import { setTimeout as pause } from 'node:timers/promises';
+
 import { ConclaveError, hasCode, usage } from '../errors.js';
 import { introductionOf } from '../founding/introduction.js';
 import { certificateEnd } from '../founding/join-check.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { ServerEvent } from '../host/system-options.js';
 import { serverAddress } from '../router/server-address.js';
+import { clearTimeout, performance, setTimeout, sleep } from '../timers.js';
 import { type Standing, standingsOf, whyUnserved } from './group-standing.js';
 import type { Home } from './home.js';
 import { nextTakeover } from './leader-rule.js';
@@ -189,7 +190,7 @@ export class Fleet {
     await this.#store.placement.change((layout) => withLeaving(layout, name, isThere));
     while (nodesOn(this.#layout, name).length > 0) {
       if (this.#isClosed) throw new ConclaveError('CLOSED', 'this server stops: ask another one');
-      await pause(AGAIN_MS);
+      await sleep(AGAIN_MS);
     }
   }
 
@@ -275,7 +276,7 @@ export class Fleet {
       } catch (error) {
         if (hasCode(error, 'CLOSED')) return;
         // It has just begun, perhaps.
-        await pause(AGAIN_MS);
+        await sleep(AGAIN_MS);
       }
     }
   }
@@ -293,7 +294,7 @@ export class Fleet {
         () => isAwaited() && this.#turn(node, true),
         () => {},
       );
-      await pause(AGAIN_MS);
+      await sleep(AGAIN_MS);
     }
   }
 

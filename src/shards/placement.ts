@@ -3,6 +3,7 @@
  * server decides that itself; over several the controller has the newest layout, each server asks
  * for it, and starts and ends its own replicas by it.
  */
+
 import {
   decodeChanged,
   decodePlacement,
@@ -13,6 +14,7 @@ import type { GroupId } from '../../machines/shards/configuration.js';
 import { ConclaveError } from '../errors.js';
 import type { Asker } from '../rsm/asker.js';
 import { asItsCause } from '../rsm/replicas.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { LocalReplicas } from './local-replicas.js';
 import type { ShardedLayout } from './sharded-layout.js';
 import { serverForOneMore } from './spread-rule.js';

@@ -1,4 +1,5 @@
 /** Waits until what the controller has decided is true in the groups. */
+
 import {
   type Progress as ControllerProgress,
   decodeFound,
@@ -15,6 +16,7 @@ import {
 import type { GroupId, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { ConclaveError } from '../errors.js';
 import type { RsmEndpoint } from '../rsm/rsm-endpoint.js';
+import { performance, setTimeout } from '../timers.js';
 import type { ShardEndpoint } from './shard-endpoint.js';
 
 const AGAIN_MS = 10;

@@ -3,6 +3,7 @@
  * complete. What cannot be is refused by whoever decides it, the controller or a group's leader, so
  * that of two operators one is told; what is refused has changed nothing.
  */
+
 import type { Status } from '../../actors/raft/clients.js';
 import {
   type ControllerError,
@@ -25,6 +26,7 @@ import {
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../errors.js';
 import { Deadline } from '../raft/leader-watch.js';
 import { askUntilTaken } from '../raft/patience.js';
+import { performance, setTimeout } from '../timers.js';
 import { assertRoomFor, type ChangeOfHolders } from './room-for-change.js';
 import type { ShardEndpoint } from './shard-endpoint.js';
 import type { ShardedSystem } from './sharded-system.js';

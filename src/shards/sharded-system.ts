@@ -2,6 +2,7 @@
  * A sharded store on worker threads: the controller and groups of replicas in one system, on one
  * network with their clients. What the shards hold is a module's (`ContentSpec`).
  */
+
 import type { Status } from '../../actors/raft/clients.js';
 import type { RsmOptions } from '../../actors/rsm/rsm.js';
 import { decodeChanged, encodeChange } from '../../actors/shards/controller-commands.js';
@@ -20,6 +21,7 @@ import type { ReplicaGroupOptions } from '../rsm/replica-group.js';
 import { asItsCause, Replicas } from '../rsm/replicas.js';
 import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { rsmOptions } from '../rsm/rsm-options.js';
+import { setImmediate } from '../timers.js';
 import { Fleet } from './fleet.js';
 import type { ContentSpec } from './group-replica.js';
 import { type Home, systemOptionsOf, withPortAdvice } from './home.js';

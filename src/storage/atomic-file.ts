@@ -2,11 +2,13 @@
  * Files that are there whole or not at all: written under another name, synced, renamed, and the
  * directory synced too, without which the rename may be lost.
  */
+
 import { randomBytes } from 'node:crypto';
 import { close, closeSync, fsync, fsyncSync, open, openSync, writeSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { codeOf } from '../errors.js';
 import { SYNCS_DIRECTORIES, SYNCS_WRITERS_ONLY } from '../system.js';
+import { queueMicrotask } from '../timers.js';
 import { removeFile, renameFile } from './held-files.js';
 
 /** The temporary files of `writeFileAtomic` end so; whoever owns the directory may remove them. */

@@ -8,6 +8,7 @@
  * the lock listens first and then looks for others, so never two have it; of two that see each
  * other the one with the greater name withdraws, so one of them gets it.
  */
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, openSync, readdirSync, symlinkSync } from 'node:fs';
@@ -15,6 +16,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join, resolve } from 'node:path';
 import { codeOf } from '../errors.js';
 import { HAS_PROC } from '../system.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { removeFile, renameFile } from './held-files.js';
 
 const SOCKET_NAME = /^lock-(\d+)-[0-9a-f]+\.sock$/;

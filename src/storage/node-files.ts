@@ -21,8 +21,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { performance } from 'node:perf_hooks';
 import { isDiskFull } from '../errors.js';
+import { performance, setTimeout } from '../timers.js';
 import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
 import { freeBytesNow } from './disk-room.js';
 import { removeFile, renameFile } from './held-files.js';

@@ -3,10 +3,10 @@
  * replicas of a slow disk would keep busy for each other and for everybody else: a log that meets
  * one gets a thread that does nothing but wait.
  */
+
 import { fdatasync } from 'node:fs';
-import { performance } from 'node:perf_hooks';
-import { clearTimeout, setTimeout } from 'node:timers';
 import { Worker } from 'node:worker_threads';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { SyncedMessage } from './sync-worker.js';
 
 type Done = (error: Error | null) => void;

@@ -1,7 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { startReplicated } from '../../src/kv/index.js';
 
 file.setTimeout(0);
 
@@ -11,8 +10,9 @@ test('time: a clock that is set changes Unix time in the log, and no time to liv
   process.env['SET_CLOCK'] = path;
   const setClock = (hours: number): void => writeFileSync(path, String(3600 * hours));
   setClock(2);
-  // The owner of the replicas reads the clock too.
+  // The main thread reads the clock too. The library captures the clock when it is imported.
   await import('../fixtures/set-clock.js');
+  const { startReplicated } = await import('../../src/kv/index.js');
   const began = performance.now();
   const warnings: string[] = [];
   const start = async () => {

@@ -6,6 +6,7 @@ import type { Done, RequestKind } from '../../actors/rsm/requests.js';
 import { Election, Leadership } from '../../src/kv/election.js';
 import { Lock } from '../../src/kv/lock.js';
 import { Asker } from '../../src/rsm/asker.js';
+import { performance } from '../../src/timers.js';
 
 interface Asked {
   isOver: boolean;
@@ -114,7 +115,7 @@ function clockOf(t: Test): { pass(ms: number): void } {
   const { now } = performance;
   let passedMs = 0;
   performance.now = () => now.call(performance) + passedMs;
-  t.teardown(() => Reflect.deleteProperty(performance, 'now'));
+  t.teardown(() => Object.assign(performance, { now }));
   return { pass: (ms) => (passedMs += ms) };
 }
 
