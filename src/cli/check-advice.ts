@@ -1,4 +1,4 @@
-/** Where the recorder of a history, and not the store, may be why it fails. */
+/** Detects violations that may come from how a history was recorded, not from the store. */
 import { describeOperation } from '../checker/describe.js';
 import { type Model, outcomeIn } from '../checker/model.js';
 import {
@@ -11,8 +11,9 @@ import {
 const LIMITS = { timeoutMs: 1000, explain: false } as const;
 
 /**
- * Operations that failed, and so count as without effect, but would explain the failure if they had
- * one: a time-out, say. One if it suffices by itself, otherwise all that may have a part in it.
+ * Finds operations that were recorded as failed, and so count as having no effect, but would
+ * explain the violation if they had taken effect. A timeout is the typical case. Returns one
+ * operation if that is enough to explain the violation, otherwise all the candidates.
  */
 export function failedInDoubt(
   history: readonly Operation[],
@@ -33,24 +34,25 @@ export function failedInDoubt(
   return alone === undefined ? failed : [alone];
 }
 
-/** Lines for people, for what `failedInDoubt` has found. */
+/** Formats the result of `failedInDoubt` as advice for the user. */
 export function adviceOnFailed(failed: readonly Operation[]): readonly string[] {
   const [first] = failed;
   if (first === undefined) return [];
   const more = failed.length > 1 ? ` and ${failed.length - 1} more` : '';
   return [
-    `this rests on ${describeOperation(first)} of ${first.client}${more}: ` +
-      'what failed counts as without effect',
-    'if it may have had one, as after a time-out, write "error": "maybe" (Jepsen: :info)',
+    `the violation assumes that ${describeOperation(first)} of ${first.client}${more} had no ` +
+      'effect, because it is recorded as failed',
+    'if the outcome is unknown, as after a timeout, record "error": "maybe" (Jepsen: :info)',
   ];
 }
 
-/** What stores say, or recorders write, for nothing. */
+/** Values that stores and recorders commonly use for a missing key. */
 const NOTHING = /^(?:|0|false|null|nil|\(nil\)|none|undefined)$/i;
 
 /**
- * The text that a missing key seems to answer, where that would explain the failure: every read of
- * a key that nobody had begun to write answered it, and nobody ever writes it.
+ * Returns the placeholder that this store seems to return for a missing key, if that explains the
+ * violation. A value qualifies if no client ever writes it, and every read that completed before
+ * the first write to its key returned it.
  */
 export function missingText(
   history: readonly Operation[],

@@ -1,11 +1,11 @@
-/** A violation for people: who did what when, and why no order explains it. */
+/** Prints a linearizability violation: the operations, and where every ordering of them fails. */
 import { describeOperation } from '../checker/describe.js';
 import type { Failure, LinearizedStep, Operation } from '../linearizability.js';
 import type { Output } from './output.js';
 import { plural } from './quantities.js';
 import { type Column, renderTable } from './table.js';
 
-/** Longer lists are cut to what is around the failing operation. */
+/** Longer tables show only the rows around the failing operation. */
 const ROWS_MAX = 60;
 const PREFIXES_MAX = 4;
 const STEPS_MAX = 20;
@@ -15,18 +15,18 @@ export function printFailure(failure: Failure, output: Output): void {
   output.print(`\nkey ${JSON.stringify(key)}, ${plural(operations.length, 'operation')}:`);
   output.print(operationTable(operations, failing, output));
   if (core.length < operations.length) {
-    output.print(`\nthe smallest part that fails, ${plural(core.length, 'operation')}:`);
+    output.print(`\nthe smallest failing subset, ${plural(core.length, 'operation')}:`);
     output.print(operationTable(core, failing, output));
   }
   const { longestPrefix, corePrefixes } = failure;
   output.print(
-    `\nthe longest linearizable prefix takes ${plural(longestPrefix.length, 'operation')} ` +
-      `in this order, each with the state after it:`,
+    `\nthe longest linearizable prefix has ${plural(longestPrefix.length, 'operation')}, ` +
+      'shown in order with the state after each:',
   );
   output.print(steps(longestPrefix));
-  output.print(`\nafter it no order explains ${describeOperation(failing)} of ${failing.client}`);
+  output.print(`\nno order explains ${describeOperation(failing)} of ${failing.client}`);
   if (corePrefixes.length === 0 || core.length === operations.length) return;
-  output.print(`\nways in which the smallest part comes that far:`);
+  output.print('\nlinearizable prefixes of the smallest failing subset:');
   const shown = [...corePrefixes].sort((a, b) => b.length - a.length).slice(0, PREFIXES_MAX);
   for (const prefix of shown) output.print(`  ${inline(prefix)}`);
   const more = corePrefixes.length - shown.length;

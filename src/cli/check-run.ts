@@ -1,4 +1,4 @@
-/** Reads a history, checks it, and says what is wrong with it. */
+/** Runs `conclave check`: reads a history, checks it for linearizability and prints the verdict. */
 import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { Model } from '../checker/model.js';
@@ -28,7 +28,10 @@ const EXIT_CODES = { linearizable: 0, violation: 1, unknown: 3 } as const;
 export function runCheck({ operands, values, output }: CheckInvocation): ExitCode {
   const file = operands[0] as string;
   if (values.html !== undefined && isSameFile(values.html, file)) {
-    throw new ConclaveError('USAGE', `--html would replace the history '${file}'; name another`);
+    throw new ConclaveError(
+      'USAGE',
+      `--html would overwrite the history '${file}'; choose another file`,
+    );
   }
   const { missing } = values;
   const plain = models[values.model] as Model<never>;
@@ -38,7 +41,7 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   try {
     history = readHistory(file, model, values.encoding);
   } catch (error) {
-    // Not 1: that would say that the history is not linearizable.
+    // Exit with 2, because 1 means that the history is not linearizable.
     output.fail(error);
     return 2;
   }
@@ -80,7 +83,7 @@ function writePage(file: string, page: string): void {
   try {
     writeFileSync(file, page);
   } catch (cause) {
-    const message = `the page '${file}' cannot be written: ${messageOf(cause)}`;
+    const message = `cannot write the HTML report '${file}': ${messageOf(cause)}`;
     throw new ConclaveError('OUTPUT', message, { cause });
   }
 }
@@ -88,7 +91,7 @@ function writePage(file: string, page: string): void {
 interface Context {
   readonly values: CheckValues;
   readonly restsOn: readonly Operation[];
-  /** What a missing key seems to answer. */
+  /** The placeholder that the store seems to return for a missing key. */
   readonly missingAs: string | undefined;
 }
 
@@ -107,7 +110,7 @@ function print(result: CheckResult, { values, restsOn, missingAs }: Context, out
       output.print(
         `unknown: ${plural(undecidedKeys.length, 'key')} of ${size} not decided ${limit}: ${names}`,
       );
-      output.print('give more time with --timeout, or record fewer operations in flight');
+      output.print('raise --timeout, or record fewer concurrent operations');
       return;
     }
     case 'violation': {
@@ -116,7 +119,7 @@ function print(result: CheckResult, { values, restsOn, missingAs }: Context, out
       const advice =
         missingAs === undefined
           ? ''
-          : ` (if a get of a missing key answers ${text} in this store: --missing ${text})`;
+          : ` (if this store returns ${text} for a missing key, pass --missing ${text})`;
       output.print(`not linearizable: ${failing} of ${size}, model ${model}${advice}`);
       for (const line of adviceOnFailed(restsOn)) output.print(line);
       if (result.failure !== undefined) printFailure(result.failure, output);
@@ -125,7 +128,7 @@ function print(result: CheckResult, { values, restsOn, missingAs }: Context, out
   }
 }
 
-/** A verdict about nothing is true, and hardly what was asked for. */
+/** Returns a warning if the history passed only because it had nothing to check. */
 function nothingChecked({ operations, keys }: CheckResult): string {
   if (keys > 0) return '';
   const reason = operations === 0 ? 'the history is empty' : 'no operation in it succeeded';

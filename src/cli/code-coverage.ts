@@ -1,13 +1,13 @@
 /**
- * Which code of the product has run in this thread, by V8's own counters, block by block. V8 counts
- * blocks only of functions that it compiles afterwards: begin before the product is loaded.
+ * Collects V8 block coverage for the current thread. V8 instruments only functions compiled after
+ * coverage starts, so create a `CodeCoverage` before importing the code to measure.
  */
 import { Session } from 'node:inspector';
 
-/** File, as its URL → the pieces of it that have run: start, end, start, end, … */
+/** Maps a file URL to its executed ranges, as a flat list of offsets: start, end, start, end, … */
 export type RunCode = Readonly<Record<string, readonly number[]>>;
 
-/** V8's answer: the outer ranges come before those within them. */
+/** The result of `Profiler.takePreciseCoverage`. Outer ranges precede the ranges nested in them. */
 interface Coverage {
   readonly result: readonly {
     readonly url: string;
@@ -24,7 +24,7 @@ interface Coverage {
 export class CodeCoverage {
   readonly #session = new Session();
   readonly #isMeant: (url: string) => boolean;
-  /** A byte for each character: whether it has run. */
+  /** For each file, one byte per character: 1 if that character has been executed. */
   readonly #known = new Map<string, Uint8Array>();
 
   constructor(isMeant: (url: string) => boolean) {
@@ -34,7 +34,7 @@ export class CodeCoverage {
     this.#session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true });
   }
 
-  /** What has run for the first time since the last call. */
+  /** Returns the ranges that ran for the first time since the previous call. */
   take(): RunCode {
     const news: Record<string, readonly number[]> = {};
     for (const { url, functions } of this.#read().result) {
@@ -53,7 +53,7 @@ export class CodeCoverage {
 
   #read(): Coverage {
     let coverage: Coverage = { result: [] };
-    // On the session of its own thread, the answer is there before `post` returns.
+    // A same-thread inspector session calls the callback before `post` returns.
     this.#session.post('Profiler.takePreciseCoverage', (error, answer) => {
       if (error !== null) throw error;
       coverage = answer;

@@ -1,6 +1,7 @@
 /**
- * Whether a stream gets colours. picocolors makes them: it has no dependencies, starts in under a
- * millisecond, and works on every Node 20 (`util.styleText` ignores NO_COLOR on the older ones).
+ * Decides whether a stream gets coloured output. We use picocolors because it has no dependencies,
+ * loads in under 1 ms and works on every Node.js 20 release. (`util.styleText` ignores NO_COLOR on
+ * the older ones.)
  */
 import picocolors from 'picocolors';
 
@@ -13,7 +14,7 @@ export interface ColourOptions {
   readonly isPlain: boolean;
 }
 
-/** NO_COLOR (not empty) wins over FORCE_COLOR; without either, only terminals get colours. */
+/** A non-empty NO_COLOR overrides FORCE_COLOR. If neither is set, only terminals get colours. */
 export function wantsColour({ isTerminal, env, isPlain }: ColourOptions): boolean {
   if (isPlain || isSet(env['NO_COLOR'])) return false;
   if (isSet(env['FORCE_COLOR'])) return env['FORCE_COLOR'] !== '0';

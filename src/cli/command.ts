@@ -1,22 +1,22 @@
 /**
- * What a command is: data for the parser and the help, and a function that does the work. A
- * command's own modules are imported when it runs, so that `--help` answers at once.
+ * The definition of a CLI command: data for the parser and the help text, plus a `run` function.
+ * Commands import their implementation inside `run`, so that `--help` starts quickly.
  */
 import type { OptionTable, ValuesOf } from './options.js';
 import type { Output } from './output.js';
 
-/** 0 done; 1 the work failed or a check found a violation; 2 wrong usage; 3 unknown. */
+/** 0: success. 1: the command failed or found a violation. 2: usage error. 3: verdict unknown. */
 export type ExitCode = 0 | 1 | 2 | 3;
 
 export interface Invocation<Values> {
   readonly operands: readonly string[];
   readonly values: Values;
-  /** The names of those that the command line has. */
+  /** The keys of the options that the user passed explicitly. */
   readonly given: ReadonlySet<string>;
   readonly output: Output;
   /**
-   * Aborted by SIGINT, SIGTERM and SIGHUP: stop cleanly, then throw its reason, an `INTERRUPTED`
-   * error.
+   * Aborted on SIGINT, SIGTERM and SIGHUP. The command must then stop cleanly and throw the
+   * signal's reason, which is an `INTERRUPTED` error.
    */
   readonly signal: AbortSignal;
 }
@@ -32,20 +32,20 @@ export interface CommandSpec {
   readonly name: string;
   /** One line, without a full stop. */
   readonly summary: string;
-  /** Sentences that follow it in the command's own help: what nobody should miss. */
+  /** Important text that follows the summary at the top of the command's own help. */
   readonly first?: string;
   /** The operands as the usage line shows them. */
   readonly usage: string;
   readonly operands: readonly OperandSpec[];
   readonly options: OptionTable;
-  /** Paragraphs below the options: what a user must know beyond them. */
+  /** Paragraphs that the help prints below the options. */
   readonly notes: readonly string[];
-  /** Command lines without the leading `conclave`, each with what it does. */
+  /** Example command lines, without the leading `conclave`, each with a description. */
   readonly examples: readonly { readonly line: string; readonly does: string }[];
   run(invocation: Invocation<never>): Promise<ExitCode>;
 }
 
-/** Ties the type of `values` in `run` to the option table. */
+/** Defines a command, inferring the type of `values` in `run` from the option table. */
 export function defineCommand<const O extends OptionTable>(
   spec: Omit<CommandSpec, 'options' | 'run'> & {
     readonly options: O;

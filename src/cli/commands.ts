@@ -1,4 +1,4 @@
-/** Every command, in the order of the help. */
+/** All commands, in the order in which `--help` lists them. */
 import type { CommandSpec } from './command.js';
 import { admin } from './commands/admin.js';
 import { bench } from './commands/bench.js';

@@ -1,11 +1,11 @@
-/** The report of `conclave sim --coverage` for people. */
+/** Prints the report of `conclave sim --coverage` as text. */
 import type { Way } from '../sim/coverage.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
 import { formatCount, plural } from './quantities.js';
 import type { CountedWay, CoverageReport, DarkWay } from './sim-coverage.js';
 
-/** Every way first and the dark ones last: that is where a terminal stops. */
+/** Prints uncovered code and transitions last, so that they stay visible in the terminal. */
 export function printCoverage(report: CoverageReport, seeds: string, output: Output): void {
   printWays(report, seeds, output);
   printCode(report, output);
@@ -14,13 +14,14 @@ export function printCoverage(report: CoverageReport, seeds: string, output: Out
   const open = dark.filter(({ reason }) => reason === null);
   const openCode = code.filter(({ reason }) => reason === null);
   const sum =
-    `${formatCount(litWays)} of ${plural(ways, 'way')} lit; dark: ` +
-    `${plural(open.length, 'transition')}, ${plural(openCode.length, 'piece')} of code; ` +
-    `${plural(dark.length - open.length, 'transition')} that no seed can light`;
+    `${formatCount(litWays)} of ${plural(ways, 'outcome')} of transitions covered; not ` +
+    `covered: ${plural(open.length, 'transition')}, ` +
+    `${plural(openCode.length, 'code block')}; unreachable: ` +
+    `${plural(dark.length - open.length, 'transition')}`;
   output.print(`\n${hanging('', `${seeds}: ${sum}`, output.columns)}`);
 }
 
-/** As the drawings do: `event [guard] → target`, or what it does in its place. */
+/** Formats a transition as `event [guard] → target`, or with its actions if it has no target. */
 export function describeWay({ event, guard, target, actions }: Way): string {
   const words = [event ?? 'always'];
   if (guard !== null) words.push(`[${guard}]`);
@@ -36,7 +37,9 @@ export function placeOf({ chart, state }: Way): string {
 function printWays({ idleCharts, transitions }: CoverageReport, seeds: string, output: Output) {
   const ways = transitions.filter(({ chart }) => !idleCharts.includes(chart));
   if (ways.length === 0) return;
-  output.narrate(`${seeds}: how many took a transition, and in how many its guard refused it`);
+  output.narrate(
+    `${seeds}: seeds that took each transition, and seeds in which its guard refused it`,
+  );
   let place = '';
   for (const way of ways) {
     const next = placeOf(way);
@@ -57,7 +60,7 @@ function countedLine(way: CountedWay, { colours }: Output): string {
 function printCode({ code, idleFiles }: CoverageReport, output: Output): void {
   const { colours, columns } = output;
   const open = code.filter(({ reason }) => reason === null);
-  if (open.length > 0) output.print('\nCode that no seed ran, and the line that it is in:\n');
+  if (open.length > 0) output.print('\nCode that no seed ran:\n');
   for (const { file, line, lines, text, within } of open) {
     const place = `${file}:${line}  `;
     const more = lines > 1 ? ` (${lines} lines)` : '';
@@ -72,13 +75,13 @@ function printCode({ code, idleFiles }: CoverageReport, output: Output): void {
   }
   if (reasons.size > 0) output.print('');
   for (const [reason, count] of reasons) {
-    output.print(`${plural(count, 'piece')} more that no seed has to run: ${reason}`);
+    output.print(`${plural(count, 'code block')} excluded: ${reason}`);
   }
   if (idleFiles.length === 0) return;
-  output.print(`\n${hanging('Nothing ran of ', byFolder(idleFiles), columns)}`);
+  output.print(`\n${hanging('Files not run: ', byFolder(idleFiles), columns)}`);
 }
 
-/** `actors/kv (3 files), machines/raft (1 file)`. */
+/** Counts files per folder: `actors/kv (3 files), machines/raft (1 file)`. */
 export function byFolder(files: readonly string[]): string {
   const folders = new Map<string, number>();
   for (const file of files) {
@@ -88,7 +91,7 @@ export function byFolder(files: readonly string[]): string {
   return [...folders].map(([name, count]) => `${name} (${plural(count, 'file')})`).join(', ');
 }
 
-/** Nothing where there is no room for a word. */
+/** Truncates `text` to `room` columns. Returns '' if too little of it would be left. */
 function cut(text: string, room: number): string {
   if (text.length <= room) return text;
   return room < 12 ? '' : `${text.slice(0, room - 1)}…`;
@@ -102,10 +105,10 @@ function printDark({ dark, idleCharts }: CoverageReport, output: Output): void {
   };
   const open = dark.filter(({ reason }) => reason === null);
   const closed = dark.filter(({ reason }) => reason !== null);
-  if (closed.length > 0) output.print('\nTransitions that no seed can light:\n');
+  if (closed.length > 0) output.print('\nTransitions known to be unreachable:\n');
   closed.forEach(line);
-  if (open.length > 0) output.print('\nTransitions that no seed lit:\n');
+  if (open.length > 0) output.print('\nTransitions that no seed covered:\n');
   open.forEach(line);
   if (idleCharts.length === 0) return;
-  output.print(`\n${hanging('No seed ran the charts ', idleCharts.join(', '), output.columns)}`);
+  output.print(`\n${hanging('Charts not run: ', idleCharts.join(', '), output.columns)}`);
 }

@@ -1,18 +1,18 @@
-/** The code of the product that no seed has run: what `conclave sim --coverage` lists. */
+/** Finds the production code that no seed executed, for `conclave sim --coverage`. */
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import type { RunCode } from './code-coverage.js';
 
-/** Where the build stands. */
+/** The root of the compiled output. */
 const BUILD = new URL('../../', import.meta.url);
-/** What the simulator runs of the product. */
+/** Folders whose files all count towards coverage. */
 const WHOLE = ['machines/', 'actors/'];
-/** Folders of hosts, of which it runs some files: only those count that it loads. */
+/** Folders that the simulator uses only in part. Only the files that it loads count. */
 const PARTLY = ['src/redis/', 'src/rsm/', 'src/shards/', 'src/storage/'];
 const PRODUCT = [...WHOLE, ...PARTLY];
-/** The disks of the simulator stand beside the log that they are made for. */
+/** Marks the simulated disks. They are in `src/storage/`, but are not production code. */
 const OF_SIMULATOR = '/simulated-';
 
 export function isProduct(url: string): boolean {
@@ -21,38 +21,38 @@ export function isProduct(url: string): boolean {
 }
 
 export interface DarkPiece {
-  /** In the compiled file: the first character, and the one behind the last. */
+  /** The range in the compiled file: `from` is inclusive, `to` is exclusive. */
   readonly from: number;
   readonly to: number;
-  /** From the root of the project. */
+  /** The path relative to the project root. */
   readonly file: string;
   readonly line: number;
-  /** How many lines it has. */
+  /** The number of lines that the block spans. */
   readonly lines: number;
-  /** How it begins. */
+  /** The first line of the block. */
   readonly text: string;
-  /** The line that it is only a part of; null: it has its lines for itself. */
+  /** The whole source line if the block starts in the middle of a single line, otherwise null. */
   readonly within: string | null;
 }
 
 export interface CodeReport {
   readonly code: readonly DarkPiece[];
-  /** Files of which a seed ran something. */
+  /** Files in which at least one seed executed code. */
   readonly ranFiles: readonly string[];
-  /** Files of which no seed ran anything: their code is not among the dark. */
+  /** Files in which no seed executed code. Their blocks are not listed in `code`. */
   readonly idleFiles: readonly string[];
 }
 
-/** Joined from what the threads have run. */
+/** Merges the coverage of all worker threads and computes the uncovered blocks. */
 export class DarkCode {
   readonly #known = new Map<string, Uint8Array>();
   readonly #texts = new Map<string, string>();
-  /** Files of which a seed ran something. */
+  /** Files in which at least one seed executed code. */
   readonly #active = new Set<string>();
-  /** What reports say of files; undefined: there were none. */
+  /** The idle files of the reports passed to `addReport`. Undefined if no report was added. */
   #toldIdle: Set<string> | undefined;
 
-  /** What runs when a file is loaded: no seed's merit. */
+  /** Adds code that ran at module load. It counts as covered, but does not mark a file active. */
   addLoaded(code: RunCode): void {
     this.#add(code);
   }
@@ -74,8 +74,8 @@ export class DarkCode {
   }
 
   /**
-   * What another run of the same build has told: in the files that it ran, all is lit but what it
-   * says to be dark.
+   * Merges the report of another run of the same build. In the files that it ran, all code counts
+   * as covered except the blocks that it lists.
    */
   addReport({ code: pieces, ranFiles, idleFiles }: CodeReport): void {
     const ran = new Set(ranFiles);
@@ -92,24 +92,24 @@ export class DarkCode {
     }
   }
 
-  /** Reports of one build only can be joined: this names it. */
+  /** Returns a hash that identifies this build. Only reports of the same build can be merged. */
   build(): string {
     const hash = createHash('sha256');
     for (const url of productFiles()) hash.update(this.#textOf(url));
     return hash.digest('hex').slice(0, 16);
   }
 
-  /** By file and line, of the files that any seed needed. A function that never ran is one. */
+  /** Returns the uncovered blocks of the active files. An uncalled function is one block. */
   pieces(): readonly DarkPiece[] {
     return [...this.#active].sort().flatMap((url) => this.#piecesOf(url));
   }
 
-  /** Files of which a seed ran something. */
+  /** Returns the files in which at least one seed executed code. */
   ranFiles(): readonly string[] {
     return [...this.#active].sort().map((url) => new Places(url, this.#textOf(url)).file);
   }
 
-  /** Files of the product with functions of which no seed ran any. */
+  /** Returns the production files that define functions, none of which any seed called. */
   idleFiles(): readonly string[] {
     if (this.#toldIdle !== undefined) {
       const ran = new Set(this.ranFiles());
@@ -154,7 +154,7 @@ export class DarkCode {
   }
 }
 
-/** The compiled files, as URLs. */
+/** Returns the URLs of the compiled production files. */
 function productFiles(): readonly string[] {
   return PRODUCT.flatMap((folder) => {
     const names = readdirSync(new URL(folder, BUILD), { recursive: true }) as string[];
@@ -163,17 +163,17 @@ function productFiles(): readonly string[] {
   });
 }
 
-/** Where the code in a piece begins and ends; undefined: it has only brackets and comments. */
+/** Returns the range of real code in `piece`, or undefined if it has only brackets and comments. */
 function codeWithin(piece: string): readonly [from: number, to: number] | undefined {
   const plain = piece.replace(/\/\*[\s\S]*?\*\/|\/\/.*/g, (comment) => ' '.repeat(comment.length));
   const from = plain.search(/[^\s{})\];,:?&|.=>]/);
   if (from < 0) return undefined;
-  // A block without its braces; a function with them.
+  // Trim the closing brace of a block, but keep that of a function.
   const isBlock = plain.slice(0, from).includes('{');
   return [from, (isBlock ? plain.replace(/[\s}]+$/, '') : plain.trimEnd()).length];
 }
 
-/** From a place in a compiled file to the line that somebody wrote, where the sources are. */
+/** Maps offsets in a compiled file to source lines, if the source map and sources exist. */
 class Places {
   readonly #text: string;
   readonly #starts: readonly number[];
@@ -208,7 +208,7 @@ class Places {
     const [last] = this.#placeOf(to - 1);
     const lines = Math.max(1, last - line + 1);
     const whole = (this.#lines[line] ?? '').trim();
-    // Only the dark part of the line, as it was compiled.
+    // For a one-line block, show only the uncovered part, taken from the compiled code.
     const rest = (this.#lines[line] ?? '').slice(column).trim();
     const text = (lines > 1 && rest) || this.#text.slice(from, to).split('\n', 1).join();
     const within = whole.startsWith(text) || lines > 1 ? null : whole;

@@ -1,4 +1,4 @@
-/** Draws the charts that `conclave charts` was asked for. */
+/** Runs `conclave charts`: renders the requested statecharts. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Chart } from '../../machines/chart.js';
@@ -60,7 +60,7 @@ export async function runCharts({
   return 0;
 }
 
-/** One chart in one format, with a line end behind the last line. */
+/** Renders one chart in one format. The text ends with a newline. */
 export async function drawChart(chart: Chart, format: Format): Promise<string> {
   const model = chartModel(chart);
   switch (format) {
@@ -84,7 +84,7 @@ function chartOf(name: string): Chart {
   throw new ConclaveError('USAGE', `there is no chart '${name}'; the charts are ${names}`);
 }
 
-/** What every drawing has, of this release and of others; without it the file is somebody's own. */
+/** Patterns that match a chart written by any release. A file that does not match is the user's. */
 const MARKS: Readonly<Record<Format, RegExp>> = {
   svg: /<title id="title">The statechart /,
   mermaid: /^stateDiagram-v2$/m,
@@ -97,10 +97,10 @@ function refuseForeign(file: string, format: Format): void {
   if (!existsSync(file)) return;
   const old = readFileSync(file, 'utf8');
   if (old === '' || MARKS[format].test(old)) return;
-  throw new Error('a file of that name is there, and is no chart');
+  throw new Error('the file exists and is not a chart');
 }
 
-/** Throws `OUTPUT`, also when it would replace what no release has drawn. */
+/** Writes a chart. Throws `OUTPUT` if the write fails or would overwrite an unrelated file. */
 export function writeDrawing(file: string, text: string, format: Format): void {
   try {
     makeDirectories(dirname(file));

@@ -1,11 +1,11 @@
-/** Where a command line goes: the main thread of a server or a task loads one file (bundle.ts). */
+/** Loads the CLI. `serve` and `mapreduce --task` load it from a single bundle (see bundle.ts). */
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { bundle } from '../bundle.js';
 
 type Run = typeof import('./run.js');
 
-/** Runs `words` (without the program's name) and ends the process. */
+/** Runs the command line `words` (without the program name) and exits the process. */
 export async function enter(words: readonly string[]): Promise<never> {
   const command = words.find((word) => !word.startsWith('-'));
   const isBundled = command === 'serve' || (command === 'mapreduce' && words.includes('--task'));

@@ -1,10 +1,10 @@
-/** How a failure of any kind reaches the user: an exit code, a stable code and one message. */
+/** Converts any error into an exit code, a stable error code and a message for the user. */
 import { ConclaveError, codeOf, messageOf } from '../errors.js';
 import { startFailure } from '../host/start-failure.js';
 import type { ExitCode } from './command.js';
 
 export interface Failure {
-  /** A code of `ERROR_CODES`, or the operating system's (`ENOSPC`). */
+  /** A code from `ERROR_CODES`, or an operating system code such as `ENOSPC`. */
   readonly code: string;
   readonly message: string;
 }
@@ -20,7 +20,7 @@ export function describeFailure(error: unknown): Failure {
   }
   return {
     code: 'INTERNAL',
-    message: `${messageOf(error)} (a bug in Conclave; --verbose shows where)`,
+    message: `${messageOf(error)} (this is a bug in Conclave; --verbose shows the stack trace)`,
   };
 }
 
@@ -28,7 +28,7 @@ export function exitCodeOf(error: unknown): ExitCode {
   return error instanceof ConclaveError && error.code === 'USAGE' ? 2 : 1;
 }
 
-/** The stacks of an error and of its causes, for `--verbose`. */
+/** Returns the stack traces of an error and its causes, for `--verbose`. */
 export function stackOf(error: unknown): string {
   const stacks: string[] = [];
   const seen = new Set<unknown>();

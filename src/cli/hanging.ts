@@ -1,6 +1,6 @@
-/** Paragraphs beside a heading: lines end at a space, and further ones begin below the text. */
+/** Word wrapping with a hanging indent. */
 
-/** `head` with `text` to its right, in at most `columns` columns where its words allow it. */
+/** Wraps `text` to `columns`, to the right of `head`. Long words are not split. */
 export function hanging(head: string, text: string, columns: number): string {
   const lines: string[] = [];
   let line = head;

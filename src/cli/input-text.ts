@@ -1,17 +1,17 @@
-/** Reading a file that a command was given: whole, as text. */
+/** Reads a whole input file as text. */
 import { fstatSync, readFileSync, statSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../errors.js';
 import { decodeText } from '../text-encoding.js';
 
-/** Longer texts do not fit into a string. */
+/** A larger file would exceed the maximum length of a JavaScript string. */
 const FILE_BYTES_MAX = 500_000_000;
 
-/** `-` is standard input; a file of that name is `./-`. */
+/** The file name `-` means standard input. Use `./-` for a file with that name. */
 const STANDARD_INPUT = 0;
 
 /**
- * `what` is the file to its user, such as `history`; `encoding` that of a file that does not say
- * it. Throws `INPUT` when it cannot be read.
+ * Reads `file`, or throws an `INPUT` error. `what` names the file in that error, such as `history`.
+ * `encoding` applies if the file has no byte order mark.
  */
 export function readInputText(what: string, file: string, encoding?: string): string {
   try {
@@ -20,7 +20,7 @@ export function readInputText(what: string, file: string, encoding?: string): st
     if (size > FILE_BYTES_MAX) throw new RangeError(`it is larger than ${FILE_BYTES_MAX} bytes`);
     return decodeText(readFileSync(source), { encoding, bytesMax: FILE_BYTES_MAX });
   } catch (cause) {
-    const message = `the ${what} '${file}' cannot be read: ${messageOf(cause)}`;
+    const message = `cannot read the ${what} '${file}': ${messageOf(cause)}`;
     throw new ConclaveError('INPUT', message, { cause });
   }
 }

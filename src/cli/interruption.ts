@@ -1,6 +1,7 @@
 /**
- * SIGINT, SIGTERM, SIGHUP and SIGBREAK (Ctrl-Break) as an `AbortSignal`. The first one asks the
- * command to stop cleanly; a second, but for SIGHUP, ends the process at once.
+ * Turns SIGINT, SIGTERM, SIGHUP and SIGBREAK (Ctrl-Break) into an `AbortSignal`. The first signal
+ * asks the command to stop cleanly. A second signal, unless it is SIGHUP, ends the process
+ * immediately.
  */
 import { ConclaveError } from '../errors.js';
 import { OUTLIVES_TERMINAL, STOP_SIGNALS } from '../system.js';
@@ -8,21 +9,21 @@ import { OUTLIVES_TERMINAL, STOP_SIGNALS } from '../system.js';
 type StopSignal = keyof typeof STOP_SIGNALS;
 
 export interface InterruptionOptions {
-  /** May tell the user. */
+  /** Called on the first signal, for example to print a message. */
   readonly onFirst: () => void;
-  /** Must end the process. */
+  /** Called on the second signal. It must end the process. */
   readonly onSecond: (exitCode: number, name: StopSignal) => void;
   /**
-   * Whether the output goes to a terminal. SIGHUP, which says that the terminal is closed, ends the
-   * work only then. `nohup` takes the output away from it, and that is all that there is to see of
-   * `nohup`: Node.js listens to signals that it was told to ignore.
+   * Whether the output goes to a terminal. SIGHUP stops the command only in that case. This is how
+   * we support `nohup`: Node.js resets the signals that its parent ignored, so the redirected
+   * output is the only sign of it.
    */
   readonly hasTerminal: boolean;
 }
 
 /**
- * Under `npm start` one Ctrl-C arrives twice: from the terminal, and passed on by npm. What follows
- * the first within this time is the same request.
+ * Under `npm start`, one Ctrl-C arrives twice: once from the terminal and once forwarded by npm.
+ * Signals within this time of the first one count as the same request.
  */
 const SAME_REQUEST_MS = 100;
 
@@ -32,7 +33,7 @@ export class Interruption {
   #isHungUp = false;
   #first: { readonly name: StopSignal; readonly atMs: number } | undefined;
 
-  /** `nowMs` is monotonic. */
+  /** `nowMs` must be a monotonic clock. */
   constructor(nowMs: () => number = () => performance.now()) {
     this.#nowMs = nowMs;
   }
@@ -41,12 +42,12 @@ export class Interruption {
     return this.#controller.signal;
   }
 
-  /** 128 and its number, once a signal has come. */
+  /** 128 plus the number of the first signal, or undefined if no signal has arrived. */
   get exitCode(): number | undefined {
     return this.#first === undefined ? undefined : STOP_SIGNALS[this.#first.name];
   }
 
-  /** The terminal was closed. Whoever has gone with it is not missed. */
+  /** Whether SIGHUP has arrived. After that, the parent shell is expected to exit. */
   get isHungUp(): boolean {
     return this.#isHungUp;
   }
@@ -69,12 +70,12 @@ export class Interruption {
       const reason = new ConclaveError('INTERRUPTED', `stopped by ${name}`, { cause: name });
       this.#controller.abort(reason);
     } else if (name !== 'SIGHUP' && nowMs - this.#first.atMs > SAME_REQUEST_MS) {
-      // A terminal that closes says so more than once.
+      // SIGHUP is excluded because a closing terminal sends it more than once.
       onSecond(STOP_SIGNALS[name], name);
     }
   }
 
-  /** Ends the work because nobody reads its output any more; there is no exit code for it. */
+  /** Stops the command because standard output was closed. This does not set an exit code. */
   abandon(): void {
     this.#controller.abort(new ConclaveError('INTERRUPTED', 'standard output was closed'));
   }

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The `conclave` command: the entry point that `bin` names. */
+/** The entry point of the `conclave` command, named by `bin` in package.json. */
 import { enter } from './enter.js';
 
 await enter(process.argv.slice(2));

@@ -1,11 +1,13 @@
-/** Files that a command line names twice: what is written must not replace what is read. */
+/** Detects two paths that name the same file, so that an output does not overwrite an input. */
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { MAY_IGNORE_CASE } from '../system.js';
 
-/** Whether both names lead to one file, through links too. Devices hold nothing to lose. */
+/**
+ * Whether both paths resolve to one file, following links. Devices such as /dev/null never match.
+ */
 export function isSameFile(a: string, b: string): boolean {
-  // The numbers of files on NTFS have more digits than a double.
+  // NTFS file ids do not fit in a double, so read them as bigint.
   const [one, other] = [a, b].map((it) => statSync(it, { throwIfNoEntry: false, bigint: true }));
   if (one === undefined || other === undefined) return one === other && folded(a) === folded(b);
   return one.isFile() && one.dev === other.dev && one.ino === other.ino;

@@ -1,24 +1,24 @@
 /**
- * `npm start` and `npx` run a command in a shell, and pass SIGTERM on to that alone. Where it does
- * not hand over its process to the command (dash), it ends and the command would go on, with its
- * port and its data, and with nobody who knows of it.
+ * Stops the command when npm's shell exits. `npm start` and `npx` run a command in a shell and
+ * forward SIGTERM only to that shell. Some shells, such as dash, do not `exec` the command. The
+ * shell would then exit and leave an orphan that still holds its port and data directory.
  */
 
-/** What the shell waits for: the command itself, perhaps with variables before it. */
+/** Matches a shell command that runs Conclave, optionally after variable assignments. */
 const OWN_COMMAND =
   /^\s*(\w+=\S*\s+)*(node\s.*\bcli[\\/](start|main)\.js\b|['"]?(\S*[\\/])?conclave['"]?(\s|$))/;
 const LOOK_MS = 250;
 
-/** Whether a shell of npm runs this command, and waits for it. */
+/** Whether the npm script runs Conclave in the foreground. */
 export function isRunByNpm(script: string | undefined): boolean {
   if (script === undefined) return false;
-  // `2>&1` puts nothing into the background.
+  // The `&` in a redirection such as `2>&1` does not start a background job.
   const commands = script.replace(/>&|&>/g, '>').split(/&&|\|\||[;|]/);
-  // After `&` it is meant to outlive the shell.
+  // A background job is meant to outlive the shell.
   return !commands.some((it) => it.includes('&')) && commands.some((it) => OWN_COMMAND.test(it));
 }
 
-/** Calls `ended` once when the shell of npm that runs this process has gone. */
+/** Calls `ended` once when the npm shell that started this process exits. */
 export function watchShell(ended: () => void): void {
   if (!isRunByNpm(process.env['npm_lifecycle_script'])) return;
   const shell = process.ppid;

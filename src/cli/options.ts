@@ -1,38 +1,37 @@
 /**
- * The kinds of options that commands declare. An option is data: its flags, its text, its default
- * as the help shows it, and a parser that refuses what is out of range with a message that says
- * what to write instead. `program.ts` hands them to commander; the types of a command's values
- * follow from its table.
+ * Constructors for command options. An option is data: flags, help text, a default and a parser.
+ * The parser rejects bad values with a message that says what is accepted. `program.ts` passes the
+ * options to commander, and the types of a command's values are inferred from its option table.
  */
 import { ConclaveError } from '../errors.js';
 
 export interface OptionSpec<T> {
   /**
-   * As commander reads them: `--reduces <n>`. Two entries make a pair such as `--combine`,
-   * `--no-combine`.
+   * The flags in commander's syntax, such as `--reduces <n>`. Two entries form a pair such as
+   * `--combine` and `--no-combine`.
    */
   readonly flags: readonly string[];
-  /** One line for the help, with the unit and, for numbers, the range. */
+  /** One line of help. For numbers, include the unit and the range. */
   readonly text: string;
-  /** The default as the help shows it; undefined when there is nothing to say. */
+  /** The default as shown in the help, or undefined to show none. */
   readonly shown: string | undefined;
   /** The value when the option is not given. */
   readonly initial: T;
   /**
-   * Undefined for switches. `previous` is the value so far where the option is given again. Throws
-   * a `USAGE` error on what it does not accept.
+   * Parses the option's argument, or throws a `USAGE` error. Switches have no parser. If the option
+   * is repeated, `previous` is its value so far.
    */
   parse?(text: string, previous: T | undefined): T;
 }
 
 export type OptionTable = Readonly<Record<string, OptionSpec<unknown>>>;
 
-/** The values of a table, by its keys. */
+/** The parsed values of an option table, under the same keys. */
 export type ValuesOf<O extends OptionTable> = {
   readonly [K in keyof O]: O[K] extends OptionSpec<infer T> ? T : never;
 };
 
-/** The long name in an option's flags, such as `--reduces`. */
+/** Returns the long name in an option's flags, such as `--reduces`. */
 export function longFlag(flags: string): string {
   return flags.split(/[ ,|]+/).find((part) => part.startsWith('--')) ?? flags;
 }
@@ -43,7 +42,8 @@ export function toggle(flags: string, text: string): OptionSpec<boolean> {
 }
 
 /**
- * `--name` and `--no-name`; undefined when neither is given, and `shown` says what then happens.
+ * A `--name` / `--no-name` pair. The value is undefined if neither is given, and `shown` describes
+ * that default.
  */
 export function choiceOfTwo(
   name: string,
@@ -62,11 +62,11 @@ interface NumberOptions<T> {
   readonly min: number;
   readonly max: number;
   readonly initial: T;
-  /** What the help shows as the default; by default the initial value. */
+  /** The default as shown in the help. Defaults to `initial`. */
   readonly shown?: string;
 }
 
-/** A whole number between `min` and `max`, both included. */
+/** An integer from `min` to `max`, inclusive. */
 export function integer<T extends number | undefined>(
   flags: string,
   options: NumberOptions<T>,
@@ -80,7 +80,7 @@ export function integer<T extends number | undefined>(
   return numeric(flags, { ...options, parse });
 }
 
-/** A decimal number between `min` and `max`, both included. */
+/** A decimal number from `min` to `max`, inclusive. */
 export function decimal<T extends number | undefined>(
   flags: string,
   options: NumberOptions<T>,
@@ -113,7 +113,7 @@ export function bytes<T extends number | undefined>(
   return numeric(flags, { ...options, parse });
 }
 
-/** The shortest way to write a size that `bytes` reads back as the same number. */
+/** Formats a size with the largest suffix that represents it exactly. */
 function compactBytes(size: number): string {
   for (const unit of ['G', 'M', 'K']) {
     const count = size / (UNITS[unit.toLowerCase()] ?? 1);
@@ -137,7 +137,7 @@ function numeric<T extends number | undefined>(
   };
 }
 
-/** Any text; the empty one only if it `mayBeEmpty`. */
+/** A string. The empty string is accepted only if `mayBeEmpty` is set. */
 export function text<T extends string | undefined>(
   flags: string,
   options: { text: string; initial: T; shown?: string; mayBeEmpty?: boolean },
@@ -149,12 +149,12 @@ export function text<T extends string | undefined>(
     initial: options.initial,
     parse: (value) => {
       if (value !== '' || options.mayBeEmpty === true) return value;
-      throw refused({ flags, wanted: 'a text that is not empty', text: value });
+      throw refused({ flags, wanted: 'a non-empty string', text: value });
     },
   };
 }
 
-/** One word of a fixed list. */
+/** One word from a fixed list. */
 export function oneOf<const W extends string, T extends W | undefined>(
   flags: string,
   options: { text: string; words: readonly W[]; initial: T; shown?: string },
@@ -172,7 +172,7 @@ export function oneOf<const W extends string, T extends W | undefined>(
   };
 }
 
-/** Any text, as often as wanted. */
+/** A repeatable string option. */
 export function texts(
   flags: string,
   options: { text: string; shown: string },
@@ -181,7 +181,7 @@ export function texts(
   return { flags: [flags], ...options, initial: [], parse };
 }
 
-/** `name=number`, as often as wanted; the same name again replaces the earlier. */
+/** A repeatable `name=number` option. A later value replaces an earlier one of the same name. */
 export function assignments(
   flags: string,
   options: { text: string; shown: string },
@@ -199,7 +199,7 @@ export function assignments(
   };
 }
 
-/** The error of an option whose value is not accepted. */
+/** Returns the `USAGE` error for an invalid option value. */
 export function refused(options: { flags: string; wanted: string; text: string }): ConclaveError {
   return new ConclaveError(
     'USAGE',

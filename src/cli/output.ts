@@ -1,12 +1,12 @@
 /**
- * Where a command's words go. Results go to standard output: as text, or with `--json` as exactly
- * one document. Everything else (log, progress, failures) goes to standard error.
+ * The output of a command. Results go to standard output, as text or, with `--json`, as exactly one
+ * JSON document. Logs, progress and errors go to standard error.
  */
 import { type Colours, coloursFor } from './colours.js';
 import { describeFailure, stackOf } from './failures.js';
 import { Progress } from './progress.js';
 
-/** What the command line says about output; the same for every command. */
+/** The output options, which every command shares. */
 export interface OutputSettings {
   readonly json: boolean;
   readonly quiet: boolean;
@@ -38,37 +38,37 @@ export class Output {
     this.#errorColours = coloursFor({ isTerminal: stderr.isTTY === true, env, isPlain });
   }
 
-  /** How wide a line on standard output may be; 100 where it is not a terminal. */
+  /** The width of standard output, or 100 if it is not a terminal. */
   get columns(): number {
     return this.#streams.stdout.columns || 100;
   }
 
-  /** A result for people. Nothing with `--json`. */
+  /** Prints a result as text. Does nothing with `--json`. */
   print(text: string): void {
     if (!this.settings.json) this.#write(`${text}\n`);
   }
 
-  /** Part of the story rather than the result: left out with `--quiet` and `--json`. */
+  /** Prints commentary. Does nothing with `--quiet` or `--json`. */
   narrate(text: string): void {
     if (!this.settings.quiet) this.print(text);
   }
 
-  /** The one document of `--json`; nothing without it. Call it at most once. */
+  /** Prints the `--json` document. Does nothing without `--json`. Call it at most once. */
   report(document: unknown): void {
     if (this.settings.json) this.#write(`${JSON.stringify(document, null, 2)}\n`);
   }
 
-  /** Text that is a result, with its own line ends, or the document of `--json` already made. */
+  /** Writes preformatted text or JSON to standard output unchanged. */
   write(text: string): void {
     this.#write(text);
   }
 
-  /** A line of log. */
+  /** Logs a line to standard error, unless `--quiet` is set. */
   note(text: string): void {
     if (!this.settings.quiet) this.#log(text);
   }
 
-  /** A line of log that only `--verbose` shows. */
+  /** Logs a line to standard error if `--verbose` is set. */
   detail(text: string): void {
     if (this.settings.verbose) this.#log(this.#errorColours.dim(text));
   }
@@ -77,7 +77,7 @@ export class Output {
     this.#log(`${this.#errorColours.yellow('warning:')} ${text}`);
   }
 
-  /** Says what went wrong; the stack only with `--verbose`. */
+  /** Prints an error, with its stack trace if `--verbose` is set. */
   fail(error: unknown): void {
     const failure = describeFailure(error);
     this.#log(`${this.#errorColours.red('error:')} ${failure.message}`);
@@ -86,8 +86,8 @@ export class Output {
   }
 
   /**
-   * The progress bar of this command. It draws only where standard error is a terminal, and
-   * neither with `--quiet` nor under CI.
+   * Returns the command's progress bar. The bar is drawn only if standard error is a terminal, and
+   * not with `--quiet` or in CI.
    */
   progress(): Progress {
     const { stderr, env } = this.#streams;
@@ -97,7 +97,7 @@ export class Output {
     return this.#progress;
   }
 
-  /** Takes the bar away; a terminal must not be left in the middle of it. */
+  /** Erases the progress bar, so that the terminal is left on a clean line. */
   close(): void {
     this.#progress?.stop();
   }

@@ -1,8 +1,7 @@
 /**
- * From the words of the command line to what shall run: `parseCommandLine` reads, and decides
- * nothing else. commander 14 does the parsing: it knows POSIX and GNU forms, makes the help, and
- * proposes what was probably meant (15 needs a newer Node; `util.parseArgs` has neither help nor
- * subcommands).
+ * Parses the command line into a `Request`, without running anything. We use commander 14 because
+ * it handles POSIX and GNU syntax, generates the help and suggests corrections. (Version 15 needs a
+ * newer Node.js, and `util.parseArgs` has neither help nor subcommands.)
  */
 import { Command, CommanderError, Option } from 'commander';
 import { ConclaveError } from '../errors.js';
@@ -12,18 +11,18 @@ import type { OptionSpec, OptionTable } from './options.js';
 import type { OutputSettings } from './output.js';
 import { usageErrorOf } from './usage.js';
 
-/** What the command line asks for. */
+/** A parsed command line. */
 export type Request =
   | {
       readonly kind: 'run';
       readonly spec: CommandSpec;
       readonly operands: readonly string[];
       readonly values: Readonly<Record<string, unknown>>;
-      /** The keys of the values that the words have, and no default. */
+      /** The keys of the options that the user passed explicitly. */
       readonly given: ReadonlySet<string>;
       readonly settings: OutputSettings;
     }
-  /** Help or the version: print it and be done. */
+  /** The help or the version, to be printed before exiting. */
   | { readonly kind: 'text'; readonly text: string };
 
 export interface ProgramOptions {
@@ -35,15 +34,15 @@ export interface ProgramOptions {
 }
 
 const SHARED_OPTIONS = [
-  ['--json', 'one JSON document on standard output, nothing else there (default: off)'],
-  ['--quiet', 'results and errors only (default: off)'],
-  ['--verbose', 'log more, show where an error comes from (default: off)'],
-  ['--no-color', 'plain text, as NO_COLOR does (default: colours on a terminal)'],
+  ['--json', 'print only one JSON document on standard output (default: off)'],
+  ['--quiet', 'print only results and errors (default: off)'],
+  ['--verbose', 'log more, and show stack traces for errors (default: off)'],
+  ['--no-color', 'disable colours, like NO_COLOR (default: colours on a terminal)'],
 ] as const;
 
 const NOTE_COLUMNS = 80;
 
-/** Throws a `USAGE` error that says what is wrong and what to write instead. */
+/** Parses `words`. Throws a `USAGE` error that explains the mistake and how to fix it. */
 export function parseCommandLine(words: readonly string[], options: ProgramOptions): Request {
   let request: Request | undefined;
   let text = '';
@@ -71,15 +70,15 @@ export function parseCommandLine(words: readonly string[], options: ProgramOptio
   return request ?? { kind: 'text', text: text.trimEnd() };
 }
 
-/** Whether failures of this command line are to be printed as JSON, even if it does not parse. */
+/** Whether errors should be printed as JSON. Works even if the command line does not parse. */
 export function asksForJson(words: readonly string[]): boolean {
   const end = words.indexOf('--');
   return (end < 0 ? words : words.slice(0, end)).includes('--json');
 }
 
 /**
- * No words at all ask for help. An unknown command is wrong whatever follows it; commander would
- * print the general help for `unknown --help` and call that a success.
+ * Turns an empty command line into `--help`, and drops the arguments of an unknown command.
+ * Otherwise commander would print the general help for `unknown --help` and exit with 0.
  */
 function prepared(words: readonly string[], program: Command): string[] {
   if (words.length === 0) return ['--help'];
@@ -95,7 +94,9 @@ function commandIn(words: readonly string[], specs: readonly CommandSpec[]) {
 
 function baseProgram(options: ProgramOptions, write: (text: string) => void): Command {
   const program = new Command('conclave')
-    .description('An actor-model distributed system that you can run, see and break.')
+    .description(
+      'Raft, a sharded key/value store and MapReduce, built from actors and statecharts.',
+    )
     .usage('[command] [options]')
     .version(options.version, '-v, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
@@ -130,7 +131,7 @@ function helpCommand(program: Command): Command {
     .createCommand('help')
     .copyInheritedSettings(program)
     .description('print the help of a command')
-    .argument('[command]', 'the command; all of them without it')
+    .argument('[command]', 'the command (default: list all commands)')
     .action((name: string | undefined) => {
       if (name === undefined) program.help();
       const command = program.commands.find((candidate) => candidate.name() === name);
@@ -211,7 +212,10 @@ function attributeOf(spec: OptionSpec<unknown>): string {
 function settingsOf(command: Command): OutputSettings {
   const given = command.optsWithGlobals<Record<string, unknown>>();
   if (given['quiet'] === true && given['verbose'] === true) {
-    throw new ConclaveError('USAGE', '--quiet and --verbose exclude each other; give one of them');
+    throw new ConclaveError(
+      'USAGE',
+      '--quiet and --verbose cannot be combined; pass only one of them',
+    );
   }
   return {
     json: given['json'] === true,
@@ -231,12 +235,12 @@ function afterHelp(spec: CommandSpec): string {
   return `${notes}\n\nExamples:\n${examples.join('\n')}`;
 }
 
-/** Lines that are indented stand as they are. */
+/** A note with indented lines is a table, and is printed without wrapping. */
 function isTable(note: string): boolean {
   return note.includes('\n  ');
 }
 
-/** Breaks a paragraph into lines that fit any terminal. */
+/** Wraps a paragraph to `NOTE_COLUMNS`. */
 function wrapped(paragraph: string): string {
   const lines = [''];
   for (const word of paragraph.split(/\s+/)) {

@@ -1,7 +1,7 @@
 /**
- * The progress bar, one line at the bottom of standard error, in phases: `map [====    ] 12/40`.
- * cli-progress draws it (redraws at most ten times a second, no dependency but string-width, and
- * its timer stops with the bar); what stands in the line is made here, so that it always fits.
+ * A one-line progress bar on standard error: `map [====    ] 12/40`. cli-progress redraws it at
+ * most ten times per second and stops its timer when the bar stops. This file formats the line, so
+ * that it always fits the terminal.
  */
 import { SingleBar } from 'cli-progress';
 import type { Colours } from './colours.js';
@@ -11,11 +11,11 @@ export interface ProgressStep {
   readonly phase: string;
   readonly done: number;
   readonly total: number;
-  /** What is counted, in the plural. */
+  /** The unit of `done` and `total`, in the plural, such as `tasks`. */
   readonly unit: string;
-  /** How much of the bar is full, 0 to 1, where that is known better than by what is done. */
+  /** The filled fraction of the bar, from 0 to 1. Defaults to `done / total`. */
   readonly share?: number;
-  /** More, where there is room, such as `31.0 MiB`. */
+  /** Extra text such as `31.0 MiB`, shown if the terminal is wide enough. */
   readonly detail?: string;
 }
 
@@ -30,7 +30,7 @@ export class Progress {
   #step: ProgressStep | undefined;
   #startedMs = 0;
 
-  /** Without a stream it draws nothing. */
+  /** If `stream` is undefined, the bar is never drawn. */
   constructor(stream: NodeJS.WriteStream | undefined, colours: Colours) {
     this.#stream = stream;
     this.#colours = colours;
@@ -62,10 +62,10 @@ export class Progress {
       stream,
       format: () => this.#line(stream.columns || 80),
       clearOnComplete: true,
-      // The line is cut to the terminal here; its settings are left alone.
+      // We truncate the line ourselves, so do not change the terminal's settings.
       linewrap: null,
       hideCursor: null,
-      // The elapsed time moves although the count does not.
+      // Redraw even if the count is unchanged, to update the elapsed time.
       forceRedraw: true,
     });
     this.#bar.start(Math.max(1, this.#step?.total ?? 1), this.#step?.done ?? 0);
@@ -84,7 +84,7 @@ export class Progress {
   }
 }
 
-/** One line of at most `columns - 1` columns; drops the detail, then the bar, when it is narrow. */
+/** Formats the bar in at most `columns - 1` columns. Drops the detail, then the bar, to fit. */
 export function progressLine(
   step: ProgressStep & { readonly elapsedMs: number; readonly columns: number },
   colours: Colours,
@@ -113,7 +113,7 @@ function elapsed(elapsedMs: number): string {
 
 function bar(step: ProgressStep, width: number): string {
   const share = Math.min(1, step.share ?? (step.total > 0 ? step.done / step.total : 0));
-  // Rounded down: a bar that looks full means that all is done.
+  // Round down, so that the bar is full only when all the work is done.
   const full = Math.floor(share * width);
   return '='.repeat(full) + ' '.repeat(width - full);
 }

@@ -1,11 +1,11 @@
-/** Quantities as people read them: sizes, durations, counts. */
+/** Formats sizes, durations and counts for display. */
 
 /** `982 B`, `14.2 KiB`, `3.1 MiB`. */
 export function formatBytes(sizeBytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
   let value = sizeBytes;
   let unit = 0;
-  // What one decimal would show as 1024.0 is 1.0 of the next unit.
+  // Switch to the next unit if rounding would show 1024.0.
   while (value >= (unit === 0 ? 1024 : 1023.95) && unit < units.length - 1) {
     value /= 1024;
     unit++;
@@ -22,9 +22,9 @@ export function formatDuration(durationMs: number): string {
   return `${Math.floor(seconds / 60)} min ${String(seconds % 60).padStart(2, '0')} s`;
 }
 
-/** `1 234 567`: groups of three with a space, the same in every locale. */
+/** `1,234,567`, in every locale. */
 export function formatCount(count: number): string {
-  return String(count).replace(/\B(?=(\d{3})+$)/g, ' ');
+  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
 }
 
 /** `1 file`, `2 files`. */

@@ -1,4 +1,4 @@
-/** Reads a trace file, runs its seed again, and says whether the two agree. */
+/** Runs `conclave replay`: reads a trace file, reruns its seed and compares the events. */
 import { ConclaveError, messageOf } from '../errors.js';
 import { replayTrace, type TraceReplay } from '../sim/index.js';
 import { readTrace, type Trace } from '../trace/trace-file.js';
@@ -36,10 +36,10 @@ function describe(replayed: TraceReplay, events: number): string {
   const { position, recorded, replayed: now } = replayed;
   if (recorded === undefined) {
     const ended = `the trace ends after ${plural(position, 'event')}`;
-    return `${ended}, the run goes on with ${JSON.stringify(now)}`;
+    return `${ended}, but the replay continues with ${JSON.stringify(now)}`;
   }
   const is = now === undefined ? 'the end of the run' : JSON.stringify(now);
-  return `event ${position} was ${JSON.stringify(recorded)} and is ${is}`;
+  return `event ${position} was ${JSON.stringify(recorded)} but is now ${is}`;
 }
 
 function load(file: string): Trace {
@@ -47,7 +47,7 @@ function load(file: string): Trace {
   try {
     return readTrace(text.split('\n'));
   } catch (cause) {
-    const message = `${file}: ${messageOf(cause)}; give a file that 'conclave sim --trace' wrote`;
+    const message = `${file}: ${messageOf(cause)}; pass a file written by 'conclave sim --trace'`;
     throw new ConclaveError('INPUT', message, { cause });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One run of the command line: parse, run the command, turn the outcome into an exit code. The
- * process ends here and nowhere else, after everything written has been handed to the system.
+ * Parses the command line, runs the command and turns the outcome into an exit code. This is the
+ * only place that exits the process. On a normal exit it flushes the output first.
  */
 import { packageVersion } from '../package-version.js';
 import { SENDS_SIGNALS } from '../system.js';
@@ -13,7 +13,7 @@ import { watchShell } from './npm-shell.js';
 import { Output, type OutputSettings } from './output.js';
 import { asksForJson, parseCommandLine, type Request } from './program.js';
 
-/** Runs `words` (without the program's name) and ends the process. */
+/** Runs the command line `words` (without the program name) and exits the process. */
 export async function runToExit(words: readonly string[]): Promise<never> {
   const interruption = new Interruption();
   let output = outputFor({
@@ -35,11 +35,11 @@ export async function runToExit(words: readonly string[]): Promise<never> {
   }
   interruption.listen(process, {
     hasTerminal: process.stdout.isTTY === true || process.stderr.isTTY === true,
-    onFirst: () => output.note('stopping; once more to end at once'),
+    onFirst: () => output.note('stopping; interrupt again to exit immediately'),
     onSecond: (exitCode, name) => {
       output.close();
-      // `process.exit` waits for threads, and they may wait for a slow disk: the system ends all of
-      // them at once. Process 1 of a container it does not end so.
+      // `process.exit` waits for worker threads, which may be blocked on a slow disk, so re-raise
+      // the signal instead. PID 1 in a container ignores that signal and falls back to `exit`.
       process.removeAllListeners(name);
       process.kill(process.pid, SENDS_SIGNALS ? name : 'SIGKILL');
       process.exit(exitCode);
@@ -68,7 +68,7 @@ export async function runToExit(words: readonly string[]): Promise<never> {
         return exitCodeOf(error);
       }
       const interrupted = interruption.exitCode;
-      // Standard output was closed: its reader has all that it wanted.
+      // No signal arrived, so the reader closed standard output. That is not an error.
       if (interrupted === undefined) return 0;
       output.fail(interruption.signal.reason);
       return interrupted;
@@ -99,10 +99,10 @@ function outputFor(settings: OutputSettings): Output {
   return new Output({ stdout: process.stdout, stderr: process.stderr, env: process.env }, settings);
 }
 
-/** What a closed pipe says, also on Windows, and a terminal that has gone. */
+/** The error codes for a closed pipe (`EOF` on Windows) and a closed terminal. */
 const CLOSED = ['EPIPE', 'EOF', 'EIO'];
 
-/** `conclave … | head -1` closes our output: not an error, but nobody waits for the rest. */
+/** Stops the command quietly if its output is closed, as in `conclave … | head -1`. */
 function survivePipes(interruption: Interruption): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (!CLOSED.includes(error.code ?? '')) throw error;
@@ -113,7 +113,7 @@ function survivePipes(interruption: Interruption): void {
   });
 }
 
-/** Resolves when standard output and error have been written, or closed by their readers. */
+/** Resolves when standard output and standard error are flushed or closed. */
 async function drained(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) {
     await new Promise<void>((resolve) => {

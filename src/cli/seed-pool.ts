@@ -1,18 +1,20 @@
-/** The threads that run seeds. A seed that uses up its heap fails, and the others go on. */
+/**
+ * The thread pool that runs seeds. A seed that runs out of memory fails without stopping others.
+ */
 import { TaskPool } from '../host/task-pool.js';
 import { brokenOff } from './seed-runs.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
 export interface SeedPoolOptions {
-  /** The module that runs a seed: `sim-worker.js`, or one like it. */
+  /** The worker module: `sim-worker.js` or `sim-coverage-worker.js`. */
   readonly worker: URL;
-  /** As `--jobs` says. */
+  /** The number of threads, from `--jobs`. */
   readonly jobs: number;
-  /** Ends the seeds under way, which reject with its reason. */
+  /** Aborts the running seeds, which then reject with the signal's reason. */
   readonly signal: AbortSignal;
 }
 
-/** A thread that has done its seed soon gets another. */
+/** Keeps an idle thread alive long enough to receive the next seed. */
 const IDLE_MS = 1_000;
 
 export class SeedPool {
@@ -34,10 +36,10 @@ export class SeedPool {
     try {
       return await this.#pool.run(task, { signal });
     } catch (error) {
-      // Piscina rejects aborted tasks with an error of its own.
+      // Piscina rejects aborted tasks with its own error. Throw the signal's reason instead.
       signal.throwIfAborted();
       if ((error as { code?: unknown }).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
-      return { result: brokenOff(task, 'the run has used up the heap of its thread') };
+      return { result: brokenOff(task, 'the run exceeded the heap limit of its thread') };
     }
   }
 

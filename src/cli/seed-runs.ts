@@ -1,30 +1,30 @@
 /**
- * Many seeds of the simulator, some at a time, reported in the order of the seeds: what is printed
- * and hashed does not depend on how many threads ran them.
+ * Runs simulator seeds in parallel and reports them in seed order, so that the output and the
+ * combined hash do not depend on the number of threads.
  */
 
-/** What the run of one seed came to; plain data. */
+/** The result of one seed, as plain data that can be sent between threads. */
 export interface SeedResult {
   readonly seed: number;
-  /** The scenario that ran; the swarm draws one for each seed. */
+  /** The scenario that ran. For `swarm`, this is the scenario that the seed selected. */
   readonly scenario: string;
-  /** How large the system was; undefined when the run broke off before anybody knew. */
+  /** The number of nodes. Undefined if the run crashed and `--nodes` was not given. */
   readonly nodes: number | undefined;
   readonly failure?: {
-    /** How many events had been handled when it was found. */
+    /** The number of events handled before the violation was found. */
     readonly step: number;
     readonly invariant: string;
     readonly detail: string;
   };
   readonly simMicros: number;
-  /** Processor time of its thread; real time where the system does not tell. */
+  /** The CPU time of the worker thread, or wall-clock time if the system does not report it. */
   readonly threadMs: number;
   /** 16 hexadecimal digits. */
   readonly traceHash: string;
   readonly counters: Readonly<Record<string, number>>;
 }
 
-/** A run that breaks off is a find like any other, and its seed must not be lost. */
+/** Returns a failure result for a run that crashed, so that its seed is still reported. */
 export function brokenOff(
   { seed, scenario, nodes }: Pick<SeedResult, 'seed' | 'scenario' | 'nodes'>,
   detail: string,
@@ -36,16 +36,16 @@ export function brokenOff(
 
 export interface SeedPlan {
   readonly first: number;
-  /** Included. */
+  /** The last seed, inclusive. */
   readonly last: number;
-  /** How many run at the same time. */
+  /** The number of seeds that run in parallel. */
   readonly jobs: number;
   readonly signal: AbortSignal;
 }
 
 /**
- * Runs the seeds and hands over each result, in the order of the seeds. Rejects with the signal's
- * reason, or with what a run rejected with; runs under way are the caller's to end.
+ * Runs the seeds and calls `onResult` for each, in seed order. Rejects if the signal aborts or a
+ * run rejects. The caller must then stop any runs that are still in flight.
  */
 export async function runSeeds(
   plan: SeedPlan,
@@ -72,17 +72,17 @@ export async function runSeeds(
   signal.throwIfAborted();
 }
 
-/** How the seeds of one scenario went. */
+/** Totals for the seeds of one scenario. */
 export interface ScenarioRuns {
   readonly scenario: string;
   readonly seeds: number;
   /** Virtual time. */
   readonly simSeconds: number;
-  /** Processor time of the threads that ran them. */
+  /** CPU time of the worker threads. */
   readonly threadSeconds: number;
 }
 
-/** Adds up rows of one scenario each; in the order of their names. */
+/** Sums the rows of each scenario, and sorts the result by scenario name. */
 export function joinRuns(all: readonly ScenarioRuns[]): readonly ScenarioRuns[] {
   const joined = new Map<string, ScenarioRuns>();
   for (const it of all) {
@@ -97,7 +97,7 @@ export function joinRuns(all: readonly ScenarioRuns[]): readonly ScenarioRuns[] 
   return [...joined.values()].sort((a, b) => (a.scenario < b.scenario ? -1 : 1));
 }
 
-/** What a range of seeds came to, folded one result at a time. */
+/** Running totals for a range of seeds. */
 export class SeedTotals {
   seeds = 0;
   simMicros = 0;
@@ -120,12 +120,12 @@ export class SeedTotals {
     }
   }
 
-  /** By scenario, in the order of their names. */
+  /** The totals per scenario, sorted by name. */
   get runs(): readonly ScenarioRuns[] {
     return this.#runs;
   }
 
-  /** The states that the scenarios of these seeds should reach sometimes. */
+  /** Returns the rare states declared by the scenarios that ran. */
   rareStates(
     scenarios: readonly { readonly name: string; readonly rareStates?: readonly string[] }[],
   ): readonly string[] {
@@ -134,7 +134,7 @@ export class SeedTotals {
       .flatMap(({ rareStates = [] }) => rareStates);
   }
 
-  /** Sums over all seeds, by name; 0 for those of `names` that no seed counted. */
+  /** Returns each counter summed over all seeds. Counters in `names` are included even if 0. */
   counters(names: readonly string[] = []): Record<string, number> {
     const all = new Map([...names.map((name) => [name, 0] as const), ...this.#counters]);
     return Object.fromEntries([...all].sort(([a], [b]) => (a < b ? -1 : 1)));

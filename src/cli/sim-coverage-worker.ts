@@ -1,6 +1,6 @@
 /**
- * Runs one seed in a thread of its own, as `sim-worker.ts` does, and says which ways of the charts
- * it went and which code it ran for the first time in this thread.
+ * Runs one seed on a worker thread, like `sim-worker.ts`, and also reports coverage: the statechart
+ * transitions that the seed took, and the code that ran for the first time on this thread.
  */
 import type { Marks } from '../sim/coverage.js';
 import { CodeCoverage, type RunCode } from './code-coverage.js';
@@ -9,7 +9,7 @@ import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
 export interface SeedCoverage {
   readonly marks: Marks;
-  /** What runs as soon as a file is loaded, whatever the seed. */
+  /** Code that ran at module load, regardless of the seed. */
   readonly loaded: RunCode;
   readonly code: RunCode;
 }

@@ -1,19 +1,19 @@
-/** What `conclave sim --coverage` counts: how many seeds went each way, and what none did. */
+/** Aggregates the transition and code coverage of many seeds for `conclave sim --coverage`. */
 import { ConclaveError } from '../errors.js';
 import { WAYS, type Way } from '../sim/coverage.js';
 import { reasonOfCode, reasonOfWay, type Side } from '../sim/coverage-reasons.js';
 import { type CodeReport, DarkCode, type DarkPiece } from './dark-code.js';
 import type { SeedCoverage } from './sim-coverage-worker.js';
 
-/** A transition, with the number of seeds that went each way. */
+/** A transition, with the number of seeds that took it. */
 export interface CountedWay extends Way {
   readonly taken: number;
-  /** Its guard said no; null: it has none. */
+  /** The number of seeds in which the guard was false, or null if there is no guard. */
   readonly refused: number | null;
 }
 
 interface Reasoned {
-  /** Why no seed ever will; null: somebody should write the scenario. */
+  /** Why no seed can reach this. Null means that a scenario is missing. */
   readonly reason: string | null;
 }
 
@@ -22,12 +22,12 @@ export interface DarkWay extends Way, Reasoned {
 }
 
 export interface CoverageReport extends CodeReport {
-  /** Reports of the same build can be joined. */
+  /** Identifies the build. Only reports of the same build can be merged. */
   readonly build: string;
-  /** A transition that can be taken, and a guard that can refuse it, are a way each. */
+  /** The number of outcomes: one per transition (taken), plus one per guard (refused). */
   readonly ways: number;
   readonly litWays: number;
-  /** Charts that no seed ran: their ways are not counted. */
+  /** Charts that no seed ran. Their transitions are not counted in `ways`. */
   readonly idleCharts: readonly string[];
   readonly transitions: readonly CountedWay[];
   readonly dark: readonly DarkWay[];
@@ -44,11 +44,11 @@ export class SimCoverage {
     this.#code.add(code);
   }
 
-  /** Throws a `USAGE` error when it is of another build. */
+  /** Merges an earlier report. Throws a `USAGE` error if it comes from a different build. */
   addReport(report: CoverageReport): void {
     const { build, transitions } = report;
     if (build !== this.#code.build()) {
-      throw new ConclaveError('USAGE', 'the coverage is of another build; measure it again');
+      throw new ConclaveError('USAGE', 'the coverage comes from another build; measure it again');
     }
     for (const [at, { taken, refused }] of transitions.entries()) {
       this.#counts[2 * at] = (this.#counts[2 * at] ?? 0) + taken;

@@ -1,4 +1,4 @@
-/** Runs the seeds that `conclave sim` was asked for, and says which of them failed and how. */
+/** Runs `conclave sim`: executes the requested seeds and reports their failures. */
 import { randomInt } from 'node:crypto';
 import { accessSync, constants, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
@@ -20,11 +20,11 @@ import { SimCoverage } from './sim-coverage.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
 import { runZoo, ZOO_SEEDS } from './sim-zoo.js';
 
-/** In the place of a bug's name: all of them, one after the other. */
+/** The value of `--bug` that tries every injected bug in turn. */
 const WHOLE_ZOO = 'all';
 
 const RANDOM_SEED_MAX = 2 ** 32;
-/** So many seeds should reach every rare state. */
+/** A run of at least this many seeds is expected to reach every rare state. */
 const SEEDS_TO_REACH_ALL = 1000;
 
 export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
@@ -39,10 +39,16 @@ export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
   }
   const { trace, history } = values;
   if (trace !== undefined && history !== undefined && isSameFile(trace, history)) {
-    throw new ConclaveError('USAGE', '--trace and --history name the same file; name two');
+    throw new ConclaveError(
+      'USAGE',
+      '--trace and --history name the same file; use different files',
+    );
   }
   if (values.coverage && isZoo) {
-    throw new ConclaveError('USAGE', '--coverage and --zoo all exclude each other; give one');
+    throw new ConclaveError(
+      'USAGE',
+      '--coverage cannot be combined with --bug all; pass only one of them',
+    );
   }
   const hunt = new Hunt(scenario, { first, last }, invocation);
   const worker = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
@@ -76,7 +82,7 @@ function zooRunner(pool: SeedPool, { values }: SimInvocation) {
   };
 }
 
-/** One call of `conclave sim`: its failures, hash and totals so far. */
+/** The state of one `conclave sim` invocation: failures, combined hash and totals. */
 class Hunt {
   readonly #scenario: string;
   readonly #range: SeedRange;
@@ -86,7 +92,7 @@ class Hunt {
   readonly #hash = new TraceHash();
   readonly #failures: Failure[] = [];
   readonly #coverage: SimCoverage | undefined;
-  /** Taken before the first seed: the sources may change while they run. */
+  /** Captured before the first seed, because the sources may change during the run. */
   readonly #origin = originOf();
   readonly #explained = new Set<string>();
   #last: SeedResult | undefined;
@@ -135,14 +141,14 @@ class Hunt {
     });
   }
 
-  /** The run is cut short: what it has shown need not be run again. */
+  /** After an interruption, prints which seeds are done and how to resume. */
   tellHowFar(): void {
     const { first, last } = this.#range;
     const next = first + this.#totals.seeds;
     if (next === first || next > last) return;
     const failed = this.#failures.map(({ seed }) => seed).join(', ') || 'none';
     this.#output.note(`seeds ${first}..${next - 1} have run; failed: ${failed}`);
-    this.#output.note(`go on with --seeds ${next}..${last}`);
+    this.#output.note(`resume with --seeds ${next}..${last}`);
   }
 
   #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
@@ -196,17 +202,19 @@ class Hunt {
     for (const [name, count] of Object.entries(counters)) {
       this.#output.detail(`${name} ${formatCount(count)}`);
     }
-    // A few seeds reach few of them; many that miss one have lost their power.
+    // Report unreached states only for large runs. A small run is expected to miss some.
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
       this.#output.print(`never reached: ${unreached.join('; ')}`);
     }
     if (this.#values.zoo !== undefined && failures.length === 0) {
-      this.#output.print(`the bug was on and not seen; that may take ${ZOO_SEEDS.last} seeds`);
+      this.#output.print(
+        `the injected bug was not caught; that can take up to ${ZOO_SEEDS.last} seeds`,
+      );
     }
     this.#output.print(
       `${plural(seeds, 'seed')}, ${plural(failures.length, 'failure')}; ` +
         `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
-        `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)} times real time); ` +
+        `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time); ` +
         `trace hash ${traceHash}`,
     );
     return failures.length === 0 ? 0 : 1;
@@ -219,13 +227,16 @@ interface Failure {
   readonly step: number;
   readonly invariant: string;
   readonly detail: string;
-  /** What must hold, as the register of invariants has it. */
+  /** The invariant's description from `INVARIANTS`. */
   readonly says?: string;
-  /** The command that runs it again. */
+  /** The command that reproduces the failure. */
   readonly replay: string;
 }
 
-/** With a zoo bug, the swarm is the scenario that has it. Throws `USAGE` on unknown names. */
+/**
+ * Returns the scenario to run. With an injected bug, `swarm` resolves to the scenario that defines
+ * the bug. Throws `USAGE` for an unknown scenario or bug.
+ */
 function scenarioFor({ scenario, zoo }: SimValues): string {
   if (scenario !== 'swarm') findScenario(scenario);
   if (zoo === undefined || zoo === WHOLE_ZOO) return scenario;
@@ -233,13 +244,16 @@ function scenarioFor({ scenario, zoo }: SimValues): string {
   const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, zoo));
   if (owner !== undefined) return owner.name;
   const known = candidates.flatMap(({ bugs }) => Object.keys(bugs)).join(', ') || 'none';
-  throw new ConclaveError('USAGE', `--zoo: there is no bug '${zoo}' here; there are ${known}`);
+  throw new ConclaveError('USAGE', `unknown bug '${zoo}'; the available bugs are: ${known}`);
 }
 
 function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRange {
   const { seed, seeds } = values;
   if (seed !== undefined && seeds !== undefined) {
-    throw new ConclaveError('USAGE', '--seed and --seeds exclude each other; give one of them');
+    throw new ConclaveError(
+      'USAGE',
+      '--seed and --seeds cannot be combined; pass only one of them',
+    );
   }
   if (seeds !== undefined) return seeds;
   if (seed !== undefined) return { first: seed, last: seed };
@@ -249,10 +263,10 @@ function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRang
   return { first: drawn, last: drawn };
 }
 
-/** Before the run, because nobody wants to learn it afterwards. */
+/** Checks an output file before the run, so that a bad path does not waste the run. */
 function checkFile(kind: 'trace' | 'history', file: string, isOneSeed: boolean): void {
   if (!isOneSeed) {
-    throw new ConclaveError('USAGE', `--${kind} needs one seed; give it with --seed`);
+    throw new ConclaveError('USAGE', `--${kind} needs one seed; pass it with --seed`);
   }
   try {
     accessSync(dirname(file), constants.W_OK);
@@ -261,11 +275,13 @@ function checkFile(kind: 'trace' | 'history', file: string, isOneSeed: boolean):
   }
 }
 
-/** The first model's history into the file itself, others beside it: `run.versioned-kv.jsonl`. */
+/**
+ * Writes the first model's history to `file`, and others to names like `run.versioned-kv.jsonl`.
+ */
 function writeHistories(file: string, { histories = {}, result }: SeedOutcome, output: Output) {
   const [first, ...others] = Object.entries(histories);
   if (first === undefined) {
-    const message = `the scenario '${result.scenario}' keeps no history; 'kv' does`;
+    const message = `the scenario '${result.scenario}' records no history; try 'kv'`;
     throw new ConclaveError('USAGE', `--history: ${message}`);
   }
   writeFile('history', file, first[1]);
@@ -273,7 +289,7 @@ function writeHistories(file: string, { histories = {}, result }: SeedOutcome, o
   for (const [model, text] of others) {
     const other = join(dir, `${name}.${model}${ext}`);
     writeFile('history', other, text);
-    output.note(`the history of ${model} is in ${other}`);
+    output.note(`wrote the ${model} history to ${other}`);
   }
 }
 
@@ -286,7 +302,7 @@ function writeFile(kind: 'trace' | 'history', file: string, text: string): void 
 }
 
 function fileError(kind: 'trace' | 'history', file: string, cause: unknown): ConclaveError {
-  const message = `the ${kind} '${file}' cannot be written: ${messageOf(cause)}`;
+  const message = `cannot write the ${kind} '${file}': ${messageOf(cause)}`;
   return new ConclaveError('OUTPUT', message, { cause });
 }
 
@@ -294,7 +310,9 @@ function replayOf({ scenario, seed, nodes }: SeedResult, values: SimValues): str
   const words = ['conclave sim', `--scenario ${scenario}`, `--seed ${seed}`];
   if (nodes !== undefined) words.push(`--nodes ${nodes}`);
   words.push(`--duration ${values.durationSeconds}`);
-  if (values.zoo !== undefined) words.push(`--zoo ${values.zoo}`);
+  // Repeat the spelling of the flag that the user passed.
+  const flag = values.bug === undefined ? '--zoo' : '--bug';
+  if (values.zoo !== undefined) words.push(`${flag} ${values.zoo}`);
   return words.join(' ');
 }
 
@@ -307,11 +325,11 @@ function list(output: Output): ExitCode {
   const row = (head: string, text: string): void => {
     output.print(hanging(head.padEnd(indent), text, output.columns));
   };
-  row('swarm', 'a scenario drawn by the seed');
+  row('swarm', 'Picks a scenario at random for each seed.');
   for (const { name, description, bugs } of all) {
     row(name, description);
     if (LABS.some((lab) => lab.name === name)) continue;
-    for (const [bug, text] of Object.entries(bugs)) row('', `--zoo ${bug}: ${text}`);
+    for (const [bug, text] of Object.entries(bugs)) row('', `--bug ${bug}: ${text}`);
   }
   return 0;
 }

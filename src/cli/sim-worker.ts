@@ -1,4 +1,4 @@
-/** Runs one seed in a thread of its own, so that the main thread hears signals meanwhile. */
+/** Runs one seed on a worker thread, so that the main thread can still handle signals. */
 import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { messageOf } from '../errors.js';
@@ -7,11 +7,11 @@ import { formatTrace, type Trace } from '../trace/trace-file.js';
 import { brokenOff, type SeedResult } from './seed-runs.js';
 import type { SeedCoverage } from './sim-coverage-worker.js';
 
-/** Plain data. */
+/** The input of one run, as plain data that can be sent between threads. */
 export interface SeedTask {
   readonly scenario: string;
   readonly seed: number;
-  /** Undefined: the usual number. */
+  /** Undefined selects the default for the scenario and seed. */
   readonly nodes: number | undefined;
   readonly durationMicros: number;
   readonly bug: string | undefined;
@@ -25,7 +25,7 @@ export interface SeedOutcome {
   readonly trace?: string;
   /** The text of a history file for each model. */
   readonly histories?: Readonly<Record<string, string>>;
-  /** With `--coverage`. */
+  /** Present only with `--coverage`. */
   readonly coverage?: SeedCoverage;
 }
 
@@ -60,7 +60,7 @@ export default function runSeed(
   }
 }
 
-/** Processor time of this thread where Linux tells it: a busy machine stretches real time. */
+/** Returns this thread's CPU time on Linux, so that load does not skew it. Else wall-clock time. */
 function threadMs(): number {
   try {
     const [nanos] = readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ', 1);

@@ -1,6 +1,6 @@
 /**
- * `conclave sim --zoo all`: switches on every known bug, one after the other, and counts the seeds
- * until an invariant that must see it does. A bug that survives shows that the checks are blind.
+ * Runs `conclave sim --bug all`. It injects each bug in turn and counts the seeds until an expected
+ * invariant fails. A bug that is never caught shows a gap in the checkers.
  */
 import { SCENARIOS, type Scenario } from '../sim/index.js';
 import type { ExitCode } from './command.js';
@@ -9,36 +9,36 @@ import { plural } from './quantities.js';
 import type { SeedResult } from './seed-runs.js';
 import { renderTable } from './table.js';
 
-/** A bug must be seen within so many seeds. */
+/** Every injected bug must be caught within these seeds. */
 export const ZOO_SEEDS: SeedRange = { first: 1, last: 200 };
 
 export interface Kill {
   readonly scenario: string;
   readonly bug: string;
-  /** The invariants of which one must see it; empty: any. */
+  /** The invariants that may catch the bug. Empty means any invariant. */
   readonly expected: readonly string[];
-  /** The first that did, in the first seed of the range that showed it; null: it survives. */
+  /** The invariant that caught the bug, or null if none did. */
   readonly invariant: string | null;
   readonly seed: number | null;
-  /** Seeds that were run. */
+  /** The number of seeds that were run. */
   readonly seeds: number;
 }
 
 export type RunSeed = (scenario: string, bug: string, seed: number) => Promise<SeedResult>;
 
 export interface ZooPlan {
-  /** Whose bugs are tried; with `swarm`, those of all scenarios. */
+  /** The scenario whose bugs are tried. `swarm` means all scenarios. */
   readonly scenario: string;
   readonly range: SeedRange;
-  /** Only each n-th bug. */
+  /** Try only every n-th bug. */
   readonly step?: number;
-  /** How many bugs are hunted at the same time. */
+  /** The number of bugs that are tried in parallel. */
   readonly jobs: number;
   readonly signal: AbortSignal;
   readonly onProgress: (done: number, total: number) => void;
 }
 
-/** In the order of the scenarios and their bugs. */
+/** Tries each bug. The results are ordered by scenario, then by bug. */
 export async function huntAll(plan: ZooPlan, run: RunSeed): Promise<readonly Kill[]> {
   const { scenario, range, step = 1, jobs, signal, onProgress } = plan;
   const chosen = SCENARIOS.filter(({ name }) => scenario === 'swarm' || scenario === name);
@@ -66,7 +66,7 @@ export async function runZoo(
   { values, output, signal }: SimInvocation,
 ): Promise<ExitCode> {
   const onProgress = (done: number, total: number): void => {
-    output.progress().update({ phase: 'zoo', done, total, unit: 'bugs' });
+    output.progress().update({ phase: 'bugs', done, total, unit: 'bugs' });
   };
   const plan = { scenario, range, jobs: values.jobs, signal, onProgress };
   const kills = await huntAll(plan, run);
@@ -74,10 +74,10 @@ export async function runZoo(
   const survivors = kills.filter(({ seed }) => seed === null).map(({ bug }) => bug);
   output.report({ kills, survivors });
   const rows = kills.map(({ bug, scenario: name, expected, invariant, seeds }) => {
-    const seen = invariant ?? `survives ${plural(seeds, 'seed')}`;
+    const seen = invariant ?? `not caught in ${plural(seeds, 'seed')}`;
     return [bug, name, expected.join(' ') || 'any', seen, invariant === null ? '' : String(seeds)];
   });
-  const titles = ['bug', 'scenario', 'must be seen by', 'seen by'];
+  const titles = ['bug', 'scenario', 'expected invariants', 'caught by'];
   const columns = titles.map((title) => ({ title, align: 'left' }) as const);
   const counted = [...columns, { title: 'seeds', align: 'right' } as const];
   output.print(renderTable(counted, rows, output.colours));
@@ -103,7 +103,7 @@ async function hunt(
   return { ...head, invariant: null, seed: null, seeds: last - first + 1 };
 }
 
-/** Invariants may be named with their system, as in `raft.S6`. */
+/** An invariant id may have its scenario as a prefix, as in `raft.S6`. */
 function isExpected(invariant: string, expected: readonly string[]): boolean {
   if (expected.length === 0) return true;
   return expected.some((id) => invariant === id || invariant.endsWith(`.${id}`));

@@ -1,7 +1,7 @@
 /**
- * What `npm start` runs: the demo, `conclave demo`, or with words (`npm start -- sim --list`)
- * any command. Options alone (`npm start -- --json`) are the demo's, except those that ask for the
- * program's own help or version.
+ * The entry point of `npm start`. It runs the given command (`npm start -- sim --list`), or the
+ * demo if there is none. Options without a command (`npm start -- --json`) go to the demo, except
+ * for `--help` and `--version`.
  */
 import { enter } from './enter.js';
 

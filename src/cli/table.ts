@@ -1,4 +1,4 @@
-/** Plain tables: a header, columns two spaces apart, numbers to the right; no box around them. */
+/** Renders borderless text tables with a header row and two spaces between columns. */
 import type { Colours } from './colours.js';
 
 export interface Column {
@@ -6,7 +6,7 @@ export interface Column {
   readonly align: 'left' | 'right';
 }
 
-/** Rows have a cell per column. The last left-aligned column is not padded. */
+/** Renders `rows`, which have one cell per column. Lines have no trailing spaces. */
 export function renderTable(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],

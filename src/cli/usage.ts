@@ -1,6 +1,6 @@
 /**
- * Wrong usage in our words. commander says what is wrong (`error: unknown option '--reduce'`, and
- * on a line of its own what was probably meant); this adds what to write instead.
+ * Turns commander's parse errors into `USAGE` errors. It keeps commander's message (`unknown option
+ * '--reduce'`) and suggestion, and adds a pointer to the right help.
  */
 import type { CommanderError } from 'commander';
 import { ConclaveError } from '../errors.js';

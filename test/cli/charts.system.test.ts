@@ -50,7 +50,7 @@ test('charts: drawings are drawn anew, and files that are none are left alone', 
   ] as const) {
     const file = join(cwd, name);
     const before = readFileSync(file, 'utf8');
-    const refusal = { code: 'OUTPUT', message: /no chart; choose another --out/ };
+    const refusal = { code: 'OUTPUT', message: /not a chart; choose another --out/ };
     t.throws(() => writeDrawing(file, 'anew', format), refusal);
     t.equal(readFileSync(file, 'utf8'), before);
   }

@@ -56,10 +56,13 @@ test('check: the exit code is the verdict', async (t) => {
   const nothing = 'linearizable: 0 operations on 0 keys, model kv (nothing was checked: ';
   t.match(empty, { code: 0, stdout: `${nothing}the history is empty)\n` });
   t.match(none, { code: 0, stdout: /\(nothing was checked: no operation in it succeeded\)\n$/ });
-  t.match(first, { code: 1, stdout: /^not linearizable: .* in this store: --missing ""\)\n/ });
+  t.match(first, {
+    code: 1,
+    stdout: /^not linearizable: .* for a missing key, pass --missing ""\)\n/,
+  });
   t.match(told, { code: 0, stdout: 'linearizable: 1 operation on 1 key, model kv\n' });
   t.match(locks, { code: 0 });
-  t.match(late, { code: 3, stdout: /^unknown: 1 key of 20 000 operations .* "key-0"\n/ });
+  t.match(late, { code: 3, stdout: /^unknown: 1 key of 20,000 operations .* "key-0"\n/ });
 });
 
 test('check: a violation names the failed operations that it rests on', async (t) => {
@@ -78,12 +81,12 @@ test('check: a violation names the failed operations that it rests on', async (t
   ]);
   t.match(late, {
     code: 1,
-    stdout: /\nthis rests on put "1" -> error timeout of a: .*\n.*"maybe"/,
+    stdout: /\nthe violation assumes that put "1" -> error timeout of a .*\n.*"maybe"/,
   });
   t.match(JSON.parse(json.stdout), { verdict: 'violation', restsOn: [{ value: '1' }] });
   t.equal(maybe.code, 0, 'as advised');
   t.equal(other.code, 1);
-  t.notMatch(other.stdout, /rests on/);
+  t.notMatch(other.stdout, /violation assumes/);
 });
 
 test('check: --missing is advised where keys that nobody wrote answer a text for nothing', async (t) => {
@@ -131,7 +134,7 @@ test('check: what is no history is named with its line, and is not a verdict', a
   t.match(lock, { code: 2, stderr: /line 1: 'acquire' is not an operation of the model kv/ });
   t.match(JSON.parse(json.stdout), { error: { code: 'INPUT', message: /line 2/ } });
   t.equal(json.code, 2);
-  t.match(missing, { code: 2, stderr: /the history 'missing.jsonl' cannot be read: ENOENT/ });
+  t.match(missing, { code: 2, stderr: /cannot read the history 'missing.jsonl': ENOENT/ });
   t.match(none, { code: 2, stderr: /usage: conclave check <history>/ });
   t.match(model, { code: 2, stderr: /--model must be one of kv, register, versioned-kv, lock/ });
   t.ok(readFileSync(join(folder, 'torn.jsonl')), 'inputs are left alone');
@@ -150,7 +153,7 @@ test('a file that is named twice is not written over, whatever leads to it', asy
     conclave(['check', 'h.jsonl', '--html', 'link'], { cwd }),
     conclave(['sim', '--seed', '1', '--trace', 'run', '--history', './run'], { cwd }),
   ]);
-  t.match(page, { code: 2, stderr: /--html would replace the history 'h\.jsonl'; name another/ });
+  t.match(page, { code: 2, stderr: /--html would overwrite the history 'h\.jsonl'/ });
   t.match(run, { code: 2, stderr: /--trace and --history name the same file/ });
   t.equal(readFileSync(at('h.jsonl'), 'utf8'), '');
 });

@@ -118,7 +118,7 @@ test('command line: what is unknown is named, with what was probably meant', (t)
   t.match(refusalOf('weigh a -z'), /unknown option '-z'; usage: conclave weigh <thing>/);
   t.match(refusalOf('--nope'), /unknown option '--nope'/);
   t.match(refusalOf('weigh'), /missing required argument 'thing'; usage: conclave weigh <thing>/);
-  t.match(refusalOf('weigh a --quiet --verbose'), /exclude each other/);
+  t.match(refusalOf('weigh a --quiet --verbose'), /cannot be combined/);
   const strict = { ...weigh, operands: weigh.operands.slice(0, 1) };
   t.throws(() => parse('weigh a b c', [strict]), {
     code: 'USAGE',
@@ -212,7 +212,7 @@ test('output: quantities and tables read well', (t) => {
     '59.99 s',
     '3 min 05 s',
   ]);
-  t.same([0, 999, 1000, 1_234_567].map(formatCount), ['0', '999', '1 000', '1 234 567']);
+  t.same([0, 999, 1000, 1_234_567].map(formatCount), ['0', '999', '1,000', '1,234,567']);
   t.same([plural(1, 'file'), plural(2, 'file')], ['1 file', '2 files']);
   const table = renderTable(
     [

@@ -50,7 +50,7 @@ test('demo: npm start runs it: a job and its store lose threads, and nothing els
   t.match(mapreduce, { name: 'mapreduce', checks: { length: 4 } });
   const { faults, words } = mapreduce.facts;
   const struck = faults.map(({ what }: { what: string }) => what).sort();
-  t.same(struck, ['killed a Raft leader', 'killed a worker of the job', 'moved a shard']);
+  t.same(struck, ['killed a MapReduce worker', 'killed a Raft leader', 'moved a shard']);
   t.ok(words > 1000);
   t.match(result, { name: 'result', checks: { length: 2 } });
   t.match(result.facts, { words, missing: 0, verdict: 'linearizable' });
@@ -63,7 +63,7 @@ test('demo: a signal ends it and leaves nothing behind', async (t) => {
   let isKilled = false;
   const killer = (text: string, kill: (signal: NodeJS.Signals) => void) => {
     // A second signal would end it at once.
-    if (isKilled || !/The store: .*\n.*\n.*\n/.test(text)) return;
+    if (isKilled || !/Sharded store: .*\n.*\n.*\n/.test(text)) return;
     isKilled = true;
     kill('SIGINT');
   };
@@ -71,7 +71,7 @@ test('demo: a signal ends it and leaves nothing behind', async (t) => {
   t.match(ended, {
     code: 130,
     signal: null,
-    stdout: /^Raft: .*\n.*\n.*\n\nThe store: .*\n.*\n.*\n/,
+    stdout: /^Raft: .*\n.*\n.*\n\nSharded store: .*\n.*\n.*\n/,
   });
   t.match(ended.stderr, /error: stopped by SIGINT\n/);
   t.same(readdirSync(folder), []);

@@ -18,5 +18,5 @@ test('proof: runs, covers and hunts, and writes what it found', async (t) => {
   t.ok(evidence.coverage.report.code.length > 0);
   const page = readFileSync(out, 'utf8');
   t.match(page, '| Seeds run | 12, 0 failures |');
-  t.match(page, '| Known bugs caught | 1 of 1 (100.0 %) |');
+  t.match(page, '| Injected bugs caught | 1 of 1 (100.0%) |');
 });

@@ -68,17 +68,20 @@ test('proof: the page has each figure with what it is of', (t) => {
   const has = (line: string) => t.ok(lines.includes(line), line);
   has('| Seeds run | 30, 0 failures |');
   // 30 seeds in 20 s of threads, with 1600 virtual seconds.
-  has('| Speed | 5 400 seeds an hour and core, 80 times real time |');
+  has('| Speed | 5,400 seeds per core-hour, 80× real time |');
   has('| 1..30 | `swarm` | 2 | def | 22.0.0 |  |');
-  has('| raft | 20 | 7 200 | 120 |');
-  has('| Known bugs caught | 1 of 2 (50.0 %) |');
-  has('| `b2` |  | kv | **nobody** | 200 |');
-  has('| Transitions and guards covered | 3 of 4 (75.0 %) |');
-  has('| Pieces of code that no seed ran | 2 |');
+  has('| raft | 20 | 7,200 | 120 |');
+  has('| Injected bugs caught | 1 of 2 (50.0%) |');
+  has('| `b2` |  | kv | **not caught** | 200 |');
+  has('| Transitions and guards covered | 3 of 4 (75.0%) |');
+  has('| Code blocks that no seed ran | 2 |');
   has('| raft, role | `preVote / a\\|b` | never taken | nobody asks |');
   has('| `machines/a.ts` | 3, 9 |');
-  t.match(page, 'Seeds 1..9 of `raft`, 2..5 of `kv`: they went 3 of 4 ways');
-  t.match(page, 'Made 2026-01-02 on version 1.2.3, commit `abc`; Node.js 20.0.0, 2 × Z80, linux');
+  t.match(page, 'Seeds 1..9 of `raft`, 2..5 of `kv` covered 3 of 4 outcomes');
+  t.match(
+    page,
+    'Generated 2026-01-02 by version 1.2.3, commit `abc`; Node.js 20.0.0, 2 × Z80, linux',
+  );
   for (const [id, { name, says }] of INVARIANTS) {
     has(`| ${id} | ${name} | ${says} | ${id === 'S14' ? 1 : ''} |`);
   }
@@ -119,8 +122,8 @@ test('proof: wrong changes that nobody noticed are named, and why', (t) => {
   t.match(mutants, { total: 5, caught: 3, explained: 1, endless: 1, medianSeeds: 5 });
   t.same(mutants?.passedOver, [['a wording', 1]]);
   const page = proofPage({ ...EVIDENCE, mutants });
-  t.match(page, '| Mutants caught, drawn by seed 1 | 3 of 5 (60.0 %) |');
-  t.match(page, '| Mutants caught, drawn by seed 7 | 1 of 1 (100.0 %) |');
+  t.match(page, '| Mutants caught, sample 1 | 3 of 5 (60.0%) |');
+  t.match(page, '| Mutants caught, sample 7 | 1 of 1 (100.0%) |');
   t.match(
     page,
     '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | **not reached** in 400 seeds |',
@@ -149,7 +152,7 @@ test('proof: documents of earlier runs are joined, and none counts twice', (t) =
   t.same(others, {}, 'the rest is to be measured');
   t.throws(() => readDocuments([first, second, write('c', simOf(20, 21))]), {
     code: 'USAGE',
-    message: 'two of the files have seed 20 of kv',
+    message: 'two files contain seed 20 of kv',
   });
   const kill = { scenario: 'kv', bug: 'b1', invariant: 'S1', seed: 1, seeds: 1 };
   t.same(readDocuments([write('d', { kills: [kill], survivors: [] })]), { zoo: [kill] });

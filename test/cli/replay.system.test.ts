@@ -17,12 +17,12 @@ test('replay: a trace that sim wrote goes the same way again', async (t) => {
   writeFileSync(file, lines.join('\n'));
   const changed = await conclave(['replay', file]);
   t.equal(changed.code, 1);
-  t.match(changed.stdout, /seed 7: event 19 was .*"somebody".* and is /);
+  t.match(changed.stdout, /seed 7: event 19 was .*"somebody".* but is now /);
 
   writeFileSync(file, `${lines.slice(0, 15).join('\n')}\n`);
   const cut = await conclave(['replay', file]);
   t.equal(cut.code, 1);
-  t.match(cut.stdout, /seed 7: the trace ends after 14 events, the run goes on with \{/);
+  t.match(cut.stdout, /seed 7: the trace ends after 14 events, but the replay continues with \{/);
 });
 
 test('replay: a trace of a failure fails again, and what is no trace is refused', async (t) => {
@@ -40,8 +40,8 @@ test('replay: a trace of a failure fails again, and what is no trace is refused'
     code: 1,
     stdout: /the same \d[\d ,]* events; .*\nSEED=1 SCENARIO=exactly-once /,
   });
-  t.match(missing, { code: 1, stderr: /cannot be read/ });
+  t.match(missing, { code: 1, stderr: /cannot read the trace/ });
   t.match(wrong, { code: 1, stderr: /no\.jsonl: .*line 1 is not the header of a conclave trace/ });
-  t.match(wrong.stderr, /give a file that 'conclave sim --trace' wrote/);
+  t.match(wrong.stderr, /pass a file written by 'conclave sim --trace'/);
   t.equal(none.code, 2);
 });

@@ -49,7 +49,7 @@ test('serve: what was acknowledged is there after a clean stop', async (t) => {
   t.match(await third.ended(), { code: 0 }, 'as an operator does where there are no signals');
 });
 
-const stopping = 'stopping; once more to end at once\n';
+const stopping = 'stopping; interrupt again to exit immediately\n';
 
 const serveHere = (words: readonly string[]) => runHere(['serve', '--no-http', ...words]);
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { SimCoverage } from '../../src/cli/sim-coverage.js';
 import { simulate } from '../../src/sim/index.js';
+import { findScenario } from '../../src/sim/scenarios/index.js';
 import { readTrace } from '../../src/trace/trace-file.js';
 import { conclave } from './child.js';
 import { runHere } from './here.js';
@@ -11,7 +12,7 @@ import { runHere } from './here.js';
 const FAST = ['--duration', '2'];
 
 test('sim: the hash and the failures do not depend on the number of jobs', async (t) => {
-  const range = ['sim', '--seeds', '1..6', '--zoo', 'adds-twice', '--json'];
+  const range = ['sim', '--seeds', '1..6', '--bug', 'adds-twice', '--json'];
   const [one, two] = await Promise.all([
     conclave([...range, '--jobs', '1']),
     conclave([...range, '--jobs', '2']),
@@ -28,6 +29,7 @@ test('sim: the hash and the failures do not depend on the number of jobs', async
   const { scenario, seed, step, invariant } = first;
   t.match(first.replay, `conclave sim --scenario ${scenario} --seed ${seed}`);
 
+  t.match(first.replay, / --bug adds-twice$/);
   const words = first.replay.split(' ').slice(1);
   const replayed = await conclave(words);
   t.equal(replayed.code, 1);
@@ -53,7 +55,10 @@ test('sim: --zoo all tells for each bug which invariant saw it, and after how ma
   t.match(kills[0], { scenario: 'exactly-once', bug: 'answers-early', invariant: String });
   t.ok(kills.every(({ seed, seeds }: Record<string, number>) => seed === seeds));
   t.equal(blind.code, 1, 'a bug that survives is a failure');
-  t.match(blind.stdout, /^bug .* seeds\n(.*\n)*adds-twice +exactly-once +any +survives 1 seed\n/);
+  t.match(
+    blind.stdout,
+    /^bug .* seeds\n(.*\n)*adds-twice +exactly-once +any +not caught in 1 seed\n/,
+  );
   t.match(blind.stdout, new RegExp(`\\d of ${kills.length} bugs caught`));
 });
 
@@ -103,8 +108,14 @@ test('sim: --coverage counts seeds, whatever the number of jobs, and changes no 
   t.match(found, [{ ...append, guard: null, taken: 4, refused: null }]);
   t.match(
     text.stdout,
-    /\nseeds 1\.\.4 of pipeline: \d+ of \d+ ways lit; dark: 0 transitions, \d+ pieces/,
+    /\nseeds 1\.\.4 of pipeline: \d+ of \d+ outcomes of transitions covered; not covered: 0 transitions,/,
   );
+});
+
+test('sim: fuzzers is an alias of the scenario drills', (t) => {
+  t.equal(findScenario('fuzzers'), findScenario('drills'));
+  t.equal(findScenario('fuzzers/client'), findScenario('drills/client'));
+  t.end();
 });
 
 test('sim: a run that is stopped says how far it has come', async (t) => {
@@ -124,10 +135,11 @@ test('sim: a run that is stopped says how far it has come', async (t) => {
 
 test('sim: bad options are refused before anything runs', async (t) => {
   const cases: [string, RegExp][] = [
-    ['--seed 1 --seeds 1..2', /exclude each other/],
+    ['--seed 1 --seeds 1..2', /cannot be combined/],
     ['--seeds 5..3', /--seeds must be A\.\.B .* such as 1\.\.1000, not '5\.\.3'/],
     ['--scenario nope', /no scenario 'nope'; there are swarm, /],
-    ['--zoo nope', /no bug 'nope' here; there are /],
+    ['--zoo nope', /unknown bug 'nope'; the available bugs are: /],
+    ['--bug a --zoo b', /--zoo is an alias of --bug/],
     ['--seeds 1..2 --trace x', /--trace needs one seed/],
     ['--nodes 0', /--nodes must be a whole number from 1 to 64, not '0'/],
     ['--duration -1', /--duration must be a number from 0 to 86400, not '-1'/],
@@ -136,7 +148,11 @@ test('sim: bad options are refused before anything runs', async (t) => {
     await t.rejects(runHere(['sim', ...words.split(' ')]), { code: 'USAGE', message }, words);
   }
   const trace = await conclave(['sim', '--seed', '1', '--trace', '/nope/run.jsonl']);
-  t.match(trace, { code: 1, stdout: '', stderr: /'\/nope\/run.jsonl' cannot be written: ENOENT/ });
+  t.match(trace, {
+    code: 1,
+    stdout: '',
+    stderr: /cannot write the trace '\/nope\/run.jsonl': ENOENT/,
+  });
   t.notOk(existsSync('x'));
 });
 

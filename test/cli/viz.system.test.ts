@@ -66,7 +66,7 @@ test('viz: --export writes the page, with the run in its address', async (t) => 
   t.equal(done.stdout.trim(), `${pathToFileURL(file)}#scenario=shards-lab&seed=7`);
   t.match(readFileSync(file, 'utf8'), /^<!doctype html>/);
   const nowhere = await conclave(['viz', '--export', join(folder, 'no', 'raft.html')]);
-  t.match(nowhere, { code: 1, stderr: /give another file/ });
+  t.match(nowhere, { code: 1, stderr: /choose another file/ });
 });
 
 test('viz: what makes no sense is refused before anything is served', async (t) => {

@@ -20,12 +20,12 @@ test(
       while (!pattern.test(said)) await new Promise((resolve) => setTimeout(resolve, 50));
       return pattern.exec(said)?.[1] ?? '';
     };
-    const page = await openPage(t, browser, await heard(/as it happens: (\S+)/));
+    const page = await openPage(t, browser, await heard(/live in the visualizer: (\S+)/));
     const chart = page.locator('.gantt');
     await chart.locator('.attempt.live').first().waitFor({ state: 'attached' });
     t.equal(await chart.locator('.who').count(), 3, 'a row for each worker');
 
-    await heard(/(stays up)/);
+    await heard(/(keeps running)/);
     await page.getByRole('button', { name: 'run a MapReduce job' }).click();
     await page
       .locator('#status.shown', { hasText: /an inverted index of \d+ documents/ })

@@ -48,7 +48,7 @@ test(
   async (t) => {
     // A test that says nothing for long counts as hung.
     t.teardown(wine.listen(() => t.comment('the demo goes on')));
-    succeeds(t, await wine.node([NPM, 'start']), /^\d+ checks held; /m);
+    succeeds(t, await wine.node([NPM, 'start']), /^\d+ checks passed in /m);
   },
 );
 

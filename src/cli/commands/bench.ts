@@ -4,8 +4,8 @@ import { defineCommand } from '../command.js';
 import { assignments, decimal, integer, text, toggle } from '../options.js';
 
 /**
- * What `bench/main.ts` exports. The import arrow points from bench to src, so this file loads it
- * by its address when it is asked for, and says here what it expects.
+ * The exports of `bench/main.ts`. Code in `src/` must not import from `bench/`, so this file
+ * declares the interface and loads the module by URL at run time.
  */
 interface BenchModule {
   bench(
@@ -31,59 +31,62 @@ interface BenchModule {
 
 export const bench = defineCommand({
   name: 'bench',
-  summary: 'measure how fast the system is, each figure beside a peer',
+  summary: 'benchmark throughput, latency and election time',
   usage: '[name…] [options]',
   operands: [
     {
       name: 'name',
-      text: 'which benchmarks to run; all of them without names',
+      text: 'the benchmarks to run (default: all)',
       isRequired: false,
       isVariadic: true,
     },
   ],
   options: {
-    list: toggle('--list', 'name the benchmarks and their own options'),
-    quick: toggle('--quick', 'fewer and smaller runs: seconds instead of minutes'),
+    list: toggle('--list', 'list the benchmarks and their options'),
+    quick: toggle('--quick', 'use fewer and smaller runs, which take seconds instead of minutes'),
     html: text('--html <file>', {
-      text: 'also write a self-contained page with plots',
+      text: 'also write a self-contained HTML report with plots',
       initial: undefined,
       shown: 'none',
     }),
     runs: integer('--runs <n>', {
-      text: 'measured runs of each, 1 to 1000',
+      text: 'measured runs per benchmark, 1 to 1000',
       min: 1,
       max: 1000,
       initial: undefined,
-      shown: "the benchmark's own",
+      shown: 'depends on the benchmark',
     }),
     seed: integer('--seed <n>', {
-      text: 'seed of the generated load, 0 to 4294967295',
+      text: 'seed for the generated workload, 0 to 4294967295',
       min: 0,
       max: 2 ** 32 - 1,
       initial: 1,
     }),
     size: decimal('--size <n>', {
-      text: "the same as --option size=<n>, in the unit that '--list' shows",
+      text: 'short for --option size=<n>; --list shows the unit',
       min: 0,
       max: 2 ** 40,
       initial: undefined,
-      shown: "the benchmark's own",
+      shown: 'depends on the benchmark',
     }),
     against: text('--against <peers>', {
-      text: 'etcd,redis: the same load on these, where they are installed',
+      text: 'run the same workload on etcd, redis or both (etcd,redis), if installed',
       initial: undefined,
       shown: 'none',
     }),
     option: assignments('--option <name=value>', {
-      text: "an option of a benchmark, as '--list' shows them; may be repeated",
-      shown: "the benchmarks' own",
+      text: 'set a benchmark option that --list shows; repeatable',
+      shown: 'depends on the benchmark',
     }),
   },
-  notes: ['Figures need a quiet machine: medians and spreads are over the measured runs.'],
+  notes: [
+    'Run benchmarks on an idle machine. Each result shows the median and the spread of the ' +
+      'measured runs.',
+  ],
   examples: [
-    { line: 'bench --list', does: 'name the benchmarks' },
-    { line: 'bench step --quick', does: 'run one of them, in seconds' },
-    { line: 'bench --json --html bench.html > bench.json', does: 'keep everything' },
+    { line: 'bench --list', does: 'list the benchmarks' },
+    { line: 'bench step --quick', does: 'run one benchmark in a few seconds' },
+    { line: 'bench --json --html bench.html > bench.json', does: 'save the results' },
   ],
   run: async ({ operands, values, output, signal }) => {
     const { bench } = await loadBenchmarks();
@@ -114,7 +117,7 @@ async function loadBenchmarks(): Promise<BenchModule> {
   try {
     return (await import(address.href)) as BenchModule;
   } catch (cause) {
-    throw new ConclaveError('INPUT', "the benchmarks are not built; 'npm ci' builds them", {
+    throw new ConclaveError('INPUT', "cannot load the benchmarks; run 'npm ci' to build them", {
       cause,
     });
   }

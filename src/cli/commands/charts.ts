@@ -1,16 +1,16 @@
-/** `conclave charts`: the statecharts of the system, as drawings and documents. */
+/** `conclave charts`: exports the statecharts as diagrams or documents. */
 import { defineCommand, type Invocation } from '../command.js';
 import { oneOf, text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
-  list: toggle('--list', 'name the charts'),
+  list: toggle('--list', 'list the charts'),
   format: oneOf('--format <format>', {
-    text: 'svg, mermaid, scxml, json (a configuration for createMachine and Stately), or dot',
+    text: 'svg, mermaid, scxml, json (for XState createMachine and Stately) or dot',
     words: ['svg', 'mermaid', 'scxml', 'json', 'dot'],
     initial: 'svg',
   }),
   out: text('--out <dir>', {
-    text: 'where the files go; one named chart without it goes to standard output',
+    text: 'output directory; without it, a single named chart goes to standard output',
     initial: undefined,
     shown: './charts',
   }),
@@ -20,12 +20,12 @@ export type ChartsInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const charts = defineCommand({
   name: 'charts',
-  summary: 'draw the statecharts of the system, from the machines that run',
+  summary: 'draw the statecharts from the XState machines that the system runs',
   usage: '[name…] [options]',
   operands: [
     {
       name: 'name',
-      text: 'the charts to draw; all of them without a name',
+      text: 'the charts to draw (default: all)',
       isRequired: false,
       isVariadic: true,
     },
@@ -36,8 +36,8 @@ export const charts = defineCommand({
   ],
   examples: [
     { line: 'charts', does: 'draw every chart into ./charts' },
-    { line: 'charts raft --format mermaid', does: 'print one, to paste it into a document' },
-    { line: 'charts --list', does: 'name the charts' },
+    { line: 'charts raft --format mermaid', does: 'print one chart as Mermaid text' },
+    { line: 'charts --list', does: 'list the charts' },
   ],
   run: async (invocation) => {
     const { runCharts } = await import('../draw-charts.js');

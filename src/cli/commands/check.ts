@@ -1,32 +1,32 @@
-/** `conclave check`: is a history linearizable? */
+/** `conclave check`: checks a history for linearizability. */
 import { defineCommand, type Invocation } from '../command.js';
 import { integer, oneOf, text, type ValuesOf } from '../options.js';
 
 const options = {
   model: oneOf('--model <name>', {
-    text: 'what the store should do: kv, register, versioned-kv or lock',
+    text: 'the specification to check against: kv, register, versioned-kv or lock',
     words: ['kv', 'register', 'versioned-kv', 'lock'],
     initial: 'kv',
   }),
   missing: text('--missing <text>', {
-    text: "what a get of a missing key answers in this store, such as ''",
+    text: "the value that your store returns for a missing key, such as ''",
     initial: undefined,
     shown: 'null',
     mayBeEmpty: true,
   }),
   timeoutMs: integer('--timeout <ms>', {
-    text: 'give up after so many milliseconds of checking, 1 to 86400000',
+    text: 'time limit for the check in milliseconds, 1 to 86400000',
     min: 1,
     max: 86_400_000,
     initial: 60_000,
   }),
   encoding: text('--encoding <name>', {
-    text: 'encoding of a history that does not say it, such as windows-1252 or utf-16le',
+    text: 'encoding of a file without a byte order mark, such as windows-1252 or utf-16le',
     initial: undefined,
     shown: 'UTF-8',
   }),
   html: text('--html <file>', {
-    text: 'also write a self-contained page that shows the history',
+    text: 'also write a self-contained HTML timeline of the history',
     initial: undefined,
     shown: 'none',
   }),
@@ -43,32 +43,33 @@ export const check = defineCommand({
     {
       name: 'history',
       text:
-        'JSON lines or an array, one operation each, in any order; or a history of Jepsen; ' +
-        '- is standard input',
+        'a file of operations in any order (JSON lines or a JSON array), or a Jepsen ' +
+        'history; - reads standard input',
       isRequired: true,
       isVariadic: false,
     },
   ],
   options,
   notes: [
-    'Lines are such as {"client": "c1", "op": "put", "key": "k", "value": "v", ' +
+    'Example lines: {"client": "c1", "op": "put", "key": "k", "value": "v", ' +
       '"result": {"ok": true}, "call": 123456, "return": 124001} and {"client": "c2", ' +
       '"op": "get", "key": "k", "result": {"ok": true, "value": "v"}, "call": 124100, ' +
       '"return": 124900}; a missing key has the value null. Times are whole nanoseconds. An ' +
       'operation whose outcome is unknown has "return": null and "result": null.',
-    'Jepsen writes {:process 0, :type :invoke, :f :write, :value 1}, with read, write, cas, get, ' +
-      'put, append and delete; its logs are read, too.',
+    'Jepsen histories and logs are also accepted. Their entries look like {:process 0, :type ' +
+      ':invoke, :f :write, :value 1}, where :f is read, write, cas, get, put, append or ' +
+      'delete.',
     'Operations: kv has get, put, append, delete and cas, whose "value" is ["old", "new"]; ' +
       'register has get, put and cas; versioned-kv has ' +
       'get and put-if, whose "version" is the expected one; lock has acquire and release, with ' +
       'an optional fencing token as "version".',
-    'Exit code 0: linearizable; 1: not, and the smallest failing key is printed with the longest ' +
-      'linearizable prefix; 3: unknown, the time was out; 2: the file is no history (the line ' +
-      'is named).',
+    'Exit codes: 0, linearizable. 1, not linearizable; the output shows the failing key with ' +
+      'the fewest operations and its longest linearizable prefix. 2, the file is not a valid ' +
+      'history; the error gives the line. 3, the check timed out.',
   ],
   examples: [
     { line: 'check history.jsonl', does: 'check a history of a key/value store' },
-    { line: 'check --model lock history.jsonl --html history.html', does: 'and look at it' },
+    { line: 'check --model lock history.jsonl --html history.html', does: 'also write a timeline' },
   ],
   run: async (invocation) => {
     const { runCheck } = await import('../check-run.js');

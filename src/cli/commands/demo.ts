@@ -1,4 +1,4 @@
-/** `conclave demo`: the whole system once, on real input; what `npm start` runs. */
+/** `conclave demo`: runs every part of the system once on real input. `npm start` runs this. */
 import { defineCommand } from '../command.js';
 import { integer, toggle } from '../options.js';
 
@@ -6,41 +6,42 @@ const PORT_MAX = 65_535;
 
 export const demo = defineCommand({
   name: 'demo',
-  summary: 'show what the system does, on real input, with faults, checked',
+  summary: 'run Raft, the sharded store and MapReduce under faults, and check the results',
   usage: '[options]',
   operands: [],
   options: {
     keep: toggle(
       '--keep',
-      'leave all up afterwards, with a Redis port and the visualiser, until a signal',
+      'keep the Redis server and the visualizer running afterwards, until Ctrl-C',
     ),
     port: integer('--port <port>', {
-      text: 'with --keep: the Redis port, 0 to 65535; 0: any that is free',
+      text: 'with --keep: the Redis server port, 0 to 65535; 0 picks a free port',
       min: 0,
       max: PORT_MAX,
       initial: undefined,
-      shown: '6380, or a free one',
+      shown: '6380, or a free port',
     }),
     httpPort: integer('--http-port <port>', {
-      text: 'with --keep: the port of the page, on 127.0.0.1 only; 0: any that is free',
+      text: 'with --keep: the visualizer port, on 127.0.0.1 only; 0 picks a free port',
       min: 0,
       max: PORT_MAX,
       initial: undefined,
-      shown: '8080, or a free one',
+      shown: '8080, or a free port',
     }),
   },
   notes: [
-    'Lets five Raft nodes elect a leader, kills it, and waits for the next. Starts a store ' +
-      'whose shards are in two groups of replicas, and uses it all the time. Builds an inverted ' +
-      'index over the documentation of the installed packages with MapReduce on worker threads; ' +
-      'meanwhile a worker and a Raft leader are killed, and a shard moves. The index is ' +
-      'compared byte for byte with that of a sequential run, stored and read back, and what the ' +
-      'store has told its clients is checked for linearizability. Leaves no files behind.',
+    'The demo starts five Raft nodes, kills their leader and waits for a new one. It then ' +
+      'starts a sharded store with two replica groups and keeps clients running against it. ' +
+      'Meanwhile MapReduce builds an inverted index of the documentation of the installed ' +
+      'packages. During the job, the demo kills a worker and a Raft leader, and moves a shard. ' +
+      'Finally it compares the index byte for byte with a sequential run, writes the index to ' +
+      'the store, reads it back, and checks the client history for linearizability. It removes ' +
+      'its files when it exits.',
   ],
   examples: [
-    { line: 'demo', does: 'tell the story (npm start does the same)' },
-    { line: 'demo --json', does: 'the same as one JSON document' },
-    { line: 'demo --keep', does: 'and then try the store with redis-cli' },
+    { line: 'demo', does: 'run the demo (same as npm start)' },
+    { line: 'demo --json', does: 'print the results as one JSON document' },
+    { line: 'demo --keep', does: 'keep the store running, to try it with redis-cli' },
   ],
   run: async (invocation) => {
     const { runDemo } = await import('../demo/run-demo.js');

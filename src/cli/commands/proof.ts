@@ -1,21 +1,21 @@
-/** `conclave proof`: one page that says what the simulator proves of this code, and what not. */
+/** `conclave proof`: writes a report on what the simulator has and has not tested. */
 import { defineCommand, type Invocation } from '../command.js';
 import { text, toggle, type ValuesOf } from '../options.js';
 import { seedJobs, seedRange } from './sim.js';
 
 const options = {
   scenario: text('--scenario <name>', {
-    text: "what is run; 'swarm': all of them",
+    text: "the scenario to run; 'swarm' picks one at random for each seed",
     initial: 'swarm',
   }),
   seeds: seedRange('--seeds <a..b>', {
-    text: 'the seeds that are run, and then covered',
+    text: 'the seeds to run; the first 1,000 run again to measure coverage',
     initial: { first: 1, last: 1000 },
     shown: '1..1000',
   }),
-  quick: toggle('--quick', 'a minute in the place of an hour: few seeds, and each tenth known bug'),
+  quick: toggle('--quick', 'run only 12 seeds and every tenth injected bug'),
   out: text('--out <file>', {
-    text: 'where the page goes, as Markdown',
+    text: 'write the Markdown report to this file',
     initial: undefined,
     shown: 'standard output',
   }),
@@ -27,28 +27,30 @@ export type ProofInvocation = Invocation<ProofValues>;
 
 export const proof = defineCommand({
   name: 'proof',
-  summary: 'measure what the simulator proves, and write it on one page',
+  summary: 'run the simulator and write a report of results and coverage',
   usage: '[file…] [options]',
   operands: [
     {
       name: 'file',
-      text: 'what was found before: documents of sim --json, and a list of mutants',
+      text: 'results of earlier runs: the output of sim --json or of npm run mutants -- --json',
       isRequired: false,
       isVariadic: true,
     },
   ],
   options,
   notes: [
-    'The page has the seeds that ran and how fast, every invariant, every known bug with what ' +
-      'caught it, what no seed reaches, and what is not simulated. Exit code 1: a seed failed, ' +
-      'or a bug survived; the page says which.',
-    'What the files have is not measured again: seeds (sim --json), coverage (with --coverage), ' +
-      'known bugs (--zoo all), wrong changes by rule. So an hour can be spent in pieces.',
+    'The report lists the seeds that ran and their speed, every invariant, every injected ' +
+      'bug with the invariant that caught it, the code that no seed reached, and what is not ' +
+      'simulated. A full run takes about an hour. The exit code is 1 if a seed failed or an ' +
+      'injected bug was not caught.',
+    'To split the work into shorter runs, pass their results as files: seeds (sim --json), ' +
+      'coverage (sim --coverage --json), injected bugs (sim --bug all --json) or mutants. ' +
+      'Parts that the files contain are not measured again.',
   ],
   examples: [
-    { line: 'proof --quick', does: 'see the page in a minute' },
-    { line: 'proof --seeds 1..20000 --jobs 2 --out proof.md', does: 'take a night for it' },
-    { line: 'proof seeds.json zoo.json --quick', does: 'write what is known already' },
+    { line: 'proof --quick', does: 'print a short report in about a minute' },
+    { line: 'proof --seeds 1..20000 --jobs 2 --out proof.md', does: 'write a full report' },
+    { line: 'proof seeds.json bugs.json --quick', does: 'reuse earlier results' },
   ],
   run: async (invocation) => {
     const { runProof } = await import('../proof/run-proof.js');

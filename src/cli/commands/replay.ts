@@ -1,24 +1,25 @@
-/** `conclave replay`: runs a recorded trace of the simulator again. */
+/** `conclave replay`: reruns a recorded simulator trace. */
 import { defineCommand } from '../command.js';
 
 export const replay = defineCommand({
   name: 'replay',
-  summary: 'run a recorded trace of the simulator again, and compare',
+  summary: 'rerun a recorded simulator trace and compare the events',
   usage: '<file>',
   operands: [
     {
       name: 'file',
-      text: 'what sim --trace wrote',
+      text: 'a trace file written by sim --trace',
       isRequired: true,
       isVariadic: false,
     },
   ],
   options: {},
   notes: [
-    'Exit code 0: the same events, and all invariants held; 1: an event differs (the trace is\n' +
-      'of another version of this program), or the run breaks an invariant.',
+    'The exit code is 0 if the events are identical and all invariants hold. It is 1 if the ' +
+      'run violates an invariant, or if an event differs, which usually means that another ' +
+      'version of Conclave recorded the trace.',
   ],
-  examples: [{ line: 'replay run.jsonl', does: 'see whether that run still goes the same way' }],
+  examples: [{ line: 'replay run.jsonl', does: 'check that a run still reproduces' }],
   run: async ({ operands, output }) => {
     const { runReplay } = await import('../replay-run.js');
     return runReplay(operands[0] as string, output);

@@ -11,10 +11,10 @@ import {
   type ValuesOf,
 } from '../options.js';
 
-/** Seeds are 64-bit in the library; here they stay exact as JSON numbers. */
+/** The library accepts 64-bit seeds. The CLI limits them so that they are exact in JSON. */
 const SEED_MAX = Number.MAX_SAFE_INTEGER;
 
-/** A first and a last seed, both included. */
+/** An inclusive range of seeds. */
 export interface SeedRange {
   readonly first: number;
   readonly last: number;
@@ -34,71 +34,74 @@ export function seedRange<T extends SeedRange | undefined>(
       const range = { first: Number(first), last: Number(last) };
       if (range.first <= range.last && range.last <= SEED_MAX) return range;
       const numbers = `whole numbers from 0 to ${SEED_MAX}`;
-      const wanted = `A..B with ${numbers}, A not above B, such as 1..1000`;
+      const wanted = `A..B with ${numbers} and A <= B, such as 1..1000`;
       throw refused({ flags, wanted, text: value });
     },
   };
 }
 
 export const seedJobs = integer('--jobs <n>', {
-  text: 'threads that run seeds at the same time, 1 to 256',
+  text: 'number of threads that run seeds in parallel, 1 to 256',
   min: 1,
   max: 256,
   initial: 1,
 });
 
 const options = {
-  list: toggle('--list', 'name the scenarios and their zoo bugs'),
+  list: toggle('--list', 'list the scenarios and their injected bugs'),
   scenario: text('--scenario <name>', {
-    text: "what to run; 'swarm' draws one for each seed",
+    text: "the scenario to run; 'swarm' picks one at random for each seed",
     initial: 'swarm',
   }),
   seed: integer('--seed <n>', {
-    text: `the seed of the only run, 0 to ${SEED_MAX}`,
+    text: `run this one seed, 0 to ${SEED_MAX}`,
     min: 0,
     max: SEED_MAX,
     initial: undefined,
     shown: 'random, printed first',
   }),
   seeds: seedRange('--seeds <a..b>', {
-    text: 'run the seeds from a to b, both included',
+    text: 'run the seeds from a to b, inclusive',
     initial: undefined,
     shown: 'one seed',
   }),
   nodes: integer('--nodes <n>', {
-    text: 'nodes of the simulated system, 1 to 64',
+    text: 'number of simulated nodes, 1 to 64',
     min: 1,
     max: 64,
     initial: undefined,
-    shown: '5; for raft the seed draws 1 to 7',
+    shown: '5; for raft, 1 to 7 depending on the seed',
   }),
   durationSeconds: decimal('--duration <seconds>', {
-    text: 'simulated seconds with faults, before the healing; 0 to 86400',
+    text: 'simulated seconds of faults before the recovery phase, 0 to 86400',
     min: 0,
     max: 86_400,
     initial: 30,
   }),
   trace: text('--trace <file>', {
-    text: 'write every event of the run as JSON lines; for one seed',
+    text: 'write every event of the run as JSON lines; needs a single seed',
     initial: undefined,
     shown: 'none',
   }),
   history: text('--history <file>', {
-    text: "write what the clients were told, for 'check'; for one seed of a store's scenario",
-    initial: undefined,
-    shown: 'none',
-  }),
-  zoo: text('--zoo <bug>', {
-    text: "switch on a known bug, to see it caught; 'all': each of them, for a table",
+    text: "write the client history for 'conclave check'; needs a single seed of a store scenario",
     initial: undefined,
     shown: 'none',
   }),
   bug: text('--bug <bug>', {
-    text: 'another name of --zoo',
+    text: "inject a bug to see it caught; 'all' tries each bug and prints a table",
     initial: undefined,
     shown: 'none',
   }),
-  coverage: toggle('--coverage', 'count the seeds that went each way, and list what none did'),
+  zoo: text('--zoo <bug>', {
+    text: 'alias of --bug',
+    initial: undefined,
+    shown: 'none',
+  }),
+  coverage: toggle(
+    '--coverage',
+    'report the statechart transitions and the code that the seeds reached',
+  ),
   jobs: seedJobs,
 };
 
@@ -112,26 +115,28 @@ export const sim = defineCommand({
   operands: [],
   options,
   notes: [
-    'A seed is a run, exactly: the same seed and options give the same trace hash on ' +
-      'any machine. Exit code 1: an invariant failed; each failing seed is printed with ' +
-      'the command that replays it.',
-    'Clients of some scenarios use two models: --history run.jsonl also writes ' +
-      'run.versioned-kv.jsonl then.',
-    'With --coverage, a transition of a statechart counts once for a seed; so does a guard that ' +
-      'refused it. What stays dark, code included, comes last: a scenario is missing there.',
-    'With --zoo all, up to 200 seeds (or --seeds) for each bug; exit code 1: one survived.',
+    'The same seed and options reproduce the same run, with the same trace hash, on any ' +
+      'machine. The exit code is 1 if an invariant fails. Each failing seed is printed with ' +
+      'the command that reproduces it.',
+    'Some scenarios record a history for each of two models. In that case --history ' +
+      'run.jsonl also writes run.versioned-kv.jsonl.',
+    '--coverage counts, for each transition, the seeds that took it and the seeds in which ' +
+      'its guard was false. The report ends with the code and the transitions that no seed ' +
+      'reached.',
+    '--bug all runs up to 200 seeds (or --seeds) per bug, and exits with 1 if a bug is not ' +
+      'caught.',
   ],
   examples: [
-    { line: 'sim --seeds 1..1000 --jobs 2', does: 'look for a seed that breaks an invariant' },
-    { line: 'sim --seed 17 --trace run.jsonl', does: 'replay one, and keep what happened' },
-    { line: 'sim --coverage --seeds 1..200', does: 'see what no scenario reaches yet' },
-    { line: 'sim --list', does: 'name the scenarios' },
+    { line: 'sim --seeds 1..1000 --jobs 2', does: 'search for an invariant violation' },
+    { line: 'sim --seed 17 --trace run.jsonl', does: 'rerun one seed and save its trace' },
+    { line: 'sim --coverage --seeds 1..200', does: 'find code that no scenario reaches' },
+    { line: 'sim --list', does: 'list the scenarios' },
   ],
   run: async (invocation) => {
     const { runSim } = await import('../sim-run.js');
     const { zoo, bug } = invocation.values;
     if (zoo !== undefined && bug !== undefined) {
-      throw new ConclaveError('USAGE', '--bug and --zoo are one option: leave one of them out');
+      throw new ConclaveError('USAGE', '--zoo is an alias of --bug; pass only one of them');
     }
     return runSim({ ...invocation, values: { ...invocation.values, zoo: zoo ?? bug } });
   },

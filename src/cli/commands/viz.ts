@@ -1,12 +1,12 @@
-/** `conclave viz`: the visualiser, a web page. */
+/** `conclave viz`: serves or exports the visualizer. */
 import { defineCommand, type Invocation } from '../command.js';
 import { choiceOfTwo, integer, text, type ValuesOf } from '../options.js';
 
 const options = {
   scenario: text('--scenario <name>', {
-    text: 'run this scenario of the simulator in the page, with the faults of its seed',
+    text: 'the simulator scenario to run in the browser, with faults chosen by the seed',
     initial: undefined,
-    shown: 'raft-lab, which has none',
+    shown: 'raft-lab, which has no faults',
   }),
   seed: integer('--seed <n>', {
     text: `the seed of the run, 0 to ${Number.MAX_SAFE_INTEGER}`,
@@ -16,29 +16,29 @@ const options = {
     shown: '7',
   }),
   live: text('--live <url>', {
-    text: 'open the page of a running server: the http address that serve has printed',
+    text: 'open the visualizer of a running server, at the http address that serve printed',
     initial: undefined,
     shown: 'none',
   }),
   replay: text('--replay <file>', {
-    text: 'show the run that sim --trace or the page has saved',
+    text: 'show a trace saved by sim --trace or by the visualizer',
     initial: undefined,
     shown: 'none',
   }),
   export: text('--export <file>', {
-    text: 'write the page to this file, which opens from a disk or any web server, and end',
+    text: 'write the visualizer to a self-contained HTML file and exit',
     initial: undefined,
     shown: 'none',
   }),
   port: integer('--port <p>', {
-    text: 'listen there, on 127.0.0.1 only; 0: any free port',
+    text: 'the port to listen on, on 127.0.0.1 only; 0 picks a free port',
     min: 0,
     max: 65_535,
     initial: 8090,
   }),
   open: choiceOfTwo('open', {
-    text: 'open a browser, if there is one',
-    shown: 'it opens where there is a display',
+    text: 'open a browser',
+    shown: 'on if there is a display',
   }),
 };
 
@@ -46,20 +46,21 @@ export type VizInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const viz = defineCommand({
   name: 'viz',
-  summary: 'look at a run: the cluster, its messages, logs and statecharts, back and forth in time',
+  summary: 'open the visualizer: step through the messages, logs and statecharts of a cluster',
   usage: '[options]',
   operands: [],
   options,
   notes: [
-    'The page holds the simulator; the server only hands it out, until Ctrl-C. With --export\n' +
-      'it is one file that needs no server: send it, or put it on any host.',
+    'The simulator runs in the browser. This command only serves the HTML file, until you ' +
+      'press Ctrl-C. The file that --export writes needs no server: open it from disk or put ' +
+      'it on any web host.',
   ],
   examples: [
-    { line: 'viz', does: 'five Raft nodes, and stories from the papers' },
-    { line: 'viz --scenario kv --seed 17', does: 'the run of that seed, faults included' },
-    { line: "viz --live 'http://127.0.0.1:8080/#t=…'", does: 'a server that runs, now' },
-    { line: 'viz --export raft.html', does: 'the page as a file, for a class or a web site' },
-    { line: 'viz --replay run.jsonl', does: 'a run that sim --trace has saved' },
+    { line: 'viz', does: 'explore five Raft nodes and examples from the papers' },
+    { line: 'viz --scenario kv --seed 17', does: 'show one seed with its faults' },
+    { line: "viz --live 'http://127.0.0.1:8080/#t=…'", does: 'watch a running server' },
+    { line: 'viz --export raft.html', does: 'save the visualizer as one file' },
+    { line: 'viz --replay run.jsonl', does: 'show a trace written by sim --trace' },
   ],
   run: async (invocation) => {
     const { runViz } = await import('../viz/run-viz.js');

@@ -1,6 +1,6 @@
 /**
- * A client of the demo's store in this thread: commands of Redis, each executed once. What it asks
- * and is told it writes down, for the checker.
+ * A client of the demo's store that runs on the main thread. It sends Redis commands with
+ * exactly-once semantics and records each operation for the linearizability checker.
  */
 import { encodePipeline, repliesIn } from '../../../actors/redis/pipeline.js';
 import { decodeReply, isError, type Reply } from '../../../actors/redis/reply.js';
@@ -12,12 +12,12 @@ import type { ShardEndpoint } from '../../shards/shard-endpoint.js';
 
 const COMMANDS = { get: 'GET', put: 'SET', append: 'APPEND' } as const;
 
-/** What all clerks have done, in the order of their answers. */
+/** The operations of all clerks, in order of completion. */
 export class History {
   readonly operations: Operation[] = [];
   readonly #startedAt = process.hrtime.bigint();
 
-  /** Nanoseconds since it began. */
+  /** Returns the nanoseconds since this history was created. */
   now(): number {
     return Number(process.hrtime.bigint() - this.#startedAt);
   }
@@ -73,6 +73,6 @@ export class DemoClerk {
 function replyIn(result: Uint8Array): Reply {
   const [bytes] = repliesIn(result);
   const reply = bytes === undefined ? null : decodeReply(bytes);
-  if (isError(reply)) throw new ConclaveError('INVARIANT', `the store answered '${reply.error}'`);
+  if (isError(reply)) throw new ConclaveError('INVARIANT', `the store returned '${reply.error}'`);
   return reply;
 }

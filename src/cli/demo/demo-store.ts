@@ -1,14 +1,11 @@
-/**
- * The store of the demo: groups of replicas behind a Redis port, clerks that use it all the time,
- * and what is done to it meanwhile.
- */
+/** The demo's sharded store, and the clerks that keep it under load while faults are injected. */
 import { shardOf, slotOf } from '../../../actors/redis/slots.js';
 import type { RedisServer } from '../../redis/serve-redis.js';
 import { DemoClerk, History } from './demo-clerk.js';
 
 const CLERKS = 6;
 const KEYS = 5;
-/** Between two operations of a clerk: the job is to have most of the machine. */
+/** The pause between a clerk's operations. It leaves most of the CPU to the MapReduce job. */
 const THINK_MS = 4;
 
 export class DemoStore {
@@ -26,24 +23,24 @@ export class DemoStore {
     return new DemoClerk(name, store.client(), store.shards, this.history);
   }
 
-  /** Clerks begin to put, append and get a few keys. */
+  /** Starts the clerks, which put, append and get a few shared keys. */
   begin(): void {
     for (let at = 1; at <= CLERKS; at++) this.#clerks.push(this.#use(at));
     for (const clerk of this.#clerks) clerk.catch(() => {});
   }
 
-  /** Resolves when each has its last answer. */
+  /** Stops the clerks. Resolves when their pending operations have completed. */
   async stop(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#clerks);
   }
 
-  /** A key that the clerks use, and its shard. */
+  /** Returns the shard of a key that the clerks use. */
   busyShard(): number {
     return this.#shardOf('clerk:1');
   }
 
-  /** A key that nobody uses, in a shard of that group. */
+  /** Returns a key that the clerks do not use and that belongs to group `gid`. */
   async keyIn(gid: number): Promise<string> {
     const { owners } = await this.server.store.admin.query();
     for (let at = 0; ; at++) {
@@ -61,7 +58,7 @@ export class DemoStore {
     for (let at = 1; !this.#isOver; at++) {
       const key = `clerk:${1 + ((number * at) % KEYS)}`;
       const value = `${number}.${at};`;
-      // Half of them read; a long value begins anew now and then.
+      // Half of the operations are reads. An occasional put keeps the values short.
       if (at % 2 === 0) await clerk.get(key);
       else if (at % 20 === 1) await clerk.put(key, value);
       else await clerk.append(key, value);

@@ -1,7 +1,6 @@
 /**
- * Real text that every installation has: the documentation of the packages that were installed
- * with this one. They are found from where this module stands, so it does not matter whether
- * Conclave was cloned, installed as a dependency, or globally.
+ * Finds the demo's input: the documentation of the installed npm packages. The search starts from
+ * this module's location, so it works in a clone, in a dependency and in a global installation.
  */
 import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -15,20 +14,20 @@ export interface Documents {
   readonly sizeBytes: number;
 }
 
-/** Prose that packages carry: READMEs, change logs, licences, guides. */
+/** Matches the text files in a package: READMEs, changelogs, licences and guides. */
 const DOCUMENT = /\.(md|markdown)$|^(readme|licen[cs]e|changelog|history)(\.txt)?$/i;
 
-/** Enough for a job that takes a while, and not more where a thousand packages are installed. */
+/** No more packages are added once the input reaches this size. */
 const SIZE_BYTES_MAX = 8 * 2 ** 20;
 
-/** The package's own folder: dist/src/cli/demo is four levels below it. */
+/** Returns Conclave's package root, which is four levels above dist/src/cli/demo. */
 export function packageRoot(): string {
   return fileURLToPath(new URL('../../../../', import.meta.url)).replace(/[\\/]$/, '');
 }
 
 /**
- * The documents of the packages installed beside or below the package in `root`. Throws an `INPUT`
- * error when there are none.
+ * Returns the documents of the packages installed in or next to the package at `root`. Throws an
+ * `INPUT` error if there are none.
  */
 export function findDocuments(root: string = packageRoot()): Documents {
   const files = new Map<string, number>();
@@ -47,18 +46,18 @@ export function findDocuments(root: string = packageRoot()): Documents {
   if (files.size > 0) return { files: [...files.keys()].sort(), packageCount, sizeBytes };
   throw new ConclaveError(
     'INPUT',
-    `no documentation of installed packages was found for ${root}\n` +
-      "run 'npm ci'; a tool that removes *.md and LICENSE files leaves nothing to read",
+    `found no package documentation to index for ${root}\nrun 'npm ci' to restore it; some ` +
+      'tools remove *.md and LICENSE files from node_modules',
   );
 }
 
-/** Sorted, so that every run on a machine reads the same. */
+/** Returns the package folders, sorted so that every run reads the same input. */
 function installedPackages(root: string): string[] {
   const paths = packageFolders(root).flatMap((folder) => [...packagesIn(folder)]);
   return [...new Set(paths)].sort();
 }
 
-/** Where npm puts what this package needs: below it, and around it when it is a dependency. */
+/** Returns the package's own `node_modules`, and the enclosing one if it is a dependency. */
 function packageFolders(root: string): string[] {
   const folders = [join(root, 'node_modules')];
   for (let path = dirname(root); path !== dirname(path); path = dirname(path)) {
@@ -72,7 +71,7 @@ function* packagesIn(folder: string): Generator<string> {
     const path = join(folder, entry.name);
     if (entry.name.startsWith('.')) continue;
     if (entry.name.startsWith('@')) yield* packagesIn(path);
-    // Some package managers install links; following them once makes each package appear once.
+    // Some package managers install symlinks. Resolve them so that each package appears once.
     else if (entry.isDirectory()) yield path;
     else if (entry.isSymbolicLink()) yield* existing(path);
   }
@@ -86,7 +85,7 @@ function* existing(link: string): Generator<string> {
   }
 }
 
-/** Below `folder`, without dot-files and links. */
+/** Lists the documents under `folder` recursively, skipping dotfiles and symlinks. */
 function documentsIn(folder: string): string[] {
   const found: string[] = [];
   for (const entry of entriesOf(folder)) {
@@ -107,9 +106,9 @@ function entriesOf(folder: string): Dirent[] {
 }
 
 /**
- * A base name of its own for each file, which says where it is from: `xstate.README.md`. Made of
- * what follows the last `node_modules` in its path; what is not a letter, digit or `@.-_` becomes a
- * dot.
+ * Gives each file a unique base name that shows its origin, such as `xstate.README.md`. The name is
+ * the path after the last `node_modules`. Characters other than letters, digits and `@.-_` become
+ * dots.
  */
 export function documentTitles(files: readonly string[]): ReadonlyMap<string, string> {
   const titles = new Map<string, string>();

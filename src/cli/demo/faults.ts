@@ -1,6 +1,6 @@
 /**
- * What happens to the system while the job runs: a worker is killed, a Raft leader is killed, a
- * shard moves. Each when a part of the map tasks is done.
+ * Injects the demo's faults while the job runs: kills a worker, kills a Raft leader and moves a
+ * shard. Each fault starts when a given fraction of the map tasks is done.
  */
 import { messageOf } from '../../errors.js';
 import type { JobControl, JobProgress } from '../../mapreduce/options.js';
@@ -8,13 +8,13 @@ import { formatDuration } from '../quantities.js';
 import type { DemoStore } from './demo-store.js';
 import type { StageContext, StageRow } from './stage.js';
 
-/** The group that loses its leader, and the one that a shard moves to. */
+/** The group whose leader is killed, and the default destination of the shard move. */
 const STRICKEN = 1;
 const TAKING = 2;
 
 interface Fault {
   readonly name: 'worker' | 'leader' | 'move';
-  /** The share of map tasks that are done when it strikes. */
+  /** The fraction of map tasks that must be done before this fault starts. */
   readonly share: number;
   readonly strike: () => Promise<StageRow>;
 }
@@ -25,7 +25,7 @@ export class Faults {
   readonly #faults: Fault[];
   readonly #begun: Promise<void>[] = [];
   readonly #rows = new Map<Fault['name'], StageRow>();
-  /** When each phase of the job began. */
+  /** The start time of each phase of the job. */
   readonly phases = new Map<JobProgress['phase'], number>();
   #control: JobControl | undefined;
 
@@ -39,7 +39,7 @@ export class Faults {
     ];
   }
 
-  /** In the order in which they began. */
+  /** The table rows of the completed faults, ordered by start time. */
   get rows(): readonly StageRow[] {
     return [...this.#rows.values()].sort((a, b) => a.atMs - b.atMs);
   }
@@ -63,7 +63,7 @@ export class Faults {
     }
   }
 
-  /** Resolves when the system has recovered from all of them. */
+  /** Resolves when the system has recovered from every fault that was started. */
   async over(): Promise<void> {
     await Promise.all(this.#begun);
   }
@@ -75,8 +75,8 @@ export class Faults {
       const took = row.durationMs === undefined ? '' : ` (${formatDuration(row.durationMs)})`;
       this.#context.narrate(`${row.what}: ${row.outcome}${took}`);
     } catch (error) {
-      // It did not happen; the check says so.
-      this.#context.output.detail(`no ${name} was struck: ${messageOf(error)}`);
+      // The fault has no row, so the demo's final check will fail.
+      this.#context.output.detail(`could not inject the ${name} fault: ${messageOf(error)}`);
     }
   }
 
@@ -84,11 +84,11 @@ export class Faults {
     const atMs = this.#context.nowMs();
     const [worker = ''] = this.#control?.workers() ?? [];
     await this.#control?.killWorker(worker);
-    const outcome = `${worker}; the others go on`;
-    return { atMs, what: 'killed a worker of the job', outcome, durationMs: undefined };
+    const outcome = `${worker}; the other workers continue`;
+    return { atMs, what: 'killed a MapReduce worker', outcome, durationMs: undefined };
   }
 
-  /** The time is until a write is acknowledged that was begun after the leader's death. */
+  /** Kills a leader and measures the time until its group acknowledges a new write. */
   async #killLeader(): Promise<StageRow> {
     const { server } = this.#store;
     const key = await this.#store.keyIn(STRICKEN);
@@ -99,7 +99,7 @@ export class Faults {
     const durationMs = this.#context.nowMs() - atMs;
     const next = await server.leader(STRICKEN);
     await server.restart(leader);
-    const outcome = `${leader}; ${next} leads group ${STRICKEN} now`;
+    const outcome = `${leader}; ${next} now leads group ${STRICKEN}`;
     return { atMs, what: 'killed a Raft leader', outcome, durationMs };
   }
 
@@ -111,7 +111,7 @@ export class Faults {
     const atMs = this.#context.nowMs();
     await admin.move(shard, to);
     const durationMs = this.#context.nowMs() - atMs;
-    const outcome = `shard ${shard}, from group ${from} to ${to}, in use all the time`;
+    const outcome = `shard ${shard}, from group ${from} to ${to}, under load`;
     return { atMs, what: 'moved a shard', outcome, durationMs };
   }
 }

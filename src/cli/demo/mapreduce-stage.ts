@@ -1,6 +1,6 @@
 /**
- * MapReduce on worker threads: an inverted index over real text, while the job and the store lose
- * threads, compared byte for byte with a sequential run.
+ * The demo's MapReduce stage. It builds an inverted index on worker threads while faults are
+ * injected, then compares the output byte for byte with a sequential run.
  */
 import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,21 +18,21 @@ import type { StageContext, StageReport, StageRow } from './stage.js';
 
 const WORKERS = 3;
 const REDUCES = 4;
-/** Short: should a task stand still, a demonstration is not to wait for long. */
+/** Short, so that a stalled task does not hold up the demo. */
 const TASK_TIMEOUT_MS = 2000;
-/** The first that is in the index is shown. */
+/** The demo shows the first of these words that occurs in the index. */
 const SAMPLES = ['worker', 'license', 'the'];
 
 export const MAPREDUCE_TITLE =
   'MapReduce: an inverted index of the documentation that npm installed';
 
 export interface IndexStage {
-  /** Lines of the index: a word, a space, and where it is. */
+  /** The lines of the index. Each has a word, a space and the documents that contain the word. */
   readonly index: readonly string[];
   readonly report: StageReport;
 }
 
-/** Clerks use the store all the while; the page shows the job beside the store. */
+/** Runs the job while the clerks use the store. The visualizer, if open, shows both. */
 export async function indexStage(
   context: StageContext,
   store: DemoStore,
@@ -45,7 +45,7 @@ export async function indexStage(
     `${plural(files.length, 'document')} of ${plural(packageCount, 'package')}, ` +
       `${formatBytes(sizeBytes)}`,
   );
-  narrate(`a coordinator and ${WORKERS} workers, each an actor on a thread of its own`);
+  narrate(`a coordinator and ${WORKERS} workers, each an actor on its own thread`);
   const faults = new Faults(context, store);
   const report = await indexShown(store.server, page, {
     inputs: [input],
@@ -64,12 +64,12 @@ export async function indexStage(
   const sequentialMs = context.nowMs();
   const { expected, durationMs } = await reference(input);
   const isSame = Buffer.from(index.join('\n')).equals(Buffer.from(expected.join('\n')));
-  narrate(`a sequential run gives ${isSame ? 'the same bytes' : 'SOMETHING ELSE'}`);
+  narrate(`a sequential run produces ${isSame ? 'identical output' : 'DIFFERENT OUTPUT'}`);
   const { map, reduce, wallSeconds } = report;
   const sequential = {
     atMs: sequentialMs,
     what: 'sequential run',
-    outcome: isSame ? 'the same bytes' : 'SOMETHING ELSE',
+    outcome: isSame ? 'identical output' : 'DIFFERENT OUTPUT',
     durationMs,
   };
   return {
@@ -78,9 +78,12 @@ export async function indexStage(
       rows: [...rowsOf(report, faults), ...faults.rows, sequential],
       checks: [
         { claim: 'a worker was killed while the job ran', holds: faults.has('worker') },
-        { claim: 'a Raft leader was killed, and another led', holds: faults.has('leader') },
+        {
+          claim: 'a Raft leader was killed and a new leader was elected',
+          holds: faults.has('leader'),
+        },
         { claim: 'a shard moved while it was in use', holds: faults.has('move') },
-        { claim: "the job's output equals a sequential run's, byte for byte", holds: isSame },
+        { claim: 'the job output is identical to that of a sequential run', holds: isSame },
       ],
       facts: {
         documents: files.length,
@@ -99,7 +102,7 @@ type JobOptions = Pick<
   'inputs' | 'out' | 'force' | 'signal' | 'onStart' | 'onProgress' | 'onEvent'
 >;
 
-/** Runs the job; its threads are on the page for as long. */
+/** Runs the job and shows its threads in the visualizer until it ends. */
 async function indexShown(
   { system }: RedisServer,
   page: LivePage | undefined,
@@ -124,7 +127,7 @@ async function indexShown(
   }
 }
 
-/** Workers may be killed from the page, too. */
+/** Lets the visualizer kill and restart the job's workers. */
 function livesOf({ system, workers, killWorker }: JobControl): Lives {
   return {
     get nodes() {
@@ -135,7 +138,7 @@ function livesOf({ system, workers, killWorker }: JobControl): Lives {
   };
 }
 
-/** The same job once more, for who looks at the page afterwards. */
+/** Reruns the job when the user asks for it in the visualizer. */
 export async function indexAgain(
   { scratch, signal }: StageContext,
   server: RedisServer,
@@ -148,7 +151,7 @@ export async function indexAgain(
   return `an inverted index of ${plural(report.inputs, 'document')}, in ${took}`;
 }
 
-/** Copies the documents under names of their own: the index names files by their base names. */
+/** Copies the documents to unique names, because the index identifies files by base name. */
 function gather(files: readonly string[], folder: string): string {
   mkdirSync(folder);
   for (const [file, title] of documentTitles(files)) copyFileSync(file, join(folder, title));
@@ -159,7 +162,7 @@ function linesOf(file: string): string[] {
   return readFileSync(file, 'utf8').split('\n').slice(0, -1);
 }
 
-/** By their bytes, as `LC_ALL=C sort` does. */
+/** Sorts bytewise, like `LC_ALL=C sort`. */
 function sortedLines(lines: readonly string[]): string[] {
   return lines
     .map((line) => Buffer.from(line))
@@ -167,7 +170,7 @@ function sortedLines(lines: readonly string[]): string[] {
     .map(String);
 }
 
-/** The same index made one file after the other, in this thread, by code of its own. */
+/** Computes the expected index on this thread, with the separate sequential implementation. */
 async function reference(folder: string): Promise<{ expected: string[]; durationMs: number }> {
   const startedMs = performance.now();
   const app = await sequentialApp({ type: 'builtin', name: 'indexer' }, {});
@@ -177,11 +180,11 @@ async function reference(folder: string): Promise<{ expected: string[]; duration
   return { expected, durationMs: performance.now() - startedMs };
 }
 
-/** What the kill cost. */
+/** Describes how many tasks had to be retried after the worker was killed. */
 function sequelOf({ map, reduce }: MapReduceReport): string {
   const again = map.attempts - map.tasks + reduce.attempts - reduce.tasks;
-  if (again === 0) return 'it had no task in hand; the others went on';
-  return `the others went on; ${plural(again, 'task')} given again`;
+  if (again === 0) return 'the killed worker had no task, so none was retried';
+  return `the other workers finished the job; ${plural(again, 'task')} retried`;
 }
 
 function sampleOf(index: readonly string[]): string {
@@ -194,7 +197,7 @@ function sampleOf(index: readonly string[]): string {
 
 function rowsOf({ map, reduce }: MapReduceReport, { phases }: Faults): StageRow[] {
   const row = (phase: 'map' | 'reduce', { tasks, attempts, wallSeconds }: typeof map) => {
-    const outcome = `${plural(tasks, 'task')}, ${formatCount(attempts - tasks)} given again`;
+    const outcome = `${plural(tasks, 'task')}, ${formatCount(attempts - tasks)} retried`;
     return { atMs: phases.get(phase) ?? 0, what: phase, outcome, durationMs: wallSeconds * 1000 };
   };
   return [row('map', map), row('reduce', reduce)];

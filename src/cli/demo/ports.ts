@@ -1,7 +1,7 @@
-/** Where the demo listens: at the port that was asked for, or the usual one, or any free one. */
+/** Chooses the demo's ports: the requested port, or else the default port or any free one. */
 import { ConclaveError } from '../../errors.js';
 
-/** What is to be tried, one after the other: a port that somebody has named is not exchanged. */
+/** Returns the ports to try, in order. An explicitly requested port has no fallback. */
 export function portsFrom(asked: number | undefined, usual: number): readonly number[] {
   return asked === undefined ? [usual, 0] : [asked];
 }

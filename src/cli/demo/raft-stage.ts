@@ -1,6 +1,6 @@
 /**
- * Raft by itself: five nodes on threads elect a leader, its thread is killed, and another leads
- * with all that was committed.
+ * The demo's Raft stage. Five nodes on worker threads elect a leader. The stage kills the leader's
+ * thread and checks that the next leader has the committed entry.
  */
 import { join } from 'node:path';
 import { RaftCluster } from '../../raft/index.js';
@@ -8,10 +8,10 @@ import { formatDuration } from '../quantities.js';
 import type { StageContext, StageReport } from './stage.js';
 
 const NODES = 5;
-/** On a busy machine all takes longer; whoever watches ends it when it takes too long. */
+/** A long timeout, so that the demo also passes on a busy machine. */
 const PATIENT = { timeoutMs: 120_000 } as const;
 
-export const RAFT_TITLE = `Raft: ${NODES} nodes elect a leader, and lose it`;
+export const RAFT_TITLE = `Raft: leader election and failover with ${NODES} nodes`;
 
 export async function raftStage(context: StageContext): Promise<StageReport> {
   const { scratch, signal } = context;
@@ -40,8 +40,8 @@ async function loseLeader(
   const electionMs = nowMs() - startedMs;
   const { node: first, index, term } = await raft.submit('committed by the first leader', PATIENT);
   narrate(
-    `each a thread with its log; ${first} leads term ${term}, ` +
-      `${formatDuration(electionMs)} after the first thread began`,
+    `each node has its own thread and log; ${first} leads term ${term}, ` +
+      `${formatDuration(electionMs)} after startup`,
   );
   const killedMs = nowMs();
   await raft.kill(first);
@@ -62,14 +62,14 @@ async function loseLeader(
       },
       {
         atMs: killedMs,
-        what: 'killed it; the next leads',
+        what: 'killed it; new leader elected',
         outcome: `${next}, in term ${nextTerm}`,
         durationMs: gapMs,
       },
     ],
     checks: [
       {
-        claim: `the leader of ${NODES} was killed, and another leads with what was committed`,
+        claim: 'the leader was killed, and the new leader has the committed entry',
         holds: next !== first && nextTerm > term && read.index >= index,
       },
     ],

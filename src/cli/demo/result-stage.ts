@@ -1,6 +1,6 @@
 /**
- * The result of the job goes into the store and is read back; then the clerks stop, and all that
- * anybody was told by the store is checked.
+ * The demo's last stage. It writes the index to the store and reads it back, then stops the clerks
+ * and checks their history for linearizability.
  */
 import { checkLinearizable, models } from '../../linearizability.js';
 import { formatCount, formatDuration, plural } from '../quantities.js';
@@ -8,9 +8,9 @@ import type { DemoClerk } from './demo-clerk.js';
 import type { DemoStore } from './demo-store.js';
 import type { StageContext, StageReport } from './stage.js';
 
-export const RESULT_TITLE = 'The result goes into the store, and nothing of it is lost';
+export const RESULT_TITLE = 'Verification: store the index, read it back and check the history';
 
-/** Words on their way at a time. */
+/** The maximum number of requests in flight. */
 const WINDOW = 2048;
 const CHECK_MS = 20_000;
 
@@ -56,7 +56,7 @@ export async function resultStage(
       },
     ],
     checks: [
-      { claim: 'the store has the whole result', holds: missing === 0 },
+      { claim: 'the store contains the whole index', holds: missing === 0 },
       { claim: 'the history of the store is linearizable', holds: verdict === 'linearizable' },
     ],
     facts: { words: entries.length, missing, operations: operations.length, verdict },

@@ -1,4 +1,4 @@
-/** Tells the stages of the demo one after the other, and prints what happened. */
+/** Runs the stages of the demo in order and prints the results. */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ import { STORE_TITLE, startStage } from './store-stage.js';
 /** The options of `conclave demo`. */
 export interface DemoOptions {
   readonly keep: boolean;
-  /** Undefined: where `conclave serve` listens, or at any port that is free. */
+  /** If undefined, the demo uses the default port of `conclave serve`, or any free port. */
   readonly port?: number | undefined;
   readonly httpPort?: number | undefined;
 }
@@ -32,7 +32,7 @@ type Reports = Readonly<Record<'raft' | 'store' | 'mapreduce' | 'result', StageR
 export async function runDemo(invocation: Invocation<DemoOptions>): Promise<ExitCode> {
   const { output, signal, values } = invocation;
   if (!values.keep && (values.port ?? values.httpPort) !== undefined) {
-    throw new ConclaveError('USAGE', 'nothing listens without --keep: leave the ports out');
+    throw new ConclaveError('USAGE', '--port and --http-port need --keep; add it or remove them');
   }
   const startedMs = performance.now();
   const scratch = mkdtempSync(join(tmpdir(), 'conclave-demo-'));
@@ -56,7 +56,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     store = started.store;
     if (values.keep) {
       page = await openPage(started.store.server, context, values.httpPort);
-      context.narrate(`to see all of it as it happens: ${page.address}`);
+      context.narrate(`watch it live in the visualizer: ${page.address}`);
     }
     const reports = await interruptible(signal, tell(context, started.store, page));
     const addresses = page === undefined ? {} : addressesOf(started.store.server, page);
@@ -71,7 +71,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
   }
 }
 
-/** The visualiser's page. */
+/** Starts the live visualizer. */
 async function openPage(
   server: RedisServer,
   context: StageContext,
@@ -91,14 +91,14 @@ function addressesOf({ host, port }: RedisServer, page: LivePage): Addresses {
   return { resp: `${host}:${port}`, http: page.address };
 }
 
-/** Resolves when a signal has come, which is how it is to end. */
+/** Prints the addresses, then waits until a signal stops the demo. */
 async function stayUp({ resp = '', http = '' }: Addresses, context: StageContext): Promise<void> {
   const { output, signal } = context;
   const port = resp.slice(resp.lastIndexOf(':') + 1);
   output.print(
-    '\nThe store stays up, with the index in it, until you press Ctrl-C:\n' +
+    '\nThe store holds the index and keeps running until you press Ctrl-C:\n' +
       `  redis-cli -p ${port} get worker\n` +
-      `  ${http}   to see it, and to break it`,
+      `  ${http}   watch the store and inject faults`,
   );
   await new Promise<void>((resolve) => {
     if (signal.aborted) resolve();
@@ -122,7 +122,7 @@ async function tell(
   return { mapreduce, result };
 }
 
-/** What is under way ends when the store is closed. */
+/** Rejects as soon as `signal` aborts. Closing the store later ends the pending work. */
 async function interruptible<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
   const aborted = new Promise<never>((_, reject) => {
     const abort = (): void => reject(signal.reason);
@@ -133,14 +133,15 @@ async function interruptible<T>(signal: AbortSignal, work: Promise<T>): Promise<
   return Promise.race([work, aborted]);
 }
 
-/** The table, and whether all was as it should be. */
+/** Prints the table of results. Throws an `INVARIANT` error if a check failed. */
 function conclude(reports: Reports, addresses: Addresses, { output, nowMs }: StageContext): void {
   output.print(tableOf(Object.values(reports), output));
   const checks = Object.values(reports).flatMap((report) => report.checks);
   const broken = checks.filter(({ holds }) => !holds).map(({ claim }) => claim);
-  if (broken.length > 0) throw new ConclaveError('INVARIANT', `not so: ${broken.join('; ')}`);
+  if (broken.length > 0)
+    throw new ConclaveError('INVARIANT', `failed checks: ${broken.join('; ')}`);
   const { green } = output.colours;
-  output.print(green(`${plural(checks.length, 'check')} held; ${formatDuration(nowMs())} in all`));
+  output.print(green(`${plural(checks.length, 'check')} passed in ${formatDuration(nowMs())}`));
   const stages = Object.entries(reports).map(([name, report]) => ({ name, ...report }));
   output.report({ ok: true, wallSeconds: nowMs() / 1000, stages, ...addresses });
 }

@@ -1,6 +1,6 @@
 /**
- * The demo is told in stages: each does something that the system can do, for real, and checks it.
- * `run-demo.ts` has them in their order; what one makes the next ones use.
+ * Types shared by the demo's stages. Each stage exercises one part of the system and checks the
+ * result. `run-demo.ts` runs the stages in order.
  */
 import type { Output } from '../output.js';
 
@@ -9,26 +9,26 @@ export interface StageContext {
   readonly scratch: string;
   readonly output: Output;
   readonly signal: AbortSignal;
-  /** One line of the story. */
+  /** Prints one line of commentary. */
   narrate(text: string): void;
-  /** Since the demo began. */
+  /** Returns the milliseconds since the demo started. */
   nowMs(): number;
 }
 
-/** One line of the table of what happened. */
+/** One row of the final table. */
 export interface StageRow {
-  /** When it began, since the demo did. */
+  /** The start time, in milliseconds since the demo started. */
   readonly atMs: number;
   readonly what: string;
   readonly outcome: string;
-  /** How long it took; undefined where that says nothing. */
+  /** Undefined for events that have no meaningful duration. */
   readonly durationMs: number | undefined;
 }
 
 export interface StageReport {
   readonly rows: readonly StageRow[];
-  /** What was checked, and whether it held. The demo fails when one did not. */
+  /** The stage's checks. The demo fails if any of them does not hold. */
   readonly checks: readonly { readonly claim: string; readonly holds: boolean }[];
-  /** Figures for `--json`. */
+  /** Measurements for the `--json` output. */
   readonly facts: Readonly<Record<string, unknown>>;
 }

@@ -1,4 +1,4 @@
-/** The store: two groups of three replicas and the controller of their shards, behind one port. */
+/** Starts the demo's Redis server: two groups of three replicas and a shard controller. */
 import { join } from 'node:path';
 import { startServer } from '../../redis/serve-redis.js';
 import { formatDuration, plural } from '../quantities.js';
@@ -10,14 +10,14 @@ const GROUPS = 2;
 const REPLICAS = 3;
 const SHARDS = 16;
 
-export const STORE_TITLE = 'The store: shards in groups of replicas, each a thread with its log';
+export const STORE_TITLE = 'Sharded store: each replica has its own thread and log';
 
 export interface StoreStage {
   readonly store: DemoStore;
   readonly report: StageReport;
 }
 
-/** At the first of those ports that is free. */
+/** Starts the store on the first of `ports` that is free. */
 export async function startStage(
   context: StageContext,
   ports: readonly number[],
@@ -32,8 +32,8 @@ export async function startStage(
   const { controllers, nodes } = server.store;
   const replicas = nodes.length - controllers.length;
   narrate(
-    `${plural(replicas, 'replica')} in ${GROUPS} groups have ${SHARDS} shards; ` +
-      `${controllers.length} more decide who has which`,
+    `${plural(replicas, 'replica')} in ${GROUPS} groups serve ${SHARDS} shards; ` +
+      `${controllers.length} controller replicas assign shards to groups`,
   );
   narrate(`every shard accepts writes after ${formatDuration(durationMs)}`);
   const outcome = `${SHARDS} shards in ${GROUPS} groups of ${REPLICAS}`;

@@ -1,7 +1,6 @@
 /**
- * What earlier commands have found, for the page of proof: the documents of `sim --json`, also with
- * `--coverage` or `--zoo all`, and the list of judged mutants. So an hour's work can be done in
- * pieces, and seeds that ran anyway count.
+ * Reads earlier results for the proof report: the output of `sim --json` (also with `--coverage` or
+ * `--bug all`) and of the mutation tester. This lets a long measurement be split into shorter runs.
  */
 import { readFileSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../../errors.js';
@@ -11,21 +10,21 @@ import type { Kill } from '../sim-zoo.js';
 import type { Batch, Failed, Parts, Runs } from './evidence.js';
 import { type Judged, mutantsOf } from './mutants.js';
 
-/** What `conclave sim --json` prints. */
+/** The output of `conclave sim --json`. */
 interface SimDocument extends Pick<Batch, 'durationSeconds' | 'origin'> {
   readonly scenario: string;
   readonly firstSeed: number;
   readonly lastSeed: number;
   readonly scenarios: readonly ScenarioRuns[];
   readonly failures: readonly Failed[];
-  /** Seeds that were run with a bug prove nothing. */
+  /** Set if the seeds ran with an injected bug. Such results are rejected. */
   readonly zoo?: string;
   readonly coverage?: CoverageReport;
 }
 
 type Document = SimDocument | { readonly kills: readonly Kill[] } | readonly Judged[];
 
-/** Throws INPUT on a file that is none of these, USAGE on two that have the same seeds. */
+/** Reads the files. Throws `INPUT` for an unknown format, and `USAGE` if seed ranges overlap. */
 export function readDocuments(files: readonly string[]): Partial<Parts> {
   const plain: SimDocument[] = [];
   const covered: SimDocument[] = [];
@@ -54,11 +53,11 @@ function read(file: string): Document {
     throw new ConclaveError('INPUT', `'${file}': ${messageOf(cause)}`, { cause });
   }
   if (isMeant(document)) return document;
-  const wanted = 'of sim --json without a single bug, or a list of mutants';
-  throw new ConclaveError('INPUT', `'${file}' is no document ${wanted}`);
+  const wanted = 'sim --json (without --bug, or with --bug all) or npm run mutants -- --json';
+  throw new ConclaveError('INPUT', `'${file}' is not the output of ${wanted}`);
 }
 
-/** `npm start` says on standard output, too, what it runs. */
+/** Skips the banner that `npm start` prints on standard output before the JSON. */
 function withoutBanner(text: string): string {
   return text.slice(Math.max(0, text.search(/^[{[]/m)));
 }
@@ -86,7 +85,7 @@ function batchesOf(documents: readonly SimDocument[]): readonly Batch[] {
     });
     if (same !== undefined) {
       const seed = Math.max(same.first, first);
-      throw new ConclaveError('USAGE', `two of the files have seed ${seed} of ${scenario}`);
+      throw new ConclaveError('USAGE', `two files contain seed ${seed} of ${scenario}`);
     }
     batches.push({ scenario, first, last, durationSeconds, origin, scenarios });
   }

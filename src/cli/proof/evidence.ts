@@ -1,15 +1,15 @@
-/** What the page of proof is made of, as plain data: the document of `conclave proof --json`. */
+/** The data behind the proof report. `conclave proof --json` prints it. */
 import type { SeedRange } from '../commands/sim.js';
 import type { ScenarioRuns } from '../seed-runs.js';
 import type { CoverageReport } from '../sim-coverage.js';
 import type { Kill } from '../sim-zoo.js';
 
-/** Without this a figure means nothing. */
+/** The code version and the machine that produced a measurement. */
 export interface Origin {
   readonly version: string;
-  /** The sources' commit, if they are a clone; `+` behind it: with changes of one's own. */
+  /** The Git commit, or null outside a clone. A trailing `+` means uncommitted changes. */
   readonly commit: string | null;
-  /** `2026-12-22`. */
+  /** An ISO date, such as `2026-12-22`. */
   readonly date: string;
   readonly node: string;
   readonly cpu: string;
@@ -17,14 +17,14 @@ export interface Origin {
   readonly system: string;
 }
 
-/** Seeds of a scenario, or of `swarm`, which draws one for each. */
+/** A range of seeds of one scenario, or of `swarm`, which picks a scenario for each seed. */
 export interface Batch extends SeedRange {
   readonly scenario: string;
-  /** How long the faults of each lasted. */
+  /** The simulated seconds of faults in each run. */
   readonly durationSeconds?: number | undefined;
-  /** What they ran on; documents of earlier versions do not say. */
+  /** The commit and Node.js version of the run. Files from older versions lack it. */
   readonly origin?: Pick<Origin, 'commit' | 'node'> | undefined;
-  /** What they took; not known of those that ran for their coverage. */
+  /** The time spent per scenario. Coverage runs do not report it. */
   readonly scenarios?: readonly ScenarioRuns[];
 }
 
@@ -33,22 +33,22 @@ export interface Failed {
   readonly scenario: string;
   readonly invariant: string;
   readonly detail: string;
-  /** The command that runs it again, where that needs more than scenario and seed. */
+  /** The command that reproduces the failure, if scenario and seed are not enough. */
   readonly replay?: string;
 }
 
-/** A wrong change by rule that nobody noticed. */
+/** A mutant that no seed caught. */
 export interface Survivor {
   readonly place: string;
   readonly rule: string;
   readonly before: string;
   readonly after: string;
-  /** Why, as Markdown: what nobody could notice has its explanation. */
+  /** Why it was not caught, in Markdown. */
   readonly reason: string;
 }
 
 export interface Mutants extends Draw {
-  /** Draws by later seeds. */
+  /** Further samples of mutants, selected with higher seeds. */
   readonly others: readonly Draw[];
 }
 
@@ -56,13 +56,13 @@ export interface Draw {
   readonly seed: number;
   readonly total: number;
   readonly caught: number;
-  /** Those of them whose run was given up, because it took many times as long as the right one. */
+  /** Caught mutants whose run was aborted because it took far longer than the original. */
   readonly endless: number;
-  /** Those of the others that nobody could notice. */
+  /** Uncaught mutants with a written explanation of why no run can detect them. */
   readonly explained: number;
-  /** Half of those that were caught took at most so many seeds. */
+  /** The median number of seeds needed to catch a mutant. */
   readonly medianSeeds: number;
-  /** Changes that are harmless by their form: they are not among the total. */
+  /** Mutations skipped as syntactically harmless, by kind. They are not included in `total`. */
   readonly passedOver: readonly (readonly [kind: string, count: number])[];
   readonly survivors: readonly Survivor[];
 }
@@ -78,12 +78,12 @@ export interface Coverage {
   readonly report: CoverageReport;
 }
 
-/** Each part can be measured for the page, or come from the document of an earlier command. */
+/** The parts of the report. Each is measured now or read from the output of an earlier run. */
 export interface Parts {
   readonly runs: Runs;
   readonly coverage: Coverage;
   readonly zoo: readonly Kill[];
-  /** Null: not measured. */
+  /** Null if no mutation results were supplied. */
   readonly mutants: Mutants | null;
 }
 

@@ -1,4 +1,4 @@
-/** Measures parts of the page of proof: each seed once for its time, once more for its coverage. */
+/** Runs the measurements for the proof report: timed seeds, injected bugs and coverage. */
 
 import { findScenario } from '../../sim/index.js';
 import type { ProofInvocation } from '../commands/proof.js';
@@ -11,9 +11,9 @@ import { huntAll, type Kill, ZOO_SEEDS } from '../sim-zoo.js';
 import type { Coverage, Failed, Runs } from './evidence.js';
 import { originOf } from './origin.js';
 
-/** With `--quick`. */
+/** The reduced workload for `--quick`. */
 const QUICK = { seeds: { first: 1, last: 12 }, bugsStep: 10 };
-/** More of them light little. */
+/** The maximum number of seeds to run for coverage. More seeds add little. */
 const COVERED_MAX = 1_000;
 const DURATION_MICROS = 30_000_000;
 
@@ -24,7 +24,7 @@ export class Measurement {
   readonly #scenario: string;
   readonly #range: SeedRange;
 
-  /** Throws `USAGE` on a scenario that is not there. */
+  /** Throws `USAGE` for an unknown scenario. */
   constructor(invocation: ProofInvocation) {
     const { scenario, quick, seeds } = invocation.values;
     if (scenario !== 'swarm') findScenario(scenario);
@@ -54,7 +54,7 @@ export class Measurement {
   zoo(): Promise<readonly Kill[]> {
     const { values, output, signal } = this.#invocation;
     const onProgress = (done: number, total: number): void => {
-      output.progress().update({ phase: 'zoo', done, total, unit: 'bugs' });
+      output.progress().update({ phase: 'bugs', done, total, unit: 'bugs' });
     };
     const step = values.quick ? QUICK.bugsStep : 1;
     const settings = { scenario: this.#scenario, range: ZOO_SEEDS, step, jobs: values.jobs };

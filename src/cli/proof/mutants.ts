@@ -1,8 +1,8 @@
-/** What the tool that makes wrong changes by rule has found (`npm run mutants -- --json FILE`). */
+/** Summarizes the results of mutation testing (`npm run mutants -- --json FILE`). */
 import { plural } from '../quantities.js';
 import type { Draw, Mutants, Survivor } from './evidence.js';
 
-/** One of the file's list; it has more. */
+/** One entry of the results file. Only the fields that the report uses are declared. */
 export interface Judged {
   readonly mutant: {
     readonly file: string;
@@ -10,26 +10,26 @@ export interface Judged {
     readonly rule: string;
     readonly before: string;
     readonly after: string;
-    /** Its kind, if its form says that it is no wrong change. */
+    /** The kind of change, if its syntax shows that it is harmless. */
     readonly harmless?: string;
   };
-  /** The seed that has drawn it; default 1. */
+  /** The seed of the sample that contains this mutant. Default 1. */
   readonly draw?: number;
-  /** It is harmless, and was not judged. */
+  /** True if the mutant was skipped as harmless. */
   readonly isPassedOver?: boolean;
-  /** Undefined: no seed noticed it. */
+  /** Undefined if no seed caught the mutant. */
   readonly caught?: { readonly invariant: string };
-  /** Why nobody could notice it. */
+  /** Why no run can detect the mutant. */
   readonly explained?: string;
-  /** Seeds that were run on it. */
+  /** The number of seeds that were run against the mutant. */
   readonly runs: number;
-  /** In how many of them the changed code ran. */
+  /** The number of those seeds that executed the mutated code. */
   readonly reached: number;
 }
 
 const ENDLESS = ['watchdog.events', 'lost'];
 
-/** Each draw has its own score. */
+/** Computes a separate score for each sample of mutants. */
 export function mutantsOf(all: readonly Judged[]): Mutants {
   const seedOf = ({ draw = 1 }: Judged) => draw;
   const [first = 1, ...others] = [...new Set(all.map(seedOf))].sort((a, b) => a - b);
@@ -60,7 +60,7 @@ function drawOf(seed: number, all: readonly Judged[]): Draw {
 
 function survivorOf({ mutant, explained, runs, reached }: Judged): Survivor {
   const { file, line, rule, before, after } = mutant;
-  const open = reached === 0 ? 'not reached' : 'not noticed';
+  const open = reached === 0 ? 'not reached' : 'not caught';
   const reason = explained ?? `**${open}** in ${plural(runs, 'seed')}`;
   return { place: `${file}:${line}`, rule, before, after, reason };
 }

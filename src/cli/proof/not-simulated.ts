@@ -1,64 +1,66 @@
 /**
- * What no simulated run says anything about, with what stands in its place and what tests the real
- * thing. Whoever trusts a seed must know where it ends.
+ * The limits of the simulator: what it does not run, what it uses instead, and which tests cover
+ * the real implementation.
  */
 
 export interface NotSimulated {
   readonly what: string;
-  /** What the simulator has there. */
+  /** The simulator's substitute. */
   readonly instead: string;
-  /** Who looks after the real thing. */
+  /** The tests that cover the real implementation. */
   readonly tested: string;
 }
 
 export const NOT_SIMULATED: readonly NotSimulated[] = [
   {
-    what: 'Sockets: what TCP does to a connection',
+    what: 'TCP sockets',
     instead:
-      'messages between actors on a network that loses, copies, delays and disorders; the Redis ' +
-      'port itself from bytes to bytes, on connections that break',
+      'a network that drops, duplicates, delays and reorders messages; the real Redis ' +
+      'protocol code, on connections that break',
     tested: 'tests with real clients (`ioredis`, `redis`) and a differential test against Redis',
   },
   {
-    what: 'Commands of Redis for all replicas or the owner (`INFO`, `WAIT`, `CLUSTER`), passwords',
+    what: 'Redis administration commands (`INFO`, `WAIT`, `CLUSTER`) and passwords',
     instead: 'nothing',
     tested: 'tests with real clients (`ioredis`, `redis`)',
   },
   {
-    what: 'Scripts and functions in Lua, publish and subscribe',
+    what: 'Lua scripts and functions, pub/sub',
     instead: 'nothing',
     tested: "Redis's own tests, and packages from npm",
   },
   {
-    what: 'Servers that join a store, a store that grows, servers that are drained or removed',
-    instead: 'a fixed list of servers; each group of Raft changes its members, and shards move',
-    tested: 'system tests with real servers that come and go (`test/founding`)',
+    what: 'Adding, draining and removing servers',
+    instead: 'a fixed list of servers; Raft groups change membership and shards move',
+    tested: 'system tests that add and remove real servers',
   },
   {
     what: "Files and the operating system's cache",
-    instead: 'the real log and its recovery on a disk of two layers that tears, rots and fills up',
-    tested: 'system tests that kill processes, and damage and shorten their files',
-  },
-  {
-    what: 'Worker threads, shared memory and `Atomics`; the endpoint of a thread',
     instead:
-      'one thread that runs the same actors, a turn at a time; an endpoint that numbers and ' +
-      "times calls on the simulator's network",
-    tested: 'system tests on threads, some of them the same scripts as in the simulator',
+      'the real log and recovery code, on a simulated cache and disk with torn writes, bit rot ' +
+      'and full disks',
+    tested: 'system tests that kill processes, and corrupt and truncate their files',
   },
   {
-    what: 'What Node.js itself does: garbage collection, the event loop, running out of memory',
-    instead: 'pauses, late timers and slow turns, drawn by the seed',
+    what: 'Worker threads, shared memory, `Atomics` and thread endpoints',
+    instead:
+      'one thread that runs the same actors a turn at a time, and an endpoint on the ' +
+      'simulated network',
+    tested: 'system tests on threads; some run the same scripts as the simulator',
+  },
+  {
+    what: 'The Node.js runtime: garbage collection, the event loop, running out of memory',
+    instead: 'random pauses, late timers and slow turns',
     tested: 'a soak test (`conclave bench soak`)',
   },
   {
-    what: 'Code that users write: state machines of their own, MapReduce applications',
-    instead: "the project's own",
-    tested: 'nobody but their authors',
+    what: 'User code: custom state machines and MapReduce applications',
+    instead: 'the built-in ones',
+    tested: 'your own tests',
   },
   {
-    what: 'The page of the visualiser in a browser',
-    instead: 'nothing: it shows simulated runs, and decides nothing',
+    what: 'The visualizer in a browser',
+    instead: 'nothing; it only displays runs',
     tested: 'system tests in a headless browser',
   },
 ];

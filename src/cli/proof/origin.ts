@@ -1,4 +1,4 @@
-/** On what and of what the page's figures are. */
+/** Records the code version and the machine for a measurement. */
 import { execFileSync } from 'node:child_process';
 import { arch, cpus, platform, release } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -20,7 +20,7 @@ export function originOf(): Origin {
   };
 }
 
-/** Null for an installed package, also where it lies in somebody else's repository. */
+/** Returns null for an installed package, even if it is inside another project's repository. */
 function commitOf(folder: string): string | null {
   const git = (...words: readonly string[]): string => {
     const stdio = ['ignore', 'pipe', 'ignore'] as const;

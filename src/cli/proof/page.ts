@@ -1,4 +1,4 @@
-/** The page of proof as Markdown: the figures, then what they are made of and what is missing. */
+/** Renders the proof report as Markdown: a summary, followed by the detailed tables. */
 import { SCENARIOS } from '../../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
 import { byFolder, describeWay, placeOf } from '../coverage-text.js';
@@ -34,15 +34,15 @@ function head({ origin }: Evidence): string {
   const { version, commit, date, node, cpu, cores, system } = origin;
   const what = commit === null ? `version ${version}` : `version ${version}, commit \`${commit}\``;
   return [
-    '# What the simulator proves',
+    '# Simulation report',
     '',
     paragraph(
-      'Conclave runs the same actors on worker threads and in a deterministic simulator, where a',
-      'seed is a run: its faults, its clocks, its order of events. This page says what that has',
-      'shown of this code, what it cannot show, and how to get every figure again.',
+      'Conclave runs the same actors on worker threads and in a deterministic simulator. This',
+      'report lists what the simulator ran, what it cannot test, and how to repeat the',
+      'measurements. The Seeds table gives the commit on which each range of seeds ran.',
     ),
     '',
-    paragraph(`Made ${date} on ${what}; Node.js ${node}, ${cores} × ${cpu}, ${system}.`),
+    paragraph(`Generated ${date} by ${what}; Node.js ${node}, ${cores} × ${cpu}, ${system}.`),
   ].join('\n');
 }
 
@@ -57,25 +57,25 @@ function summary(evidence: Evidence): string {
   };
   const rows: Row[] = [
     ['Seeds run', `${formatCount(total.seeds)}, ${plural(failed.length, 'failure')}`],
-    ['Faults in each', `${faultsOf(evidence.runs.batches)} s, then time to recover`],
-    ['Speed', `${speedOf(total)} seeds an hour and core, ${ratioOf(total)} times real time`],
+    ['Faults per seed', `${faultsOf(evidence.runs.batches)} s, followed by recovery`],
+    ['Speed', `${speedOf(total)} seeds per core-hour, ${ratioOf(total)}× real time`],
     [
       'Virtual time',
       total.simSeconds < HOUR
         ? formatDuration(total.simSeconds * 1000)
         : `${Math.round(total.simSeconds / HOUR)} h`,
     ],
-    ['Invariants', `${INVARIANTS.size}, those of safety after every event`],
-    ['Known bugs caught', share(caught.length, kills.length)],
+    ['Invariants', `${INVARIANTS.size}`],
+    ['Injected bugs caught', share(caught.length, kills.length)],
     [
-      wrong ? `Mutants caught, drawn by seed ${wrong.seed}` : 'Mutants caught',
+      wrong ? `Mutants caught, sample ${wrong.seed}` : 'Mutants caught',
       wrong ? share(wrong.caught, wrong.total) : 'not measured',
     ],
     ...(wrong?.others ?? []).map((it) => {
-      return [`Mutants caught, drawn by seed ${it.seed}`, share(it.caught, it.total)];
+      return [`Mutants caught, sample ${it.seed}`, share(it.caught, it.total)];
     }),
     ['Transitions and guards covered', share(litWays, ways)],
-    ['Pieces of code that no seed ran', pieces.filter(({ reason }) => reason === null).length],
+    ['Code blocks that no seed ran', pieces.filter(({ reason }) => reason === null).length],
   ];
   return table(['', ''], rows);
 }
@@ -94,25 +94,25 @@ function failures({ runs: { failures: failed } }: Evidence): string {
       detail,
     ];
   });
-  return `## Failures\n\n${table(['Run it again', 'Invariant', 'What happened'], rows)}`;
+  return `## Failures\n\n${table(['Reproduce with', 'Invariant', 'What happened'], rows)}`;
 }
 
 function runs({ runs: { batches, scenarios } }: Evidence): string {
   const rows = [...scenarios, sumOf(scenarios)].map((it) => {
     return [it.scenario, formatCount(it.seeds), speedOf(it), ratioOf(it)];
   });
-  const titles = ['Scenario', 'Seeds', 'Seeds an hour and core', 'Virtual to real time'];
+  const titles = ['Scenario', 'Seeds', 'Seeds per core-hour', 'Virtual time / real time'];
   return [
     '## Seeds',
     '',
     paragraph(
-      '`swarm` draws a scenario for each seed. Faults last for a while; then they stop, and what',
-      'was promised must come true. A seed with brief faults is cheaper, and shows less;',
-      '`--duration` sets their time. In `drills` each part runs alone against plain rules.',
+      '`swarm` picks a scenario at random for each seed. Faults last for `--duration` seconds,',
+      'and then the system must recover. A shorter duration is faster but tests less.',
+      '`drills` runs the component fuzzers, which test each component in isolation.',
     ),
     '',
     table(
-      ['Seeds', 'Of', 'Faults, s', 'Commit', 'Node.js', 'Seeds an hour and core'],
+      ['Seeds', 'Scenario', 'Faults, s', 'Commit', 'Node.js', 'Seeds per core-hour'],
       batches.map(batchRow),
     ),
     '',
@@ -137,13 +137,13 @@ function invariants({ zoo: kills }: Evidence): string {
     '## Invariants',
     '',
     paragraph(
-      'S is safety: it holds after every event that can affect it, whatever fails. L is liveness:',
-      'it comes true in a bounded time once the faults have stopped. Whoever judges sees messages,',
-      'disks and what is applied, and asks no node what it thinks. The last column counts the',
-      'known bugs that an invariant was the first to see; most bugs break several.',
+      'Safety invariants (S) must hold under any fault. Liveness invariants (L) must become',
+      'true within a bounded time after the faults stop. The checkers observe messages, disks',
+      'and applied commands. The last column counts the injected bugs that each invariant',
+      'caught first. Most bugs violate several invariants.',
     ),
     '',
-    table(['Id', 'Name', 'What must hold', 'Bugs seen first'], rows),
+    table(['Id', 'Name', 'What must hold', 'Bugs caught first'], rows),
   ].join('\n');
 }
 
@@ -154,36 +154,36 @@ function zoo({ zoo: kills }: Evidence): string {
     `\`${it.bug}\``,
     texts.get(it.scenario)?.[it.bug] ?? '',
     it.scenario,
-    it.invariant === null ? '**nobody**' : it.invariant,
+    it.invariant === null ? '**not caught**' : it.invariant,
     it.seeds,
   ]);
   return [
-    '## Known bugs',
+    '## Injected bugs',
     '',
     paragraph(
-      'Mistakes that real systems have made, each a few lines that the simulator can put in the',
-      `place of the right ones. A bug must be seen within ${ZOO_SEEDS.last} seeds, by an invariant`,
-      'that is meant for it.',
-      ...(kills.length < count ? [`Tried here: ${kills.length} of ${count}.`] : []),
+      'Each injected bug replaces a few lines of correct code with a typical mistake.',
+      'One of the invariants listed for the bug must catch it',
+      `within ${ZOO_SEEDS.last} seeds.`,
+      ...(kills.length < count ? [`This report tried ${kills.length} of ${count}.`] : []),
     ),
     '',
-    table(['Bug', 'What it does', 'Scenario', 'Seen by', 'Seeds'], rows),
+    table(['Bug', 'What it does', 'Scenario', 'Caught by', 'Seeds'], rows),
   ].join('\n');
 }
 
 function mutants(found: Mutants | null): string {
-  const title = '## Mutants: wrong changes made by rule\n\n';
+  const title = '## Mutation testing\n\n';
   if (found === null) {
-    return `${title}Not measured for this page.`;
+    return `${title}Not measured for this report.`;
   }
   const caveat = paragraph(
-    'We wrote checks and drills with the survivors of all these changes at hand. So every score',
-    'here flatters: a bug of another form can expect less. With `--known` the seed that caught',
-    'a mutant before runs first, so fewer seeds are counted than a search from seed 1 takes.',
+    'We wrote checkers and fuzzers to catch the survivors of our mutant samples, so the',
+    'scores are optimistic for other kinds of bugs. With `--known`, the seed that caught a',
+    'mutant before runs first, so seed counts are lower than in a search from seed 1.',
   );
   const never = paragraph(
-    'The rules change no type, no `throw` and no check that only throws, no call of the logger, no',
-    'description, no invariant, and no file that only lists or shows (`test/mutants/sources.ts`).',
+    'Mutations never change types, `throw` statements, assertions, logging, descriptions,',
+    'invariants, or files that only list or display data (`test/mutants/sources.ts`).',
   );
   const parts = [never, caveat];
   return title + [...parts, ...[found, ...found.others].map(draw)].join('\n\n');
@@ -195,16 +195,16 @@ function draw(found: Draw): string {
     return [`\`${place}\``, rule, code(before), code(after), reason];
   });
   const told = paragraph(
-    `Of ${formatCount(total)} changes, drawn by a seed, the simulator caught`,
-    `${formatCount(caught)} (${percent(caught, total)}), half of these within`,
-    `${plural(medianSeeds, 'seed')}, and ${endless} only by a run that did not end in its time.`,
-    `Of the others ${explained} have a reason why no run tells them from the original;`,
-    `they do not count as caught. ${survivors.length - explained} are open: each needs more`,
-    'seeds, an invariant, a scenario, or such a reason.',
+    `Of ${formatCount(total)} randomly sampled mutants, the simulator caught`,
+    `${formatCount(caught)} (${percent(caught, total)}), half of them within`,
+    `${plural(medianSeeds, 'seed')}, and ${endless} only because the run did not finish.`,
+    `Of the survivors, ${explained} have an explanation of why no run can detect them;`,
+    `they do not count as caught. The other ${survivors.length - explained} need more`,
+    'seeds, an invariant, a scenario or an explanation.',
   );
-  const head = [`### Drawn by seed ${seed}`, told, ...leftOut(found)].join('\n\n');
+  const head = [`### Sample ${seed}`, told, ...leftOut(found)].join('\n\n');
   if (rows.length === 0) return head;
-  const titles = ['Place', 'Rule', 'Before', 'After', 'Why nobody noticed'];
+  const titles = ['Place', 'Rule', 'Before', 'After', 'Why it was not caught'];
   return `${head}\n\nThese were not caught:\n\n${table(titles, rows)}`;
 }
 
@@ -212,11 +212,11 @@ function leftOut({ passedOver }: Draw): readonly string[] {
   if (passedOver.length === 0) return [];
   const count = passedOver.reduce((sum, [, it]) => sum + it, 0);
   const told = paragraph(
-    `The draw also passed over ${plural(count, 'change')} by form alone, without a run`,
-    '(`test/mutants/harmless.ts`). They count nowhere above.',
+    `The sample skipped ${plural(count, 'mutation')} as syntactically harmless`,
+    '(`test/mutants/harmless.ts`). The totals above exclude them.',
   );
   const rows = passedOver.map(([kind, it]) => [kind, formatCount(it)]);
-  return [told, table(['Taken as harmless', 'Changes'], rows)];
+  return [told, table(['Harmless kind', 'Changes'], rows)];
 }
 
 function coverage({ coverage: { batches, report } }: Evidence): string {
@@ -230,51 +230,52 @@ function coverage({ coverage: { batches, report } }: Evidence): string {
   }
   const places = [...files].map(([file, lines]) => [`\`${file}\``, lines.join(', ')]);
   return [
-    '## What no seed reaches',
+    '## Coverage',
     '',
     paragraph(
-      `${batchesText(batches)}: they went ${formatCount(litWays)} of ${formatCount(ways)} ways of`,
-      'the statecharts, which are each transition taken, and each guard that refused one.',
+      `${batchesText(batches)} covered ${formatCount(litWays)} of ${formatCount(ways)} ` +
+        'outcomes.',
+      'Each statechart transition is one outcome (taken), and each guard is another (refused).',
     ),
     '',
-    rows.length === 0 ? 'None is dark.' : table(['State', 'Transition', 'Dark', 'Why'], rows),
+    rows.length === 0 ? 'All are covered.' : table(['State', 'Transition', 'Gap', 'Why'], rows),
     '',
-    ...(idleFiles.length === 0 ? [] : [paragraph(`Nothing ran of ${byFolder(idleFiles)}.`), '']),
+    ...(idleFiles.length === 0 ? [] : [paragraph(`Files not run: ${byFolder(idleFiles)}.`), '']),
     paragraph(
-      'Code of the product that never ran, in the files that the simulator runs;',
-      '`conclave sim --coverage` shows its text:',
+      'The table lists the uncovered code in the files that did run.',
+      '`conclave sim --coverage` prints the code itself.',
     ),
     '',
-    table(['File', 'Lines at which it begins'], places),
+    table(['File', 'First line of each block'], places),
   ].join('\n');
 }
 
 function notSimulated(): string {
   const rows = NOT_SIMULATED.map(({ what, instead, tested }) => [what, instead, tested]);
-  const titles = ['Not simulated', 'What stands in its place', 'What tests the real thing'];
+  const titles = ['Not simulated', 'Substitute', 'Covered by'];
   return `## What is not simulated\n\n${table(titles, rows)}`;
 }
 
 const METHOD = [
   '## Method',
   '',
-  '    npm start -- proof --out docs/proof.md --jobs 2',
+  '    npm start -- proof --out report.md --jobs 2',
   '',
   paragraph(
-    'Each seed is run once for its verdict and its time, which is that of its thread; once more',
-    "under V8's block coverage, which takes no part in the times. A run that fails is repeated,",
-    'as is one in 64 others, and must give the same trace hash. Each known bug is switched on',
-    'alone. The same version gives the same result for a seed on any machine; only times differ.',
+    'Each seed runs once to get its verdict and CPU time. Coverage comes from a separate run,',
+    'so it does not affect the times. Every failing run, and one in 64 of the others, is',
+    'repeated and must produce the same trace hash. Bugs are injected one at a time.',
+    'A given version produces the same result for a seed on any machine.',
   ),
   '',
-  'The same in pieces, where a machine has no hour to spare:',
+  'To split the measurement into shorter runs:',
   '',
   '    npm start -- sim --seeds 1..1000 --duration 1 --json > seeds.json',
   '    npm start -- sim --seeds 1..200 --duration 10 --coverage --json > coverage.json',
-  '    npm start -- sim --zoo all --duration 10 --json > zoo.json',
+  '    npm start -- sim --bug all --duration 10 --json > bugs.json',
   '    npm run mutants -- --count 500 --seeds 400 --json mutants.json',
   '    npm run mutants -- --count 500 --seed 6 --json fresh.json',
-  '    npm start -- proof {seeds,coverage,zoo,mutants,fresh}.json --out docs/proof.md',
+  '    npm start -- proof {seeds,coverage,bugs,mutants,fresh}.json --out report.md',
 ].join('\n');
 
 function sumOf(all: readonly ScenarioRuns[]): ScenarioRuns {
@@ -298,7 +299,7 @@ function ratioOf({ simSeconds, threadSeconds }: ScenarioRuns): string {
 }
 
 function percent(part: number, of: number): string {
-  return `${((100 * part) / Math.max(1, of)).toFixed(1)} %`;
+  return `${((100 * part) / Math.max(1, of)).toFixed(1)}%`;
 }
 
 /** `Seeds 1..40 of raft, 1..30 of kv`. */
@@ -310,7 +311,7 @@ function paragraph(...lines: readonly string[]): string {
   return hanging('', lines.join(' '), COLUMNS);
 }
 
-/** As code, whatever is in it. */
+/** Formats `text` as inline code, even if it contains backticks. */
 function code(text: string): string {
   return text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``;
 }

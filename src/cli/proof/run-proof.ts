@@ -1,4 +1,6 @@
-/** `conclave proof`: reads what earlier commands have found, and measures the rest. */
+/**
+ * Runs `conclave proof`: reads earlier results, measures the missing parts and writes the report.
+ */
 import { writeFileSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../../errors.js';
 import type { ExitCode } from '../command.js';
@@ -29,7 +31,7 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   if (out === undefined) output.print(page.trimEnd());
   const { failures } = evidence.runs;
   const survivors = evidence.zoo.filter(({ seed }) => seed === null);
-  const bugs = `${survivors.length} of ${plural(evidence.zoo.length, 'bug')} survive`;
+  const bugs = `${survivors.length} of ${plural(evidence.zoo.length, 'injected bug')} not caught`;
   output.note(`${plural(failures.length, 'failure')}; ${bugs}`);
   return failures.length === 0 && survivors.length === 0 ? 0 : 1;
 }
@@ -38,7 +40,7 @@ function write(file: string, page: string): void {
   try {
     writeFileSync(file, page);
   } catch (cause) {
-    const message = `the page '${file}' cannot be written: ${messageOf(cause)}`;
+    const message = `cannot write the report '${file}': ${messageOf(cause)}`;
     throw new ConclaveError('OUTPUT', message, { cause });
   }
 }

@@ -1,4 +1,4 @@
-/** Serves the visualiser until it is stopped: which run, where, and a browser to look at it. */
+/** Runs `conclave viz`: serves the visualizer and opens a browser, or exports it to a file. */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ export async function runViz({ values, output, signal }: VizInvocation): Promise
   const trace = replay === undefined ? undefined : readChecked(replay);
   const chosen = hashOf(values);
   const contents = new Map<string, Content>([['/', readPage()]]);
-  // Behind `#` in the page's address, which no request carries.
+  // The token goes in the URL fragment, so only a user who has the URL can fetch the trace.
   const token = randomBytes(16).toString('hex');
   if (trace !== undefined) {
     contents.set(`/trace-${token}.jsonl`, { type: 'application/jsonl', body: trace });
@@ -33,7 +33,7 @@ export async function runViz({ values, output, signal }: VizInvocation): Promise
   const address = `${server.address}${hash}`;
   output.report({ address });
   output.print(address);
-  output.note('Ctrl-C stops it.');
+  output.note('Press Ctrl-C to stop.');
   if (values.open ?? hasDisplay()) openBrowser(address);
   await stopped(signal);
   await server.close();
@@ -42,10 +42,10 @@ export async function runViz({ values, output, signal }: VizInvocation): Promise
 
 type Asked = Pick<VizInvocation, 'values' | 'output' | 'signal'>;
 
-/** The file is the page; what run it shows stands in its address. */
+/** Writes the visualizer to a file. The printed URL's fragment selects the run. */
 function exportPage(file: string, { values, output }: Asked): ExitCode {
   if (values.live !== undefined || values.replay !== undefined) {
-    const message = '--export writes the page alone: leave --live and --replay out';
+    const message = '--export cannot be combined with --live or --replay; remove one of them';
     throw new ConclaveError('USAGE', message);
   }
   const hash = hashOf(values);
@@ -53,7 +53,7 @@ function exportPage(file: string, { values, output }: Asked): ExitCode {
   try {
     writeFileSync(file, body);
   } catch (cause) {
-    const message = `the page cannot be written: ${messageOf(cause)}; give another file`;
+    const message = `cannot write the visualizer: ${messageOf(cause)}; choose another file`;
     throw new ConclaveError('OUTPUT', message, { cause });
   }
   const address = `${pathToFileURL(file)}${hash}`;
@@ -62,15 +62,18 @@ function exportPage(file: string, { values, output }: Asked): ExitCode {
   return 0;
 }
 
-/** The server hands out its own page: there is only a browser to open. */
+/** Opens a running server's visualizer. That server serves it, so we only start a browser. */
 async function openLive(address: string, { values, output }: Asked): Promise<ExitCode> {
   const { scenario, seed, replay, open = hasDisplay() } = values;
   if ([scenario, seed, replay].some((it) => it !== undefined)) {
-    throw new ConclaveError('USAGE', '--live names a server: leave the other runs out');
+    throw new ConclaveError(
+      'USAGE',
+      '--live cannot be combined with --scenario, --seed or --replay; remove them',
+    );
   }
   if (!/^http:\/\/(127\.0\.0\.1|localhost):\d+\/#t=[0-9a-f]{32}$/.test(address)) {
-    const how = "give all of the http address that 'conclave serve' has printed, in quotes";
-    throw new ConclaveError('USAGE', `'${address}' is no address of a live page: ${how}`);
+    const how = "pass the whole http address that 'conclave serve' printed, in quotes";
+    throw new ConclaveError('USAGE', `'${address}' is not a live visualizer address: ${how}`);
   }
   await fetch(address).catch((cause: unknown) => {
     const message = `no server answers at ${address}: is 'conclave serve' still running?`;
@@ -82,36 +85,39 @@ async function openLive(address: string, { values, output }: Asked): Promise<Exi
   return 0;
 }
 
-/** What the address says of the run. Throws USAGE on a scenario that is not there. */
+/** Returns the URL fragment that selects the run. Throws `USAGE` for an unknown scenario. */
 function hashOf({ scenario, seed, replay }: VizInvocation['values']): string {
   if (scenario === undefined && seed === undefined) return '';
   if (replay !== undefined) {
-    throw new ConclaveError('USAGE', '--replay names a run: leave --scenario and --seed out');
+    throw new ConclaveError(
+      'USAGE',
+      '--replay cannot be combined with --scenario or --seed; remove them',
+    );
   }
   const { name } = findScenario(scenario ?? 'raft-lab');
   const parts = new URLSearchParams({ scenario: name, seed: String(seed ?? 7) });
-  // What is there to be watched is as large as suits the page, and calm.
+  // These scenarios keep their default size and run without faults.
   if (LABS.some((lab) => lab.name === name)) return `#${parts}`;
   parts.set('faults', 'on');
-  // As many as the simulator's own command takes.
+  // Use the same number of nodes as `conclave sim`, so that the seed gives the same run.
   const nodes = usualNodes(name, seed ?? 7);
   if (nodes !== undefined) parts.set('nodes', String(nodes));
   return `#${parts}`;
 }
 
-/** A file that the page would refuse is refused here, with the line that is wrong. */
+/** Reads and validates a trace, so that a bad line is reported here and not in the browser. */
 function readChecked(file: string): string {
   const text = readInputText('trace', file);
   try {
     readTrace(text.split('\n'));
     return text;
   } catch (cause) {
-    const message = `${file}: ${messageOf(cause)}; give a file that 'conclave sim --trace' wrote`;
+    const message = `${file}: ${messageOf(cause)}; pass a file written by 'conclave sim --trace'`;
     throw new ConclaveError('INPUT', message, { cause });
   }
 }
 
-/** The address is printed too: that nothing opens is no failure. */
+/** Tries to open a browser. Failure is ignored, because the address is also printed. */
 function openBrowser(address: string): void {
   const [command, ...words] = browserCommand(address);
   const child = spawn(command, words, { stdio: 'ignore', detached: true });

@@ -1,4 +1,4 @@
-/** The scenarios by name. `swarm` draws one of them by the seed: append, so that seeds stay. */
+/** The scenario registry. `swarm` picks from `SCENARIOS` by seed, so only append to that list. */
 import { ConclaveError } from '../../errors.js';
 import type { Scenario } from '../scenario.js';
 import { drillsScenario, SINGLE_DRILLS } from './drills/drills.js';
@@ -27,7 +27,7 @@ export const SCENARIOS: readonly Scenario[] = [
   drillsScenario,
 ];
 
-/** Scenarios that no seed of a swarm draws: to play with, and a variant of one that it draws. */
+/** Scenarios that `swarm` never picks: the interactive ones, and variants of those above. */
 export const LABS: readonly Scenario[] = [
   raftLab,
   kvLab,
@@ -37,12 +37,21 @@ export const LABS: readonly Scenario[] = [
   kvOnSlowDisks,
 ];
 
-/** Other names. */
-const ALIASES: ReadonlyMap<string, string> = new Map([['kv-chaos', 'kv']]);
+/** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ['kv-chaos', 'kv'],
+  ['fuzzers', 'drills'],
+]);
 
-/** Throws a `ConclaveError` USAGE that names what there is. */
+/**
+ * Returns the scenario with this name or alias. Throws a `USAGE` error that lists the valid names.
+ *
+ * @example
+ * const { description, bugs } = findScenario('raft');
+ * console.log(description, Object.keys(bugs));
+ */
 export function findScenario(name: string): Scenario {
-  const meant = ALIASES.get(name) ?? name;
+  const meant = name.replace(/^[^/]+/, (head) => ALIASES.get(head) ?? head);
   const scenario = [...SCENARIOS, ...LABS, ...SINGLE_DRILLS].find((it) => it.name === meant);
   if (scenario === undefined) {
     const known = ['swarm', ...[...SCENARIOS, ...LABS].map(({ name }) => name)].join(', ');
