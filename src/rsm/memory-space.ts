@@ -8,6 +8,7 @@
 import { totalmem } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
+import { cgroupMemoryLimit } from '../cgroup.js';
 import { usage } from '../errors.js';
 import { isMemoryShort } from './shortage.js';
 
@@ -114,10 +115,10 @@ export function memoryAdviceOn(space: MemorySpace): string {
     : `${taken}: everything is executed again`;
 }
 
-/** What this process may take: of its container if that has a limit, or of the machine. */
+/** The memory available to this process: that of the machine, or a smaller cgroup limit. */
 export function machineBytes(): number {
-  const constrained = process.constrainedMemory();
-  return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
+  const constrained = process.constrainedMemory() || Number.POSITIVE_INFINITY;
+  return Math.min(totalmem(), constrained, cgroupMemoryLimit());
 }
 
 export interface MemoryOptions {
