@@ -1,9 +1,8 @@
 /**
- * Keeps what V8 makes of the bundles when stores run (`src/compiled.cts`). Part of the installation,
- * behind the build: stores run for some seconds here. Where they cannot, nothing is kept.
+ * Records the V8 code cache of each bundle (`src/compiled.cts`) by running stores for a few seconds.
+ * `npm ci` runs this script after the build. If the stores cannot run, no cache is written.
  *
- * V8 takes a cache for that of any text of the same length: it is removed with its bundle, by
- * `bundles.mjs`.
+ * A cache is valid only for the build of Node.js that recorded it, so the package does not ship it.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,14 +24,14 @@ const names = readdirSync(BUNDLES)
 const recorder = (name) => `
   const { readFileSync, renameSync, writeFileSync } = require('node:fs');
   const { Script } = require('node:vm');
-  const { wrapped } = require('../src/compiled.cjs');
+  const { encodeCache, wrapped } = require('../src/compiled.cjs');
   const file = __dirname + '/${name}';
   const code = file + '.code.cjs';
   const script = new Script(wrapped(readFileSync(code, 'latin1')), { filename: code });
   script.runInThisContext()(exports, require, module, code, __dirname);
   setTimeout(() => {
     const part = [file, process.pid, require('node:worker_threads').threadId, 'part'].join('.');
-    writeFileSync(part, script.createCachedData());
+    writeFileSync(part, encodeCache(readFileSync(code), script.createCachedData()));
     try {
       renameSync(part, file + '.new');
     } catch {
