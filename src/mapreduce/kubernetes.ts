@@ -11,6 +11,8 @@ import type { PlannedJob } from './planned-job.js';
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
 /** Pods at once, where nobody says how many; the scheduler has the last word. */
 const PODS = 100;
+/** How often Kubernetes replaces the pod of one task before it fails the job. */
+const POD_RETRIES_MAX = 6;
 
 export interface PodOptions {
   /** The claim of the volume that all pods see. */
@@ -90,12 +92,13 @@ function jobOf(
       completions,
       parallelism: Math.min(completions, podsMax),
       suspend: kind === 'reduce',
-      // Or the pods of one node that is lost would use up the six failures that a job may have.
-      podFailurePolicy: {
-        rules: [
-          { action: 'Ignore', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] },
-        ],
-      },
+      // A pod on a lost node stays in Terminating and never reaches Failed. It must be replaced
+      // anyway, which is safe because a task may run twice. Do not add a `podFailurePolicy`:
+      // Kubernetes then replaces only pods that have reached Failed.
+      podReplacementPolicy: 'TerminatingOrFailed',
+      // Count failures per task. The pods of one lost node would exhaust a limit for the whole job.
+      backoffLimitPerIndex: POD_RETRIES_MAX,
+      maxFailedIndexes: 0,
       template: {
         spec: {
           restartPolicy: 'Never',

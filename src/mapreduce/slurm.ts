@@ -7,6 +7,7 @@ import { type ExecFileException, execFile } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { stripVTControlCharacters } from 'node:util';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, codeOf } from '../errors.js';
 import { isGone, LOGS, type PlannedJob } from './planned-job.js';
@@ -14,6 +15,14 @@ import { isGone, LOGS, type PlannedJob } from './planned-job.js';
 /** Slurm's own limit, unless somebody has changed it, is 1001 to an array. */
 const ARRAY_MAX = 1000;
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
+/** A line in the format that `statesOf` asks for. A site's banner may contain `|` too. */
+const STATE_LINE = /^\s*[^|\s]+\|[A-Z_]+\|.*\|/;
+/**
+ * Defaults from the user's profile that Slurm's commands must not see. They would hide the job from
+ * `squeue` or `scancel`, make a command block, or divert a task's errors from its log. Other
+ * `SBATCH_` variables, such as the account and the partition, still apply.
+ */
+const IGNORED_VARIABLE = /^(SQUEUE_|SCANCEL_|SBATCH_(WAIT|ERROR)$)/;
 
 export interface SlurmOptions {
   /** What the user adds to the options of `sbatch`. */
@@ -77,7 +86,26 @@ export async function submit(
     ...more,
   ];
   const script = scriptOf(job, kind, { node: process.execPath, main: MAIN });
-  return (await run('sbatch', words, script)).trim();
+  return parseJobId(await run('sbatch', words, script));
+}
+
+/**
+ * Finds the job id in the output of `sbatch`. Many sites wrap the command and print their own text
+ * around the id, and some wrappers drop `--parsable`.
+ */
+function parseJobId(stdout: string): string {
+  const text = stripVTControlCharacters(stdout);
+  const last = (pattern: RegExp) => [...text.matchAll(pattern)].at(-1);
+  const [, number, cluster] =
+    last(/^\s*Submitted batch job (\d+)(?: on cluster (\S+))?/gm) ??
+    last(/^\s*(\d+)(?:;(\S+))?\s*$/gm) ??
+    [];
+  if (number !== undefined) return cluster === undefined ? number : `${number};${cluster}`;
+  throw new ConclaveError(
+    'REFUSED',
+    `sbatch printed no job id, but ${JSON.stringify(text.trim())}; check with squeue whether it ` +
+      'submitted the job, and cancel it if so',
+  );
 }
 
 /** An id is `7`, or `7;far` on another cluster: here that number is another job's. */
@@ -123,14 +151,16 @@ function quoted(text: string): string {
 export async function statesOf(id: string): Promise<readonly SlurmState[]> {
   const format = '--format=%K|%T|%r|%N';
   const [number, ...where] = addressOf(id);
-  const words = ['--array', '--states=all', '--noheader', `--jobs=${number}`, ...where, format];
+  // `--all` includes hidden partitions.
+  const shown = ['--all', '--array', '--states=all', '--noheader'];
+  const words = [...shown, `--jobs=${number}`, ...where, format];
   const text = await run('squeue', words).catch((error: unknown) => {
     if (error instanceof ConclaveError && /invalid job id/i.test(error.message)) return '';
     throw error;
   });
   return text
     .split('\n')
-    .filter((line) => line.includes('|'))
+    .filter((line) => STATE_LINE.test(line))
     .map((line) => {
       const [element, state = '', reason = '', node = ''] = line.trim().split('|');
       return { element: Number(element), isOver: OVER.has(state), state, reason, node };
@@ -211,8 +241,10 @@ export async function requireSlurm(): Promise<void> {
 }
 
 function run(command: string, words: readonly string[], stdin = ''): Promise<string> {
+  const variables = Object.entries(process.env).filter(([name]) => !IGNORED_VARIABLE.test(name));
+  const options = { env: Object.fromEntries(variables), maxBuffer: 1 << 28 };
   return new Promise((resolve, reject) => {
-    const child = execFile(command, words, { maxBuffer: 1 << 28 }, (error, stdout, stderr) => {
+    const child = execFile(command, words, options, (error, stdout, stderr) => {
       if (error === null) resolve(stdout);
       else reject(failureOf(command, error, stderr));
     });

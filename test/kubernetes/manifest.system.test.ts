@@ -40,6 +40,10 @@ test('mapreduce --on kubernetes: jobs by the schema, whose commands do the job',
   t.equal(items.length, 2);
   for (const item of items) {
     new Job(item).validate();
+    // With a failure policy, Kubernetes waits forever for a pod on a lost node to terminate.
+    t.notOk('podFailurePolicy' in item.spec);
+    t.match(item.spec, { podReplacementPolicy: 'TerminatingOrFailed', backoffLimitPerIndex: 6 });
+    t.notOk('backoffLimit' in item.spec, 'one lost node cannot exhaust a limit of the whole job');
     const wrong = { ...item, spec: { ...item.spec, completions: 'two' } };
     t.throws(() => new Job(wrong).validate(), 'the schema looks at it');
     const [node, entryPoint, ...words] = item.spec.template.spec.containers[0]?.command ?? [];

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type Test, test } from 'tap';
 import { planElsewhere, sourcesOf } from '../../src/mapreduce/plan-elsewhere.js';
 import { runPlannedTask } from '../../src/mapreduce/planned-task.js';
-import { statesOf } from '../../src/mapreduce/slurm.js';
+import { cancel, statesOf, submit } from '../../src/mapreduce/slurm.js';
 import { runOnSlurm, type SlurmJobOptions } from '../../src/mapreduce/slurm-job.js';
 
 const inShell = { skip: !existsSync('/bin/sh') && 'needs /bin/sh for the commands of Slurm' };
@@ -85,4 +85,39 @@ test('slurm job: one on another cluster is watched and cancelled there', inShell
   await t.rejects(run(), REFUSED);
   await statesOf('7;far');
   t.match(asked(), /afterok:7 .*\nscancel 7 --clusters=far\nsqueue .*--jobs=7 --clusters=far /);
+});
+
+/** Replaces one of the commands that `begun` has installed. */
+function install(command: string, script: string): void {
+  writeFileSync(join(process.env['PATH'] as string, command), `#!/bin/sh\n${script}\n`);
+}
+
+test('slurm job: text that a site prints around the output is ignored', inShell, async (t) => {
+  const { job } = await begun(t, 0);
+  const submitted = (stdout: string) => {
+    install('sbatch', `printf '%b' '${stdout}'`);
+    return submit(job, 'map', { more: [], processes: undefined });
+  };
+  t.equal(await submitted('--> Verifying host (login1)...OK\\n7\\n'), '7');
+  t.equal(await submitted('Welcome; 2 notices\\n\\n7;far\\r\\n120 hours left\\n'), '7;far');
+  t.equal(await submitted('\\033[1mNotice\\n\\033[0m7\\n'), '7');
+  t.equal(await submitted('Submitted batch job 7 on cluster far\\n'), '7;far');
+  await t.rejects(submitted('Closed today\\n'), { ...REFUSED, message: /no job id.*Closed today/ });
+  install('squeue', "echo '| Maintenance | Monday |'; echo '0|RUNNING|None|n1'");
+  t.match(await statesOf('7'), { length: 1, 0: { element: 0, isOver: false } });
+});
+
+test("slurm job: the user's profile cannot hide the job or block a command", inShell, async (t) => {
+  const { job, asked } = await begun(t, 0);
+  const names = ['SQUEUE_PARTITION', 'SQUEUE_NAMES', 'SCANCEL_STATE', 'SBATCH_WAIT', 'SBATCH_QOS'];
+  for (const name of names) process.env[name] = name;
+  t.teardown(() => {
+    for (const name of names) delete process.env[name];
+  });
+  const script = `echo ${names.map((name) => `$${name}`).join(' ')} >> "\${0%/*}/asked"; echo 7`;
+  for (const command of ['sbatch', 'squeue', 'scancel']) install(command, script);
+  await submit(job, 'map', { more: [], processes: undefined });
+  await statesOf('7');
+  await cancel(['7']);
+  t.equal(asked(), 'SBATCH_QOS\n'.repeat(3));
 });
