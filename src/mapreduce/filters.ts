@@ -15,6 +15,7 @@ import { findApp, loadApp } from './app-loader.js';
 import { WrongExportsError } from './attempt-errors.js';
 import { makeProgressBuffer, ProgressWriter } from './attempt-progress.js';
 import { Groups } from './groups.js';
+import { reportStatusToHadoop } from './hadoop-status.js';
 import { textsOf } from './input-texts.js';
 import { runMapAttempt } from './map-attempt.js';
 import { mergeSections } from './merge-sections.js';
@@ -45,6 +46,7 @@ export interface FilterOptions {
 
 /** Maps standard input, which `map` is told to be `file`. Rejects with `USAGE`, `APP`, `INPUT`. */
 export async function filterMap(options: FilterOptions, file: string): Promise<void> {
+  const progress = startProgress(options);
   const { job, app } = await prepared(options);
   const directory = mkdtempSync(join(tmpdir(), 'conclave-map-'));
   try {
@@ -55,12 +57,10 @@ export async function filterMap(options: FilterOptions, file: string): Promise<v
     if (traitsOf(app).takesWholeTexts) requireWholeTexts([{ file, path, sizeBytes }]);
     const splits = [{ input: 0, file, path, start: 0, end: sizeBytes }];
     const task = { kind: 'map', index: 0, splits, bytes: sizeBytes } as const;
-    await mapAndWrite(
-      { id: 'm0.1', attempt: 1, task, skip: [] },
-      { ...job, directory },
-      app,
-      options,
-    );
+    await mapAndWrite({ id: 'm0.1', attempt: 1, task, skip: [] }, { ...job, directory }, app, {
+      ...options,
+      progress,
+    });
   } finally {
     removeTree(directory);
   }
@@ -71,6 +71,7 @@ export async function filterReduce(
   options: FilterOptions,
   lines: AsyncIterable<string>,
 ): Promise<void> {
+  const progress = startProgress(options);
   const { job, app } = await prepared(options);
   const strays = new Strays({ tell: options.tell });
   const text = new TextWriter(options.write);
@@ -78,6 +79,7 @@ export async function filterReduce(
   const isSumming = app.combine === 'sum' && job.combine;
   for await (const { key, values } of groupsOf(lines)) {
     options.signal.throwIfAborted();
+    progress.addRecords(1);
     if (app.output === 'keys') {
       const line = lineOf(job, key);
       for (let count = sumOf(values); count > 0; count--) await text.add(line);
@@ -86,10 +88,17 @@ export async function filterReduce(
     const result = await called(app, () => {
       return app.reduce(key, isSumming ? [String(sumOf(values))] : values);
     });
-    await text.add(lineOf(job, key, asText(result, `reduce returned, for ${shown(key)}, a value`)));
+    const what = `reduce returned, for ${shown(key)}, a value`;
+    await text.add(await called(app, () => lineOf(job, key, asText(result, what))));
   }
   if (job.app.type === 'module') await called(app, () => strays.ended(STALLED_MS));
   await text.end();
+}
+
+function startProgress({ tell }: FilterOptions): ProgressWriter {
+  const buffer = makeProgressBuffer();
+  reportStatusToHadoop(buffer, tell);
+  return new ProgressWriter(buffer);
 }
 
 async function prepared(options: FilterOptions): Promise<{ job: JobSpec; app: App }> {
@@ -145,10 +154,9 @@ async function mapAndWrite(
   attempt: MapAttempt,
   job: JobSpec,
   app: App,
-  { write, tell }: FilterOptions,
+  { write, tell, progress }: FilterOptions & { readonly progress: ProgressWriter },
 ): Promise<void> {
   const strays = new Strays({ tell });
-  const progress = new ProgressWriter(makeProgressBuffer());
   const scratch = join(job.directory, 'scratch');
   // Lines can hold what a text output of the job could not: `reduce` decides about that.
   const context = {

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { conclave, type RunOptions } from '../cli/child.js';
@@ -63,5 +63,27 @@ test('mapreduce: a filter refuses what is not for it, and says what is', async (
     t.not(code, 0);
     t.match(stderr, message);
     t.equal(stdout, '');
+  }
+});
+
+/** Blocks its thread in `map` and in `reduce` until the test has seen a status line. */
+const BLOCKS = `
+import { existsSync } from 'node:fs';
+function block(file) {
+  while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+}
+export const map = (file, text, emit) => (block('map-go'), emit('key', 1));
+export const reduce = () => (block('reduce-go'), 'done');
+`;
+
+test('mapreduce: under Hadoop a filter reports its status while the app is busy', async (t) => {
+  const cwd = workshop(t, { 'blocks.mjs': BLOCKS });
+  const env = { mapreduce_task_timeout: '1000' };
+  for (const [phase, stdout] of Object.entries({ map: 'key\t1\n', reduce: 'key done\n' })) {
+    const onStderr = () => writeFileSync(join(cwd, `${phase}-go`), '');
+    const words = ['mapreduce', phase, './blocks.mjs'];
+    const ended = await conclave(words, { cwd, env, stdin: 'key\t1\n', onStderr });
+    t.match(ended, { code: 0, stderr: /^(reporter:status:.+\n)+$/ });
+    t.equal(ended.stdout, stdout);
   }
 });
