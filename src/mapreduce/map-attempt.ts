@@ -15,6 +15,7 @@ import type { App, EmitBytes, MapResult } from './app.js';
 import { BadInputError } from './attempt-errors.js';
 import type { ProgressWriter } from './attempt-progress.js';
 import { MapOutput } from './map-output.js';
+import { requireWholeCharacters } from './output-line.js';
 import { COUNT_MAX } from './record-stream.js';
 import { ChunkReader, countLineFeeds, readWhole } from './split-reader.js';
 import type { Strays } from './strays.js';
@@ -255,7 +256,8 @@ class MapRunner {
     if (!(Number.isInteger(count) && Math.abs(count) <= COUNT_MAX)) {
       throw new TypeError(`emit's count must be an integer, not ${count}`);
     }
-    if (this.#isBuiltin && end - start > SHORT_TEXT_BYTES) {
+    if (!this.#isBuiltin) requireWholeCharacters(bytes, start, end);
+    else if (end - start > SHORT_TEXT_BYTES) {
       const { file, offset } = this.#place;
       requireRoomFor(bytes.subarray(start, end), { file, offset: offset + start });
     }

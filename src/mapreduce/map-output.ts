@@ -12,7 +12,7 @@ import { Groups } from './groups.js';
 import { SORTABLE_KEYS_MAX } from './key-sort.js';
 import { Merge } from './merge.js';
 import { mergeSections, type Section } from './merge-sections.js';
-import { asText, requireText } from './output-line.js';
+import { asText, requireText, requireUnicode } from './output-line.js';
 import { PairBuffer } from './pair-buffer.js';
 import { makePartitioner, type Partitioner } from './partition.js';
 import { COUNT_BYTES_MAX, COUNT_MAX, type RecordStream, writeCount } from './record-stream.js';
@@ -204,7 +204,9 @@ export class MapOutput {
   }
 
   #checked(text: string, what: 'key' | 'value', ofKey?: string): string {
-    return this.#options.job.format === 'text' ? requireText(text, what, ofKey) : text;
+    return this.#options.job.format === 'text'
+      ? requireText(text, what, ofKey)
+      : requireUnicode(text, what, ofKey);
   }
 
   #checkKeyBytes(bytes: Uint8Array, start: number, end: number): void {
@@ -252,7 +254,8 @@ async function writeCombined(
     const key = groups.keyText;
     const result = combine(key, groups.values());
     const combined = typeof result === 'string' ? result : await result;
-    const value = Buffer.from(asText(combined, `combine returned for ${JSON.stringify(key)}`));
+    const text = asText(combined, `combine returned for ${JSON.stringify(key)}`);
+    const value = Buffer.from(requireUnicode(text, 'value', key));
     writer.write(groups.key, 0, groups.keyLength, value, 0, value.length);
   }
 }

@@ -12,9 +12,32 @@ export function asText(value: unknown, what: string): string {
   throw new TypeError(`${what} that is ${type}; keys and values are strings or numbers`);
 }
 
-/** Refuses a line feed, which would break an output line in two. */
+/** Rejects a lone surrogate. UTF-8 would store it as U+FFFD, which can merge different keys. */
+export function requireUnicode(text: string, what: 'key' | 'value', ofKey?: string): string {
+  if (text.isWellFormed()) return text;
+  const owner = ofKey === undefined ? '' : ` of the key ${shown(ofKey)}`;
+  throw new BadOutputError(
+    `the ${what} ${shown(text)}${owner} contains a lone surrogate (half of a character), which ` +
+      'UTF-8 cannot encode; cut strings by code point, as [...text] does, or call toWellFormed()',
+  );
+}
+
+/** Rejects a non-empty range of valid UTF-8 that starts or ends inside a character. */
+export function requireWholeCharacters(bytes: Buffer, start: number, end: number): void {
+  if (start === end || !(isContinuation(bytes[start]) || isContinuation(bytes[end]))) return;
+  throw new BadOutputError(
+    `the key ${shown(bytes.toString('utf8', start, end))} is not valid UTF-8, because ` +
+      `emit(${start}, ${end}) cuts through a character; emit ranges of whole characters`,
+  );
+}
+
+function isContinuation(byte = 0): boolean {
+  return (byte & 0xc0) === 0x80;
+}
+
+/** Rejects what a line of text output cannot hold: a line feed or a lone surrogate. */
 export function requireText(text: string, what: 'key' | 'value', ofKey?: string): string {
-  if (!text.includes('\n')) return text;
+  if (!text.includes('\n')) return requireUnicode(text, what, ofKey);
   const owner = ofKey === undefined ? '' : ` of the key ${shown(ofKey)}`;
   throw new BadOutputError(
     `the ${what} ${shown(text)}${owner} contains a line feed, which a line of text output cannot ` +

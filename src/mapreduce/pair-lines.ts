@@ -29,7 +29,8 @@ function meant(text: string): string {
  * end of a line, or in CR LF. Rejects with `INPUT` for what is not UTF-8.
  */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder('utf-8', { fatal: true });
+  // A leading U+FEFF belongs to the first key.
+  const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
   const decode = (chunk?: Uint8Array): string => {
     try {
       return chunk === undefined ? decoder.decode() : decoder.decode(chunk, { stream: true });

@@ -59,6 +59,6 @@ function firstLine(block: Buffer, isFileStart: boolean): string | undefined {
   if (start >= block.length) return undefined;
   const end = block.indexOf(LINE_FEED, start);
   const line = block.toString('utf8', start, end < 0 ? block.length : end);
-  // A pair of surrogates that the cut parts in two would be written as U+FFFD: still a boundary.
-  return line.slice(0, BOUND_UNITS_MAX);
+  // The cut may split a surrogate pair. The string with U+FFFD instead is still a valid boundary.
+  return line.slice(0, BOUND_UNITS_MAX).toWellFormed();
 }
