@@ -1,22 +1,35 @@
-/** Compressed files that Node.js can read by itself: gzip, and zstd from 22.15 on. */
+/**
+ * Decompresses the formats that Node.js supports: gzip, and zstd from Node.js 22.15. A file may
+ * consist of several members or frames, as `cat a.gz b.gz` produces. Every byte of the file is
+ * either decoded or reported as an error, so truncated and corrupt files never pass as complete.
+ */
 import type { Transform } from 'node:stream';
 import * as zlib from 'node:zlib';
+import { type FramePiece, startsWithZstdFrame, ZstdFrameSplitter } from './zstd-frames.js';
 
 export interface Packing {
-  /** Throws where the file would grow beyond that. */
+  /** Decompresses a whole file. Throws if the result would be larger than `bytesMax`. */
   unpack(file: Uint8Array, bytesMax: number): Buffer;
-  stream(): Transform;
+  /** Decompresses a stream with bounded memory. */
+  stream(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer>;
 }
 
-/** What newer versions of `node:zlib` have besides. */
+type Decompressor = Transform & zlib.Zlib;
+
+/** The functions that `node:zlib` has from Node.js 22.15. */
 interface Zstd {
   readonly zstdDecompressSync?: typeof zlib.gunzipSync;
-  readonly createZstdDecompress?: () => Transform;
+  readonly createZstdDecompress?: () => Decompressor;
 }
 
 const GZIP: Packing = {
-  unpack: (file, maxOutputLength) => zlib.gunzipSync(file, { maxOutputLength }),
-  stream: () => zlib.createGunzip(),
+  unpack(file, maxOutputLength) {
+    const result: unknown = zlib.gunzipSync(file, { maxOutputLength, info: true });
+    const { buffer, engine } = result as { buffer: Buffer; engine: zlib.Zlib };
+    requirePadding(file.subarray(engine.bytesWritten));
+    return buffer;
+  },
+  stream: (chunks) => decompress(zlib.createGunzip(), chunks),
 };
 
 const ZSTD = zstdOf(zlib as Zstd);
@@ -24,14 +37,89 @@ const ZSTD = zstdOf(zlib as Zstd);
 function zstdOf({ zstdDecompressSync, createZstdDecompress }: Zstd): Packing | undefined {
   if (zstdDecompressSync === undefined || createZstdDecompress === undefined) return undefined;
   return {
-    unpack: (file, maxOutputLength) => zstdDecompressSync(file, { maxOutputLength }),
-    stream: () => createZstdDecompress(),
+    unpack(file, bytesMax) {
+      const splitter = new ZstdFrameSplitter();
+      const parts: Buffer[] = [];
+      let size = 0;
+      for (const { bytes, isLast } of splitter.split(file)) {
+        if (!isLast) break;
+        const part = zstdDecompressSync(bytes, { maxOutputLength: bytesMax });
+        size += part.length;
+        if (size > bytesMax) throw new RangeError(`it expands to more than ${bytesMax} bytes`);
+        // A short result is a view of a much larger buffer, which must not stay allocated.
+        if (part.length > 0) parts.push(Buffer.from(part));
+      }
+      splitter.end();
+      return Buffer.concat(parts);
+    },
+    async *stream(chunks) {
+      const pieces = framePieces(chunks);
+      for (let first = await pieces.next(); first.done !== true; first = await pieces.next()) {
+        yield* decompress(createZstdDecompress(), oneFrame(first.value, pieces));
+      }
+    },
   };
 }
 
-/** How the file that begins so is compressed; undefined: not at all, or in another way. */
+async function* framePieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<FramePiece> {
+  const splitter = new ZstdFrameSplitter();
+  for await (const chunk of chunks) yield* splitter.split(chunk);
+  splitter.end();
+}
+
+/** Yields the frame that starts with `first`, and leaves the following frames in `rest`. */
+async function* oneFrame(
+  first: FramePiece,
+  rest: AsyncIterator<FramePiece>,
+): AsyncGenerator<Uint8Array> {
+  // `rest` throws if the input ends inside a frame.
+  for (let piece = first; ; piece = (await rest.next()).value) {
+    yield piece.bytes;
+    if (piece.isLast) return;
+  }
+}
+
+async function* decompress(
+  decompressor: Decompressor,
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Buffer> {
+  const feeding = feed(decompressor, chunks);
+  feeding.catch((error: Error) => decompressor.destroy(error));
+  yield* decompressor;
+  await feeding;
+}
+
+/** Writes the chunks to the decompressor, and checks any input that it leaves unread. */
+async function feed(decompressor: Decompressor, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  let offset = 0;
+  for await (const chunk of chunks) {
+    const hasStopped = decompressor.bytesWritten < offset;
+    if (!hasStopped) await write(decompressor, chunk);
+    requirePadding(chunk.subarray(Math.max(0, decompressor.bytesWritten - offset)));
+    offset += chunk.length;
+  }
+  decompressor.end();
+}
+
+/** Resolves when the chunk is processed or the stream closes. The reader receives any error. */
+function write(stream: Transform, chunk: Uint8Array): Promise<void> {
+  return new Promise((resolve) => {
+    const done = (): void => {
+      stream.off('close', done);
+      resolve();
+    };
+    stream.on('close', done).write(chunk, done);
+  });
+}
+
+/** zlib treats a zero byte after a gzip member as padding and ignores everything that follows. */
+function requirePadding(unread: Uint8Array): void {
+  if (unread.every((byte) => byte === 0)) return;
+  throw new Error('unexpected data after the end of the compressed data: the file is corrupt');
+}
+
+/** Detects the format from the first bytes. Returns undefined if this Node.js cannot decode it. */
 export function packingOf(head: Uint8Array): Packing | undefined {
-  if (head[0] === 0x1f && head[1] === 0x8b && head[2] === 8) return GZIP;
-  const isZstd = head[0] === 0x28 && head[1] === 0xb5 && head[2] === 0x2f && head[3] === 0xfd;
-  return isZstd ? ZSTD : undefined;
+  if (head[0] === 0x1f && head[1] === 0x8b) return GZIP;
+  return startsWithZstdFrame(head) ? ZSTD : undefined;
 }

@@ -13,6 +13,12 @@ export const HEAD_BYTES = 8192;
 /** The message says what the bytes are instead, beginning with `it is`. */
 export class NotTextError extends Error {}
 
+/** The file is in a compression format that cannot be decoded here. No encoding can read it. */
+export class CompressedError extends NotTextError {}
+
+/** A compressed file may contain another one, up to this depth. */
+export const COMPRESSION_LAYERS_MAX = 4;
+
 export interface TextForm {
   /** Canonical, as `TextDecoder` has it. */
   readonly encoding: string;
@@ -27,16 +33,23 @@ const MARKS = [
   ['feff', 'utf-16be'],
 ] as const;
 
+/** Compression formats by their first bytes in hexadecimal, with the command to decompress each. */
+const COMPRESSED: readonly (readonly [RegExp, format: string, command: string])[] = [
+  [/^1f8b/, 'gzip, in too many layers', 'gunzip'],
+  [/^(28b52ffd|5.2a4d18)/, 'zstd, which needs Node.js 22.15 or later', 'zstd -d'],
+  [/^425a683[1-9](314159265359|177245385090)/, 'bzip2', 'bunzip2'],
+  [/^fd377a585a00/, 'xz', 'unxz'],
+  [/^(04224d18|02214c18)/, 'lz4', 'unlz4'],
+  [/^4c5a495001/, 'lzip', 'lzip -d'],
+  [/^894c5a4f000d0a1a0a/, 'lzop', 'lzop -d'],
+  [/^1f9d/, 'compress', 'uncompress'],
+  [/^377abcaf271c/, '7-Zip', '7z x'],
+  [/^504b0(304|506)/, 'ZIP, as .docx and .xlsx files are', 'unzip, or export it as text'],
+];
+
 /** What is no text, by the first bytes in hexadecimal, and what to do. */
 const OTHERS: readonly (readonly [RegExp, string])[] = [
   [/^(fffe0000|0000feff)/, 'UTF-32: save it as UTF-8'],
-  [
-    /^28b52ffd/,
-    'compressed by zstd, which Node.js reads from 22.15 on: unpack it first, with zstd -d',
-  ],
-  [/^425a683[1-9]314159265359/, 'compressed by bzip2: unpack it first, with bunzip2'],
-  [/^fd377a585a00/, 'compressed by xz: unpack it first, with unxz'],
-  [/^504b0(304|506)/, 'a ZIP archive, as .docx and .xlsx are: save what is in it as text'],
   [/^255044462d/, 'a PDF: save it as text'],
 ];
 const MAGIC_BYTES_MAX = 10;
@@ -47,6 +60,10 @@ const MAGIC_BYTES_MAX = 10;
  */
 export function formOf(head: Uint8Array, named?: string): TextForm {
   const magic = Buffer.from(head.subarray(0, MAGIC_BYTES_MAX)).toString('hex');
+  const [, format, command] = COMPRESSED.find(([pattern]) => pattern.test(magic)) ?? [];
+  if (format !== undefined) {
+    throw new CompressedError(`it is compressed with ${format}: decompress it with ${command}`);
+  }
   const other = OTHERS.find(([pattern]) => pattern.test(magic));
   if (other === undefined) {
     const mark = MARKS.find(([bytes]) => magic.startsWith(bytes));
@@ -123,7 +140,10 @@ export interface DecodeOptions {
 
 /** The text of a whole file. Throws NotTextError, or what the decoders throw. */
 export function decodeText(file: Uint8Array, { encoding, bytesMax }: DecodeOptions): string {
-  const bytes = packingOf(file)?.unpack(file, bytesMax) ?? file;
+  let bytes = file;
+  for (let layers = 0; layers < COMPRESSION_LAYERS_MAX; layers++) {
+    bytes = packingOf(bytes)?.unpack(bytes, bytesMax) ?? bytes;
+  }
   const form = formOf(bytes.subarray(0, HEAD_BYTES), encoding);
   const { buffer, byteOffset, length } = bytes.subarray(form.markBytes);
   const body = Buffer.from(buffer, byteOffset, length);

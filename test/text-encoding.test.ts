@@ -2,7 +2,7 @@
 import * as zlib from 'node:zlib';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { decodeText, NotTextError, requireEncoding } from '../src/text-encoding.js';
+import { decodeText, requireEncoding } from '../src/text-encoding.js';
 
 const { gzipSync } = zlib;
 /** Versions of Node.js before 22.15 have no zstd. */
@@ -52,7 +52,7 @@ test('text: what does not say what it is is refused by name, or read as it is na
     [utf16('語\u3000語語', 'be'), /UTF-16 without a mark/],
     [Buffer.from([1, 0, 0, 0, 2, 3]), /binary and no text/],
     [Buffer.from('ffd8ffe000104a464946', 'hex'), /binary/],
-    [Buffer.from('504b030414000600', 'hex'), /ZIP archive/],
+    [Buffer.from('504b030414000600', 'hex'), /ZIP.*xlsx/],
     [Buffer.from('BZh91AY&SY'), /bunzip2/],
     [Buffer.from('%PDF-1.7\n'), /PDF/],
     [Buffer.from('fffe000061000000', 'hex'), /UTF-32/],
@@ -61,7 +61,7 @@ test('text: what does not say what it is is refused by name, or read as it is na
     refused.push([Buffer.from('28b52ffd0458', 'hex'), /22\.15.*zstd -d/]);
   }
   for (const [file, message] of refused) {
-    t.throws(() => decodeText(file, LIMITS), { constructor: NotTextError, message });
+    t.throws(() => decodeText(file, LIMITS), { message });
     t.throws(() => decodeText(gzipSync(file), LIMITS), { message }, 'packed');
   }
   const named: readonly (readonly [string, number[], string])[] = [

@@ -51,6 +51,17 @@ export interface JobSpec {
   readonly directory: string;
 }
 
+/** The state of an input file when the job was planned. Tasks use it to detect changes. */
+export interface InputFingerprint {
+  readonly sizeBytes: number;
+  /** The file's `mtime` and `ctime`, in whole milliseconds. */
+  readonly modifiedMs: number;
+  readonly changedMs: number;
+  /** How many bytes the checksum covers at most. A larger file is sampled. */
+  readonly sampleBytes: number;
+  readonly checksum: number;
+}
+
 /** Part of an input file: whole records, of which the first begins in `[start, end)`. */
 export interface Split {
   /** Position of the file in the sorted list of inputs; orders values. */
@@ -62,6 +73,8 @@ export interface Split {
   /** First byte, and the byte after the last; `end` is the size for the last split of a file. */
   readonly start: number;
   readonly end: number;
+  /** Absent for a copy in the job's own directory, and in plans of earlier versions. */
+  readonly fingerprint?: InputFingerprint;
 }
 
 /** One map task: one large split, or several small files, in input order. */

@@ -8,20 +8,32 @@ import {
   closeSync,
   createReadStream,
   createWriteStream,
+  fstatSync,
   openSync,
   readSync,
   statSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ConclaveError, isDiskFull, messageOf } from '../errors.js';
 import { packingOf } from '../packed-files.js';
-import { decoderOf, formOf, HEAD_BYTES, NotTextError } from '../text-encoding.js';
+import {
+  COMPRESSION_LAYERS_MAX,
+  CompressedError,
+  decoderOf,
+  formOf,
+  HEAD_BYTES,
+  NotTextError,
+} from '../text-encoding.js';
+import { BadInputError } from './attempt-errors.js';
+import { inputChanged, requireUnchanged, takeFingerprint } from './input-fingerprint.js';
 import type { InputFile } from './inputs.js';
 
 /** What leads to this process's standard input. It may be a socket, which cannot be opened. */
 const STANDARD_INPUT = /^\/(dev\/stdin|dev\/fd\/0|proc\/self\/fd\/0)$/;
+const READ_BYTES = 1 << 16;
 
 export interface TextOptions {
   /** Where texts are written anew; its owner removes it. */
@@ -40,11 +52,19 @@ export async function textsOf(
   options: TextOptions,
 ): Promise<readonly InputFile[]> {
   const head = Buffer.allocUnsafeSlow(HEAD_BYTES);
-  const texts: InputFile[] = [];
-  for (const [number, input] of inputs.entries()) {
+  // Fingerprint all files before converting any, because a conversion can take minutes.
+  const inspected = inputs.map((input) => {
     try {
-      const isReady = input.isStream !== true && isPlain(input, head, options.encoding);
-      texts.push(isReady ? input : await writeAnew(input, number, options));
+      if (input.isStream === true) return { input, isPlain: false };
+      return inspect(input, { head, filesCount: inputs.length, encoding: options.encoding });
+    } catch (cause) {
+      throw asInputError(input, cause);
+    }
+  });
+  const texts: InputFile[] = [];
+  for (const [number, { input, isPlain }] of inspected.entries()) {
+    try {
+      texts.push(isPlain ? input : await writeAnew(input, number, options));
     } catch (cause) {
       throw asInputError(input, cause);
     }
@@ -53,29 +73,42 @@ export async function textsOf(
 }
 
 function asInputError({ file }: InputFile, cause: unknown): ConclaveError {
+  if (cause instanceof BadInputError) return new ConclaveError('INPUT', cause.message, { cause });
   const advice =
-    cause instanceof NotTextError
+    cause instanceof NotTextError && !(cause instanceof CompressedError)
       ? '; --encoding reads it all the same, as what it names, such as utf-8 or utf-16le'
       : '';
   const code = isDiskFull(cause) ? 'OUTPUT' : 'INPUT';
   return new ConclaveError(code, `cannot read ${file}: ${messageOf(cause)}${advice}`, { cause });
 }
 
-/** Whether the file can be read as it stands. */
-function isPlain({ path, sizeBytes }: InputFile, buffer: Buffer, encoding?: string): boolean {
-  const fd = openSync(path, 'r');
-  let count: number;
+interface InspectOptions {
+  /** A reusable buffer of `HEAD_BYTES`. */
+  readonly head: Buffer;
+  readonly filesCount: number;
+  readonly encoding: string | undefined;
+}
+
+/** Adds the fingerprint to a file, and checks whether tasks can read the file in place. */
+function inspect(
+  listed: InputFile,
+  { head: buffer, filesCount, encoding }: InspectOptions,
+): { readonly input: InputFile; readonly isPlain: boolean } {
+  const fd = openSync(listed.path, 'r');
   try {
-    count = readSync(fd, buffer, 0, HEAD_BYTES, 0);
+    const fingerprint = takeFingerprint(fd, filesCount);
+    const { sizeBytes } = fingerprint;
+    const head = buffer.subarray(0, readSync(fd, buffer, 0, HEAD_BYTES, 0));
+    if (fstatSync(fd).size < listed.sizeBytes) throw inputChanged(listed.file, 'it was truncated');
+    // Files in /proc report a size of 0, and files in /sys report a wrong size.
+    if (head.length !== Math.min(sizeBytes, HEAD_BYTES)) return { input: listed, isPlain: false };
+    const input = { ...listed, sizeBytes, fingerprint };
+    if (packingOf(head) !== undefined) return { input, isPlain: false };
+    const form = formOf(head, encoding);
+    return { input, isPlain: form.encoding === 'utf-8' && form.markBytes === 0 };
   } finally {
     closeSync(fd);
   }
-  // Files of /proc have no size, and those of /sys a wrong one.
-  if (count !== Math.min(sizeBytes, HEAD_BYTES)) return false;
-  const head = buffer.subarray(0, count);
-  if (packingOf(head) !== undefined) return false;
-  const form = formOf(head, encoding);
-  return form.encoding === 'utf-8' && form.markBytes === 0;
 }
 
 async function writeAnew(
@@ -84,21 +117,46 @@ async function writeAnew(
   { directory, encoding, signal }: TextOptions,
 ): Promise<InputFile> {
   const path = join(directory, `input-${number}`);
-  const source = STANDARD_INPUT.test(input.path) ? process.stdin : createReadStream(input.path);
   const text = (chunks: AsyncIterable<Buffer>) => utf8Of(chunks, encoding);
-  await pipeline(source, text, createWriteStream(path), signal === undefined ? {} : { signal });
+  await pipeline(sourceOf(input), text, createWriteStream(path), signal ? { signal } : {});
   return { file: input.file, path, sizeBytes: statSync(path).size };
 }
 
+function sourceOf(input: InputFile): Readable {
+  if (STANDARD_INPUT.test(input.path)) return process.stdin;
+  if (input.fingerprint === undefined) return createReadStream(input.path);
+  return Readable.from(plannedBytesOf(input), { objectMode: false });
+}
+
+/** Reads a file up to its planned size, and checks its fingerprint before and after. */
+async function* plannedBytesOf(input: InputFile): AsyncGenerator<Buffer> {
+  const { file, path, sizeBytes, fingerprint } = input;
+  const handle = await open(path);
+  try {
+    requireUnchanged(handle.fd, file, fingerprint);
+    for (let position = 0; position < sizeBytes; ) {
+      const buffer = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, sizeBytes - position));
+      const { bytesRead } = await handle.read(buffer, 0, buffer.length, position);
+      if (bytesRead === 0) throw inputChanged(file, 'it was truncated');
+      position += bytesRead;
+      yield buffer.subarray(0, bytesRead);
+    }
+    requireUnchanged(handle.fd, file, fingerprint);
+  } finally {
+    await handle.close();
+  }
+}
+
 /** The text in a file's bytes, without a mark. */
-async function* utf8Of(file: AsyncIterable<Buffer>, encoding?: string): AsyncGenerator<Uint8Array> {
+async function* utf8Of(
+  file: AsyncIterable<Buffer>,
+  encoding: string | undefined,
+  layers = 0,
+): AsyncGenerator<Uint8Array> {
   const { head, chunks } = await beginningOf(file);
-  const packing = packingOf(head);
+  const packing = layers < COMPRESSION_LAYERS_MAX ? packingOf(head) : undefined;
   if (packing !== undefined) {
-    const unpacked = packing.stream();
-    // What fails on the way is thrown where `unpacked` is read.
-    pipeline(Readable.from(chunks), unpacked).catch(() => {});
-    yield* utf8Of(unpacked, encoding);
+    yield* utf8Of(packing.stream(chunks), encoding, layers + 1);
     return;
   }
   const form = formOf(head.subarray(0, HEAD_BYTES), encoding);

@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { globSync, isDynamicPattern } from 'tinyglobby';
+import type { InputFingerprint } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, messageOf } from '../errors.js';
 import { HAS_SHELL_GLOBS, HIDES_LINKS, MAY_IGNORE_CASE, OF_VOLUME, slashed } from '../system.js';
 import { isNameOfJob } from './output-directory.js';
@@ -27,6 +28,8 @@ export interface InputFile {
   readonly sizeBytes: number;
   /** It can be read once, from its beginning to its end, and by this process alone. */
   readonly isStream?: true;
+  /** Set by `textsOf` for a file that tasks read in place. */
+  readonly fingerprint?: InputFingerprint;
 }
 
 export interface InputOptions {

@@ -5,7 +5,9 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import type { Split } from '../../machines/mapreduce/job-spec.js';
-import { IoError } from './attempt-errors.js';
+import { codeOf, messageOf } from '../errors.js';
+import { BadInputError, IoError } from './attempt-errors.js';
+import { inputChanged, requireUnchanged } from './input-fingerprint.js';
 
 const LINE_FEED = 10;
 /** What one call of the system reads at most. */
@@ -18,36 +20,57 @@ export interface Chunk {
   readonly offset: number;
 }
 
-function opened<T>(split: Split, work: (fd: number) => T): T {
+/** Opens the split's file and checks it against the plan. */
+function openInput(split: Split): number {
+  const fd = reading(split, () => openSync(split.path, 'r'));
   try {
-    const fd = openSync(split.path, 'r');
-    try {
-      return work(fd);
-    } finally {
-      closeSync(fd);
-    }
-  } catch (cause) {
-    throw asIoError(split, cause);
+    checkInput(split, fd);
+    return fd;
+  } catch (error) {
+    closeSync(fd);
+    throw error;
   }
 }
 
-function asIoError(split: Split, cause: unknown): IoError {
-  return new IoError(`cannot read ${split.file}: ${(cause as Error).message}`, { cause });
+function checkInput(split: Split, fd: number): void {
+  reading(split, () => requireUnchanged(fd, split.file, split.fingerprint));
 }
 
-/** The file from `start` to `end`, or less if it has become shorter. */
+/** Fills `buffer` from `position`. The caller knows that the file had these bytes. */
+function readFully(split: Split, fd: number, buffer: Buffer, position: number): void {
+  for (let filled = 0; filled < buffer.length; ) {
+    const wanted = Math.min(READ_BYTES_MAX, buffer.length - filled);
+    const count = reading(split, () => readSync(fd, buffer, filled, wanted, position + filled));
+    if (count === 0) throw inputChanged(split.file, 'it was truncated');
+    filled += count;
+  }
+}
+
+/** Runs a file operation, and turns a system error into an IoError that names the input. */
+function reading<T>(split: Split, operation: () => T): T {
+  try {
+    return operation();
+  } catch (cause) {
+    if (cause instanceof BadInputError) throw cause;
+    const hint = ['ENOENT', 'ESTALE'].includes(codeOf(cause) ?? '')
+      ? '; the file was deleted, renamed or replaced after the job started, or this machine ' +
+        'cannot see it'
+      : '';
+    throw new IoError(`cannot read ${split.file}: ${messageOf(cause)}${hint}`, { cause });
+  }
+}
+
+/** Reads the file from `start` to `end`. Throws BadInputError if the file has changed. */
 export function readWhole(split: Split): Buffer {
-  return opened(split, (fd) => {
-    const bytes = Buffer.allocUnsafeSlow(split.end - split.start);
-    let filled = 0;
-    while (filled < bytes.length) {
-      const wanted = Math.min(READ_BYTES_MAX, bytes.length - filled);
-      const count = readSync(fd, bytes, filled, wanted, split.start + filled);
-      if (count === 0) break;
-      filled += count;
-    }
-    return bytes.subarray(0, filled);
-  });
+  const fd = openInput(split);
+  try {
+    const bytes = reading(split, () => Buffer.allocUnsafeSlow(split.end - split.start));
+    readFully(split, fd, bytes, split.start);
+    checkInput(split, fd);
+    return bytes;
+  } finally {
+    closeSync(fd);
+  }
 }
 
 /** The chunks of a split, in order. Only a line longer than a chunk makes the buffer grow. */
@@ -67,14 +90,16 @@ export class ChunkReader {
   constructor(split: Split, buffer: Buffer) {
     this.#split = split;
     this.#buffer = buffer;
-    try {
-      this.#fd = openSync(split.path, 'r');
-      this.#fileEnd = fstatSync(this.#fd).size;
-    } catch (cause) {
-      throw asIoError(split, cause);
-    }
     this.#base = split.start;
-    if (split.start > 0) this.#skipLineBegunBefore();
+    this.#fd = openInput(split);
+    try {
+      const { size } = reading(split, () => fstatSync(this.#fd));
+      this.#fileEnd = Math.max(size, split.end);
+      if (split.start > 0) this.#skipLineBegunBefore();
+    } catch (error) {
+      this.close();
+      throw error;
+    }
   }
 
   /** The largest buffer that was needed, for the next reader. */
@@ -82,11 +107,17 @@ export class ChunkReader {
     return this.#buffer;
   }
 
-  /** The next whole lines; undefined at the end of the split. */
+  /**
+   * Returns the next whole lines, or undefined at the end of the split. Throws BadInputError if the
+   * file has changed, at the latest instead of returning undefined.
+   */
   next(): Chunk | undefined {
     if (!this.#isAtEnd) this.#dropTaken();
     for (;;) {
-      if (this.#isAtEnd) return undefined;
+      if (this.#isAtEnd) {
+        checkInput(this.#split, this.#fd);
+        return undefined;
+      }
       this.#fill();
       const end = this.#endOfLines();
       if (end > 0) {
@@ -131,19 +162,11 @@ export class ChunkReader {
   }
 
   #fill(): void {
-    while (this.#filled < this.#buffer.length) {
-      const position = this.#base + this.#filled;
-      const wanted = Math.min(this.#buffer.length - this.#filled, this.#fileEnd - position);
-      if (wanted <= 0) return;
-      let count: number;
-      try {
-        count = readSync(this.#fd, this.#buffer, this.#filled, wanted, position);
-      } catch (cause) {
-        throw asIoError(this.#split, cause);
-      }
-      if (count === 0) return;
-      this.#filled += count;
-    }
+    const end = Math.min(this.#buffer.length, this.#fileEnd - this.#base);
+    if (end <= this.#filled) return;
+    const free = this.#buffer.subarray(this.#filled, end);
+    readFully(this.#split, this.#fd, free, this.#base + this.#filled);
+    this.#filled = end;
   }
 
   /** Where the whole lines of the split end in the buffer; 0 when more must be read first. */

@@ -66,7 +66,8 @@ function defaultSplitBytes(totalBytes: number, workers: number): number {
 }
 
 /** Parts of nearly equal size, none larger than `splitBytes`. An empty file is one part. */
-function cut(input: number, { file, path, sizeBytes }: InputFile, splitBytes: number): Split[] {
+function cut(input: number, inputFile: InputFile, splitBytes: number): Split[] {
+  const { file, path, sizeBytes, fingerprint } = inputFile;
   const parts = Math.max(1, Math.ceil(sizeBytes / splitBytes));
   const partBytes = Math.ceil(sizeBytes / parts);
   return Array.from({ length: parts }, (_, i) => ({
@@ -75,6 +76,7 @@ function cut(input: number, { file, path, sizeBytes }: InputFile, splitBytes: nu
     path,
     start: Math.min(sizeBytes, i * partBytes),
     end: Math.min(sizeBytes, (i + 1) * partBytes),
+    ...(fingerprint !== undefined && { fingerprint }),
   }));
 }
 

@@ -135,3 +135,24 @@ test('texts: a file that no string holds is refused with what to do, before it i
     message: /large\.txt: it is too large.*splittable = true/,
   });
 });
+
+test('texts: a job fails if a log is rotated while it runs, but not if the log grows', async (t) => {
+  const directory = scratchDirectory(t);
+  const inputs = ['a.log', 'b.log'].map((name) => join(directory, name));
+  // The only worker maps one log after the other, and the first map changes both.
+  const run = (change: 'writeFileSync' | 'appendFileSync') => {
+    for (const log of inputs) writeFileSync(log, 'one fish\n');
+    const app = join(directory, `${change}.mjs`);
+    const source = `import fs from 'node:fs';
+      export function map(file, text, emit) {
+        for (const log of ${JSON.stringify(inputs)}) fs.${change}(log, 'a longer new line\\n');
+        emit(text.trim(), 1);
+      }
+      export const reduce = (key, ones) => String(ones.length);`;
+    writeFileSync(app, source);
+    return mapReduce({ app, inputs, out: directory, workers: 1, reduces: 1 });
+  };
+  await t.rejects(run('writeFileSync'), { code: 'JOB_FAILED', message: /[ab]\.log changed/ });
+  const { files } = await run('appendFileSync');
+  t.equal(readFileSync(files[0] as string, 'utf8'), 'one fish 2\n');
+});
