@@ -19,6 +19,9 @@ export const EXCLUSIVE_OPEN = isWindows ? 0x10000000 : undefined;
 /** Opens a file whose writes go through to the disk. On Windows this flag has no name either. */
 export const WRITE_THROUGH = isWindows ? 0x04000000 : constants.O_DSYNC;
 
+/** File modes such as 0600 control access. Windows uses inherited access control lists. */
+export const HAS_FILE_MODES = !isWindows;
+
 /** Names that differ in case only are mostly one file. */
 export const MAY_IGNORE_CASE = isWindows || isMac;
 /** A directory may lead elsewhere and not call itself a link, as a mounted drive. */

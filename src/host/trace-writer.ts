@@ -6,6 +6,7 @@
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 import { ConclaveError, messageOf } from '../errors.js';
+import { PRIVATE_FILE } from '../storage/file-modes.js';
 import { TRACE_VERSION, type TraceEvent, type TraceHeader } from '../trace/record.js';
 import { formatTrace } from '../trace/trace-file.js';
 import type { ActorSystem } from './actor-system.js';
@@ -15,7 +16,7 @@ import type { ActorSystem } from './actor-system.js';
  * could not be written.
  */
 export function writeTrace(system: ActorSystem, path: string): () => Promise<void> {
-  const stream = createWriteStream(path);
+  const stream = createWriteStream(path, { mode: PRIVATE_FILE });
   const written = finished(stream).catch((cause: unknown) => {
     const message = `the trace '${path}' cannot be written: ${messageOf(cause)}`;
     throw new ConclaveError('OUTPUT', message, { cause });

@@ -12,6 +12,7 @@ import { join, resolve } from 'node:path';
 import type { ResultFile } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, codeOf, messageOf } from '../errors.js';
 import { writeFileAtomic } from '../storage/atomic-file.js';
+import { closeToReaders } from '../storage/file-modes.js';
 import { removeFile, removeTree, renameFile } from '../storage/held-files.js';
 import { makeDirectories } from '../storage/make-directories.js';
 import { holdDirectory } from '../storage/process-lock.js';
@@ -87,6 +88,7 @@ export class OutputDirectory {
       removeLeftovers(this.out);
       this.#refuseOldOutput();
       mkdirSync(this.directory);
+      closeToReaders(this.directory);
     } catch (error) {
       this.#leave();
       throw asOutputError(this.out, error);

@@ -30,6 +30,7 @@ import { actorPath } from '../storage/data-directory.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
 import { isInDoubt, SYNC_MARK, syncMarkOf } from '../storage/disk-mark.js';
 import { mendDiskLog } from '../storage/disk-mending.js';
+import { PRIVATE_DIRECTORY } from '../storage/file-modes.js';
 import { removeTree, renameFile } from '../storage/held-files.js';
 import { CUT_LOG } from '../storage/log-mending.js';
 import { DamagedLog } from '../storage/log-recovery.js';
@@ -188,7 +189,7 @@ function copyInto(source: string, directory: string): void {
   for (const entry of readdirSync(source, { withFileTypes: true })) {
     const [from, to] = [join(source, entry.name), join(directory, entry.name)];
     if (entry.isDirectory()) {
-      mkdirSync(to);
+      mkdirSync(to, PRIVATE_DIRECTORY);
       copyInto(from, to);
     } else if (entry.name !== SYNC_MARK && !entry.name.endsWith('.tmp')) {
       copyFileSync(from, to, constants.COPYFILE_FICLONE);
@@ -203,7 +204,7 @@ function setAside(node: string, directory: string, tell: GroupInDoubt['tell']): 
   const aside = `${directory}.lost`;
   removeTree(aside);
   renameFile(directory, aside);
-  mkdirSync(directory);
+  mkdirSync(directory, PRIVATE_DIRECTORY);
   syncDirectory(dirname(directory));
   tell(node, `a power failure has left nothing usable of its log; what there is, is in ${aside}`);
 }

@@ -10,6 +10,7 @@ import type { Address } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
 import { OF_DESKTOP, OF_VOLUME } from '../system.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
+import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
 import { removeTree } from './held-files.js';
 import { makeDirectories } from './make-directories.js';
 import { holdDirectory, isLockName } from './process-lock.js';
@@ -66,7 +67,7 @@ export class DataDirectory {
     try {
       makeDirectory(dirname(path));
       // Whoever opens the log in it makes it durable: many actors begin at once, on slow disks too.
-      makeDirectories(path);
+      makeDirectories(path, undefined, PRIVATE_DIRECTORY);
     } catch (error) {
       throw asStorageError(path, error);
     }
@@ -130,8 +131,10 @@ function checkVersion(directory: string): void {
         'use an empty one',
     );
   }
+  // An empty directory that was prepared for us, by systemd for example, is usually 0755.
+  makePrivate(directory);
   const content = JSON.stringify({ format: 'conclave-data', version: DATA_VERSION });
-  writeFileAtomic(path, [Buffer.from(`${content}\n`)]);
+  writeFileAtomic(path, [Buffer.from(`${content}\n`)], PRIVATE_FILE);
 }
 
 function readVersion(path: string): unknown {
@@ -146,7 +149,7 @@ function readVersion(path: string): unknown {
 
 /** Makes a directory and those above it, durably. */
 function makeDirectory(path: string): void {
-  makeDirectories(path, (made) => syncDirectory(dirname(made)));
+  makeDirectories(path, (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
 }
 
 function asStorageError(path: string, cause: unknown): ConclaveError {

@@ -7,6 +7,7 @@ import { ConclaveError, messageOf } from '../errors.js';
 import type { FsyncPolicy } from './actor-log.js';
 import { syncDirectory } from './atomic-file.js';
 import { syncMarkOf } from './disk-mark.js';
+import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { LOG_ID_BYTES } from './log-format.js';
 import { NodeFiles } from './node-files.js';
 import type { SegmentSizes } from './segment-sizes.js';
@@ -64,7 +65,7 @@ const SNAPSHOT_SYNC_BYTES = 256 * 1024;
 export function openDiskSnapshots(directory: string, isLogAhead = false): StoredSnapshots {
   const path = join(directory, SNAPSHOTS);
   try {
-    mkdirSync(path, { recursive: true });
+    mkdirSync(path, { recursive: true, mode: PRIVATE_DIRECTORY });
     // Always: the life that made it may have been over before it could sync this.
     if (!isLogAhead) syncDirectory(directory);
   } catch (cause) {

@@ -8,6 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FsyncPolicy } from './actor-log.js';
 import { writeFileAtomic } from './atomic-file.js';
+import { PRIVATE_FILE } from './file-modes.js';
 import type { SyncMark } from './unsynced-files.js';
 
 /** The name of the file. */
@@ -26,7 +27,11 @@ export function syncMarkOf(directory: string): SyncMark {
       }
     },
     write: (isSynced) => {
-      writeFileAtomic(path, [new TextEncoder().encode(`${isSynced ? SYNCED : UNSYNCED}\n`)]);
+      writeFileAtomic(
+        path,
+        [new TextEncoder().encode(`${isSynced ? SYNCED : UNSYNCED}\n`)],
+        PRIVATE_FILE,
+      );
     },
   };
 }

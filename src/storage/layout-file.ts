@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ConclaveError, messageOf } from '../errors.js';
 import { writeFileAtomic } from './atomic-file.js';
+import { PRIVATE_FILE } from './file-modes.js';
 
 /** The file of a directory, by the kind of system that is in it. */
 export const LAYOUT_FILES = { group: 'raft.json', shards: 'shards.json' } as const;
@@ -64,7 +65,7 @@ export function readLayoutFile<T extends Versioned>(
 /** The directory must be this process's. Throws `STORAGE`. */
 export function writeLayoutFile(path: string, layout: Versioned): void {
   try {
-    writeFileAtomic(path, [new TextEncoder().encode(`${JSON.stringify(layout)}\n`)]);
+    writeFileAtomic(path, [new TextEncoder().encode(`${JSON.stringify(layout)}\n`)], PRIVATE_FILE);
   } catch (cause) {
     throw new ConclaveError('STORAGE', `${path} cannot be written: ${messageOf(cause)}`, { cause });
   }

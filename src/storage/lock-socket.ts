@@ -150,7 +150,7 @@ class LockSocket {
 
   hold(): () => void {
     this.#isHolder = true;
-    for (const visitor of this.#visitors) visitor.end(this.#about);
+    for (const visitor of this.#visitors) this.#answer(visitor);
     return () => this.close();
   }
 
@@ -174,7 +174,12 @@ class LockSocket {
     visitor.on('error', () => {});
     visitor.once('close', () => this.#visitors.delete(visitor));
     this.#visitors.add(visitor);
-    if (this.#isHolder) visitor.end(this.#about);
+    if (this.#isHolder) this.#answer(visitor);
+  }
+
+  /** Closes without waiting for the other end, which could otherwise hold a descriptor forever. */
+  #answer(visitor: Socket): void {
+    visitor.end(this.#about, () => visitor.destroy());
   }
 }
 

@@ -3,15 +3,16 @@ import { mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 
 /**
- * Makes a directory and those above it; `made` hears of each that was not there. The `recursive`
- * of Node 20's `mkdir` never ends where no directory can be made, as in /proc.
+ * Creates a directory and its missing parents, and calls `made` for each one created. `mode`
+ * applies to the directory itself, not to its parents. This avoids `mkdir` with `recursive`, which
+ * loops forever on Node 20 where no directory can be created, as in /proc.
  */
-export function makeDirectories(path: string, made?: (path: string) => void): void {
+export function makeDirectories(path: string, made?: (path: string) => void, mode = 0o777): void {
   if (isDirectory(path)) return;
   // Nothing is above a drive that is not there.
   if (dirname(path) !== path) makeDirectories(dirname(path), made);
   try {
-    mkdirSync(path);
+    mkdirSync(path, mode);
   } catch (error) {
     // Somebody else may have been faster.
     if (!isDirectory(path)) throw error;

@@ -25,6 +25,7 @@ import { isDiskFull } from '../errors.js';
 import { performance, setTimeout } from '../timers.js';
 import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
 import { freeBytesNow } from './disk-room.js';
+import { PRIVATE_FILE } from './file-modes.js';
 import { removeFile, renameFile } from './held-files.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { SyncThread } from './sync-thread.js';
@@ -185,7 +186,7 @@ export class NodeFiles implements LogFiles {
       return new NodeFile(spare.path, spare.fd, this.#syncs);
     }
     const path = this.#unnamedPath();
-    const fd = openSync(path, 'wx+');
+    const fd = openSync(path, 'wx+', PRIVATE_FILE);
     try {
       // A larger one grows as it is written: filling it now would stop the actor, and writing into
       // a hole was measured to be slower than growing.
@@ -247,7 +248,7 @@ export class NodeFiles implements LogFiles {
     const path = this.#unnamedPath();
     try {
       if (!this.hasRoomFor(sizeBytes)) return;
-      const fd = openSync(path, 'wx+');
+      const fd = openSync(path, 'wx+', PRIVATE_FILE);
       this.#spare = { path, sizeBytes, fd, state: 'filling' };
     } catch {
       // Preparing is only a hint: `create` will meet the error, and report it.

@@ -1,0 +1,30 @@
+/** Permissions for files and directories that hold users' data: only the owner has access. */
+import { chmodSync, statSync } from 'node:fs';
+import { HAS_FILE_MODES } from '../system.js';
+
+export const PRIVATE_FILE = 0o600;
+export const PRIVATE_DIRECTORY = 0o700;
+
+/** Closes an existing directory to other users, if this user may change its mode. */
+export function makePrivate(directory: string): void {
+  restrict(directory, () => 0);
+}
+
+/**
+ * Closes a directory to the users who cannot write to it. A directory that the umask has made
+ * writable for a group stays open to that group, whose members may have work to do in it.
+ */
+export function closeToReaders(directory: string): void {
+  restrict(directory, (mode) => (mode & 0o020 ? 0o070 : 0) | (mode & 0o002 ? 0o007 : 0));
+}
+
+/** `kept` returns the permission bits of group and others that may stay. */
+function restrict(directory: string, kept: (mode: number) => number): void {
+  if (!HAS_FILE_MODES) return;
+  try {
+    const { mode } = statSync(directory);
+    chmodSync(directory, mode & (0o7700 | kept(mode)));
+  } catch {
+    // The directory belongs to another user (a mounted volume), or the file system has no modes.
+  }
+}
