@@ -4,6 +4,7 @@
  * a restart would not help it.
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { ConnectionLimit } from '../connection-limit.js';
 import { codeOf, messageOf } from '../errors.js';
 import { hostAndPort } from '../redis/addresses.js';
 import { listenAt, listenError, portOf } from '../redis/listening.js';
@@ -39,12 +40,13 @@ export async function openHealthPort(
     });
     return asking;
   };
+  const limit = new ConnectionLimit(CONNECTIONS_MAX);
   const make = (): Server => {
     const server = createServer(TIMES, async (request, response) => {
       const [status, text] = await answerTo(request, ask);
       response.writeHead(status, HEADERS).end(`${text}\n`);
     });
-    server.maxConnections = CONNECTIONS_MAX;
+    server.on('connection', (socket) => limit.add(socket));
     // Out of descriptors: the next may be accepted again.
     return server.on('error', () => {});
   };

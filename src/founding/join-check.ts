@@ -4,10 +4,9 @@
  */
 
 import { X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { ConclaveError, usage } from '../errors.js';
-import { Certificates } from '../gateway/certificates.js';
+import { Certificates, certificateNames } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { checkedName } from '../gateway/servers.js';
 import { unixMs } from '../timers.js';
@@ -31,7 +30,7 @@ export function checkJoinOptions({ join: list = [], name, advertise, certs }: Jo
 /** The others would make it a member, and never believe it. Throws `USAGE`. */
 export function assertNamed(folder: string, host: string): void {
   const own = new X509Certificate(new Certificates(folder).credentials.cert);
-  if ((isIP(host) === 0 ? own.checkHost(host) : own.checkIP(host)) !== undefined) return;
+  if (certificateNames(own, host)) return;
   const what = `${join(folder, 'server.crt')} does not name ${host}`;
   const remedy = `give --advertise a host that it names (${own.subjectAltName ?? 'none'})`;
   throw usage(`${what}, where the others would reach this server: ${remedy}`);

@@ -5,20 +5,26 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { createSecureContext } from 'node:tls';
+import { checkServerIdentity, createSecureContext } from 'node:tls';
 import { ConclaveError, messageOf } from '../errors.js';
 
 const FILES = ['ca.crt', 'server.crt', 'server.key'] as const;
 
 const WARNING_MS = 30 * 86_400_000;
 
-/** As `node:tls` takes them. */
+/** Node's default TLS 1.3 suites. */
+const CIPHERS = 'TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256';
+
+/** Options for `node:tls`. All are explicit, so that `NODE_OPTIONS` cannot weaken them. */
 export interface Credentials {
   readonly ca: Buffer;
   readonly cert: Buffer;
   readonly key: Buffer;
   readonly minVersion: 'TLSv1.3';
+  readonly maxVersion: 'TLSv1.3';
+  readonly ciphers: string;
 }
 
 export class Certificates {
@@ -75,10 +81,23 @@ export class Certificates {
       cert: read('server.crt'),
       key: read('server.key'),
       minVersion: 'TLSv1.3',
+      maxVersion: 'TLSv1.3',
+      ciphers: CIPHERS,
     } as const;
     createSecureContext(credentials);
     return credentials;
   }
+}
+
+/**
+ * Whether a certificate is valid for a host name or IP address. Addresses go through `checkIP`,
+ * because `checkServerIdentity` fails to match IPv6 addresses in some versions of Node.
+ */
+export function certificateNames(certificate: X509Certificate, host: string): boolean {
+  if (isIP(host) === 0)
+    return checkServerIdentity(host, certificate.toLegacyObject()) === undefined;
+  const withoutZone = host.replace(/%.*$/, '');
+  return certificate.checkIP(withoutZone) !== undefined;
 }
 
 function reasonOf(error: unknown): string {

@@ -162,7 +162,10 @@ export class Gateway implements Acquaintance {
         const answerer = stranger === undefined ? this.#options.answer : turnAway;
         answerQuestion(connection, question, answerer);
       },
-      welcomed: () => this.#peers.get(serverAddress(incoming.server ?? ''))?.came(incoming),
+      welcomed: () => {
+        accepted.welcomed?.();
+        this.#peers.get(serverAddress(incoming.server ?? ''))?.came(incoming);
+      },
       deliver: (server, message) => relay.forward(serverAddress(server), message),
       delivered: () => relay.flush(),
       closed: (isStranger) => this.#closed(incoming, isStranger),

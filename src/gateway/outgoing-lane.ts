@@ -33,7 +33,7 @@ const DIAL_TICKS_MAX = 15;
 const SLOW_PING_MICROS = 500_000;
 
 const ENDED = 'it has ended the connection';
-const UNANSWERED = `${ENDED} early: if that goes on, start both with certificates, or neither`;
+const UNANSWERED = 'it closed the connection during the handshake; it may be starting or stopping';
 
 export interface OutgoingLaneOptions {
   readonly lane: Lane;
@@ -190,7 +190,7 @@ export class OutgoingLane {
           reader.read(bytes);
         } catch (error) {
           if (!(error instanceof BadFrame)) throw error;
-          this.#end('what answers there is no gateway, or wants certificates');
+          this.#end('that is not the peer port of a Conclave server: check the address');
         }
       },
       drained: () => this.#pump(),

@@ -14,7 +14,7 @@ export type Answerer = (question: Readonly<Record<string, unknown>>) => Promise<
 
 /** An answer names all servers of a cluster. */
 const ANSWER_BYTES_MAX = 256 * 1024;
-const ENDED = 'it has ended the connection without an answer: start both with certificates, or not';
+const ENDED = 'it closed the connection without answering; it may be starting or stopping';
 
 /**
  * Resolves with the answer of whoever listens there. Rejects with `UNREACHABLE` when there is none
@@ -47,7 +47,7 @@ export function askPlace(
           reader.read(bytes);
         } catch (error) {
           if (!(error instanceof BadFrame)) throw error;
-          fail('what answers there is no server of a cluster, or wants certificates');
+          fail('that is not the peer port of a Conclave server: check the address');
           connection.destroy();
         }
       },

@@ -62,6 +62,7 @@ export class SocketConnection implements Connection {
 
 /** The other end has gone, and says no more than that. */
 const ENDINGS = ['ECONNRESET', 'EPIPE'];
+const NO_TLS = 'it does not use TLS and this server does: start both with --certs, or neither';
 /** By the codes of Node.js. */
 const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'nobody listens there',
@@ -73,9 +74,8 @@ const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the port is in use',
   EADDRNOTAVAIL: 'this machine has no such address',
   EACCES: 'the port is not ours to open',
-  ERR_SSL_WRONG_VERSION_NUMBER: 'it does not use certificates: start both with theirs, or neither',
-  ERR_SSL_PACKET_LENGTH_TOO_LONG:
-    'it does not use certificates: start both with theirs, or neither',
+  ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
+  ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
 };
 const OF_CERTIFICATES = /CERT|SIGNATURE|INVALID_PURPOSE|INVALID_CA/;
 

@@ -1,16 +1,19 @@
 /**
- * Streams over TCP: with certificates, each end proves by TLS that it belongs to the cluster;
- * without, only processes of one machine can reach each other.
+ * The transport over TCP. With certificates, both ends authenticate with mutual TLS. Without them
+ * the connections are plain TCP, and callers allow only loopback addresses.
  */
-import { createServer, isIP, connect as netConnect, type Server, type Socket } from 'node:net';
+import { X509Certificate } from 'node:crypto';
+import { createServer, isIP, connect as netConnect, type Socket } from 'node:net';
 import {
-  checkServerIdentity,
   createServer as createTlsServer,
+  type PeerCertificate,
   type TLSSocket,
   connect as tlsConnect,
 } from 'node:tls';
+import { ConnectionLimit } from '../connection-limit.js';
 import { ConclaveError } from '../errors.js';
-import { type Certificates, troubleWith } from './certificates.js';
+import { clearTimeout, setTimeout } from '../timers.js';
+import { type Certificates, certificateNames, troubleWith } from './certificates.js';
 import { SocketConnection, whyNot } from './socket-connection.js';
 import type {
   Accepted,
@@ -21,13 +24,19 @@ import type {
   Transport,
 } from './transport.js';
 
-/** All that come, strangers included. A server has three of each other one. */
+/** Incoming connections, authenticated or not. Each peer opens three, one per lane. */
 const CONNECTIONS_MAX = 256;
 const HANDSHAKE_TIMEOUT_MS = 2_000;
-/** For each address of a host: Node.js gives one 250 ms, which a far one may need. */
+/** Connect timeout per address of a host. Node's default of 250 ms is too short across regions. */
 const ADDRESS_TIMEOUT_MS = 1_500;
 
+const NEEDS_TLS =
+  'it uses TLS certificates and this server does not: start both with --certs, or neither';
+const NEEDS_CERTIFICATE = 'it requires a client certificate on every connection';
+
 type Accept = (accepted: Accepted) => ConnectionHandler;
+/** What the transport knows about the other end of an incoming connection. */
+type Caller = Omit<Accepted, 'connection'>;
 
 export class SocketTransport implements Transport {
   readonly #certificates: Certificates | undefined;
@@ -51,13 +60,15 @@ export class SocketTransport implements Transport {
         connection.leaveItself();
       } else if (this.#certificates === undefined) handler.opened();
       else {
-        // A number is no name that a certificate could be chosen by.
-        const servername = isIP(host) === 0 ? { servername: host } : {};
         const secure = tlsConnect({
           socket,
           host,
-          ...servername,
+          // Server Name Indication allows host names only, not IP addresses.
+          ...(isIP(host) === 0 && { servername: host }),
           ...this.#certificates.credentials,
+          // Explicit, because NODE_TLS_REJECT_UNAUTHORIZED=0 changes the default.
+          rejectUnauthorized: true,
+          checkServerIdentity: (_, certificate) => hostMismatch(certificate, host),
         });
         secure.once('secureConnect', () => handler.opened());
         connection.use(secure);
@@ -67,8 +78,16 @@ export class SocketTransport implements Transport {
   }
 
   async listen(place: Place, accept: Accept): Promise<Listener> {
-    const server = this.#makeServer(accept);
-    server.maxConnections = CONNECTIONS_MAX;
+    const limit = new ConnectionLimit(CONNECTIONS_MAX);
+    const certificates = this.#certificates;
+    const serve =
+      certificates === undefined
+        ? (socket: Socket) => acceptPlain(socket, limit, accept)
+        : this.#tlsAcceptor(certificates, limit, accept);
+    const server = createServer({ noDelay: true }, (socket) => {
+      limit.add(socket);
+      serve(socket);
+    });
     await new Promise<void>((resolve, reject) => {
       server.once('error', (cause) => {
         const where = place.host === '' ? `port ${place.port}` : `${place.host}:${place.port}`;
@@ -78,55 +97,129 @@ export class SocketTransport implements Transport {
       const { host, port } = place;
       server.listen({ port, ...(host !== '' && { host }) }, resolve);
     });
-    // A connection that cannot be taken, for want of file descriptors say, did not come.
+    // A failed accept (out of file descriptors, for example) is not fatal: the peer dials again.
     server.on('error', () => {});
     const { port } = server.address() as { port: number };
     return { port, close: () => server.close() };
   }
 
-  #makeServer(accept: Accept): Server {
-    const certificates = this.#certificates;
-    if (certificates === undefined) {
-      const neighbour = { stranger: undefined, whyNotFrom: () => undefined };
-      return createServer({ noDelay: true }, (socket) => take(socket, neighbour, accept));
-    }
-    const server = createTlsServer({
-      ...certificates.credentials,
+  /**
+   * Returns the handler for new TCP connections on a TLS port. It waits for the first bytes before
+   * it starts TLS, so idle connections are cheap and a peer without TLS gets a readable refusal.
+   */
+  #tlsAcceptor(certificates: Certificates, limit: ConnectionLimit, accept: Accept) {
+    let credentials = certificates.credentials;
+    const tls = createTlsServer({
+      ...credentials,
       requestCert: true,
-      // `accept` tells him why before he has to go.
+      // `whyUntrusted` rejects instead, so that the peer learns the reason.
       rejectUnauthorized: false,
-      noDelay: true,
       handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
     });
-    server.prependListener('connection', () => server.setSecureContext(certificates.credentials));
-    server.on('secureConnection', (socket) => take(socket, credentialsOf(socket), accept));
-    server.on('tlsClientError', (_, socket) => {
+    /** The TCP socket under each TLS socket, by `endpointsOf`. */
+    const tcpSockets = new Map<string, Socket>();
+    tls.on('secureConnection', (socket) => {
+      const tcp = tcpSockets.get(endpointsOf(socket));
+      const caller = tlsCaller(socket);
+      if (tcp !== undefined && caller.stranger === undefined) limit.markAuthenticated(tcp);
+      take(socket, caller, accept);
+    });
+    tls.on('tlsClientError', (_, socket) => {
       this.#strangerCount++;
-      // Node.js only tells of a handshake that takes too long: silent ones would take all places.
+      // Node reports a handshake timeout but leaves the socket open.
       socket.destroy();
     });
-    return server;
+    const startTls = (socket: Socket): void => {
+      const latest = certificates.credentials;
+      if (latest !== credentials) tls.setSecureContext(latest);
+      credentials = latest;
+      const key = endpointsOf(socket);
+      tcpSockets.set(key, socket);
+      socket.once('close', () => tcpSockets.delete(key));
+      tls.emit('connection', socket);
+    };
+    return (socket: Socket): void =>
+      peek(socket, (bytes) => {
+        if (bytes === undefined) this.#strangerCount++;
+        else if (isTlsHandshake(bytes)) startTls(socket);
+        else take(socket.resume(), rejectedCaller(NEEDS_TLS), accept);
+      });
   }
 }
 
-function take(socket: Socket, who: Omit<Accepted, 'connection'>, accept: Accept): void {
-  const connection = new SocketConnection(socket);
-  connection.handler = accept({ ...who, connection });
+function acceptPlain(socket: Socket, limit: ConnectionLimit, accept: Accept): void {
+  // Any reply that is not TLS makes the peer's handshake fail with a specific error code.
+  socket.once('data', (bytes: Buffer) => {
+    if (isTlsHandshake(bytes)) socket.write('this port does not use TLS\n');
+  });
+  const welcomed = (): void => limit.markAuthenticated(socket);
+  take(socket, { stranger: undefined, whyNotFrom: () => undefined, welcomed }, accept);
 }
 
-/** What the certificate of a dialler says. Nothing else that he says counts before. */
-function credentialsOf(socket: TLSSocket): Omit<Accepted, 'connection'> {
+function take(socket: Socket, caller: Caller, accept: Accept): void {
+  const connection = new SocketConnection(socket);
+  connection.handler = accept({ ...caller, connection });
+}
+
+/**
+ * Calls `done` once with the first bytes of a connection, and leaves them unread on the paused
+ * socket. Passes undefined if the connection closes or times out first.
+ */
+function peek(socket: Socket, done: (bytes: Buffer | undefined) => void): void {
+  const timer = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS).unref();
+  const onClose = (): void => {
+    clearTimeout(timer);
+    done(undefined);
+  };
+  socket.on('error', () => {}).once('close', onClose);
+  socket.once('data', (bytes: Buffer) => {
+    clearTimeout(timer);
+    socket.off('close', onClose).pause().unshift(bytes);
+    done(bytes);
+  });
+}
+
+/**
+ * A TLS handshake record starts with 0x16, 0x03 and a minor version from 1 up. Our first frame
+ * starts with a little-endian length of at most 4 KiB, so its third byte is always 0.
+ */
+function isTlsHandshake([type, major = 3, minor = 1]: Buffer): boolean {
+  return type === 0x16 && major === 3 && minor > 0;
+}
+
+function endpointsOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}
+
+function rejectedCaller(reason: string): Caller {
+  return { stranger: reason, whyNotFrom: () => reason };
+}
+
+function tlsCaller(socket: TLSSocket): Caller {
   const certificate = socket.getPeerCertificate();
-  const hasNone = Object.keys(certificate ?? {}).length === 0;
-  const error = String(socket.authorizationError);
-  const trouble = hasNone
-    ? 'it wants a certificate: start both with theirs'
-    : troubleWith("it says that this server's certificate", error);
+  const untrusted = whyUntrusted(socket, certificate);
+  if (untrusted !== undefined) return rejectedCaller(untrusted);
   return {
-    stranger: socket.authorized ? undefined : trouble,
+    stranger: undefined,
     whyNotFrom: (host) => {
-      if (checkServerIdentity(host, certificate) === undefined) return undefined;
+      if (hostMismatch(certificate, host) === undefined) return undefined;
       return `it knows this server at ${host}, which the certificate here does not name`;
     },
   };
+}
+
+/**
+ * `authorized` alone is not enough: Node sets it for a resumed TLS 1.3 session even if the client
+ * never had a certificate. Servers do not resume sessions, so every resumed session is refused.
+ */
+function whyUntrusted(socket: TLSSocket, certificate: PeerCertificate | null): string | undefined {
+  if (certificate?.raw === undefined || socket.isSessionReused()) return NEEDS_CERTIFICATE;
+  if (socket.authorized) return undefined;
+  return troubleWith("it says that this server's certificate", String(socket.authorizationError));
+}
+
+function hostMismatch(certificate: PeerCertificate, host: string): Error | undefined {
+  if (certificateNames(new X509Certificate(certificate.raw), host)) return undefined;
+  const error = new Error(`the certificate does not name ${host}`);
+  return Object.assign(error, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }

@@ -38,6 +38,8 @@ export interface Accepted {
   readonly stranger: string | undefined;
   /** Why he cannot be the server at that host; undefined: he may be. */
   whyNotFrom(host: string): string | undefined;
+  /** Call when the hello is accepted. A transport without TLS then stops evicting the peer. */
+  welcomed?(): void;
 }
 
 export interface Listener {

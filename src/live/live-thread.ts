@@ -80,6 +80,7 @@ class LiveThread {
           socket: accepted,
           token: this.#boot.token,
           onJoined: () => {
+            this.#server?.markAuthenticated(request);
             this.#browsers.set(browser, known);
             this.#tell({ type: 'joined', browser });
           },

@@ -9,6 +9,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type AddressInfo, connect } from 'node:net';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
+import { ConnectionLimit } from '../connection-limit.js';
 
 export const LOOPBACK = '127.0.0.1';
 const TIMES = { headersMs: 5000, requestMs: 10_000 };
@@ -45,6 +46,7 @@ export interface PageServerOptions {
 export class PageServer {
   readonly #options: PageServerOptions;
   readonly #server: Server;
+  readonly #limit = new ConnectionLimit(CONNECTIONS_MAX);
 
   private constructor(options: PageServerOptions) {
     this.#options = options;
@@ -54,7 +56,7 @@ export class PageServer {
       { headersTimeout, requestTimeout, connectionsCheckingInterval },
       (request, response) => this.#answer(request, response),
     );
-    this.#server.maxConnections = CONNECTIONS_MAX;
+    this.#server.on('connection', (socket) => this.#limit.add(socket));
     this.#server.maxRequestsPerSocket = REQUESTS_OF_CONNECTION_MAX;
     this.#server.on('clientError', (_, socket) => socket.destroy());
     this.#server.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head));
@@ -82,6 +84,11 @@ export class PageServer {
 
   get address(): string {
     return `http://${LOOPBACK}:${this.port}/`;
+  }
+
+  /** Protects the connection of a browser that has presented its token from eviction. */
+  markAuthenticated(request: IncomingMessage): void {
+    this.#limit.markAuthenticated(request.socket);
   }
 
   async close(): Promise<void> {

@@ -80,7 +80,7 @@ export class RespServer {
   #accept(socket: Socket): void {
     const { counters, input } = this.#services;
     counters.connections++;
-    if (this.#clients.size >= input.clientsMax) {
+    if (this.#clients.size >= input.clientsMax && !this.#evictUnauthenticated()) {
       counters.refusedConnections++;
       socket.on('error', () => socket.destroy());
       socket.end(TOO_MANY, () => socket.destroy());
@@ -101,6 +101,19 @@ export class RespServer {
       onClose: () => this.#clients.delete(state.id),
     });
     this.#clients.set(state.id, connection);
+  }
+
+  /** Frees a slot by closing the oldest unauthenticated client. Returns false if there is none. */
+  #evictUnauthenticated(): boolean {
+    if (this.#services.input.passwordDigest === undefined) return false;
+    for (const [id, connection] of this.#clients) {
+      if (connection.state.isAuthenticated || connection.isWaiting) continue;
+      this.#clients.delete(id);
+      connection.cut();
+      this.#services.counters.cutConnections++;
+      return true;
+    }
+    return false;
   }
 
   #sweep(): void {

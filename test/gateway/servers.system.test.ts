@@ -8,6 +8,7 @@ import { t as file, type Test, test } from 'tap';
 import type { Envelope } from '../../actors/ports.js';
 import type { ActorSystem, SystemEvent } from '../../src/index.js';
 import { cutting } from '../cut-streams.js';
+import { until } from '../founding/fleet.js';
 import { Authority, NO_OPENSSL } from './certificates.js';
 import { ECHO, pairOf, serverOf } from './pair.js';
 import { wireTap } from './wire-tap.js';
@@ -231,6 +232,8 @@ test('gateway: strangers are sent away at once, and nobody else notices', async 
     await untilSentAway(b.system.servers.port, word);
   }
   await untilSentAway(b.system.servers.port, Buffer.alloc(0));
+  // A connection is counted when its close is handled, which the other end may see first.
+  await until(async () => (await b.system.servers.stats()).strangerCount >= 4);
   t.match(await b.system.servers.stats(), { strangerCount: 4 });
   await ask(a.system, 'echo@b');
 });

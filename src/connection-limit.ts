@@ -1,0 +1,53 @@
+/**
+ * Bounds the connections of a listening port without letting idle clients lock others out. A port
+ * that simply refuses new connections when it is full can be blocked by anyone who can reach it.
+ * This limit evicts an old unauthenticated connection instead.
+ */
+import type { Socket } from 'node:net';
+
+export class ConnectionLimit {
+  readonly #max: number;
+  /** Oldest first. */
+  readonly #unauthenticated = new Set<Socket>();
+  readonly #authenticated = new Set<Socket>();
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /**
+   * Counts a new connection and evicts another if the port is full. If all the others have
+   * authenticated, the new connection is the one that is destroyed.
+   */
+  add(socket: Socket): void {
+    this.#unauthenticated.add(socket);
+    socket.once('close', () => {
+      this.#unauthenticated.delete(socket);
+      this.#authenticated.delete(socket);
+    });
+    if (this.#unauthenticated.size + this.#authenticated.size <= this.#max) return;
+    const victim = this.#victim() ?? socket;
+    this.#unauthenticated.delete(victim);
+    victim.destroy();
+  }
+
+  /** Protects a connection from eviction. */
+  markAuthenticated(socket: Socket): void {
+    if (this.#unauthenticated.delete(socket)) this.#authenticated.add(socket);
+  }
+
+  /**
+   * The oldest connection that has sent nothing, so that a flood of idle connections cannot
+   * interrupt a handshake; otherwise the oldest. The newer half is exempt, because a connection
+   * that was just accepted has had no time to send anything.
+   */
+  #victim(): Socket | undefined {
+    let candidates = this.#unauthenticated.size / 2;
+    for (const socket of this.#unauthenticated) {
+      if (candidates-- <= 0) break;
+      if (socket.bytesRead === 0) return socket;
+    }
+    const [oldest] = this.#unauthenticated;
+    return oldest;
+  }
+}
