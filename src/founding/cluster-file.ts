@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
+import type { AddressFlags } from './flag-check.js';
 import type { Member } from './introduction.js';
 
 export interface Membership {
@@ -13,6 +14,8 @@ export interface Membership {
   readonly name: string;
   /** All servers of the cluster, this one included. */
   readonly members: readonly Member[];
+  /** The options with which this server became a member. Older releases did not record them. */
+  readonly firstFlags?: AddressFlags;
 }
 
 interface ClusterLayout extends Versioned, Membership {
@@ -43,9 +46,16 @@ export function readClusterFile(dataDir: string): ClusterLayout | undefined {
 /** It is on disk before anybody hears of it. Throws `STORAGE`. */
 export function writeClusterFile(
   dataDir: string,
-  { cluster, name, members }: Membership,
+  { cluster, name, members, firstFlags }: Membership,
   isMember: boolean,
 ): void {
-  const layout: ClusterLayout = { version: VERSION, cluster, name, members, isMember };
+  const layout: ClusterLayout = {
+    version: VERSION,
+    cluster,
+    name,
+    members,
+    isMember,
+    ...(firstFlags && { firstFlags }),
+  };
   writeLayoutFile(join(dataDir, FILE), layout);
 }

@@ -17,6 +17,7 @@ import type { StoreLayout } from '../shards/store-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
 import { performance, sleep } from '../timers.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
+import { type AddressFlags, assertSameName, checkAddressFlags } from './flag-check.js';
 import {
   decide,
   type Heard,
@@ -88,8 +89,9 @@ export async function foundOrJoin(seeker: Seeker): Promise<Membership> {
   const data = await DataDirectory.open(seeker.dataDir);
   try {
     const known = readClusterFile(seeker.dataDir);
+    if (known !== undefined) assertSameName(seeker.dataDir, known.name, seeker.name);
     if (known?.isMember === true) {
-      tellOfOtherPlace(seeker, known);
+      checkRestart(seeker, known);
       return known;
     }
     const transport = new SocketTransport(
@@ -101,15 +103,28 @@ export async function foundOrJoin(seeker: Seeker): Promise<Membership> {
   }
 }
 
-/** A member stays where it has joined. */
-function tellOfOtherPlace(seeker: Seeker, { name, members }: Membership): void {
-  const { advertise, peerPort = PEER_PORT, tell } = seeker;
-  if (advertise === undefined) return;
-  const given = textOf(parsePlace(advertise, peerPort));
-  const { place = given } = members.find((it) => it.name === name) ?? {};
-  if (place === given) return;
-  const remedy = `to move it, start it empty after 'conclave admin replace ${name} ${name}'`;
-  tell(`the others know this server at ${place}, not at ${given}: ${remedy}`);
+/** Throws `USAGE` if the options of a member contradict its data directory. */
+function checkRestart(seeker: Seeker, known: Membership): void {
+  const { dataDir } = seeker;
+  const { name, firstFlags: first } = known;
+  const members = readStoreLayout(dataDir)?.servers ?? known.members;
+  // A server that was removed from the cluster is missing from the current members.
+  const own = [...members, ...known.members].find((it) => it.name === name);
+  if (own === undefined) return;
+  const peers = members.filter((it) => it.name !== name).map(({ place }) => place);
+  const flags = addressFlagsOf(seeker);
+  const warning = checkAddressFlags(flags, { dataDir, name, place: own.place, peers, first });
+  if (warning !== undefined) seeker.tell(warning);
+  else if (first === undefined) writeClusterFile(dataDir, { ...known, firstFlags: flags }, true);
+}
+
+function addressFlagsOf(options: JoinOptions): AddressFlags {
+  const { advertise, peerPort = PEER_PORT } = options;
+  return {
+    join: [...placesOf(options).keys()],
+    peerPort,
+    ...(advertise !== undefined && { advertise: textOf(parsePlace(advertise, peerPort)) }),
+  };
 }
 
 /** By their names as everybody writes them. Throws `USAGE`. */
@@ -296,7 +311,8 @@ class Search {
   }
 
   #write(cluster: string, members: readonly Member[], isMember: boolean): Membership {
-    const membership = { cluster, name: this.#self.name as string, members };
+    const firstFlags = addressFlagsOf(this.#seeker);
+    const membership = { cluster, name: this.#self.name as string, members, firstFlags };
     writeClusterFile(this.#seeker.dataDir, membership, isMember);
     return membership;
   }

@@ -68,6 +68,16 @@ test('founding: two that have found each other belong to one cluster', async (t)
   );
   const again = new Seeker(t, join(folder, '0'), { join: list, peerPort: ports[0] as number });
   t.match(await again.found, first, 'the next start asks nobody');
+  const restart = (options: JoinOptions) => {
+    return new Seeker(t, join(folder, '0'), {
+      join: list,
+      peerPort: ports[0] as number,
+      ...options,
+    }).found;
+  };
+  await t.rejects(restart({ name: 'other' }), { code: 'USAGE', message: /--name is 'other'/ });
+  await t.rejects(restart({ peerPort: 1 }), { code: 'USAGE', message: /--peer-port is 1,/ });
+  await t.rejects(restart({ join: ['127.0.0.1:1'] }), { code: 'USAGE', message: /--join/ });
 });
 
 test('founding: a list, a name or a port that cannot be is told in a line', async (t) => {
