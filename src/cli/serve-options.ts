@@ -69,6 +69,10 @@ export const serveOptions = {
     initial: undefined,
     shown: 'no password',
   }),
+  adminTrustLoopback: toggle(
+    '--admin-trust-loopback',
+    'let any loopback client, including a proxy, run admin commands without the password',
+  ),
   httpPort: integer('--http-port <port>', {
     text: 'the port of the page of the visualiser, on 127.0.0.1 only; 0: any that is free',
     min: 0,

@@ -112,6 +112,7 @@ function serverOptions(values: Values): RedisServerOptions {
   const dataDir = memory ? undefined : (data ?? DATA);
   return {
     cluster,
+    ...(values.adminTrustLoopback && { adminTrustLoopback: true }),
     ...(groups !== undefined && { groups }),
     ...(replicas !== undefined && { replicas }),
     ...(shards !== undefined && { shards }),

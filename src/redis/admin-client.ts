@@ -1,7 +1,8 @@
 /** One command to a running server, and its reply: for `conclave admin`. */
 import { connect, type Socket } from 'node:net';
-import { ConclaveError, ERROR_CODES, type ErrorCode } from '../errors.js';
-import { hostAndPort, plainHost } from './addresses.js';
+import { ConclaveError, codeOf, ERROR_CODES, type ErrorCode, messageOf } from '../errors.js';
+import { hostAndPort, hostIn, isLoopback, plainHost } from './addresses.js';
+import { readAdminToken, TOKEN_FILE_VERB, TOKEN_USER, tokenProof } from './admin-token.js';
 import { ReplyReader } from './reply-reader.js';
 
 export interface ServerAddress {
@@ -29,7 +30,12 @@ export async function askServer(
     await connected(socket, address);
     const line = new Line(socket, address);
     if (password !== undefined) await line.ask(['AUTH', password]);
-    return await line.ask(['CONCLAVE.ADMIN', ...words]);
+    const command = ['CONCLAVE.ADMIN', ...words];
+    return await line.ask(command).catch(async (error: unknown) => {
+      if (!messageOf(error).startsWith('NOAUTH ')) throw error;
+      await authenticateWithToken(line, socket);
+      return line.ask(command);
+    });
   } catch (error) {
     signal.throwIfAborted();
     throw error;
@@ -37,6 +43,29 @@ export async function askServer(
     signal.removeEventListener('abort', abort);
     socket.destroy();
   }
+}
+
+/** Authenticates as the server's own OS user; see `admin-token.ts`. Rejects with `REFUSED`. */
+async function authenticateWithToken(line: Line, socket: Socket): Promise<void> {
+  const client = hostAndPort(socket.localAddress ?? '', socket.localPort ?? 0);
+  const server = hostAndPort(socket.remoteAddress ?? '', socket.remotePort ?? 0);
+  const required = 'NOAUTH the server requires a password: give --password-file';
+  const file = isLoopback(hostIn(server))
+    ? await line.ask(['CONCLAVE.ADMIN', TOKEN_FILE_VERB]).catch(() => undefined)
+    : undefined;
+  if (file === undefined) throw new ConclaveError('REFUSED', required);
+  let proof: string;
+  try {
+    proof = tokenProof(readAdminToken(file), { client, server });
+  } catch (cause) {
+    const why = `cannot read ${JSON.stringify(file)}: ${codeOf(cause) ?? messageOf(cause)}`;
+    const message = `${required}, or run this as the server's OS user (${why})`;
+    throw new ConclaveError('REFUSED', message, { cause });
+  }
+  await line.ask(['AUTH', TOKEN_USER, proof]).catch((cause: unknown) => {
+    const message = `${required}, or connect to the server directly instead of through a proxy`;
+    throw new ConclaveError('REFUSED', message, { cause });
+  });
 }
 
 function connected(socket: Socket, { host, port }: ServerAddress): Promise<void> {

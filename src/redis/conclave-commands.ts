@@ -4,6 +4,7 @@ import type { Reply } from '../../actors/redis/reply.js';
 import { isShort } from '../rsm/disk-space.js';
 import { unixMs } from '../timers.js';
 import { hostIn, isLoopback } from './addresses.js';
+import { TOKEN_FILE_VERB } from './admin-token.js';
 import { bulk, type LocalCommand, type LocalCommands, refusal, wordAt } from './local-command.js';
 import { groupReports, type PortServices } from './port-services.js';
 
@@ -46,10 +47,19 @@ async function statusDocument(services: PortServices): Promise<string> {
 
 const NO_AUTH = refusal('NOAUTH Authentication required.');
 
-/** From this machine, or of whoever has said the password; see `docs/redis.md`. */
+/**
+ * Requires authentication even on loopback, where a proxy may forward remote clients. The one
+ * exception is the question for the path of the admin token, which is how `conclave admin`
+ * authenticates without the password.
+ */
 const admin: LocalCommand = async ({ argv, client, services }) => {
-  if (!client.isAuthenticated && !isLoopback(hostIn(client.address))) return NO_AUTH;
   const words = argv.slice(1).map((_, at) => wordAt(argv, at + 1));
+  if (!client.isAuthenticated) {
+    const { adminToken, adminTrustLoopback } = services.input;
+    if (!isLoopback(hostIn(client.address))) return NO_AUTH;
+    if (words[0] === TOKEN_FILE_VERB && adminToken !== undefined) return bulk(adminToken.file);
+    if (adminTrustLoopback !== true) return NO_AUTH;
+  }
   if (words[0]?.toLowerCase() === 'status' && words.length === 1) {
     return bulk(await statusDocument(services));
   }

@@ -43,8 +43,8 @@ function authenticate(
   password: Uint8Array,
 ) {
   if (services.input.passwordDigest !== undefined) {
-    const isRight = services.isPassword(password);
-    if (!isRight || user !== 'default') {
+    const hasPassword = services.isPassword(password) && user === 'default';
+    if (!hasPassword && services.isOwner?.(client, user, password) !== true) {
       client.passwordFailures++;
       return refusal(WRONG_PASSWORD);
     }

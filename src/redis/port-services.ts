@@ -77,6 +77,8 @@ export interface ClientServices {
   readonly port: number;
   /** Whether it is the password; in constant time. */
   isPassword(word: Uint8Array): boolean;
+  /** Whether this is the server's own OS user, by `AUTH user proof`; see `admin-token.ts`. */
+  isOwner?(client: ClientState, user: string, proof: Uint8Array): boolean;
   /** Tells all subscribers, and how many of them are clients of this port. */
   publish(publication: Publication): number;
 }

@@ -6,6 +6,7 @@ import type { Micros } from '../../actors/ports.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import type { DiskSpace } from '../rsm/disk-space.js';
 import type { MemorySpace } from '../rsm/memory-space.js';
+import type { AdminToken } from './admin-token.js';
 import type { Announced } from './announced.js';
 import type { Administered } from './port-services.js';
 
@@ -47,6 +48,10 @@ export interface PortThreadInput {
   readonly sessionTtlMicros: number;
   /** SHA-256 of the password; undefined: none is asked for. */
   readonly passwordDigest: Uint8Array | undefined;
+  /** Authenticates the server's own OS user. Absent if there is no password. */
+  readonly adminToken?: AdminToken | undefined;
+  /** Loopback clients may run `CONCLAVE.ADMIN` without authenticating. */
+  readonly adminTrustLoopback?: boolean;
   readonly clientsMax: number;
   readonly times: PortTimes;
   /** Nobody has set `requestMs`: it is longer where syncs are slow. */

@@ -19,8 +19,10 @@ import type { DiskSpace } from '../rsm/disk-space.js';
 import type { MemorySpace } from '../rsm/memory-space.js';
 import { ShardEndpoint } from '../shards/shard-endpoint.js';
 import { clearInterval, setInterval, setTimeout, unixMs } from '../timers.js';
+import { isTokenProof, TOKEN_USER } from './admin-token.js';
 import { type Announced, addressFor, type PortAddress } from './announced.js';
 import { clientBytesMax, heaviest } from './client-memory.js';
+import type { ClientState } from './client-state.js';
 import { ClusterMap } from './cluster-map.js';
 import type { Connection } from './connection.js';
 import { ErrorCounts } from './error-counts.js';
@@ -163,6 +165,12 @@ class PortThread implements PortServices {
     const { passwordDigest } = this.input;
     if (passwordDigest === undefined) return false;
     return timingSafeEqual(createHash('sha256').update(word).digest(), passwordDigest);
+  }
+
+  isOwner({ address, localAddress }: ClientState, user: string, proof: Uint8Array): boolean {
+    const { adminToken } = this.input;
+    if (user !== TOKEN_USER || adminToken === undefined) return false;
+    return isTokenProof(proof, adminToken.secret, { client: address, server: localAddress });
   }
 
   watchKeys(events: number): void {

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import { aborted } from '../aborted.js';
-import { usage } from '../errors.js';
+import { messageOf, usage } from '../errors.js';
 import type { JoinOptions } from '../founding/found-or-join.js';
 import { homeOf } from '../founding/home-of.js';
 import type { ActorSystem } from '../host/actor-system.js';
@@ -26,6 +26,7 @@ import { type ShardedOptions, ShardedSystem } from '../shards/sharded-system.js'
 import { addressOf } from '../shards/store-layout.js';
 import { setImmediate } from '../timers.js';
 import { isLoopback, plainHost } from './addresses.js';
+import { type AdminToken, createAdminToken, removeAdminToken } from './admin-token.js';
 import { announcedAs } from './announce-option.js';
 import type { Announced } from './announced.js';
 import { assertFree } from './listening.js';
@@ -65,6 +66,11 @@ export interface RedisServerOptions
   readonly announce?: string;
   /** What clients must say (`AUTH`); default: none. */
   readonly password?: string;
+  /**
+   * Lets any loopback client run `CONCLAVE.ADMIN` without the password, which includes every
+   * client of a local proxy; default false.
+   */
+  readonly adminTrustLoopback?: boolean;
   /** Connections beyond so many are refused; default 10 000. */
   readonly clientsMax?: number;
   /** How long the port waits for its clients and for the store (`PortTimes`). */
@@ -90,6 +96,7 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
   cluster: 0,
   announce: 0,
   password: 0,
+  adminTrustLoopback: 0,
   clientsMax: 0,
   times: 0,
   join: 0,
@@ -102,9 +109,13 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
 type BoundedOptions = RedisServerOptions & {
   readonly maxMemory: number;
   readonly announced: Announced;
+  readonly adminToken?: AdminToken | undefined;
 };
 
 const CONTENT = { name: 'redis', module: new URL('./redis-group.js', import.meta.url) };
+const OPEN_PEER_PORT =
+  'the password does not protect the peer port: without --certs, any user of this machine can ' +
+  'join the cluster and read its data';
 export const DEFAULT_HOST = '127.0.0.1';
 export const DEFAULT_PORT = 6380;
 
@@ -149,14 +160,33 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
     ...(home !== undefined && { home }),
     ...(groups !== undefined && { groups }),
   });
+  const warn = (message: string): void => onEvent(store.warning(PORT_THREAD_NAME, message));
+  if (password !== undefined && home !== undefined && home.certs === undefined)
+    warn(OPEN_PEER_PORT);
+  const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
   try {
-    server = new RedisServer(store, bounded);
+    server = new RedisServer(store, { ...bounded, adminToken });
     await Promise.race([server.open(), aborted(signal)]);
     return server;
   } catch (error) {
+    if (adminToken !== undefined) removeAdminToken(adminToken);
     // What has been started must be over before anybody may use the directory.
     await store.close().catch(() => {});
     throw error;
+  }
+}
+
+/** A server that cannot write its token still serves, because the password works without it. */
+function tryAdminToken(
+  dataDir: string | undefined,
+  warn: (message: string) => void,
+): AdminToken | undefined {
+  try {
+    return createAdminToken(dataDir);
+  } catch (error) {
+    const effect = "'conclave admin' needs --password-file";
+    warn(`cannot write the admin token, so ${effect}: ${messageOf(error)}`);
+    return undefined;
   }
 }
 
@@ -311,7 +341,8 @@ export class RedisServer {
   }
 
   async #close(): Promise<void> {
-    const { dataDir } = this.#options;
+    const { dataDir, adminToken } = this.#options;
+    if (adminToken !== undefined) removeAdminToken(adminToken);
     const { nodes, replicas, isHere, fleet } = this.#store;
     const living = nodes.filter((node) => isHere(node) && !replicas.isDead(node));
     const sizes = new Map(living.map((it) => [it, this.#memory?.memoryOf([it])?.dataBytes ?? 0]));
@@ -370,6 +401,8 @@ export class RedisServer {
       isCluster: this.#options.cluster ?? false,
       sessionTtlMicros: this.#store.sessionTtlMicros,
       passwordDigest: digest === undefined || digest === '' ? undefined : Uint8Array.from(digest),
+      adminToken: this.#options.adminToken,
+      adminTrustLoopback: this.#options.adminTrustLoopback === true,
       clientsMax,
       times: { ...DEFAULT_TIMES, ...times },
       waitsForDisks: times?.requestMs === undefined,

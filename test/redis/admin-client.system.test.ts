@@ -42,7 +42,7 @@ test('admin client: what is no answer is no success', async (t) => {
     ['$5\r\nhal', { code: 'CLOSED', message: /may have been made/ }],
     ['-LAST_GROUP it is the last\r\n', { code: 'LAST_GROUP', message: 'it is the last' }],
     ['-INPUT no such number\r\n', { code: 'INPUT', message: 'no such number' }],
-    ['-NOAUTH first\r\n', { code: 'REFUSED', message: 'NOAUTH first' }],
+    ['-NOPERM first\r\n', { code: 'REFUSED', message: 'NOPERM first' }],
   ];
   for (const [answer, refusal] of cases) {
     const server = createServer((socket) => socket.once('data', () => socket.end(answer)));

@@ -15,9 +15,9 @@ file.teardown(() => server.close());
 const client = new WireClient(server.port);
 await client.ask('AUTH', 'secret');
 
-/** Without a password: it comes from this machine. */
 const admin = async (words: string): Promise<string> => {
   const asked = new WireClient(server.port);
+  await asked.ask('AUTH', 'secret');
   const reply = await asked.ask('CONCLAVE.ADMIN', ...words.split(' '));
   asked.close();
   return reply instanceof Error ? reply.message : String(reply);

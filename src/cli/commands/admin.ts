@@ -12,7 +12,7 @@ const options = {
     initial: 6380,
   }),
   passwordFile: text('--password-file <file>', {
-    text: 'a file whose first line is its password; not needed on its own machine',
+    text: "a file whose first line is the password; not needed by the server's own OS user",
     initial: undefined,
     shown: 'no password',
   }),
