@@ -3,7 +3,7 @@
  *
  * At each start the server writes a random token to a file that only its user can read. A client
  * on loopback asks for the path (`CONCLAVE.ADMIN token-file`), reads the file and authenticates
- * with `AUTH local-admin PROOF`. The proof is an HMAC of the connection's two addresses, so the
+ * with `AUTH local-admin <proof>`. The proof is an HMAC of the connection's two addresses, so the
  * token is never sent, and a program that poses as a server gets nothing that it could reuse.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
