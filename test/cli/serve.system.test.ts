@@ -72,7 +72,7 @@ test('serve: what cannot be is refused with what to write instead', async (t) =>
     await t.rejects(serveHere(words), { code: 'USAGE', message }, words.join(' '));
   }
   const missing = serveHere(['--memory', '--password-file', at('none')]);
-  await t.rejects(missing, { code: 'INPUT', message: /cannot be read/ });
+  await t.rejects(missing, { code: 'INPUT', message: /cannot read the password file/ });
 });
 
 test('serve: a file of options, and a password that is asked for', async (t) => {
