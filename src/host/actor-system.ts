@@ -24,6 +24,7 @@ import { FLAG_WORDS, type ThreadStats } from './control-protocol.js';
 import { NOWHERE } from './directory.js';
 import { Endpoint } from './endpoint.js';
 import type { EventListener } from './event-hub.js';
+import { livenessTicks } from './liveness-ticks.js';
 import { type BatchListener, Observation } from './observation.js';
 import { Registrar } from './registrar.js';
 import { assertSpelt } from './system-names.js';
@@ -66,6 +67,7 @@ export class ActorSystem {
   readonly #servers: Servers | undefined;
   #threadCount = MAIN_THREAD + 1;
   #closing: Promise<void> | undefined;
+  #stopTicking: (() => void) | undefined;
 
   /** Starts an empty system. Rejects with what `DataDirectory.open` and `Servers.open` throw. */
   static async start(options: ActorSystemOptions = {}): Promise<ActorSystem> {
@@ -78,6 +80,8 @@ export class ActorSystem {
     try {
       const system = new ActorSystem(options, data);
       await system.#servers?.open(system);
+      // An actor's thread blocks during a sync, and cannot tell whether the process was paused.
+      if (data !== undefined) system.#stopTicking = livenessTicks.start();
       return system;
     } catch (error) {
       data?.close();
@@ -301,6 +305,7 @@ export class ActorSystem {
     const gateway = this.#cells.get(this.#servers?.address ?? '');
     await Promise.all([...cells].map((cell) => (cell === gateway ? undefined : cell.stop())));
     await gateway?.stop();
+    this.#stopTicking?.();
     this.#host.halt();
     this.#router.close();
     await this.#pool.destroy();

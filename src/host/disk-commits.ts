@@ -11,6 +11,7 @@ import type { ActorLog } from '../storage/actor-log.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import { SyncMeter } from '../storage/sync-meter.js';
 import { setTimeout } from '../timers.js';
+import type { LivenessTicks } from './liveness-ticks.js';
 
 /** A fifth of the usual heartbeat: longer than this no turn is to wait, if it can be known. */
 const SLOW_MICROS = 10_000;
@@ -22,6 +23,8 @@ const PAUSE_SHARE = 1 / 8;
 export interface DiskCommitsOptions {
   readonly log: ActorLog;
   readonly now: () => Micros;
+  /** Tells a slow sync from a pause of the process. */
+  readonly ticks: LivenessTicks;
   /** A sync has ended: `takeDurable` is to be called, soon. */
   readonly wake: () => void;
 }
@@ -58,15 +61,17 @@ export class DiskCommits {
     if (upTo === this.#written) return true;
     this.#written = upTo;
     this.#turnCount++;
-    const { log, now } = this.#options;
+    const { log, now, ticks } = this.#options;
     const started = now();
     if (this.#disk !== undefined && (this.#isAway || started < this.#slowUntil)) {
       this.#begin(this.#disk);
       return false;
     }
+    // This thread is about to block, so the ticks come from the thread that started the system.
+    const ticksBefore = ticks.count();
     log.sync();
     this.#turnCount = 0;
-    this.#note(started);
+    this.#note(started, ticksBefore);
     return true;
   }
 
@@ -98,10 +103,13 @@ export class DiskCommits {
     const isShared = this.#turnCount > 1;
     this.#turnCount = 0;
     const started = this.#options.now();
+    const ticksBefore = this.#options.ticks.count();
+    // The thread that started the system may be busy with the user's code, so this one ticks too.
+    const stopTicking = this.#options.ticks.start();
     disk.settleSoon(() => {
-      this.#note(started);
-      const now = this.#options.now();
-      this.#pauseUntil = isShared ? now + PAUSE_SHARE * (now - started) : 0;
+      stopTicking();
+      const micros = this.#note(started, ticksBefore);
+      this.#pauseUntil = isShared ? this.#options.now() + PAUSE_SHARE * micros : 0;
       this.#hasEnded = true;
       this.#idle?.();
       this.#options.wake();
@@ -120,10 +128,12 @@ export class DiskCommits {
     return true;
   }
 
-  #note(started: Micros): void {
+  /** Records a finished sync. Returns its duration without pauses of the process. */
+  #note(started: Micros, ticksBefore: number): Micros {
     const now = this.#options.now();
     const micros = now - started;
-    this.#meter.note(micros);
+    // Background syncs are cheap enough to use even if the delay was only a pause.
     if (micros > SLOW_MICROS) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
+    return this.#meter.note(micros, (this.#options.ticks.count() - ticksBefore) >>> 0);
   }
 }

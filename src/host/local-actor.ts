@@ -21,6 +21,7 @@ import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding } from './binding.js';
 import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';
 import { DiskCommits } from './disk-commits.js';
+import { livenessTicks } from './liveness-ticks.js';
 import { observedHost } from './observed-host.js';
 import { StateSampler } from './state-sampler.js';
 import type { Resident, ThreadHost } from './thread-host.js';
@@ -108,7 +109,8 @@ export class LocalActor implements Mailbox, Resident {
         },
       },
     });
-    const commits = new DiskCommits({ log, now: options.now, wake: () => options.host.soon(this) });
+    const wake = (): void => options.host.soon(this);
+    const commits = new DiskCommits({ log, now: options.now, ticks: livenessTicks, wake });
     this.#commits = commits;
     const tokens = new TokenSequences();
     const host: ActorHost<ActorPorts> = {

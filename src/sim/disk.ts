@@ -17,8 +17,9 @@ import {
   type DiskFaults as StorageFaults,
 } from '../storage/simulated-disk.js';
 import type { StoredSnapshots } from '../storage/snapshot-files.js';
-import { SyncMeter } from '../storage/sync-meter.js';
+import type { SyncMeter } from '../storage/sync-meter.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
+import { SyncTimer } from './sync-timer.js';
 import { NOTHING_SYNCED, type SyncedCopy, SyncedRecords } from './synced-records.js';
 
 export interface DiskFaults extends StorageFaults {
@@ -45,6 +46,8 @@ export interface SimDiskOptions {
   readonly crc?: Crc32 | undefined;
   /** Comes between the log and its disk. */
   readonly files?: ((right: LogFiles) => LogFiles) | undefined;
+  /** Creates the meter of each incarnation. Injected bugs replace it. */
+  readonly meter?: (() => SyncMeter) | undefined;
 }
 
 /** A disk as it was at an earlier time. */
@@ -63,9 +66,8 @@ export class SimDisk {
   #log: SimulatedLog | undefined;
   /** The end of the sync that is under way. */
   #completion: ScheduledEvent | undefined;
-  #beganAt = 0;
-  /** Measures this life's syncs. */
-  #meter = new SyncMeter();
+  /** Measures the syncs of the current incarnation. */
+  #timer: SyncTimer;
   /** Its time has come, and the disk hangs. */
   #isDue = false;
   readonly #synced: SyncedRecords;
@@ -82,6 +84,7 @@ export class SimDisk {
     this.#options = options;
     this.#synced = new SyncedRecords(name, kernel);
     this.#disk = this.#newDisk();
+    this.#timer = new SyncTimer(options.meter?.());
   }
 
   get faults(): Readonly<DiskFaults> {
@@ -103,9 +106,14 @@ export class SimDisk {
     this.#disk.failNext(what);
   }
 
-  /** What a sync takes, as the life that is open has seen it. */
+  /** The sync times of the current incarnation. */
+  get timer(): SyncTimer {
+    return this.#timer;
+  }
+
+  /** The sync latency as the current incarnation has measured it. */
   get syncMicros(): number {
-    return Math.floor(this.#meter.micros);
+    return this.#timer.measuredMicros;
   }
 
   /** What has been synced, oldest first. */
@@ -144,7 +152,7 @@ export class SimDisk {
     if (this.#owner !== undefined) throw new Error(`two lives of '${this.#name}' write one disk`);
     const found = this.#recover();
     this.#owner = owner;
-    this.#meter = new SyncMeter();
+    this.#timer = new SyncTimer(this.#options.meter?.());
     this.#synced.recovered(this.#openLog().log.firstSequence(), found);
     return found;
   }
@@ -270,7 +278,7 @@ export class SimDisk {
     if (this.#completion !== undefined || this.#isDue || this.#waiting.length === 0) return;
     try {
       const micros = this.#flush();
-      this.#beganAt = this.#kernel.now;
+      this.#timer.begin(this.#kernel.now);
       this.#completion = this.#kernel.after(micros, () => this.#end());
     } catch (error) {
       this.#count(error);
@@ -311,7 +319,7 @@ export class SimDisk {
   #complete(): number {
     const upTo = this.#openLog().complete();
     const { hash, now } = this.#kernel;
-    this.#meter.note(now - this.#beganAt);
+    this.#timer.end(now);
     hash.fold(0xd15c);
     hash.foldInteger(now);
     hash.foldInteger(upTo);

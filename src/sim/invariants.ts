@@ -141,6 +141,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   determinism: ['determinism', 'A seed is a run: the second time it gives the same trace hash.'],
   exception: ['no exception', 'The run comes to its end.'],
   'disk.recovery': ['recovery', 'A log reads back all that was synced, and only what was written.'],
+  'disk.latency': ['pauses excluded', 'A pause of the process does not count as disk latency.'],
   'watchdog.events': ['bounded run', 'A run has an end.'],
   'watchdog.eventsAtOnce': ['time passes', 'Not everything happens at one instant.'],
   'watchdog.simMicros': ['bounded time', 'A run ends within a day of virtual time.'],

@@ -12,11 +12,11 @@ import type { ActorRecording } from '../trace/actor-recording.js';
 import type { DropReason, ExitReason } from '../trace/record.js';
 import { ActorLife, type LifeLimits, type LifeOptions } from './actor-life.js';
 import { SimClock } from './clock.js';
-import { type DiskOwner, SimDisk } from './disk.js';
+import { type DiskOwner, SimDisk, type SimDiskOptions } from './disk.js';
 import type { Kernel } from './kernel.js';
 import type { Receiver, Wire } from './wire.js';
 
-export interface SpawnOptions extends LifeOptions {
+export interface SpawnOptions extends LifeOptions, Pick<SimDiskOptions, 'meter'> {
   /** A life that failed (threw, or lost its disk) begins anew after this long. Default: never. */
   readonly restartMicros?: Micros;
   /** An actor that throws is a violation, unless this is set. A failed disk never is one. */
@@ -52,7 +52,7 @@ export class SimActor implements Receiver, DiskOwner {
     const { kernel, wire, crc } = host;
     this.name = name;
     this.clock = new SimClock(() => kernel.now);
-    this.disk = new SimDisk(name, kernel, { crc, files: options.files });
+    this.disk = new SimDisk(name, kernel, { crc, files: options.files, meter: options.meter });
     this.#kernel = kernel;
     this.#wire = wire;
     this.#binding = binding;
@@ -170,6 +170,7 @@ export class SimActor implements Receiver, DiskOwner {
     if (this.#life === undefined || this.#isPaused) return;
     this.#isPaused = true;
     this.#life.pause();
+    this.disk.timer.pause(this.#kernel.now);
     this.#kernel.record(this.name, { type: 'pause' });
   }
 
@@ -177,6 +178,7 @@ export class SimActor implements Receiver, DiskOwner {
     if (!this.#isPaused) return;
     this.#isPaused = false;
     this.#kernel.record(this.name, { type: 'resume' });
+    this.disk.timer.resume(this.#kernel.now);
     this.#life?.resume();
   }
 

@@ -1,18 +1,29 @@
 /**
- * What a sync takes here: as long as the longest of the latest ones, since who waits for a disk
- * must wait for its slow syncs too.
+ * Estimates the latency of a disk as the longest of its latest syncs, because timeouts must cover
+ * the slow syncs too. Time during which the process was paused does not count.
  */
 const SYNCS = 8;
+
+/** The period of the timer that shows that the process is running. */
+export const TICK_MICROS = 25_000;
+/** One tick vouches for this much time, so a timer that is late under load loses nothing. */
+export const MICROS_PER_TICK = 2 * TICK_MICROS;
 
 export class SyncMeter {
   readonly #latest = new Float64Array(SYNCS);
   #count = 0;
 
-  note(micros: number): void {
-    this.#latest[this.#count++ % SYNCS] = micros;
+  /**
+   * Records a sync that took `micros` by the clock, during which the timer fired `ticks` times.
+   * Returns the part of that time that counts.
+   */
+  note(micros: number, ticks: number): number {
+    const running = Math.min(micros, (ticks + 1) * MICROS_PER_TICK);
+    this.#latest[this.#count++ % SYNCS] = running;
+    return running;
   }
 
-  /** In microseconds; 0 before the first. */
+  /** In microseconds; 0 before the first sync. */
   get micros(): number {
     let longest = 0;
     for (const micros of this.#latest) if (micros > longest) longest = micros;

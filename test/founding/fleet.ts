@@ -1,6 +1,6 @@
 /** Servers that have one store together, each a `conclave serve` of its own, for a test. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { renameSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Test } from 'tap';
@@ -46,6 +46,14 @@ export class ServerProcess {
   /** Its Redis port, once it serves. */
   get port(): number {
     return Number(/resp=[\d.]+:(\d+)/.exec(this.stdout)?.[1] ?? 0);
+  }
+
+  /** Whether SIGSTOP has stopped all of its threads. Linux only. */
+  get isPaused(): boolean {
+    const tasks = `/proc/${this.child.pid}/task`;
+    return readdirSync(tasks).every((it) =>
+      /\) T /.test(readFileSync(`${tasks}/${it}/stat`, 'utf8')),
+    );
   }
 
   /** Resolves when it serves. */

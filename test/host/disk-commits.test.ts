@@ -1,15 +1,23 @@
 import { test } from 'tap';
 import { DiskCommits } from '../../src/host/disk-commits.js';
+import { livenessTicks } from '../../src/host/liveness-ticks.js';
 import { stream } from '../../src/random/prng.js';
 import type { LogFiles, SegmentFile } from '../../src/storage/log-files.js';
 import { MemoryLog } from '../../src/storage/memory-log.js';
 import { SimulatedDisk } from '../../src/storage/simulated-disk.js';
+import { TICK_MICROS } from '../../src/storage/sync-meter.js';
 
 const MILLI = 1000;
 
 /** A log on a disk whose syncs take as long as the test says, or end when it says. */
 function stage() {
-  const time = { now: 0, syncMicros: 100 };
+  const time = { now: 0, syncMicros: 100, pausedMicros: 0 };
+  const pause = (micros: number): void => {
+    time.now += micros;
+    time.pausedMicros += micros;
+  };
+  const count = () => Math.floor((time.now - time.pausedMicros) / TICK_MICROS);
+  const duringSync = { pauseMicros: 0 };
   const away: ((error: Error | null) => void)[] = [];
   const journal: string[] = [];
   const slow = (file: SegmentFile): SegmentFile =>
@@ -19,6 +27,7 @@ function stage() {
           return () => {
             journal.push('sync');
             time.now += time.syncMicros;
+            pause(duringSync.pauseMicros);
             target.sync();
           };
         }
@@ -51,7 +60,12 @@ function stage() {
   const disk = new SimulatedDisk({ name: 'd', random: stream('1', 'disk'), files });
   const { log } = disk.open();
   let wakes = 0;
-  const commits = new DiskCommits({ log, now: () => time.now, wake: () => wakes++ });
+  const commits = new DiskCommits({
+    log,
+    now: () => time.now,
+    ticks: { count, start: () => () => {} },
+    wake: () => wakes++,
+  });
   const write = (token: number): boolean => {
     log.append(Uint8Array.of(token), token);
     return commits.commit(token);
@@ -59,7 +73,7 @@ function stage() {
   write(1);
   journal.length = 0;
   const end = (error: Error | null = null) => away.shift()?.(error);
-  return { disk, log, commits, time, journal, write, end, wakes: () => wakes };
+  return { disk, log, commits, time, journal, write, end, pause, duringSync, wakes: () => wakes };
 }
 
 test('host: a turn waits for a quick disk, and not for one that was slow', async (t) => {
@@ -123,6 +137,24 @@ test('host: turns wait for a disk again when it has been quick for a while', asy
   t.same(journal, ['write', 'sync']);
 });
 
+test('host: pauses of the process do not count as disk latency, however many', async (t) => {
+  const { commits, time, write, end, pause, duringSync } = stage();
+  duringSync.pauseMicros = 3000 * MILLI;
+  t.ok(write(2), 'the first pause interrupts a blocking sync');
+  t.ok(commits.syncMicros <= 50 * MILLI);
+  for (let token = 3; token < 20; token++) {
+    t.notOk(write(token), 'the others interrupt background syncs');
+    pause(3000 * MILLI);
+    end();
+    t.equal(commits.takeDurable(), token);
+    t.ok(commits.syncMicros <= 50 * MILLI);
+  }
+  write(20);
+  time.now += 700 * MILLI;
+  end();
+  t.equal(commits.syncMicros, 700 * MILLI, 'a slow sync still counts in full');
+});
+
 test('host: a sync that fails behind an actor is the end of it, and never repeated', async (t) => {
   const { disk, log, commits, time, journal, write, end } = stage();
   time.syncMicros = 300 * MILLI;
@@ -163,7 +195,12 @@ test('host: a log is closed when the disk has said what became of it', async (t)
 test('host: a log in memory keeps nobody waiting', async (t) => {
   const log = new MemoryLog();
   let now = 0;
-  const commits = new DiskCommits({ log, now: () => (now += 20 * MILLI), wake: () => {} });
+  const commits = new DiskCommits({
+    log,
+    now: () => (now += 20 * MILLI),
+    ticks: livenessTicks,
+    wake: () => {},
+  });
   for (const token of [1, 2, 3]) {
     log.append(Uint8Array.of(token), token);
     t.ok(commits.commit(token));

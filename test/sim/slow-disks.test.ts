@@ -9,3 +9,13 @@ for (const scenario of ['raft-slow-disks', 'kv-slow-disks']) {
     t.end();
   });
 }
+
+test('raft-slow-disks: a pause that counts as disk latency is caught', (t) => {
+  const options = { scenario: 'raft-slow-disks', nodes: 3, bug: 'G5-pause-as-slow-disk' };
+  let caught: string | undefined;
+  for (let seed = 1; caught === undefined && seed <= 20; seed++) {
+    caught = simulate({ ...options, seed }).violations[0]?.invariant;
+  }
+  t.equal(caught, 'disk.latency');
+  t.end();
+});

@@ -9,6 +9,7 @@ import { type Configuration, isQuorum, votersOf } from '../../../../machines/raf
 import { type RaftSnapshot, roleOf } from '../../../../machines/raft/invariants.js';
 import { effectiveConfiguration, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
+import { MICROS_PER_TICK } from '../../../storage/sync-meter.js';
 import type { Simulation } from '../../simulation.js';
 import type { Step } from './ambushes.js';
 import { Configurations } from './configuration-steps.js';
@@ -166,8 +167,18 @@ export class RaftOracle implements DurableWatcher {
       node.judge.judge(observation);
     if (wrong !== undefined) this.#wrong ??= `${wrong} (${step.name})`;
     if (roleOf(after) === 'leader') this.#checkLeader(after.context, before);
+    if (step.event.type === 'persisted') this.#checkDiskLatency(after.context);
     this.#leases.stepped(step);
     this.rare.stepped(step);
+  }
+
+  /** A node stretches its timeouts only as far as the true latency of its disk justifies. */
+  #checkDiskLatency({ id, slowDisk }: RaftContext): void {
+    if (slowDisk === null) return;
+    const { longestMicros } = this.sim.disk(id).timer;
+    if (slowDisk.syncMicros <= 2 * longestMicros + MICROS_PER_TICK) return;
+    const truth = `its slowest took ${longestMicros} µs`;
+    this.sim.violate('disk.latency', `${id} expects syncs of ${slowDisk.syncMicros} µs; ${truth}`);
   }
 
   #checkLeader(context: RaftContext, before: RaftSnapshot | undefined): void {

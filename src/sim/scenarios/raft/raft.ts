@@ -151,6 +151,7 @@ class RaftRun {
         ports: oracleService(this.#oracle, service),
         observe: this.#oracle.observerOf(name, (step) => this.#look(step)),
         ...(files && { files }),
+        meter: RAFT_ZOO[bug ?? '']?.meter,
       },
     );
     this.#oracle.watchDisk(name);

@@ -10,6 +10,7 @@ import type {
   Result,
 } from '../../../../../machines/raft/state.js';
 import type { LogFiles } from '../../../../storage/log-files.js';
+import type { SyncMeter } from '../../../../storage/sync-meter.js';
 
 export type Definition = ReturnType<typeof defineRaftActor>;
 
@@ -21,6 +22,7 @@ export interface Mutant {
   readonly under?: Partial<RaftOptions>;
   readonly reducers?: Partial<RaftReducers>;
   readonly definition?: (right: Definition) => Definition;
+  readonly meter?: () => SyncMeter;
   readonly files?: (right: LogFiles) => LogFiles;
 }
 

@@ -3,6 +3,7 @@ import { crc32 } from '../../../../storage/crc32.js';
 import type { LogFiles, SegmentFile } from '../../../../storage/log-files.js';
 import { LOG_ID_BYTES } from '../../../../storage/log-format.js';
 import { SegmentedLog } from '../../../../storage/segmented-log.js';
+import { SyncMeter } from '../../../../storage/sync-meter.js';
 import type { Zoo } from './mutant.js';
 
 /** The files of a disk, each with something around it. */
@@ -39,6 +40,17 @@ function withFiles(disk: LogFiles, around: (file: SegmentFile) => Partial<Segmen
 }
 
 export const STORAGE_BUGS: Zoo = {
+  'G5-pause-as-slow-disk': {
+    what: 'a pause of the process during a sync counts as disk latency',
+    caughtBy: ['disk.latency'],
+    meter: () => {
+      return new (class extends SyncMeter {
+        override note(micros: number): number {
+          return super.note(micros, Number.POSITIVE_INFINITY);
+        }
+      })();
+    },
+  },
   'G2-failed-sync-repeated': {
     what: 'a sync that failed is repeated, and its success believed (fsyncgate)',
     caughtBy: ['disk.recovery'],

@@ -1,0 +1,63 @@
+/** A server is paused in the middle of a sync. No disk is slow, so no timeout may grow. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { t as file, test } from 'tap';
+import { WireClient } from '../redis/wire-client.js';
+import { ask, Fleet, until } from './fleet.js';
+
+file.setTimeout(0);
+
+const PAUSE_MS = 3000;
+
+/** Stops the process inside the first sync of a log after the file `trigger` has appeared. */
+const preloadFor = (trigger: string): string => `
+  const fs = require('node:fs');
+  for (const name of ['fdatasyncSync', 'fdatasync']) {
+    const sync = fs[name];
+    fs[name] = (...args) => {
+      try {
+        fs.unlinkSync(${JSON.stringify(trigger)});
+        process.kill(process.pid, 'SIGSTOP');
+      } catch {}
+      return sync(...args);
+    };
+  }
+  require('node:module').syncBuiltinESMExports();`;
+
+test('servers: a pause during a sync does not stretch timeouts as a slow disk does', async (t) => {
+  const fleet = await Fleet.of(t, ['a', 'b', 'c']);
+  const [preload, trigger] = [join(t.testdirName, 'pause.cjs'), join(t.testdirName, 'trigger')];
+  writeFileSync(preload, preloadFor(trigger));
+  const paused = fleet.start('c', { nodeOptions: `--require ${preload}` });
+  const others = [fleet.start('a'), fleet.start('b')];
+  await Promise.all([paused, ...others].map((it) => it.ready()));
+  await ask(paused.port, 'SET', 'k', 'before');
+  // Without b, no write commits before c has synced it, so only a write can trigger the pause.
+  await fleet.get('b').end('SIGKILL');
+  await ask(paused.port, 'SET', 'k', 'without b');
+
+  writeFileSync(trigger, '');
+  const writer = new WireClient(fleet.get('a').port);
+  t.teardown(() => writer.close());
+  writer.send('SET k during\r\n');
+  await until(async () => paused.isPaused);
+  await fleet.get('a').end('SIGKILL');
+  await sleep(PAUSE_MS);
+  paused.child.kill('SIGCONT');
+
+  // The error names the request timeout: 5 s, or 20 syncs if that is more. The second request
+  // starts after the replica has reported its sync time.
+  const client = new WireClient(paused.port);
+  t.teardown(() => client.close());
+  await client.ask('SET', 'k', 'after').catch(() => undefined);
+  let timeoutMs = Number.NaN;
+  await until(async () => {
+    const next = new WireClient(paused.port);
+    const reply = await next.ask('SET', 'k', 'after').catch(() => undefined);
+    next.close();
+    timeoutMs = Number(/within (\d+) ms/.exec(String(reply))?.[1]);
+    return !Number.isNaN(timeoutMs);
+  });
+  t.ok(timeoutMs < 10 * PAUSE_MS, `requests time out after ${timeoutMs} ms`);
+});
