@@ -215,6 +215,12 @@ const perform: EffectTable<typeof raftMachine, RaftPorts> = {
     if (isLeader) service.elected?.(term);
     else service.resigned?.();
   },
+  reportLostEntries: ({ node, index }, { logger }) => {
+    const what = `replica '${node}' has lost log entries that it acknowledged (up to ${index})`;
+    const why = 'its data directory is an old copy, or its disk lost synced writes';
+    const next = "The leader is sending them again. Check that disk, and use 'admin replace'";
+    logger.log('warn', `${what}: ${why}. ${next} instead of restoring one server from a copy.`);
+  },
   answerStatus: ({ waiter, status }, { log, router }) => {
     const payload = encodeStatus(status, HARD_STATE_BYTES + log.sizeBytes);
     reply(router, waiter, 'raftAdminResult', payload);

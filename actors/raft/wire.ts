@@ -63,8 +63,9 @@ function syncOf({ syncMicros }: { readonly syncMicros?: number }): readonly numb
 
 /** What stands before the entries. */
 export function appendHeader(effect: Replicate): Uint8Array {
-  const { term, prevIndex, prevTerm, commitIndex, round, runs } = effect;
-  return headerOf([term, prevIndex, prevTerm, commitIndex, round, runs]);
+  const { term, prevIndex, prevTerm, commitIndex, round, runs, lostIndex } = effect;
+  const fields = [term, prevIndex, prevTerm, commitIndex, round, runs];
+  return headerOf(lostIndex === undefined ? fields : [...fields, lostIndex]);
 }
 
 /**
@@ -183,7 +184,7 @@ function decodeAppend(payload: Uint8Array, from: string, now: number): RaftMessa
   if (prevTerm > (runs[0]?.[0] ?? term)) {
     throw new MalformedMessage('a term below the one before it');
   }
-  return {
+  const message: RaftMessage = {
     type: 'appendEntries',
     from,
     now,
@@ -197,6 +198,7 @@ function decodeAppend(payload: Uint8Array, from: string, now: number): RaftMessa
     entries: rest,
     configurations,
   };
+  return header.length > 6 ? { ...message, lostIndex: count(header[6]) } : message;
 }
 
 /** Terms that go up, none above the sender's, and no empty run. */

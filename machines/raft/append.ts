@@ -11,6 +11,7 @@ import {
   type Term,
   termAt,
 } from './log-metadata.js';
+import { withVoteFloor } from './lost-entries.js';
 import type { AppendResult, EventOf } from './messages.js';
 import { saveHardState, skipRuns, whenHeard, withAppended } from './persistence.js';
 import { joined, type RaftContext, type Result } from './state.js';
@@ -26,7 +27,7 @@ export function rejectStaleAppend(context: RaftContext, event: Append): Result {
 /** Entries, or a heartbeat, of the current term's leader. */
 export function acceptAppend(context: RaftContext, event: Append): Result {
   const led = saveHardState(context, follows(context, event));
-  return joined(led, take(led[0], event));
+  return joined(led, take(withVoteFloor(led[0], event), event));
 }
 
 /** Only a leader sends these: the node follows it, and puts off its own election. */

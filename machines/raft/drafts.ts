@@ -28,6 +28,7 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
     slowDisk: context.slowDisk,
     votersSyncMicros: context.votersSyncMicros,
     durableIndex: context.durableIndex,
+    voteFloor: context.voteFloor,
     votes: context.votes,
     ballotToken: context.ballotToken,
     leader: context.leader,
@@ -57,6 +58,8 @@ export function draftOfOffice(before: LeaderState): Draft<LeaderState> {
 export function draftOfProgress(progress: Progress): Draft<Progress> {
   return {
     matchIndex: progress.matchIndex,
+    matchRound: progress.matchRound,
+    loss: progress.loss,
     nextIndex: progress.nextIndex,
     mode: progress.mode,
     isPaused: progress.isPaused,

@@ -165,6 +165,8 @@ export type RaftEffect =
     }
   /** The service is told that this node holds office from now on, or does not any more. */
   | { readonly type: 'tellOffice'; readonly isLeader: boolean; readonly term: Term }
+  /** Warns the operator that `node` has lost entries that it acknowledged, up to `index`. */
+  | { readonly type: 'reportLostEntries'; readonly node: NodeId; readonly index: Index }
   | { readonly type: 'answerStatus'; readonly waiter: Waiter; readonly status: RaftStatus }
   | { readonly type: 'answerAdmin'; readonly waiter: Waiter; readonly outcome: AdminOutcome }
   | {

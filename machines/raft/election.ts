@@ -2,6 +2,7 @@
 import { isQuorum, isVoter, type NodeId, votersOf } from './configuration.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
 import { isUpToDate, lastTerm, type PlacedConfiguration } from './log-metadata.js';
+import { meetsVoteFloor } from './lost-entries.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
 import { saveHardState, whenHeard } from './persistence.js';
 import {
@@ -37,7 +38,9 @@ export function adoptTerm(context: RaftContext, event: { readonly term: number }
  * that is committed, of one before it. A server that is being removed may be the only one with a
  * log that can win; its own vote does not count then (thesis §4.2.2).
  */
-export function canCampaign({ id, log, commitIndex }: RaftContext): boolean {
+export function canCampaign(context: RaftContext): boolean {
+  const { id, log, commitIndex } = context;
+  if (!meetsVoteFloor(context, { lastTerm: lastTerm(log), lastIndex: log.lastIndex })) return false;
   const { configurations } = log;
   for (let at = configurations.length - 1; at >= 0; at--) {
     const [index, configuration] = configurations[at] as PlacedConfiguration;
@@ -115,7 +118,8 @@ export function answerVote(context: RaftContext, event: EventOf<'requestVote'>):
   const isGranted =
     event.term === known.currentTerm &&
     isFree &&
-    isUpToDate(known.log, event.lastTerm, event.lastIndex);
+    isUpToDate(known.log, event.lastTerm, event.lastIndex) &&
+    meetsVoteFloor(known, event);
   const result = { type: 'voteResult', term: known.currentTerm, isGranted } as const;
   const answer = reply(context, from, result, 'durable');
   if (!isGranted) return saveHardState(context, [known, [answer]]);
@@ -132,7 +136,8 @@ export function answerPreVote(context: RaftContext, event: EventOf<'preVote'>): 
   const isGranted =
     term > context.currentTerm &&
     !isLoyal(context, now) &&
-    isUpToDate(context.log, event.lastTerm, event.lastIndex);
+    isUpToDate(context.log, event.lastTerm, event.lastIndex) &&
+    meetsVoteFloor(context, event);
   const answered = isGranted ? term : context.currentTerm;
   const result = { type: 'preVoteResult', term: answered, isGranted } as const;
   return [context, [reply(context, from, result, whenHeard(context, now))]];

@@ -9,6 +9,7 @@ import {
   lastIndexOfTermUpTo,
   termAt,
 } from './log-metadata.js';
+import { forgetMatch, mayPredateLoss, provesLoss } from './lost-entries.js';
 import { advanceChange, appendOwn, isRemoved, reviewChange } from './membership.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
 import { askEarlyReads, askNextRound, confirmRounds } from './reads.js';
@@ -141,10 +142,18 @@ export function countAppendResult(context: RaftContext, event: EventOf<'appendRe
   const before = progressOf(leaderOf(context), from);
   if (before === undefined || event.term < context.currentTerm) return [context, []];
   const after = heardFrom(before, event);
-  if (event.isSuccess) advance(context, after, event);
-  else retreat(context, after, event);
-  const isReleased = before.transfer !== null && after.transfer === null;
-  const effects: RaftEffect[] = isReleased ? [{ type: 'releaseSnapshot', to: from }] : [];
+  const effects: RaftEffect[] = [];
+  if (provesLoss(before, event)) {
+    effects.push({ type: 'reportLostEntries', node: from, index: before.matchIndex });
+    forgetMatch(leaderOf(context), after);
+    probeFrom(after, lastIndexOfTermUpTo(context.log, event.conflictIndex, event.conflictTerm) + 1);
+  } else if (!mayPredateLoss(before, event)) {
+    if (event.isSuccess) advance(context, after, event);
+    else retreat(context, after, event);
+  }
+  if (before.transfer !== null && after.transfer === null) {
+    effects.push({ type: 'releaseSnapshot', to: from });
+  }
   return afterAnswer([withProgress(context, from, after), effects], from, now);
 }
 
@@ -172,17 +181,17 @@ export function afterAnswer(result: Result, from: string, now: Micros): Result {
 
 /** Moves a follower's match: never beyond what it has verified (B5), and never back (S27, B6). */
 function advance(
-  { id, log }: RaftContext,
+  context: RaftContext,
   progress: Draft<Progress>,
   event: EventOf<'appendResult'>,
 ): void {
+  const { id, log } = context;
   if (event.matchIndex > log.lastIndex) {
     throw new Error(`'${event.from}' has entry ${event.matchIndex}, which '${id}' never sent`);
   }
   const { mode, nextIndex } = progress;
-  const matchIndex = Math.max(progress.matchIndex, event.matchIndex);
-  progress.matchIndex = matchIndex;
-  progress.nextIndex = Math.max(nextIndex, matchIndex + 1);
+  raiseMatch(context, progress, event.matchIndex);
+  const { matchIndex } = progress;
   if (mode === 'snapshot') {
     // It has caught up by other means, or the transfer's answer was lost.
     if (matchIndex + 1 >= log.firstIndex) probeFrom(progress, matchIndex + 1);
@@ -192,6 +201,14 @@ function advance(
   if (event.matchIndex + 1 < nextIndex) return;
   progress.mode = 'replicate';
   progress.isPaused = false;
+}
+
+/** Records that the follower has acknowledged the log up to `index`. */
+export function raiseMatch(context: RaftContext, progress: Draft<Progress>, index: number): void {
+  if (index <= progress.matchIndex) return;
+  progress.matchIndex = index;
+  progress.matchRound = leaderOf(context).round;
+  progress.nextIndex = Math.max(progress.nextIndex, index + 1);
 }
 
 /** Looks where both logs may agree, at least a term further back (Raft §5.3). */

@@ -47,6 +47,8 @@ export interface AppendEntries {
   /** Number of the leader's round of heartbeats, echoed: it confirms reads (thesis §6.4). */
   readonly round: number;
   readonly runs: readonly TermCount[];
+  /** Present while the follower lacks entries that it once acknowledged: it needs this index. */
+  readonly lostIndex?: Index;
 }
 
 /** What a follower has of what it was sent, or where its log parts from the leader's. */

@@ -7,6 +7,7 @@ import { membersOf, type NodeId } from './configuration.js';
 import { draftOfOffice, draftOfProgress } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { bytesOf, type Index, lastWithin, runsOf, type Term, termAt } from './log-metadata.js';
+import { withLossNotice } from './lost-entries.js';
 import type { EventOf, Micros } from './messages.js';
 import { withAppended } from './persistence.js';
 import {
@@ -38,6 +39,8 @@ type Cause = 'news' | 'round' | 'beat';
 export function freshProgress(lastIndex: Index, now: Micros): Progress {
   return {
     matchIndex: 0,
+    matchRound: 0,
+    loss: null,
     nextIndex: lastIndex + 1,
     mode: 'probe',
     isPaused: false,
@@ -173,20 +176,22 @@ function replicate(sending: Sending, progress: Progress): Progress {
 }
 
 /** One message at a time, until it is known where the logs agree. */
-function probe({ context, to, cause, effects }: Sending, progress: Progress): Progress {
+function probe(sending: Sending, progress: Progress): Progress {
+  const { context, cause, effects } = sending;
   const { log, options } = context;
   const { nextIndex, isPaused } = progress;
   if (isPaused) {
-    if (cause !== 'news') effects.push(append(context, to, nextIndex, nextIndex - 1));
+    if (cause !== 'news') effects.push(append(sending, progress, nextIndex, nextIndex - 1));
     return progress;
   }
   const last = lastWithin(log, nextIndex, log.lastIndex, options.appendBytesMax);
-  effects.push(append(context, to, nextIndex, last));
+  effects.push(append(sending, progress, nextIndex, last));
   return changeProgress(progress, { isPaused: true });
 }
 
 /** Everything that the window lets pass, in messages of bounded size. */
-function stream({ context, to, cause, effects }: Sending, progress: Progress): Progress {
+function stream(sending: Sending, progress: Progress): Progress {
+  const { context, cause, effects } = sending;
   const { log, options } = context;
   const { matchIndex, nextIndex } = progress;
   const reach = Math.min(log.lastIndex, matchIndex + options.windowEntries);
@@ -194,21 +199,26 @@ function stream({ context, to, cause, effects }: Sending, progress: Progress): P
   const limit = isOpen ? lastWithin(log, matchIndex + 1, reach, options.windowBytes) : reach;
   if (nextIndex > limit) {
     // What was lost shows: the follower does not have the entry before the next one.
-    if (cause !== 'news') effects.push(append(context, to, nextIndex, nextIndex - 1));
+    if (cause !== 'news') effects.push(append(sending, progress, nextIndex, nextIndex - 1));
     return progress;
   }
   const next = draftOfProgress(progress);
   while (next.nextIndex <= limit) {
     const last = lastWithin(log, next.nextIndex, limit, options.appendBytesMax);
-    effects.push(append(context, to, next.nextIndex, last));
+    effects.push(append(sending, progress, next.nextIndex, last));
     next.nextIndex = last + 1;
   }
   return next;
 }
 
-function append(context: RaftContext, to: NodeId, first: Index, last: Index): RaftEffect {
+function append(
+  { context, to }: Sending,
+  progress: Progress,
+  first: Index,
+  last: Index,
+): RaftEffect {
   const { log, currentTerm: term, commitIndex } = context;
-  return {
+  return withLossNotice(progress, {
     type: 'replicate',
     to,
     term,
@@ -219,7 +229,7 @@ function append(context: RaftContext, to: NodeId, first: Index, last: Index): Ra
     runs: runsOf(log, first, last),
     first,
     last,
-  };
+  });
 }
 
 /** The snapshot stays the same until it has arrived, whatever newer ones there are (F11, F14). */
@@ -264,7 +274,9 @@ function remind({ context, to, cause, effects }: Sending, progress: Progress): P
   const { currentTerm: term } = context;
   const { round } = leaderOf(context);
   const heartbeat = { term, prevIndex: 0, prevTerm: 0, commitIndex: 0, round, runs: [] };
-  effects.push({ type: 'replicate', to, ...heartbeat, first: 1, last: 0 });
+  effects.push(
+    withLossNotice(progress, { type: 'replicate', to, ...heartbeat, first: 1, last: 0 }),
+  );
   const transfer = progress.transfer as NonNullable<Progress['transfer']>;
   if (cause === 'beat') effects.push(sendChunk(context, to, transfer));
   return progress;

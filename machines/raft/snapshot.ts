@@ -5,7 +5,7 @@
  */
 import { answeredRound, follows } from './append.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
-import { afterAnswer, heardFrom, probeFrom } from './leadership.js';
+import { afterAnswer, heardFrom, probeFrom, raiseMatch } from './leadership.js';
 import {
   bytesOf,
   compactTo,
@@ -15,6 +15,7 @@ import {
   type SnapshotMetadata,
   termAt,
 } from './log-metadata.js';
+import { mayPredateLoss } from './lost-entries.js';
 import type { EventOf, SnapshotBytes } from './messages.js';
 import { cutWrites, recordsOf, SNAPSHOT_TOKENS, saveHardState } from './persistence.js';
 import { progressOf, sendChunk, withProgress } from './replication.js';
@@ -205,10 +206,12 @@ export function countSnapshotResult(
   const after = heardFrom(before, event);
   const { transfer } = before;
   const effects: RaftEffect[] = [];
+  if (mayPredateLoss(before, event)) {
+    return afterAnswer([withProgress(context, from, after), effects], from, now);
+  }
   if (isDone) {
-    const matchIndex = Math.max(before.matchIndex, lastIndex);
-    after.matchIndex = matchIndex;
-    after.nextIndex = Math.max(before.nextIndex, matchIndex + 1);
+    raiseMatch(context, after, lastIndex);
+    const { matchIndex } = after;
     if (transfer !== null && transfer.lastIndex <= matchIndex) {
       probeFrom(after, matchIndex + 1);
       effects.push({ type: 'releaseSnapshot', to: from });

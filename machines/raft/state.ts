@@ -73,6 +73,13 @@ export const DEFAULT_OPTIONS: RaftOptions = {
 export interface Progress {
   /** On the follower's disk, and equal to the leader's log up to there. */
   readonly matchIndex: Index;
+  /**
+   * The leader's round when `matchIndex` last grew. Messages of later rounds were sent after the
+   * follower had those entries, so a follower that rejects one has lost them.
+   */
+  readonly matchRound: number;
+  /** Set once the follower is known to have lost entries that it acknowledged in this term. */
+  readonly loss: DetectedLoss | null;
   /** Next entry to send. */
   readonly nextIndex: Index;
   /**
@@ -88,6 +95,20 @@ export interface Progress {
   readonly round: number;
   /** The snapshot that it is being sent, and how much of it it has. */
   readonly transfer: { readonly lastIndex: Index; readonly offset: number } | null;
+}
+
+/** What a leader remembers about a follower that has lost entries (`lost-entries.ts`). */
+export interface DetectedLoss {
+  /** An entry of the leader's term, at or after every entry that the follower may have promised. */
+  readonly index: Index;
+  /** The leader's round at the time. Answers up to this round may predate the loss. */
+  readonly round: number;
+}
+
+/** The end of a log. */
+export interface LogEnd {
+  readonly lastTerm: Term;
+  readonly lastIndex: Index;
 }
 
 export interface PendingReads {
@@ -212,6 +233,11 @@ export interface RaftContext {
   readonly votersSyncMicros: Micros;
   /** The last entry that is on the own disk. */
   readonly durableIndex: Index;
+  /**
+   * Set when a leader reports that this node has lost entries. The node votes only for a log that
+   * reaches this point, and campaigns only when its own log does (`lost-entries.ts`).
+   */
+  readonly voteFloor: LogEnd | null;
   /** Answers to the (pre-)votes asked for. */
   readonly votes: readonly NodeId[];
   /** The write that holds the vote for itself: it counts when that is on disk (A5). */
@@ -264,6 +290,7 @@ export function initialContext(input: RaftInput): RaftContext {
     slowDisk: null,
     votersSyncMicros: 0,
     durableIndex: log.lastIndex,
+    voteFloor: null,
     votes: [],
     ballotToken: null,
     leader: null,

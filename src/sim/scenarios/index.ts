@@ -8,6 +8,7 @@ import { kvLab } from './kv/lab.js';
 import { mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
 import { pipelineScenario } from './pipeline.js';
 import { raftLab } from './raft/lab.js';
+import { raftWithOldDisk } from './raft/old-disk.js';
 import { raftScenario } from './raft/raft.js';
 import { redisScenario } from './redis/redis.js';
 import { serversScenario } from './servers.js';
@@ -35,6 +36,7 @@ export const LABS: readonly Scenario[] = [
   replicatedMapReduceScenario,
   raftOnSlowDisks,
   kvOnSlowDisks,
+  raftWithOldDisk,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */

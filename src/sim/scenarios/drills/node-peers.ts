@@ -62,6 +62,8 @@ export class Peers {
   /** Terms that have had a leader. */
   readonly #led = new Set<number>();
   readonly #sent: RaftEffect[] = [];
+  /** What each peer has acknowledged to the node as the leader. */
+  readonly #matched = new Map<string, number>();
 
   constructor(ground: Ground) {
     this.#ground = ground;
@@ -70,6 +72,7 @@ export class Peers {
   /** The node has taken a step. */
   saw(was: RaftContext, is: RaftContext, effects: readonly RaftEffect[]): void {
     if (is.leader !== null) this.#led.add(is.currentTerm);
+    for (const [id, it] of is.leader?.progress ?? []) this.#matched.set(id, it.matchIndex);
     for (const it of effects) {
       if (it.type === 'restore') this.#terms = [...(this.#reign as Reign).terms];
       const asks = it.type === 'send' && 'lastTerm' in it.message;
@@ -189,7 +192,10 @@ export class Peers {
     const where = { rejectedIndex: prevIndex, conflictIndex, conflictTerm };
     // Who is in a later term confirms no round.
     const later = ground.oneIn(20) && { term: term + 1, round: 0 };
-    return { ...head, ...none, ...where, term, isSuccess, ...later };
+    // Peers lose no entries here: a rejection of what a peer has acknowledged is a delayed one.
+    const matched = this.#matched.get(from) ?? 0;
+    const delayed = (prevIndex <= matched || conflictIndex < matched) && { round: 0 };
+    return { ...head, ...none, ...where, term, isSuccess, ...later, ...delayed };
   }
 
   /** The leader that the node is to follow; it has gone on since it last spoke. */

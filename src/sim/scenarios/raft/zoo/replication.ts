@@ -97,6 +97,18 @@ export const REPLICATION_BUGS: Zoo = {
       },
     },
   },
+  'B26-late-rejection-as-loss': {
+    what: 'a delayed rejection is taken as proof that the follower has lost entries',
+    caughtBy: ['S27'],
+    reducers: {
+      countAppendResult: (c, e) => {
+        const credulous = inOffice(c, ({ progress }) => ({
+          progress: progress.map(([id, it]) => [id, { ...it, matchRound: 0 }] as const),
+        }));
+        return right.countAppendResult(e.isSuccess ? c : credulous, e);
+      },
+    },
+  },
   'G1-acknowledges-before-disk': {
     what: 'entries are acknowledged before they are on disk',
     caughtBy: ['S12', 'S36'],
