@@ -107,7 +107,7 @@ test('viz: a trace is shown in the page, and has a secret address', inChromium, 
   t.equal((await ask(address, `/trace-${'0'.repeat(32)}.jsonl`)).status, 404);
   const browser = await openBrowser(t);
   const page = await openPage(t, browser, address.href);
-  await page.locator('#status.shown', { hasText: 'events, all the same' }).waitFor();
+  await page.locator('#status.shown', { hasText: 'events match' }).waitFor();
   t.equal(await page.locator('.node').count(), 3);
   await page.keyboard.press('End');
   await page.locator('.node.down[data-actor="n2"]').waitFor();

@@ -22,12 +22,12 @@ test('newcomer: kills a leader in the live page, by mouse', inChromium, async (t
   t.teardown(() => server.child.kill('SIGKILL'));
   const page = await openPage(t, await openBrowser(t), /http=(\S+)/.exec(server.line)?.[1]);
   const press = (name: string) => page.getByRole('button', { name }).click();
-  await press('Let clients use it');
+  await press('Start test clients');
   await page.locator('.node.leader[data-actor^="g1"]').waitFor();
   await press('kill the leader of group 1');
   await page.locator('.node.down[data-actor^="g1"]').waitFor();
   await page.locator('.node.leader[data-actor^="g1"]:not(.down)').waitFor();
-  await press('Check what they were told');
+  await press('Check linearizability');
   await page.locator('#status.shown', { hasText: /\d+ operations, linearizable/ }).waitFor();
   // A page that is still open would complain that it cannot connect again.
   await page.close();
@@ -42,15 +42,13 @@ test('newcomer: steps back through Figure 8, by keyboard', inChromium, async (t)
   await page.keyboard.press('Enter');
   const next = page.locator('#story-next:focus');
   const story = page.locator('.story');
-  while ((await next.textContent()) !== 'Tell it again') {
+  while ((await next.textContent()) !== 'Restart story') {
     const shown = await story.innerHTML();
     await page.keyboard.press('Enter');
     // Who presses again before the page has answered goes on further, or tells it from the start.
     while ((await story.innerHTML()) === shown) await page.waitForTimeout(20);
   }
-  await page
-    .locator('.claims .true', { hasText: 'an invariant is broken: prompt commits' })
-    .waitFor();
+  await page.locator('.claims .true', { hasText: 'invariant violated: prompt commits' }).waitFor();
   const position = () => page.evaluate<number>('conclave.player.position');
   const end = await position();
   for (let step = 0; step < 5; step++) await page.keyboard.press('ArrowLeft');

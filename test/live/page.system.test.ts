@@ -126,18 +126,18 @@ test(
     const entry = page.locator('.log-cells title', { hasText: 'set greeting hello' });
     await entry.first().waitFor({ state: 'attached' });
 
-    await page.getByRole('button', { name: 'Let clients use it' }).click();
+    await page.getByRole('button', { name: 'Start test clients' }).click();
     const leader = page.locator('.node.leader[data-actor^="g1"]');
     const name = await leader.getAttribute('data-actor');
     await leader.click();
     await page.keyboard.press('k');
     await page.locator(`.node.leader[data-actor^="g1"]:not([data-actor="${name}"])`).waitFor();
     await until(page, 'conclave.player.histories.kv.length > 60');
-    await page.getByRole('button', { name: 'Check what they were told' }).click();
+    await page.getByRole('button', { name: 'Check linearizability' }).click();
     await page.locator('#tab-figures').click();
     await page.locator('.verdict', { hasText: /kv: \d+ operations, linearizable/ }).waitFor();
-    await page.getByRole('button', { name: 'Stop the clients' }).click();
-    await page.getByRole('button', { name: 'Let clients use it' }).waitFor();
+    await page.getByRole('button', { name: 'Stop test clients' }).click();
+    await page.getByRole('button', { name: 'Start test clients' }).waitFor();
     // A page that is still open would complain that it cannot connect again.
     await page.close();
     t.equal((await server.stop('SIGTERM')).code, 0);

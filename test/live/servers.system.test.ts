@@ -39,7 +39,7 @@ test('live page: replicas by server, and a server that dies and is back', inChro
   await b.end('SIGKILL');
   await page.locator('.server.away[data-server="b"]').waitFor();
   await replica('b', '.down').click();
-  await page.getByText('server b is dead, or cut off').waitFor();
+  await page.getByText('server b is down or cut off').waitFor();
   await page.locator('.node.leader[data-actor^="g1"]').first().waitFor();
   const saving = page.waitForEvent('download');
   await page.getByRole('button', { name: 'Save trace' }).click();

@@ -73,7 +73,7 @@ test('why: one click on an entry or a node, one sentence', inChromium, async (t)
 test('broken: the invariant has a name, and both entries are marked', inChromium, async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without`);
   for (let part = 1; part < 5; part++) await page.locator('#story-next').click();
-  await page.locator('.broken b', { hasText: 'Broken: prompt commits.' }).waitFor();
+  await page.locator('.broken b', { hasText: 'Invariant violated: prompt commits.' }).waitFor();
   await page.locator('.log-cells .broken[data-actor="n1"][data-index="2"]').waitFor();
   await page.locator('.log-cells .broken[data-actor="n5"][data-index="2"]').waitFor();
   t.same(await page.locator('.node.broken').count(), 2);
@@ -121,7 +121,7 @@ test('share: another page opens on the moment, with what is chosen', inChromium,
   await page.keyboard.press('ArrowLeft');
   const shown = () => page.locator('.time').textContent();
   await page.getByRole('button', { name: 'Share' }).click();
-  await page.locator('#status.shown', { hasText: 'send the file along' }).waitFor();
+  await page.locator('#status.shown', { hasText: 'send that file too' }).waitFor();
   const other = await open(t, page.url());
   t.equal(await other.locator('.time').textContent(), await shown());
   await other.locator('.node.leader.selected').waitFor();
@@ -185,7 +185,7 @@ test(
     await page.keyboard.press('End');
     for (let part = 1; part < 5; part++) await page.locator('#story-next').click();
     await page.locator('.log-cells .broken[data-actor="n1"]').click();
-    await page.locator('.logs-pane .why', { hasText: 'n5 has another entry 2' }).waitFor();
+    await page.locator('.logs-pane .why', { hasText: 'n5 has a different entry 2' }).waitFor();
     const hidden = await page.evaluate(`
     [...document.querySelectorAll('.actions > *, .logs-pane .why, .beat.now, .claims li')]
       .filter((it) => {

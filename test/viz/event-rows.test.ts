@@ -22,18 +22,18 @@ test('events: sentences, with heartbeats in one line', (t) => {
   const player = elected();
   const rows = rowsAround(player, ALL, LIMITS);
   const texts = rows.map(({ who, text }) => `${who} ${text}`);
-  t.ok(texts.includes('n1 tells n2: “vote for me in term 1”'));
-  t.ok(texts.includes('n1 hears from n3: “my vote in term 1”'));
-  t.ok(texts.includes('n1 tells n2: “entry 2”'));
-  t.ok(texts.includes('n1 its clock jumps ahead by 60.0 s'));
+  t.ok(texts.includes('n1 sends to n2: “vote request, term 1”'));
+  t.ok(texts.includes('n1 receives from n3: “vote granted, term 1”'));
+  t.ok(texts.includes('n1 sends to n2: “entry 2”'));
+  t.ok(texts.includes('n1 clock jumps ahead by 60.0 s'));
   const folds = rows.filter(({ count }) => count > 1);
-  t.ok(folds.some(({ text, count }) => count > 50 && text === 'heartbeats of n1, and answers'));
+  t.ok(folds.some(({ text, count }) => count > 50 && text === 'heartbeats from n1, and replies'));
   t.notOk(
     texts.some((text) => text.includes('{')),
     'no JSON',
   );
   const beats = rowsAround(player, { ...ALL, words: ['n2', 'heartbeat'] }, LIMITS);
-  t.ok(beats.length > 40 && beats.every(({ text }) => text.includes('heartbeat of term 1')));
+  t.ok(beats.length > 40 && beats.every(({ text }) => text.includes('heartbeat, term 1')));
   t.end();
 });
 
@@ -52,11 +52,11 @@ test('events: faults in words', (t) => {
   t.equal(faultText('cut', { from: 'n1', to: 'n3' }), 'the link from n1 to n3 is cut');
   t.equal(
     faultText('lose', { from: '*', to: '*', ppm: 300_000 }),
-    'all links lose 30 % of the messages',
+    'all links lose 30% of messages',
   );
   t.equal(
     faultText('partition', { groups: [['n1'], ['n2', 'n3']] }),
-    'the network parts: n1 | n2 and n3',
+    'network partition: n1 | n2 and n3',
   );
   t.equal(faultText('torn write', { bytes: 7 }), 'torn write: bytes 7');
   t.end();

@@ -84,7 +84,7 @@ test('page: views and actions of the playground, from a disk', inChromium, async
   await page.locator('.actions [data-do="remove"]').click();
   await page.evaluate('conclave.player.advance(1_000_000); conclave.changed()');
   await page.locator('#status.shown', { hasText: /change members to .*: done/ }).waitFor();
-  await page.locator(`${nodeNamed(leader)}[aria-label*="no member"]`).waitFor();
+  await page.locator(`${nodeNamed(leader)}[aria-label*="non-member"]`).waitFor();
   await page.locator('.actions [data-do="link"]').selectOption(next);
   await page.locator('.actions [data-do="delay"]').selectOption('150');
   await page.locator('.actions [data-do="loss"]').selectOption('30');
@@ -141,7 +141,7 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   const trace = readTrace(readFileSync(file, 'utf8').split('\n'));
   t.equal(replayTrace(trace).type, 'same', 'conclave replay runs it');
   await other.locator('input[type="file"]').setInputFiles(file);
-  await other.locator('#status.shown', { hasText: 'all the same' }).waitFor();
+  await other.locator('#status.shown', { hasText: 'events match' }).waitFor();
 
   await other.locator('.run-title').click();
   const scenario = other.locator('dialog.setup select').first();
@@ -156,7 +156,7 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   await other.locator('dialog.setup button.primary').click();
   await other.evaluate('conclave.player.advance(3_000_000)');
   await other.locator('#tab-figures').click();
-  await other.getByRole('button', { name: 'Check what the clients were told' }).click();
+  await other.getByRole('button', { name: 'Check linearizability' }).click();
   await other.locator('.verdict', { hasText: /kv: \d+ operations, linearizable/ }).waitFor();
 
   const broken = await open(t, `${PAGE}#scenario=raft-lab&run={`);
@@ -174,9 +174,7 @@ test('page: a story is told, step by step, and back', inChromium, async (t) => {
     t.equal(await page.locator('.claims .open').count(), 0, `part ${part}: all claims hold`);
     await next.click();
   }
-  await page
-    .locator('.claims .true', { hasText: 'an invariant is broken: prompt commits' })
-    .waitFor();
+  await page.locator('.claims .true', { hasText: 'invariant violated: prompt commits' }).waitFor();
   // The strip is drawn seldom.
   await page.locator('.strip .violation').first().waitFor({ state: 'attached' });
   await page.locator('.node.leader[data-actor="n1"]').waitFor();
@@ -226,7 +224,7 @@ test('page: a group joins, and shards move to it', inChromium, async (t) => {
   t.ok(await page.locator('.moves path').count(), 'an arrow shows where it goes');
   await page.locator('.shard[data-gid="3"]').first().focus();
   await page.keyboard.press('Enter');
-  await page.locator('.chart-caption', { hasText: /shard \d, as each group sees it/ }).waitFor();
+  await page.locator('.chart-caption', { hasText: /shard \d in each group/ }).waitFor();
   await page.locator('.logs-pane h2', { hasText: 'Logs of group 3' }).waitFor();
   await page.keyboard.press('c');
   await page.evaluate('conclave.player.advance(2_000_000); conclave.changed()');
@@ -236,7 +234,7 @@ test('page: a group joins, and shards move to it', inChromium, async (t) => {
   await page.locator('#tab-shards').click();
   // All six are where they belong.
   await page.locator('.shards .shard-state.serving').nth(5).waitFor();
-  await page.getByRole('button', { name: 'Enlarge space and time' }).click();
+  await page.getByRole('button', { name: 'Enlarge space–time diagram' }).click();
   await page.locator('.space-pane.large').waitFor();
   t.end();
 });

@@ -31,9 +31,9 @@ test('share: a link is the moment: event, time, what is chosen, and the tab', (t
 });
 
 test('share: a page from a disk says that the file must be sent along', (t) => {
-  t.match(reachText(new URL('file:///tmp/index.html')), /send the file along/);
+  t.match(reachText(new URL('file:///tmp/index.html')), /send that file too/);
   t.match(reachText(new URL('http://127.0.0.1:8090/')), /--export/);
-  t.match(reachText(new URL('https://example.org/conclave/')), /Whoever opens it/);
+  t.match(reachText(new URL('https://example.org/conclave/')), /Anyone who opens it/);
   t.end();
 });
 

@@ -42,14 +42,14 @@ test('why: a proposal to a leader that is cut off is on its disk only, and needs
     'Entry 2 (x=1) is not committed: it is on n1 only and needs 3 of 5; ' +
       'n1 cannot reach n2, n3, n4 and n5.',
   );
-  t.match(nodeOf(player, 'n1'), /^n1 leads term 1, but cannot reach n2, n3, n4 and n5: it comm/);
+  t.match(nodeOf(player, 'n1'), /^n1 leads term 1, but cannot reach n2, n3, n4 and n5: it cann/);
   player.act(timeOut('n2'));
   player.advance(60_000);
-  t.match(entryOf(player, 'n1', 2), /; n1 cannot .* n2 leads term 2 by now, without it\.$/);
+  t.match(entryOf(player, 'n1', 2), /; n1 cannot .* n2 now leads term 2 and does not have it\.$/);
   player.advance(ROUND);
   t.equal(
     entryOf(player, 'n1', 2),
-    'Entry 2 (x=1) of n1 will be removed: n2 has committed another entry 2, of term 2 (Raft §5.3).',
+    'Entry 2 (x=1) on n1 will be overwritten: n2 has committed a different entry 2, of term 2 (Raft §5.3).',
   );
   player.act(HEAL);
   player.advance(ROUND);
@@ -75,7 +75,7 @@ test('why: who is down, and who has what, is told with an entry that waits', (t)
   const player = led();
   t.equal(
     entryOf(player, 'n3', 1),
-    'Entry 1 (config) is committed: n1, n2, n3, n4 and n5 have it on disk, and it takes 3 of 5.',
+    'Entry 1 (config) is committed: n1, n2, n3, n4 and n5 have it on disk; the quorum is 3 of 5.',
   );
   for (const name of ['n3', 'n4', 'n5']) player.act(kill(name));
   player.act(propose('n1', 'y=2'));
@@ -84,17 +84,17 @@ test('why: who is down, and who has what, is told with an entry that waits', (t)
     entryOf(player, 'n2', 2),
     'Entry 2 (y=2) is not committed: it is on n1 and n2 and needs 3 of 5; n3, n4 and n5 are down.',
   );
-  t.equal(nodeOf(player, 'n3'), 'n3 is down: its log, term and vote are on its disk.');
+  t.equal(nodeOf(player, 'n3'), 'n3 is down: its log, term and vote remain on disk.');
   t.match(entryOf(player, 'n3', 1), /is committed/, 'a dead node keeps its log');
   t.end();
 });
 
 test('why: an entry of an earlier term is not counted (Raft §5.4.2)', (t) => {
   const player = told('figure-8', 5);
-  t.match(entryOf(player, 'n1', 2), /on n1, n2 and n3, which is enough, and still not committed/);
+  t.match(entryOf(player, 'n1', 2), /on n1, n2 and n3, a majority, but is not committed/);
   t.match(
     entryOf(player, 'n1', 2),
-    /of term 2, .* of term 4 counts only .* own term \(Raft §5\.4\.2\)/,
+    /of term 2, .* of term 4 counts replicas only .* own term \(Raft §5\.4\.2\)/,
   );
   t.end();
 });
@@ -112,12 +112,12 @@ test('why: a refused vote says by which rule', (t) => {
     nodeOf(player, 'n5'),
     /^n5 campaigns in term 2: it has 1 vote and needs 3 of 5; n2, n3 and n4 r/,
   );
-  t.match(nodeOf(player, 'n5'), /its own log is more complete: it ends with entry 2 of term 1, /);
+  t.match(nodeOf(player, 'n5'), /its log is more up to date: it ends with entry 2 of term 1, /);
   const refusal = player.recording.flights.all.findLast(({ kind }) => kind === 'raftVoteResult');
   if (refusal === undefined) throw new Error('nobody answered');
   t.match(
     whyMessage(player, refusal),
-    /^n\d refuses n5 its vote: its own log is .* \(Raft §5\.4\.1\)\.$/,
+    /^n\d refuses to vote for n5: its log is .* \(Raft §5\.4\.1\)\.$/,
   );
   t.end();
 });
@@ -128,7 +128,7 @@ test('why: a leader that hears no quorum steps down, and says so', (t) => {
   player.advance(5_000_000);
   t.match(nodeOf(player, 'n1'), /n1 .*pre-vote.*: it has 1 vote and needs 3 of 5; n1 cannot reach/);
   player.act(kill('n1'));
-  t.match(nodeOf(player, 'n1'), /its log, term and vote are on its disk/);
+  t.match(nodeOf(player, 'n1'), /its log, term and vote remain on disk/);
   t.end();
 });
 
@@ -155,8 +155,8 @@ test('broken: the invariant has a name, and the two entries that contradict each
   ]);
   t.equal(
     broken?.happened,
-    'n1 has committed entry 2 of term 2; n5 has another entry 2, of term 3, ' +
-      'and can still be elected and put it everywhere.',
+    'n1 has committed entry 2 of term 2; n5 has a different entry 2, of term 3, ' +
+      'and could still be elected and overwrite it.',
   );
   player.seekPosition((broken?.position ?? 0) - 1);
   t.equal(brokenAt(player), undefined, 'not before it happens');

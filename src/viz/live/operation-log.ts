@@ -1,10 +1,10 @@
 /**
- * What clients asked and were told, as far back as there is room: keys are forgotten whole, because
- * a part of a key's history proves nothing.
+ * A bounded log of client operations and their results. When it is full, all operations on the
+ * oldest key are dropped together, because a partial history of a key cannot be checked.
  */
 import type { HistoryOperation } from '../../sim/history.js';
 
-/** The checker takes less than a frame or two for them. */
+/** The checker handles this many operations within one or two animation frames. */
 const OPERATIONS_MAX = 4_000;
 
 export class OperationLog {
@@ -12,7 +12,7 @@ export class OperationLog {
   readonly #clients = new Set<string>();
   #list: readonly HistoryOperation[] | undefined;
 
-  /** Takes one that has begun, or the same with its answer. */
+  /** Adds an operation that has started, or updates it when its result arrives. */
   add(operation: HistoryOperation): void {
     this.#all.set(operationKey(operation), operation);
     if (this.#all.size > OPERATIONS_MAX) this.#forgetOldestKey();
@@ -20,12 +20,12 @@ export class OperationLog {
     this.#list = undefined;
   }
 
-  /** Who has ever done something. */
+  /** Every client that has issued an operation. */
   get clients(): readonly string[] {
     return [...this.#clients];
   }
 
-  /** In the order of their beginnings; the same list while nothing is added. */
+  /** The operations in start order. Returns the same array until the next `add`. */
   get all(): readonly HistoryOperation[] {
     this.#list ??= [...this.#all.values()];
     return this.#list;
@@ -37,7 +37,7 @@ export class OperationLog {
   }
 }
 
-/** A client has one operation at a time. */
+/** Client and call time identify an operation, because a client runs one at a time. */
 export function operationKey({ client, call }: Pick<HistoryOperation, 'client' | 'call'>): string {
   return `${client} ${call}`;
 }

@@ -1,6 +1,6 @@
 /**
- * What a page and a running system say to each other over a WebSocket, as JSON. The page's first
- * word is the token of its address; then it hears `hello`, and the events as they happen.
+ * The JSON messages that the visualizer and a running system exchange over a WebSocket. The browser
+ * first sends the token from its URL. It then receives `hello`, followed by events as they happen.
  */
 import type { Micros } from '../../../actors/ports.js';
 import { isAction, type SimAction } from '../../sim/actions.js';
@@ -9,32 +9,33 @@ import { depthOf } from '../../trace/json-depth.js';
 import type { TraceEvent, TraceHeader } from '../../trace/record.js';
 
 export const LIVE_PATH = '/live';
-/** The longest message that the page may send. */
+/** Maximum size of a message from the browser. */
 export const WORD_BYTES_MAX = 64 * 1024;
 const DEPTH_MAX = 8;
 const TEXT_CHARS_MAX = 16_384;
 
-/** Why nothing is done to links where there are several servers. */
+/** Explains why link faults are unavailable in a multi-server cluster. */
 export const REAL_LINKS =
-  'Links between servers are those of the real network: kill or freeze a replica instead.';
+  'Faults cannot be injected into the real network between servers. Kill or pause a replica ' +
+  'instead.';
 
 export interface Hello {
   readonly type: 'hello';
   readonly title: string;
   readonly header: TraceHeader;
-  /** Why nothing can be done here; null when it can. */
+  /** The reason why actions are disabled, or null if they are allowed. */
   readonly refusal: string | null;
-  /** A MapReduce job can be run here, to be looked at. */
+  /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
 }
 
 export type ToPage =
   | Hello
-  /** `now` is the time of the system. */
+  /** New events. `now` is the system's current time. */
   | { readonly type: 'events'; readonly now: Micros; readonly events: readonly TraceEvent[] }
-  /** What the page's own clients do: each operation comes when it begins, and when it ends. */
+  /** Operations of the checked clients. Each is sent when it starts and again when it ends. */
   | { readonly type: 'operations'; readonly operations: readonly HistoryOperation[] }
-  /** What came of what was asked for under that number. */
+  /** The result of the request with the same `id`. */
   | {
       readonly type: 'answer';
       readonly id: number;
@@ -42,14 +43,14 @@ export type ToPage =
       readonly text: string;
     };
 
-/** What can be done to a simulated run can be done here, and the store takes command lines. */
+/** A request from the browser: any simulator action, or a command line for the store. */
 export type Deed = SimAction | { readonly type: 'command'; readonly line: string };
 
 export type FromPage =
   | { readonly type: 'token'; readonly token: string }
   | { readonly type: 'do'; readonly id: number; readonly deed: Deed };
 
-/** Undefined when the text is nothing that a page of ours would say. */
+/** Parses a message from the browser. Returns undefined if it is malformed. */
 export function readFromPage(text: string): FromPage | undefined {
   if (depthOf(text) > DEPTH_MAX) return undefined;
   let value: unknown;
@@ -77,7 +78,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value.length <= TEXT_CHARS_MAX;
 }
 
-/** A plain object with just these fields. */
+/** Checks that the value is a plain object with exactly these fields. */
 function hasOnly(
   value: unknown,
   names: readonly string[],

@@ -1,20 +1,22 @@
-/** What an actor is at one moment of a recording. */
+/** The state of an actor at one position in a recording. */
 import type { Micros } from '../../../actors/ports.js';
 import type { StateValue } from '../../trace/record.js';
 
 export interface ActorState {
   readonly status: 'up' | 'paused' | 'down';
-  /** It is down because its work is done. */
+  /** True if the actor is down because it finished its work, not because it crashed. */
   readonly hasStopped: boolean;
+  /** Increases with each restart. 0 before the first start, or when it is unknown. */
   readonly incarnation: number;
+  /** The active states of the statechart, or null while the actor is down. */
   readonly value: StateValue | null;
-  /** The machine's, or on threads the last sample of it; undefined of what is dead. */
+  /** The machine's snapshot (on threads, its latest sample). Undefined while the actor is down. */
   readonly snapshot: unknown;
-  /** The last snapshot of a life that is over: what it had on its disk is still there. */
+  /** The last snapshot of the previous incarnation, used to show what is still on its disk. */
   readonly remains: unknown;
-  /** The step that led here. */
+  /** The transition that produced this state. */
   readonly last: LastStep | undefined;
-  /** What the actor's own clock is ahead of the system's. */
+  /** How far the actor's clock is ahead of the system clock. */
   readonly clockAheadMicros: Micros;
 }
 

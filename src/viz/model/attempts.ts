@@ -1,4 +1,4 @@
-/** The attempts of a MapReduce job when so many events had happened. */
+/** Computes the task attempts of a MapReduce job at a given position in a recording. */
 import { type Attempt, AttemptLog, type ShownJob } from '../../../actors/mapreduce/attempt-log.js';
 import type { Address } from '../../../actors/ports.js';
 import type { JobContext } from '../../../machines/mapreduce/job-state.js';
@@ -6,7 +6,7 @@ import type { Recording } from './recording.js';
 
 interface Snapshot {
   readonly context?: JobContext;
-  /** On threads the coordinator tells. */
+  /** On threads, the coordinator reports the attempts itself. */
   readonly shown?: ShownJob;
 }
 
@@ -15,11 +15,11 @@ export class Attempts {
   #recording: Recording | undefined;
   #position = 0;
 
-  /** In the order of their beginning. */
+  /** Returns the attempts in start order. */
   at(recording: Recording, coordinator: Address, position: number): readonly Attempt[] {
     const last = recording.stateOf(coordinator, position).snapshot as Snapshot | undefined;
     if (last?.shown !== undefined) return last.shown.attempts;
-    // What goes back, or stands in another run, is counted anew.
+    // Start over after a seek backwards or a switch to another recording.
     if (recording !== this.#recording || position < this.#position) {
       this.#log = new AttemptLog();
       this.#position = 0;

@@ -1,6 +1,6 @@
 /**
- * Elections as they are asked about: who has refused a vote, and by which rule. The rules are the
- * machine's own, put to the voter's state as it was when the question came.
+ * Finds the nodes that refused a vote and explains why. The explanation applies the Raft machine's
+ * own rules to the voter's state at the time the request arrived.
  */
 import type { Address } from '../../../actors/ports.js';
 import { decodeMessage } from '../../../actors/raft/wire.js';
@@ -13,10 +13,10 @@ import type { Moment } from './reach.js';
 
 type Request = EventOf<'preVote'> | EventOf<'requestVote'>;
 
-/** Messages that a search looks at. */
+/** Maximum number of messages that one search examines. */
 const LOOKED_AT_MAX = 3000;
 
-/** What a Raft message says; undefined when nobody has kept it. */
+/** Decodes a Raft message. Returns undefined if its payload was not recorded or is invalid. */
 export function messageOf({ kind, from, payload }: Flight): RaftMessage | undefined {
   if (payload === undefined) return undefined;
   try {
@@ -26,12 +26,12 @@ export function messageOf({ kind, from, payload }: Flight): RaftMessage | undefi
   }
 }
 
-/** The voters that have refused the candidate in its present attempt. */
+/** Returns the refusals that the candidate received in its current election, one per voter. */
 export function refusersOf(moment: Moment, candidate: Address): readonly Flight[] {
   const refusals = new Map<Address, Flight>();
   for (const flight of latest(moment)) {
     const isOwn = flight.from === candidate && /^raft(Pre)?Vote$/.test(flight.kind);
-    // Its own question begins the attempt; the others of that round left at the same time.
+    // Stop at the candidate's latest request: all requests of one round are sent together.
     if (isOwn) break;
     if (flight.to !== candidate || flight.end !== 'delivered') continue;
     if (flight.endPosition > moment.position || refusals.has(flight.from)) continue;
@@ -40,7 +40,7 @@ export function refusersOf(moment: Moment, candidate: Address): readonly Flight[
   return [...refusals.values()].sort((a, b) => (a.from < b.from ? -1 : 1));
 }
 
-/** The last vote that a node has refused, not long ago. */
+/** Returns the node's most recent vote reply if that reply was a refusal. */
 export function lastRefusal(moment: Moment, voter: Address): Flight | undefined {
   for (const flight of latest(moment)) {
     if (flight.from === voter && /^raft(Pre)?VoteResult$/.test(flight.kind)) {
@@ -50,7 +50,7 @@ export function lastRefusal(moment: Moment, voter: Address): Flight | undefined 
   return undefined;
 }
 
-/** Why the sender of that answer has refused; undefined when nothing is known of the question. */
+/** Explains a refused vote. Returns undefined if the matching request was not recorded. */
 export function refusalReason(moment: Moment, answer: Flight): string | undefined {
   const { recording } = moment;
   const kind = answer.kind === 'raftVoteResult' ? 'raftVote' : 'raftPreVote';
@@ -73,21 +73,21 @@ function ruleAgainst(request: Request, snapshot: unknown, now: number): string |
   if (voter === undefined) return undefined;
   const { context, term, leaderId, votedFor } = voter;
   const { from, lastTerm, lastIndex } = request;
-  if (request.term < term) return `it is in term ${term}, and that of ${from} is over (Raft §5.1)`;
+  if (request.term < term) return `it is in term ${term}, and ${from}’s term is older (Raft §5.1)`;
   if (!request.isTransfer && isLoyal(context, now)) {
     const whom =
-      voter.role === 'leader' ? 'leads itself' : `has just heard ${leaderId ?? 'a leader'}`;
-    return `it ${whom}, and sticks to a leader that works (thesis §4.2.3)`;
+      voter.role === 'leader' ? 'is the leader' : `just heard from ${leaderId ?? 'a leader'}`;
+    return `it ${whom}, and does not replace a live leader (thesis §4.2.3)`;
   }
   if (!isUpToDate(context.log, lastTerm, lastIndex)) {
     const end = (ofTerm: number, index: number) => `entry ${index} of term ${ofTerm}`;
     return (
-      `its own log is more complete: it ends with ${end(voter.lastTerm, voter.lastIndex)}, ` +
-      `that of ${from} with ${end(lastTerm, lastIndex)} (Raft §5.4.1)`
+      `its log is more up to date: it ends with ${end(voter.lastTerm, voter.lastIndex)}, ` +
+      `${from}’s with ${end(lastTerm, lastIndex)} (Raft §5.4.1)`
     );
   }
   const isTaken = votedFor !== null && votedFor !== from && request.term === term;
-  return isTaken ? `it has given its vote of term ${term} to ${votedFor} (Raft §5.2)` : undefined;
+  return isTaken ? `it already voted for ${votedFor} in term ${term} (Raft §5.2)` : undefined;
 }
 
 function isRefusal(flight: Flight): boolean {
@@ -95,7 +95,7 @@ function isRefusal(flight: Flight): boolean {
   return message !== undefined && 'isGranted' in message && !message.isGranted;
 }
 
-/** The messages that had left by then, latest first; not all of a long run. */
+/** Yields up to `LOOKED_AT_MAX` messages sent before the moment, newest first. */
 function* latest({ recording, position }: Moment): Generator<Flight> {
   const { flights } = recording;
   const count = flights.countSent(position);

@@ -1,6 +1,6 @@
 /**
- * A broken invariant in words, with what contradicts what: two nodes that lead one term, or an
- * entry that one has committed and another one that may still take its place.
+ * Describes an invariant violation and finds the nodes and entries in conflict: for example two
+ * leaders in one term, or a committed entry that another node's entry could still overwrite.
  */
 import type { Address } from '../../../actors/ports.js';
 import { isUpToDate, termAt } from '../../../machines/raft/log-metadata.js';
@@ -16,27 +16,29 @@ export interface PlacedEntry {
 }
 
 export interface Broken {
-  /** How many events had happened, it included. */
+  /** The position just after the violation event. */
   readonly position: number;
-  /** What the invariant is called: `prompt commits`. */
+  /** The invariant's name, such as `prompt commits`. */
   readonly name: string;
-  /** What must hold. */
+  /** The rule that the invariant states. */
   readonly rule: string;
-  /** What happened instead. */
+  /** A sentence that describes the violation. */
   readonly happened: string;
+  /** The nodes to highlight. */
   readonly nodes: readonly Address[];
+  /** The two conflicting log entries, if there are any. */
   readonly entries: readonly PlacedEntry[];
 }
 
-/** It is asked for in every frame. */
+/** A cache, because the views call `brokenAt` in every frame. */
 const KNOWN = new WeakMap<TraceEvent, Broken>();
 
 type Violation = Extract<TraceEvent, { type: 'violation' }>;
 
-/** Entries below the commit index that are compared with those of others. */
+/** How many entries below the commit index are compared with the other nodes' logs. */
 const ENTRIES_MAX = 500;
 
-/** What had broken by then; undefined while all is well. */
+/** Returns the latest violation up to this moment, or undefined if there is none. */
 export function brokenAt({ recording, position }: Moment): Broken | undefined {
   const mark = recording.marks.before(position + 1, 'violation');
   const event = mark && recording.events[mark.position - 1];
@@ -73,7 +75,7 @@ function namesIn(detail: string, actors: readonly Address[]): readonly Address[]
   return [...new Set(detail.split(/[^\w-]+/))].filter((word) => actors.includes(word));
 }
 
-/** An entry that the node has committed, and where another log has another one. */
+/** Finds an entry that the node has committed and that differs in a peer's log. */
 function clashOf(moment: Moment, name: Address) {
   const node = nodeAt(moment, name);
   if (node === undefined) return undefined;
@@ -90,11 +92,11 @@ function clashOf(moment: Moment, name: Address) {
     const rival = rivals.find(({ canWin }) => canWin) ?? rivals[0];
     if (rival === undefined) continue;
     const { peer, theirs, canWin } = rival;
-    const end = canWin ? ', and can still be elected and put it everywhere' : '';
+    const end = canWin ? ', and could still be elected and overwrite it' : '';
     return {
       text:
-        `${name} has committed entry ${index} of term ${term}; ` +
-        `${peer} has another entry ${index}, of term ${theirs}${end}.`,
+        `${name} has committed entry ${index} of term ${term}; ${peer} has a different entry ` +
+        `${index}, of term ${theirs}${end}.`,
       entries: [
         { actor: name, index },
         { actor: peer, index },
@@ -104,7 +106,7 @@ function clashOf(moment: Moment, name: Address) {
   return undefined;
 }
 
-/** Whether those who have the committed entry and nothing newer would vote for that log. */
+/** Checks whether a node that has the committed entry and nothing newer would vote for `log`. */
 function isMoreComplete(log: RaftNode, { context }: RaftNode, index: number): boolean {
   const { lastIndex, lastTerm } = log;
   const term = termAt(context.log, index) ?? 0;

@@ -1,4 +1,4 @@
-/** What the requests and log entries of replicated state machines say, in a few words. */
+/** Short descriptions of the requests and log entries of replicated state machines. */
 
 import { ByteReader } from '../../../actors/codec/bytes.js';
 import * as kv from '../../../actors/kv/commands.js';
@@ -12,7 +12,7 @@ import {
 } from '../../../actors/shards/controller-commands.js';
 import { decodeGroupCommand, decodeGroupQuery } from '../../../actors/shards/group-commands.js';
 
-/** Who executes it: what the bytes mean depends on that. */
+/** The kind of state machine that executes a command. It determines how the bytes are decoded. */
 export type Executor = 'controller' | 'group' | 'store';
 
 export function executorOf(name: string): Executor {
@@ -33,7 +33,7 @@ const OPERATIONS: ReadonlyMap<number, string> = new Map([
   [kv.HOLDER, 'holder of'],
 ]);
 
-/** An entry of a log, or a batch on its way into one. Throws on what is none. */
+/** Describes a log entry or a submitted batch. Throws if the bytes are neither. */
 export function batchText(entry: Uint8Array, executor: Executor): string {
   const words: string[] = [];
   readEntry(entry, {
@@ -61,7 +61,7 @@ function commandOf(bytes: Uint8Array, executor: Executor): string {
   if (executor === 'store') return operationOf(bytes);
   if (executor === 'controller') {
     const command = decodeControllerCommand(bytes);
-    if (command.type === 'settled') return `group ${command.gid} has ${command.number}`;
+    if (command.type === 'settled') return `group ${command.gid} reached ${command.number}`;
     if (command.type === 'place') return `placement ${command.placement.number}`;
     return command.type === 'load' ? `load of group ${command.gid}` : command.change.type;
   }
@@ -74,7 +74,7 @@ function commandOf(bytes: Uint8Array, executor: Executor): string {
     case 'chunk':
       return `shard ${command.shard}, chunk ${command.chunk.at + 1}`;
     case 'sourceDeleted':
-      return `shard ${command.shard} is mine`;
+      return `shard ${command.shard} move complete`;
     default:
       return `${command.type} shard ${command.shard}`;
   }
@@ -84,20 +84,20 @@ function queryOf(bytes: Uint8Array, executor: Executor): string {
   if (executor === 'store') return operationOf(bytes);
   if (executor === 'controller') {
     const query = decodeControllerQuery(bytes);
-    if (query.type === 'progress') return 'how far are they?';
+    if (query.type === 'progress') return 'progress?';
     if (query.type === 'servers') return `where is group ${query.gid}?`;
     return query.number < 0 ? 'newest configuration?' : `configuration ${query.number}?`;
   }
   const query = decodeGroupQuery(bytes);
   if (query.type === 'ask') return queriesText(query.queries, 'store');
   if (query.type === 'status') return 'status?';
-  return `give me shard ${query.shard}, chunk ${query.wanted.at + 1}`;
+  return `fetch shard ${query.shard}, chunk ${query.wanted.at + 1}`;
 }
 
-/** So much of a Redis command is shown: enough to know it by. */
+/** How much of a Redis command is shown: the number of words, and characters per word. */
 const SHOWN = { words: 3, chars: 24 } as const;
 
-/** The text of a pipeline of requests. Undefined: the bytes are for another store. */
+/** Describes a pipeline of Redis requests. Returns undefined if the bytes are something else. */
 function redisText(bytes: Uint8Array): string | undefined {
   try {
     const all: Argv[] = [];
@@ -131,16 +131,17 @@ function operationOf(bytes: Uint8Array): string {
   if (redis !== undefined) return redis;
   const reader = new ByteReader(bytes);
   const operation = OPERATIONS.get(reader.u8());
-  if (operation === undefined) throw new RangeError('no operation of the store');
+  if (operation === undefined) throw new RangeError('unknown store operation');
   return `${operation} ${reader.text()}`;
 }
 
-/** Fewer letters of a word tell nothing. */
+/** A word cut to fewer letters than this is unrecognizable. */
 const FIRST_WORD_MIN = 4;
 
 /**
- * The end tells a long text from others: `SET user:17 …` is its key, or the end of that,
- * `configuration 2` is `config… 2`, and `client-1 #2` is `…1 #2`.
+ * Shortens a label to `letters` characters. The second word is kept if possible, because it
+ * distinguishes similar labels: `SET user:17 …` becomes the key or its end, `configuration 2`
+ * becomes `config… 2`, and `client-1 #2` becomes `…1 #2`.
  */
 export function shortened(text: string, letters: number): string {
   if (text.length <= letters) return text;

@@ -1,10 +1,10 @@
-/** One line for an event, as a reader of the run wants it. */
+/** One-line descriptions of trace events and states. */
 import { invariantName } from '../../sim/invariants.js';
 import type { StateValue, TraceEvent } from '../../trace/record.js';
 import { faultText } from './fault-text.js';
 import { answerText } from './words.js';
 
-/** What a reader may hide. */
+/** The categories by which the user can filter events. */
 export type EventGroup =
   | 'messages'
   | 'steps'
@@ -61,7 +61,7 @@ export function eventText(event: TraceEvent): string {
     case 'send':
       return `sends ${event.kind} to ${event.to}`;
     case 'deliver':
-      return `gets ${event.kind} from ${event.from}`;
+      return `receives ${event.kind} from ${event.from}`;
     case 'drop':
       return `${event.kind} from ${event.from} to ${event.to} is dropped: ${event.reason}`;
     case 'transition':
@@ -79,17 +79,17 @@ export function eventText(event: TraceEvent): string {
     case 'persisted':
       return `write ${event.upTo} is on disk`;
     case 'spawn':
-      return 'is started';
+      return 'starts';
     case 'restart':
-      return 'starts again';
+      return 'restarts';
     case 'exit':
       return event.error === undefined ? `is ${event.reason}` : `${event.reason}: ${event.error}`;
     case 'server':
-      return event.isReached ? `has ${event.actors.join(', ') || 'no replica'}` : 'is out of reach';
+      return event.isReached ? `has ${event.actors.join(', ') || 'no replica'}` : 'is unreachable';
     case 'pause':
-      return 'is frozen';
+      return 'pauses';
     case 'resume':
-      return 'goes on';
+      return 'resumes';
     case 'fault':
       return faultText(event.fault, event.detail);
     case 'log':
@@ -97,14 +97,14 @@ export function eventText(event: TraceEvent): string {
     case 'gap':
       return `${event.events} events are missing here`;
     case 'mark':
-      // A run begins with its plan.
+      // The first mark of a run holds its plan as JSON.
       return event.text.startsWith('{') ? 'the run begins' : event.text;
     case 'violation':
-      return `broken: ${violationText(event)}`;
+      return `violation: ${violationText(event)}`;
   }
 }
 
-/** What is broken, and how: `prompt commits: it committed 2, …`. */
+/** The invariant's name followed by the details: `prompt commits: it committed 2, …`. */
 export function violationText({
   invariant,
   detail,
@@ -118,10 +118,10 @@ function stepText(event: string, from: StateValue | null, to: StateValue): strin
   return before === after ? event : `${event}: ${before === '' ? '' : `${before} → `}${after}`;
 }
 
-/** States in which a region beside the first one has nothing to tell. */
+/** Idle states, which are omitted for every parallel region but the first. */
 const AT_REST: ReadonlySet<string> = new Set(['settled', 'none']);
 
-/** The state that is on; of other regions beside it, those in which something goes on. */
+/** Describes the active state of the first region, and of the other regions that are not idle. */
 export function stateText(value: StateValue): string {
   if (typeof value === 'string') return value;
   const [first, ...others] = Object.entries(value);
@@ -139,7 +139,7 @@ function leavesOf(value: StateValue): string[] {
   return Object.values(value).flatMap(leavesOf);
 }
 
-/** The path of every state that is on, those around others before them. */
+/** Returns the path of every active state, parents before children. */
 export function statePaths(value: StateValue | null): string[] {
   const paths: string[] = [];
   const walk = (inner: StateValue, prefix: string): void => {

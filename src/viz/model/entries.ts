@@ -1,19 +1,22 @@
-/** What stands in the entries of Raft's logs: the nodes' states hold no bytes, the messages do. */
+/**
+ * Collects the text of Raft log entries from messages. The nodes' snapshots cannot supply it,
+ * because they hold only the terms of the entries.
+ */
 import { forEachPacked } from '../../../actors/log-cache.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { decodeMessage } from '../../../actors/raft/wire.js';
 import { groupPrefix } from './groups.js';
 import { commandText, entryText } from './message-text.js';
 
-/** A log that never ends must not fill the page; the oldest are forgotten. */
+/** Bounds memory use in a long run. The oldest texts are dropped first. */
 const TEXTS_MAX = 100_000;
 
 export class Entries {
   readonly #texts = new Map<string, string>();
-  /** By node: what it was asked to append, and has not looked at yet. */
+  /** For each node, the proposals that it has received but not yet handled. */
   readonly #asked = new Map<Address, string[]>();
 
-  /** Takes the entries out of a message of a leader. */
+  /** Records the entries in an AppendEntries message. */
   learn({ kind, from, payload }: Pick<Envelope, 'kind' | 'from' | 'payload'>): void {
     if (kind !== 'raftAppend') return;
     const message = decodeMessage({ kind, from, payload }, 0);
@@ -30,7 +33,9 @@ export class Entries {
     }
   }
 
-  /** A leader that is cut off shows its entries to nobody; but who asked for them is known. */
+  /**
+   * Records a proposal. An isolated leader may never send the entry, so this is a second source.
+   */
   arrived({ kind, to, payload }: Pick<Envelope, 'kind' | 'to' | 'payload'>): void {
     if (kind !== 'raftPropose') return;
     const asked = this.#asked.get(to) ?? [];
@@ -38,7 +43,7 @@ export class Entries {
     this.#asked.set(to, asked);
   }
 
-  /** The node has taken what it was asked for: its log went on from one index to the other. */
+  /** Assigns the pending proposals to the entries `from + 1 … to`, which the node just appended. */
   taken(node: Address, from: number, to: number, term: number): void {
     const asked = this.#asked.get(node) ?? [];
     this.#asked.delete(node);
@@ -49,8 +54,8 @@ export class Entries {
   }
 
   /**
-   * Within a group, index and term fix an entry (Raft §5.3, Log Matching); '' when no message has
-   * shown it.
+   * Returns the text of an entry, or '' if no recorded message contained it. Within a group, index
+   * and term identify an entry (Raft §5.3, Log Matching).
    */
   textOf(node: Address, index: number, term: number): string {
     return this.#texts.get(keyOf(node, index, term)) ?? '';

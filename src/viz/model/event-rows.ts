@@ -1,6 +1,6 @@
 /**
- * The events around a moment as somebody reads them: a sentence for each, heartbeats and their
- * answers folded into one line, steps that change nothing left out.
+ * Builds the rows of the event list around a moment. Each event becomes a sentence, and consecutive
+ * heartbeats and their replies collapse into one row.
  */
 import type { TraceEvent } from '../../trace/record.js';
 import { type EventGroup, eventText, groupOf } from './describe.js';
@@ -12,29 +12,29 @@ import type { Recording } from './recording.js';
 import { listText } from './words.js';
 
 export interface EventRow {
-  /** The place of its last event. */
+  /** The index of the row's last event. */
   readonly at: number;
   readonly group: EventGroup;
   readonly who: string;
   readonly text: string;
-  /** How many events it stands for. */
+  /** The number of events in the row. */
   readonly count: number;
 }
 
 export interface RowFilter {
   readonly groups: ReadonlySet<EventGroup>;
-  /** Undefined: everybody's. */
+  /** Show only this actor's events. Undefined shows all actors. */
   readonly actor: string | undefined;
-  /** In small letters; all of them must be there. */
+  /** Lowercase search words. A row must contain all of them. */
   readonly words: readonly string[];
   readonly areBeatsShown: boolean;
 }
 
-/** Events that a search looks at, each way. */
+/** Maximum number of events examined in each direction. */
 const LOOKED_AT_MAX = 60_000;
 const SENTENCES = new WeakMap<TraceEvent, string>();
 
-/** So many rows before the moment, and behind it, in their order. */
+/** Returns up to `limits.before` rows before the moment and `limits.after` after it, in order. */
 export function rowsAround(
   { recording, position }: Moment,
   filter: RowFilter,
@@ -86,8 +86,8 @@ function foldOf({ events }: Recording, places: readonly number[]): EventRow {
     const event = events[at];
     if (event?.type === 'send' && event.kind === 'raftAppend') leaders.add(shortName(event.from));
   }
-  const whose = leaders.size === 0 ? '' : ` of ${listText([...leaders])}`;
-  const text = `heartbeats${whose}, and answers`;
+  const whose = leaders.size === 0 ? '' : ` from ${listText([...leaders])}`;
+  const text = `heartbeats${whose}, and replies`;
   return { at: Math.max(...places), group: 'messages', who: '', text, count: places.length };
 }
 
@@ -102,13 +102,13 @@ function isWanted(recording: Recording, event: TraceEvent, at: number, filter: R
   return words.every((word) => text.includes(word));
 }
 
-/** The next event says the same, and that it is lost. */
+/** True for a send whose drop is the very next event. The drop's row covers both. */
 function isLostAtOnce({ events }: Recording, event: TraceEvent, at: number): boolean {
   const next = events[at + 1];
   return event.type === 'send' && next?.type === 'drop' && next.message === event.message;
 }
 
-/** What an event says, with what its message says. */
+/** Describes an event, including the content of its message if it has one. */
 export function sentenceOf(recording: Recording, event: TraceEvent, at: number): string {
   const known = SENTENCES.get(event);
   if (known !== undefined) return known;
@@ -124,18 +124,18 @@ function read(recording: Recording, event: TraceEvent, at: number): string {
   const flight = recording.flights.find(event.message, at + 1);
   const words = flight === undefined ? event.kind : textOf(flight).title;
   const [from, to] = [shortName(event.from), shortName(event.to)];
-  if (event.type === 'send') return `tells ${to}: “${words}”`;
-  if (event.type === 'deliver') return `hears from ${from}: “${words}”`;
+  if (event.type === 'send') return `sends to ${to}: “${words}”`;
+  if (event.type === 'deliver') return `receives from ${from}: “${words}”`;
   return `“${words}” from ${from} to ${to} is lost${LOST[event.reason] ?? `: ${event.reason}`}`;
 }
 
 const LOST: Readonly<Record<string, string>> = {
   cut: ': the link is cut',
-  loss: ' on its way',
-  gone: ': nobody is there',
+  loss: ' in transit',
+  gone: ': the receiver is down',
 };
 
-/** A heartbeat, or the answer to one. */
+/** True if the event concerns a heartbeat or a reply to one. */
 function isOfBeat(recording: Recording, event: TraceEvent, at: number): boolean {
   if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') return false;
   const flight = recording.flights.find(event.message, at + 1);

@@ -1,7 +1,6 @@
 /**
- * What is wrong with the links of a system on threads, out of what its operator has done: the
- * event record has each cut and each changed setting (`Network`). What comes from a file may be
- * anything, and is then passed over.
+ * Reconstructs the link faults of a system on threads from its `fault` events, which record every
+ * cut and every changed setting (see `Network`). Malformed details in a trace file are ignored.
  */
 import type { Address } from '../../../actors/ports.js';
 import type { LinkView } from './links.js';
@@ -16,7 +15,7 @@ export class FaultLinks {
   readonly #settings = new Map<string, Wrong>();
   #defaults: Wrong = FINE;
 
-  /** True when it may have changed a link. */
+  /** Applies a fault event. Returns true if a link may have changed. */
   note(fault: string, actor: Address, detail: unknown): boolean {
     const { from, to, settings } = recordOf(detail);
     switch (fault) {

@@ -1,4 +1,4 @@
-/** What was done to a run, in words: `the link from n1 to n3 is cut`. */
+/** Describes injected faults, for example `the link from n1 to n3 is cut`. */
 import type { Address, Micros } from '../../../actors/ports.js';
 import { durationText, listText } from './words.js';
 
@@ -22,22 +22,23 @@ const linkText = ({ from = '*', to = '*' }: Detail): string => {
 const be = ({ from, to }: Detail): string => (from === '*' || to === '*' ? 'are' : 'is');
 
 const apart: Text = ({ groups = [] }) =>
-  `the network parts: ${groups.map((names) => listText(names)).join(' | ')}`;
+  `network partition: ${groups.map((names) => listText(names)).join(' | ')}`;
 
 const TEXTS: Readonly<Record<string, Text>> = {
-  kill: ({ crash }) => (crash === 'process' ? 'its process is killed' : 'its power is cut'),
-  restart: () => 'it is started again',
-  pause: () => 'it is frozen',
-  resume: () => 'it goes on',
-  jump: ({ micros = 0 }) => `its clock jumps ahead by ${durationText(micros)}`,
+  kill: ({ crash }) =>
+    crash === 'process' ? 'is killed (process crash)' : 'is killed (power loss)',
+  restart: () => 'is restarted',
+  pause: () => 'is paused',
+  resume: () => 'is resumed',
+  jump: ({ micros = 0 }) => `clock jumps ahead by ${durationText(micros)}`,
   cut: (detail) => `${linkText(detail)} ${be(detail)} cut`,
   mend: (detail) => `${linkText(detail)} ${be(detail)} up again`,
   mended: (detail) => `${linkText(detail)} ${be(detail)} up again`,
   partition: apart,
-  heal: () => 'all links are up and as fast as at the beginning',
+  heal: () => 'all links are restored to their initial settings',
   healed: () => 'all links are up again',
-  disconnected: () => 'it is cut off from everybody',
-  connected: () => 'it hears the others again',
+  disconnected: () => 'is disconnected from the network',
+  connected: () => 'is reconnected',
   slow: (detail) => {
     const { micros = 0 } = detail;
     const verb = be(detail) === 'is' ? 'takes' : 'take';
@@ -45,14 +46,14 @@ const TEXTS: Readonly<Record<string, Text>> = {
   },
   lose: (detail) => {
     const verb = be(detail) === 'is' ? 'loses' : 'lose';
-    return `${linkText(detail)} ${verb} ${(detail.ppm ?? 0) / 10_000} % of the messages`;
+    return `${linkText(detail)} ${verb} ${(detail.ppm ?? 0) / 10_000}% of messages`;
   },
 };
 
-/** Scenarios have faults of their own: they are told with what is known of them. */
+/** Describes a fault. Faults specific to a scenario are shown as their name and raw details. */
 export function faultText(fault: string, detail: unknown): string {
   const known = typeof detail === 'object' && detail !== null ? detail : {};
-  // Threads give the groups of a partition as they are.
+  // On threads, the detail of a partition is the bare array of groups.
   const asked = Array.isArray(detail) ? { groups: detail as Address[][] } : (known as Detail);
   const text = Object.hasOwn(TEXTS, fault) ? TEXTS[fault]?.(asked) : undefined;
   if (text !== undefined) return text;

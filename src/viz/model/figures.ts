@@ -1,13 +1,13 @@
 /**
- * The figures of a run up to a moment, in all and by time: messages and what became of them,
- * elections, commits. What has been counted is not counted again while the moment moves forward.
+ * Statistics of a run up to a position, as totals and as time series: messages, elections and
+ * commits. Counting is incremental while the position moves forward.
  */
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Micros } from '../../../actors/ports.js';
 import type { TraceEvent } from '../../trace/record.js';
 import type { Recording } from './recording.js';
 
-/** A stretch of time. */
+/** The counts for one interval of `SLOT_MICROS`. */
 export interface Slot {
   readonly messages: number;
   readonly commits: number;
@@ -19,21 +19,21 @@ export interface Figures {
   readonly delivered: number;
   readonly dropped: number;
   readonly sentBytes: number;
-  /** Most of them first. */
+  /** Messages sent per kind, most frequent first. */
   readonly kinds: readonly (readonly [MessageKind, number])[];
   readonly elections: number;
   readonly commits: number;
   readonly violations: number;
-  /** Events that threads have not kept, of a flood. */
+  /** The number of events that threads dropped under load. */
   readonly missing: number;
-  /** How long the messages that arrived were under way. */
+  /** Median latency of the delivered messages. */
   readonly flightMedianMicros: Micros;
-  /** Each `SLOT_MICROS` long, from the earliest moment that can be shown. */
+  /** The time series, starting at the earliest time that can be shown. */
   readonly slots: readonly Slot[];
 }
 
 export const SLOT_MICROS = 250_000;
-/** Times on the way are told apart as finely as this, up to a second. */
+/** The bucket width of the latency histogram, which covers one second. */
 const BIN_MICROS = 100;
 const BINS = 10_000;
 

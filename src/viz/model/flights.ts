@@ -1,6 +1,6 @@
 /**
- * The messages of a run, each from where it left to what became of it. The simulator tells when one
- * is to arrive as soon as it leaves; in a trace that is known from its end.
+ * Tracks each message of a run from its send to its delivery or loss. The simulator reports the
+ * arrival time at the send. In a trace, it is known only from the deliver or drop event.
  */
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Address, Micros, Rpc } from '../../../actors/ports.js';
@@ -8,6 +8,7 @@ import type { DropReason, TraceEvent } from '../../trace/record.js';
 import { countWhile } from './search.js';
 
 export interface Flight {
+  /** The message's number in the trace. Duplicates of a message share it. */
   readonly message: number;
   readonly from: Address;
   readonly to: Address;
@@ -16,33 +17,34 @@ export interface Flight {
   readonly correlation: number;
   readonly sizeBytes: number;
   readonly sentAt: Micros;
-  /** How many events had happened when it had left. */
+  /** The position just after the send event. */
   sentPosition: number;
-  /** Undefined while nobody knows. */
+  /** The arrival time, or undefined while it is unknown. */
   arrivesAt: Micros | undefined;
-  /** How many events had happened when it had ended; infinite until then. */
+  /** The position just after the deliver or drop event. Infinity while the message is in flight. */
   endPosition: number;
+  /** The outcome. Undefined while in flight; `not seen` if the trace has a gap there. */
   end: 'delivered' | DropReason | 'not seen' | undefined;
-  /** What it says; undefined where nobody has kept it. */
+  /** The message's bytes, or undefined if they were not recorded. */
   payload: Uint8Array | undefined;
 }
 
 type MessageEvent = Extract<TraceEvent, { type: 'send' | 'deliver' | 'drop' }>;
 
-/** What is lost where it leaves is shown for so long. */
+/** How long a message that is dropped at its sender stays visible. */
 export const LOSS_SHOWN_MICROS = 15_000;
 
-/** On threads, what became of a message is known so much later at the latest, if it was kept. */
+/** On threads, a message's deliver or drop event follows within this time, unless it was lost. */
 const SEEN_WITHIN_MICROS = 200_000;
 
-/** Messages that a search goes back over. */
+/** Maximum number of messages that one search examines. */
 const LOOKED_AT_MAX = 2000;
 
 export class Flights {
   #all: Flight[] = [];
-  /** By number, those that have not ended. */
+  /** The messages in flight, by message number. */
   readonly #open = new Map<number, Flight[]>();
-  /** By number, ends that were heard of first: the sender's thread told late. */
+  /** Deliver and drop events that arrived before their send event, by message number. */
   readonly #early = new Map<number, Exclude<MessageEvent, { type: 'send' }>>();
   #longestMicros = LOSS_SHOWN_MICROS;
 
@@ -50,42 +52,42 @@ export class Flights {
     return this.#all;
   }
 
-  /** How many had left when so many events had happened. */
+  /** Returns the number of messages sent up to the position. */
   countSent(position: number): number {
     return countWhile(this.#all.length, (at) => this.#flight(at).sentPosition <= position);
   }
 
-  /** The message of that number, of those that had left by then and not long ago. */
+  /** Finds a message by number among the most recent ones sent up to the position. */
   find(message: number, position: number): Flight | undefined {
     return this.#latest(position, (flight) => flight.message === message);
   }
 
-  /** The last one that had arrived on that way by then. */
+  /** Finds the latest message from `from` to `to` that was delivered or dropped by the position. */
   lastBetween(from: Address, to: Address, position: number): Flight | undefined {
     return this.#latest(position, (flight) => {
       return flight.from === from && flight.to === to && flight.endPosition <= position;
     });
   }
 
-  /** Returns the message when it is a new one. */
+  /** Records a send, deliver or drop event. Returns the new flight if it is a send. */
   event(event: MessageEvent, position: number): Flight | undefined {
     if (event.type === 'send') return this.#add(event, position);
     this.#ended(event, position);
     return undefined;
   }
 
-  /** The receiver is dead, and with it what had not been delivered. */
+  /** Marks all messages in flight to a dead receiver as lost. */
   receiverDied(name: Address, at: Micros, position: number): void {
     this.#close(({ to }) => to === name, 'gone', at, position);
   }
 
-  /** Threads have let events go: what became of some messages will not be known. */
+  /** Handles a gap in the trace: old messages still in flight get the outcome `not seen`. */
   gapCame(at: Micros, position: number): void {
     const isOld = ({ sentAt }: Flight) => sentAt < at - SEEN_WITHIN_MICROS;
     this.#close(isOld, 'not seen', undefined, position);
   }
 
-  /** The network tells when a message will arrive; a second time for a copy. */
+  /** Records the arrival time that the network scheduled. A second call records a duplicate. */
   tookOff(message: number, payload: Uint8Array, arrivesAt: Micros): void {
     const copies = this.#open.get(message);
     const first = copies?.[0];
@@ -101,7 +103,7 @@ export class Flights {
     copies.push(copy);
   }
 
-  /** Those in the air when so many events had happened, and those just lost; newest first. */
+  /** Returns the messages in flight at the position and those just lost, newest first. */
   inAir(position: number, time: Micros, limit: number): Flight[] {
     const found: Flight[] = [];
     const last = this.countSent(position);
@@ -116,7 +118,7 @@ export class Flights {
     return found;
   }
 
-  /** Those that left, arrived or were in the air between the two times; oldest first. */
+  /** Returns the messages that were in flight at any time in `from … to`, oldest first. */
   between(from: Micros, to: Micros, position: number): Flight[] {
     const first = countWhile(
       this.#all.length,
@@ -131,7 +133,7 @@ export class Flights {
     return found;
   }
 
-  /** So many positions are gone, and with them the messages that had ended. */
+  /** Discards the messages sent in the first `count` events and shifts the other positions. */
   drop(count: number): void {
     this.#all = this.#all.filter(({ sentPosition }) => sentPosition > count);
     for (const flight of this.#all) {
@@ -232,15 +234,15 @@ function bytesOf(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
-/** It did not arrive, and never will. */
+/** True if the message was dropped. */
 export function isLost({ end }: Flight): boolean {
   return end !== undefined && end !== 'delivered' && end !== 'not seen';
 }
 
-/** A thread looks at its clock again for what becomes of a message. */
+/** On threads, the send and drop events read the clock separately, so they may differ this much. */
 const AT_ONCE_MICROS = 20;
 
-/** It never took off: the link was down, or the network lost it. */
+/** True if the message was dropped at the sender, by a cut link or by packet loss. */
 export function isLostAtOnce(flight: Flight): boolean {
   const { arrivesAt = 0, sentAt } = flight;
   return isLost(flight) && arrivesAt - sentAt < AT_ONCE_MICROS;

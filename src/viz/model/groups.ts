@@ -1,7 +1,7 @@
-/** Who belongs together, by name: `g1n1` and `g1n2` are replicas of a group, `c1` a controller. */
+/** Groups actors by name: `g1n1` and `g1n2` are replicas of one group, and `c1` is a controller. */
 import type { Address } from '../../../actors/ports.js';
 
-/** What the names of a group have in common. */
+/** Returns the prefix that all names in the actor's group share. */
 export function groupPrefix(name: Address): string {
   return /^mr-/.exec(name)?.[0] ?? name.replace(/\d+(@.*)?$/, '');
 }
@@ -10,12 +10,12 @@ export function isReplicaOfStore(name: Address): boolean {
   return /^(g\d+n|c)\d+(@|$)/.test(name);
 }
 
-/** Whether it is the coordinator or a worker of a MapReduce job. */
+/** True for the actors of a MapReduce job. */
 export function isOfJob(name: Address): boolean {
   return /^(mr-|coordinator$)/.test(name);
 }
 
-/** By what their names begin with, in the order of their first. */
+/** Groups the names by prefix, in order of first appearance. */
 export function groupsOf(names: readonly Address[]): ReadonlyMap<string, readonly Address[]> {
   const groups = new Map<string, Address[]>();
   for (const name of names) {
@@ -36,9 +36,9 @@ export function groupTitle(prefix: string): string {
 }
 
 const SHORT: readonly (readonly [RegExp, string])[] = [
-  // No two replicas have one name; each server has a port.
+  // Replica names are unique, so the server suffix can go. Redis servers need theirs.
   [/(?<=\d)@.*/, ''],
-  // Hosts differ at the end of their first label, addresses at their end.
+  // Keep the end of a host name's first label, or the end of an IP address.
   [/(?<=^redis-port@[a-z][^.]*)\..*/i, ''],
   [/^redis-port@(.*[.-])?/, 'port '],
   [/^mr-worker-/, 'w'],
@@ -47,7 +47,7 @@ const SHORT: readonly (readonly [RegExp, string])[] = [
   [/^mr-client$/, 'job'],
 ];
 
-/** What somebody is called on the page, wherever that is: many have little room. */
+/** Returns an actor's display name, at most 11 characters long. All views use it. */
 export function shortName(name: Address): string {
   return SHORT.reduce((short, [long, letters]) => short.replace(long, letters), name).slice(0, 11);
 }

@@ -1,15 +1,16 @@
-/** What is wrong with the links of a network, at each position of a run. */
+/** Tracks the faults of the network's links at each position of a run. */
 import type { Address } from '../../../actors/ports.js';
 import type { Network } from '../../router/network.js';
 import { Track } from './track.js';
 
-/** One direction that is not as it should be. */
+/** One direction of a link that has a fault. */
 export interface LinkView {
   readonly from: Address;
   readonly to: Address;
   readonly isCut: boolean;
+  /** Packet loss, in parts per million. */
   readonly dropPpm: number;
-  /** Slower than the others, by about that much. */
+  /** The approximate injected delay, or 0 if there is none. */
   readonly delayMicros: number;
 }
 
@@ -17,7 +18,7 @@ export class Links {
   readonly #track = new Track<readonly LinkView[]>();
   #changes = -1;
 
-  /** Looks only when something was changed since the last time. */
+  /** Records the network's link faults if they have changed since the last call. */
   look(network: Network, names: readonly Address[], position: number): void {
     if (network.changes === this.#changes) return;
     this.#changes = network.changes;
@@ -28,12 +29,12 @@ export class Links {
     this.#track.set(position, views);
   }
 
-  /** From now on, as somebody else knows. */
+  /** Records link faults that were computed elsewhere, effective from `position`. */
   note(views: readonly LinkView[], position: number): void {
     this.#track.set(position, views);
   }
 
-  /** Forgets what came before. */
+  /** Discards the first `count` positions. */
   drop(count: number): void {
     this.#track.drop(count);
   }

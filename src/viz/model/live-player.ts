@@ -1,7 +1,7 @@
 /**
- * What happens on worker threads, now or as a trace has it. Of a running system the page keeps the
- * recent past, in which one can go back; the present goes on meanwhile. It is shown a moment late,
- * so that what happened on different threads has arrived and is in order.
+ * Plays back a system on worker threads, either live or from a trace file. For a live system it
+ * keeps the recent past, which the user can browse while new events keep arriving. The present is
+ * shown with a short delay, so that the events of all threads have arrived and are in order.
  */
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
@@ -11,26 +11,26 @@ import { REAL_LINKS } from '../live/protocol.js';
 import { type Flight, isLostAtOnce } from './flights.js';
 import { type ActionType, Playback } from './playback.js';
 
-/** Events that are kept; then the older half is forgotten. */
+/** Maximum number of events kept. Beyond it, the older half is dropped. */
 const EVENTS_MAX = 200_000;
-/** How late the present is shown. */
+/** The delay with which the present is shown. */
 const LATE_MICROS = 450_000;
-/** A message that takes microseconds is drawn for so much of the page's time. */
+/** How long a message is animated on screen, even if it took only microseconds. */
 const SHOWN_MS = 350;
-/** Clients that have done nothing for so long have stopped. */
+/** The checked clients count as stopped after this long without an operation. */
 const USED_MS = 1_500;
-/** There are few of these, and they matter. */
+/** These messages are rare and important, so sampling never hides them. */
 const ALWAYS_SHOWN = /Vote|TimeoutNow|Snapshot/;
 const OF_LINKS: readonly ActionType[] = ['cut', 'mend', 'slow', 'lose', 'partition', 'heal'];
 
-/** How things are done in a running system. */
+/** The connection through which the visualizer acts on a running system. */
 export interface LiveLine {
-  /** Why nothing can be done; undefined when it can. */
+  /** The reason why actions are disabled, or undefined if they are allowed. */
   readonly refusal: string | undefined;
-  /** A MapReduce job can be run, to be looked at. */
+  /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
   readonly act: (action: SimAction) => void;
-  /** Sends a line to the store, as any client would; resolves with the reply. */
+  /** Sends a command line to the store as an ordinary client. Resolves with the reply. */
   readonly command: (line: string) => Promise<CommandReply>;
 }
 
@@ -42,22 +42,22 @@ export interface CommandReply {
 export interface LiveOptions {
   readonly title: string;
   readonly header: TraceHeader;
-  /** Undefined: it is a trace, and nothing more comes. */
+  /** Undefined when playing a trace file. */
   readonly line?: LiveLine;
-  /** Milliseconds of any clock. */
+  /** Returns the current time in milliseconds. The epoch does not matter. */
   readonly now: () => number;
-  /** Nothing is to fly about: messages are in the space–time diagram only. */
+  /** Disables message animation. Messages then appear only in the space–time diagram. */
   readonly isStill?: boolean;
 }
 
 export class LivePlayer extends Playback {
   readonly #options: LiveOptions;
-  /** What the system's time was ahead of the page's clock, when it was heard last. */
+  /** The estimated offset of the system's clock from the browser's clock. */
   #aheadMicros = 0;
   #isFollowing: boolean;
   readonly #operations = new OperationLog();
   #histories: Histories | undefined;
-  /** By the page's clock. */
+  /** When the last client operation was received, on the browser's clock. */
   #usedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LiveOptions) {
@@ -66,18 +66,19 @@ export class LivePlayer extends Playback {
     this.#isFollowing = options.line !== undefined;
   }
 
-  /** What has happened; `now` is the time of the system. */
+  /** Adds new events. `now` is the system's current time. */
   hear(events: readonly TraceEvent[], now: Micros): void {
     const isFirst = this.recording.length === 0;
     for (const event of events) this.recording.add(event);
     const ahead = now - this.#options.now() * 1000;
-    // The fastest delivery is the best estimate; a clock that was set, or a new line, is believed.
+    // The fastest delivery gives the best estimate. A large jump (a clock change or a reconnect)
+    // resets the estimate.
     const isFar = Math.abs(ahead - this.#aheadMicros) > LATE_MICROS;
     this.#aheadMicros = isFirst || isFar ? ahead : Math.max(ahead, this.#aheadMicros);
     if (this.recording.length > EVENTS_MAX) this.#forget(this.recording.length - EVENTS_MAX / 2);
   }
 
-  /** Takes the operations of clients that use the store for the page. */
+  /** Adds operations of the checked clients that the visualizer started. */
   hearOperations(operations: readonly HistoryOperation[]): void {
     if (operations.length === 0) return;
     for (const operation of operations) this.#operations.add(operation);
@@ -85,7 +86,7 @@ export class LivePlayer extends Playback {
     this.#usedAtMs = this.#options.now();
   }
 
-  /** Such clients are at it. */
+  /** True while the checked clients are running. */
   get isUsed(): boolean {
     return this.#options.now() - this.#usedAtMs < USED_MS;
   }
@@ -94,12 +95,12 @@ export class LivePlayer extends Playback {
     return [...super.clients, ...this.#operations.clients];
   }
 
-  /** Undefined until such clients have begun. */
+  /** Undefined until the checked clients have started. */
   override get histories(): Histories | undefined {
     return this.#histories;
   }
 
-  /** Undefined: it is a trace. */
+  /** Undefined when playing a trace file. */
   get line(): LiveLine | undefined {
     return this.#options.line;
   }
@@ -127,27 +128,27 @@ export class LivePlayer extends Playback {
     return Math.max(this.startTime, now - LATE_MICROS);
   }
 
-  /** The present is shown, and goes on being shown. */
+  /** For a live system, true while the view follows the present. */
   override get isAtEnd(): boolean {
     return this.#options.line === undefined ? super.isAtEnd : this.#isFollowing;
   }
 
   override refusalOf(action: ActionType): string | undefined {
     const { line } = this.#options;
-    if (line === undefined) return 'This is a trace of worker threads: it can only be looked at.';
-    if (action === 'jump') return 'The clock of a running system is not ours to set.';
+    if (line === undefined) return 'This is a recorded trace, so it is read-only.';
+    if (action === 'jump') return 'The clock of a running system cannot be changed.';
     const isReal = this.recording.servers.names.length > 0 && OF_LINKS.includes(action);
     return line.refusal ?? (isReal ? REAL_LINKS : undefined);
   }
 
-  /** It is done now, whatever moment is shown. */
+  /** Applies the action to the live system now, even if an earlier moment is shown. */
   override act(action: SimAction): void {
     this.#options.line?.act(action);
   }
 
   override advance(micros: Micros): void {
     const until = this.time + micros;
-    // A slow page does not fall behind; who wants slow motion does.
+    // Keep up with the present even if rendering is slow, unless the user chose slow motion.
     if ((this.#isFollowing && this.speed >= 1) || until >= this.endTime) this.toEnd();
     else this.seek(until);
   }
@@ -158,7 +159,7 @@ export class LivePlayer extends Playback {
     super.show(this.recording.positionAt(endTime), endTime);
   }
 
-  /** Messages take microseconds here: each is drawn for a moment, whatever the speed. */
+  /** Real messages take microseconds, so each is drawn for `SHOWN_MS` at any playback speed. */
   override flightsShown(limit: number): readonly Flight[] {
     const { recording, time, position } = this;
     if (this.#options.isStill === true) return [];
@@ -167,7 +168,7 @@ export class LivePlayer extends Playback {
       const { sentAt, arrivesAt = sentAt } = flight;
       return sentAt >= since || arrivesAt >= time;
     });
-    // The same ones for as long as they are drawn: a share by number, and all that are rare.
+    // Sample by message number, so that the same messages stay visible from frame to frame.
     let share = 1;
     while (all.length / share > limit) share *= 2;
     const isChosen = ({ message, kind }: Flight) => {

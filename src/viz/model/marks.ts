@@ -1,20 +1,20 @@
-/** Places in a run that somebody may want to go to, by what happened there. */
+/** Marks are notable positions in a run that the user can jump to. */
 import type { Address, Micros } from '../../../actors/ports.js';
 
 export type MarkKind = 'election' | 'commit' | 'violation' | 'fault' | 'answer';
 
 export interface Mark {
   readonly kind: MarkKind;
-  /** How many events had happened, the one that made the mark included. */
+  /** The position just after the event that caused the mark. */
   readonly position: number;
   readonly at: Micros;
   readonly actor: Address;
   readonly text: string;
-  /** How many entries a commit has committed. */
+  /** For a commit, the number of newly committed entries. */
   readonly entries?: number;
 }
 
-/** Marks in the order of their positions. */
+/** A list of marks, sorted by position. */
 export class Marks {
   #all: Mark[] = [];
 
@@ -26,12 +26,12 @@ export class Marks {
     this.#all.push(mark);
   }
 
-  /** The first one behind that position, of that kind. */
+  /** Returns the first mark of this kind after the position. */
   after(position: number, kind: MarkKind): Mark | undefined {
     return this.#all.find((it) => it.kind === kind && it.position > position);
   }
 
-  /** The last one before it. */
+  /** Returns the last mark of this kind before the position. */
   before(position: number, kind: MarkKind): Mark | undefined {
     return this.#all.findLast((it) => it.kind === kind && it.position < position);
   }

@@ -1,11 +1,14 @@
-/** Who belongs to a group of replicas, as its leader has it: who was removed may not have heard. */
+/**
+ * Finds the membership of a replica group. The leader's view is preferred, because a removed node
+ * may not know that it was removed.
+ */
 import type { Address } from '../../../actors/ports.js';
 import type { Configuration } from '../../../machines/raft/configuration.js';
 import { groupPrefix } from './groups.js';
 import { type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 
-/** The leader of the latest term in that node's group, of those that are alive. */
+/** Returns the live leader with the highest term in the actor's group. */
 export function leaderAbove(
   recording: Recording,
   position: number,
@@ -21,7 +24,7 @@ export function leaderAbove(
   return latest;
 }
 
-/** Undefined when the actor is no Raft node, or is down and nobody leads. */
+/** Returns the leader's configuration, or else the actor's own. Undefined if neither is known. */
 export function configurationAround(
   recording: Recording,
   position: number,

@@ -1,4 +1,4 @@
-/** What a message says, decoded from the bytes that were sent. */
+/** Decodes the bytes of a message into a title and fields for display. */
 import { forEachPacked } from '../../../actors/log-cache.js';
 import {
   decodeAdminResult,
@@ -11,7 +11,7 @@ import { batchText, executorOf, queriesText, answerText as resultText } from './
 import type { Flight } from './flights.js';
 import { isReplicaOfStore } from './groups.js';
 
-/** How a message is drawn. */
+/** The category of a message, which selects its shape and colour. */
 export type Family =
   | 'vote'
   | 'yes'
@@ -21,15 +21,15 @@ export type Family =
   | 'ack'
   | 'snapshot'
   | 'client'
-  /** Between groups of a sharded store, about a shard that moves. */
+  /** Shard migration traffic between the groups of a sharded store. */
   | 'move'
   | 'other';
 
 export interface MessageText {
   readonly family: Family;
-  /** A few words. */
+  /** A short summary. */
   readonly title: string;
-  /** Name and value of each field. */
+  /** The name and value of each field. */
   readonly fields: readonly (readonly [string, string])[];
 }
 
@@ -40,10 +40,10 @@ export function familyOf(flight: Flight): Family {
   return textOf(flight).family;
 }
 
-/** Views ask for the same messages in every frame. */
+/** A cache, because the views ask for the same messages in every frame. */
 const KNOWN = new WeakMap<Uint8Array, MessageText>();
 
-/** A message whose bytes are not known, as in a trace, says what its kind says. */
+/** Describes a message. If its payload was not recorded, the title is the message kind. */
 export function textOf(flight: Flight): MessageText {
   const { payload } = flight;
   const known = payload && KNOWN.get(payload);
@@ -76,7 +76,7 @@ function plainFamily({ kind, sizeBytes, from, to }: Flight): Family {
     case 'raftPreVoteResult':
       return 'yes';
     case 'raftAppend':
-      // Its header alone has about as many bytes.
+      // Without the payload, guess from the size: the header alone is about 16 bytes.
       return sizeBytes > 16 ? 'append' : 'beat';
     case 'raftAppendResult':
     case 'raftSnapshotResult':
@@ -89,7 +89,7 @@ function plainFamily({ kind, sizeBytes, from, to }: Flight): Family {
   }
 }
 
-/** Fields by their names in the paper's Figures 2 and 13, where those are others. */
+/** The field names in Figures 2 and 13 of the Raft paper, where they differ from ours. */
 const PAPER_NAMES: Readonly<Partial<Record<RaftMessage['type'], Record<string, string>>>> = {
   preVote: { lastIndex: 'lastLogIndex', lastTerm: 'lastLogTerm' },
   requestVote: { lastIndex: 'lastLogIndex', lastTerm: 'lastLogTerm' },
@@ -140,27 +140,31 @@ function titleOf(message: RaftMessage): string {
   const { term } = message;
   switch (message.type) {
     case 'preVote':
-      return `would you vote for me in term ${term}?`;
+      return `pre-vote request, term ${term}`;
     case 'preVoteResult':
-      return message.isGranted ? `I would, in term ${term}` : `I would not (term ${term})`;
+      return message.isGranted
+        ? `pre-vote granted, term ${term}`
+        : `pre-vote refused, term ${term}`;
     case 'requestVote':
-      return `vote for me in term ${term}`;
+      return `vote request, term ${term}`;
     case 'voteResult':
-      return message.isGranted ? `my vote in term ${term}` : `no vote (term ${term})`;
+      return message.isGranted ? `vote granted, term ${term}` : `vote refused, term ${term}`;
     case 'appendEntries': {
       const { count, prevIndex } = message;
-      if (count === 0) return `heartbeat of term ${term}`;
+      if (count === 0) return `heartbeat, term ${term}`;
       const last = prevIndex + count;
       return count === 1 ? `entry ${last}` : `entries ${prevIndex + 1} to ${last}`;
     }
     case 'appendResult':
-      return message.isSuccess ? `I have up to ${message.matchIndex}` : 'I lack what is before';
+      return message.isSuccess ? `log matches up to ${message.matchIndex}` : 'log does not match';
     case 'installSnapshot':
       return `snapshot up to ${message.lastIndex}, from byte ${message.offset}`;
     case 'snapshotResult':
-      return message.isDone ? `I have the snapshot up to ${message.lastIndex}` : 'more of it';
+      return message.isDone
+        ? `snapshot up to ${message.lastIndex} installed`
+        : 'snapshot chunk received';
     case 'timeoutNow':
-      return 'campaign at once';
+      return 'start an election now';
   }
 }
 
@@ -176,7 +180,7 @@ function entriesText(packed: Uint8Array, leader: string): string {
   return texts.length === 0 ? 'none' : texts.join(', ');
 }
 
-/** An entry of that node's log in a few characters. */
+/** Returns a short description of an entry in the node's log. */
 export function entryText(entry: Uint8Array, node = ''): string {
   const [kind] = entry;
   if (kind === 1) return 'no-op';
@@ -186,7 +190,10 @@ export function entryText(entry: Uint8Array, node = ''): string {
 
 const ID_BYTES = 8;
 
-/** The commands of the scenario's clients are a number: client and count; others are text. */
+/**
+ * Describes a command: printable text, a replicated state machine's batch, or the number in which a
+ * scenario's client encodes its id and sequence number.
+ */
 export function commandText(command: Uint8Array, node: string): string {
   const isText = command.length > 0 && command.every((byte) => byte >= 0x20 && byte < 0x7f);
   if (isText) return String.fromCharCode(...command.subarray(0, 40));
@@ -198,9 +205,9 @@ export function commandText(command: Uint8Array, node: string): string {
   return isId ? `client-${id % 16} #${Math.floor(id / 16) - 1}` : `${command.length} B`;
 }
 
-/** Undefined: it is for no replicated state machine of ours. */
+/** Returns undefined if the command is not a batch for one of our replicated state machines. */
 function batchWords(command: Uint8Array, node: string): string | undefined {
-  // Most of what is none is told by its length or its first byte, without an exception.
+  // Length and first byte rule out most other commands without the cost of an exception.
   if (command.length <= ID_BYTES || (command[0] ?? 0) > 2) return undefined;
   try {
     return batchText(command, executorOf(node));

@@ -1,6 +1,6 @@
 /**
- * Time travel over a recording, whoever fills it: the simulator (`player.ts`), or worker threads
- * (`live-player.ts`). The page's views draw what this shows and know no more of the source.
+ * The base class for seeking and stepping through a recording. The events come from the simulator
+ * (`player.ts`) or from worker threads (`live-player.ts`). The views depend only on this class.
  */
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { Histories, SimAction } from '../../sim/index.js';
@@ -13,48 +13,48 @@ export type ActionType = SimAction['type'];
 
 export abstract class Playback {
   readonly recording = new Recording();
-  /** How many times faster than it happened it is shown. */
+  /** The playback speed as a multiple of real time. */
   speed = 1;
   #position = 0;
   #time: Micros = 0;
 
-  /** How far the run has gone. */
+  /** The latest time that the run has reached. */
   abstract get endTime(): Micros;
 
-  /** Nothing can come any more. */
+  /** True if the run will produce no more events. */
   abstract get isOver(): boolean;
 
-  /** What stands in the page's head. */
+  /** The title shown in the visualizer's header. */
   abstract get title(): string;
 
-  /** The first line of a trace of this run. */
+  /** The header line for a trace file of this run. */
   abstract get header(): TraceHeader;
 
-  /** Why nothing of the kind can be done here; undefined when it can. */
+  /** Returns the reason why this kind of action is unavailable, or undefined if it is allowed. */
   abstract refusalOf(action: ActionType): string | undefined;
 
-  /** Does it at the moment that is shown, or now where time does not wait. */
+  /** Applies an action: in a simulation at the moment shown, in a live system now. */
   abstract act(action: SimAction): void;
 
-  /** Shows that much more time; stops early, at a whole event, when `isLate` says so. */
+  /** Advances playback by `micros`. Stops early, between two events, if `isLate` returns true. */
   abstract advance(micros: Micros, isLate?: () => boolean): void;
 
-  /** What clients asked and were told; undefined where nobody writes it down. */
+  /** The clients' operations and results, or undefined if the run does not record them. */
   get histories(): Histories | undefined {
     return undefined;
   }
 
-  /** Who uses the system and is no part of it. */
+  /** The names of the system's clients. */
   get clients(): readonly Address[] {
     return this.recording.endpoints;
   }
 
-  /** The earliest moment that can be shown. */
+  /** The earliest time that can be shown. */
   get startTime(): Micros {
     return 0;
   }
 
-  /** How many events of the run are shown. */
+  /** The number of events that have happened at the moment shown. */
   get position(): number {
     return this.#position;
   }
@@ -67,7 +67,7 @@ export abstract class Playback {
     return this.#position === this.recording.length && this.#time >= this.endTime;
   }
 
-  /** One event forward. False when there is none. */
+  /** Steps forward by one event. Returns false if there is no next event. */
   stepForward(): boolean {
     if (this.#position >= this.recording.length) return false;
     this.seekPosition(this.#position + 1);
@@ -80,7 +80,7 @@ export abstract class Playback {
     return true;
   }
 
-  /** Shows the run as it was then. */
+  /** Shows the run at the given time. */
   seek(time: Micros): void {
     const shown = Math.min(Math.max(this.startTime, Math.round(time)), this.endTime);
     this.show(this.recording.positionAt(shown), shown);
@@ -91,7 +91,7 @@ export abstract class Playback {
     this.show(shown, this.recording.timeOf(shown));
   }
 
-  /** A moment as it was, before what happened later in the same instant. */
+  /** Seeks to an exact position and time, excluding later events with the same timestamp. */
   seekMoment(position: number, time: Micros): void {
     this.seekPosition(position);
     this.show(this.#position, Math.max(this.#time, Math.min(time, this.endTime)));
@@ -101,7 +101,7 @@ export abstract class Playback {
     this.show(this.recording.length, this.endTime);
   }
 
-  /** To the next such place, if there is one. */
+  /** Jumps to the next mark of this kind, if there is one. */
   jumpForward(kind: MarkKind): Mark | undefined {
     const found = this.recording.marks.after(this.#position, kind);
     if (found !== undefined) this.seekPosition(found.position);
@@ -114,12 +114,12 @@ export abstract class Playback {
     return found;
   }
 
-  /** The messages that are drawn on their way, newest first. */
+  /** Returns the messages to draw in flight, newest first. */
   flightsShown(limit: number): readonly Flight[] {
     return this.recording.flights.inAir(this.#position, this.#time, limit);
   }
 
-  /** How much of its way on the page such a message has behind it, 0 … 1. */
+  /** Returns the fraction of its path that a message has travelled on screen, from 0 to 1. */
   wayOf(flight: Flight): number {
     const { sentAt, arrivesAt = this.#time + 1 } = flight;
     const takes = isLostAtOnce(flight) ? LOSS_SHOWN_MICROS : arrivesAt - sentAt;

@@ -1,7 +1,7 @@
 /**
- * Time travel over one run. The run itself only goes forward; what is shown may be any moment of
- * what it has done so far. Who acts in the past forks: the run is made again up to there, by its
- * seed and actions, and what came after is gone.
+ * Plays back a simulated run. The simulation only moves forward, but the view can show any moment
+ * so far. An action in the past forks the run: the simulation is repeated up to that moment from
+ * its seed and earlier actions, and all later events are discarded.
  */
 import type { Micros } from '../../../actors/ports.js';
 import {
@@ -15,29 +15,32 @@ import type { TraceHeader } from '../../trace/record.js';
 import type { Mark, MarkKind } from './marks.js';
 import { type ActionType, Playback } from './playback.js';
 
-/** What makes a run, besides what is done to it. */
+/** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
   SessionOptions,
   'seed' | 'nodes' | 'bug' | 'settings' | 'isCalm' | 'durationMicros' | 'order'
 > & { readonly scenario: string };
 
-/** What stands on the page when nothing else is asked for. */
+/** The run that the visualizer shows by default. */
 export const USUAL_SETUP: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
 
-/** A run with more events than this does not go on: a page has only so much memory. */
+/** A run stops at this many events, to bound the browser's memory use. */
 export const EVENTS_MAX = 600_000;
-/** Events between two looks at the clock. */
+/** The number of simulator steps between two calls of `isLate`. */
 const SLICE_EVENTS = 200;
-/** How far a jump looks ahead. */
+/** How much simulated time a jump may run in search of the next mark. */
 const JUMP_MICROS = 120_000_000;
 
 export class Player extends Playback {
   readonly setup: Setup;
   #session: SimulationSession;
-  /** How many events had happened before each action. */
+  /** The position at which each action was applied. */
   #actionPositions: number[] = [];
 
-  /** With `driven`, the run stands at its end. Throws as `SimulationSession` does. */
+  /**
+   * If `driven` is given, replays its actions and seeks to its end. Throws the same errors as the
+   * `SimulationSession` constructor.
+   */
   constructor(setup: Setup, driven?: DrivenRun) {
     super();
     this.setup = setup;
@@ -75,12 +78,12 @@ export class Player extends Playback {
 
   override refusalOf(action: ActionType): string | undefined {
     const isRefused = action === 'ask' && this.#session.run.ask === undefined;
-    return isRefused ? 'This scenario takes no requests.' : undefined;
+    return isRefused ? 'This scenario does not accept requests.' : undefined;
   }
 
   /**
-   * Shows that much more time; stops early, at a whole event, when `isLate` says so, which is asked
-   * now and then, or `hasCome`, which is asked after each event of the run.
+   * Advances playback by `micros`. Stops early, between two events, if `isLate` (called
+   * periodically) or `hasCome` (called after each simulator step) returns true.
    */
   override advance(
     micros: Micros,
@@ -106,7 +109,7 @@ export class Player extends Playback {
     return true;
   }
 
-  /** To the next such place; the run goes on for it if it must. */
+  /** Jumps to the next mark of this kind, running the simulation further if necessary. */
   override jumpForward(kind: MarkKind): Mark | undefined {
     const limit = this.#session.now + JUMP_MICROS;
     const { marks } = this.recording;
@@ -119,14 +122,14 @@ export class Player extends Playback {
     return found;
   }
 
-  /** Does it at the moment that is shown, which is then the end of the run. */
+  /** Applies an action at the moment shown, which becomes the end of the run. */
   override act(action: SimAction): void {
     if (!this.isAtEnd) this.fork();
     this.#act(action);
     this.toEnd();
   }
 
-  /** What comes after the moment that is shown has not happened yet. */
+  /** Discards everything after the moment shown, by repeating the simulation up to it. */
   fork(): void {
     const { recording, time, position } = this;
     const step = recording.stepOf(position);
@@ -144,7 +147,7 @@ export class Player extends Playback {
     recording.truncate(recording.endOfStep(step));
     this.#actionPositions = positions;
     recording.isMuted = false;
-    // What is due between the last event and the moment shown leaves no event behind.
+    // Run the simulator steps up to the time shown. They record no trace events.
     if (time > this.#session.now) this.#session.runUntil(time - 1);
     if (time > this.#session.now) this.#session.goTo(this.#session.steps, time);
     this.#lookAround();
@@ -185,7 +188,7 @@ export class Player extends Playback {
     return goesOn;
   }
 
-  /** What changes without an event of its own. */
+  /** Records the state that changes without a trace event: link faults and shard placement. */
   #lookAround(session = this.#session): void {
     this.recording.lookAtLinks();
     const shards = session.run.shards?.();

@@ -1,4 +1,4 @@
-/** What a page shows of a Raft node, out of the very state of its machine. */
+/** Extracts the fields that the visualizer shows from a Raft machine's snapshot. */
 import type { Configuration } from '../../../machines/raft/configuration.js';
 import {
   effectiveConfiguration,
@@ -15,24 +15,28 @@ export interface RaftNode {
   readonly term: number;
   readonly votedFor: string | null;
   readonly leaderId: string | null;
+  /** The nodes that granted their vote in the current election. */
   readonly votes: readonly string[];
   readonly commitIndex: number;
+  /** The highest log index that is on disk. */
   readonly durableIndex: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
   readonly snapshotIndex: number;
   readonly snapshotTerm: number;
+  /** The terms of the log entries, run-length encoded. */
   readonly runs: readonly TermRun[];
   readonly configuration: Configuration;
+  /** The leader's replication state for each follower. Empty on other nodes. */
   readonly progress: readonly (readonly [string, Progress])[];
-  /** In the node's own time. */
+  /** When the election timer expires, in microseconds on the node's own clock. */
   readonly electionDeadline: number;
   readonly electionMicros: number | null;
   readonly context: RaftContext;
 }
 
-/** Undefined when the snapshot is none of a Raft node. */
+/** Returns undefined if the snapshot does not belong to a Raft node. */
 export function raftNodeOf(snapshot: unknown): RaftNode | undefined {
   const { context, value } = (snapshot ?? {}) as { context?: unknown; value?: StateValue };
   if (!isRaft(context)) return undefined;
@@ -60,8 +64,8 @@ export function raftNodeOf(snapshot: unknown): RaftNode | undefined {
 }
 
 /**
- * What a node has of its log: when it is down, what its disk keeps (Raft Figure 2: the log is
- * persistent, the commit index is not).
+ * Returns a node's state with the log that it currently has. For a node that is down, this is the
+ * part on disk (Raft Figure 2: the log is persistent, the commit index is not).
  */
 export function keptLogOf(state: {
   readonly snapshot: unknown;
@@ -76,7 +80,7 @@ export function keptLogOf(state: {
   return { ...dead, role: 'follower', lastIndex, commitIndex: snapshotIndex, progress: [] };
 }
 
-/** The role that a state value of the chart `raft` names. */
+/** Extracts the role from a state value of the `raft` statechart. */
 export function roleOf(value: StateValue | null | undefined): Role {
   const role = typeof value === 'object' && value !== null ? value['role'] : undefined;
   const name = typeof role === 'object' ? Object.keys(role)[0] : role;
@@ -87,7 +91,7 @@ export function isRaftValue(value: StateValue | null | undefined): boolean {
   return typeof value === 'object' && value !== null && 'role' in value && 'membership' in value;
 }
 
-/** The terms of the entries `from … to`; undefined where there is none. */
+/** Returns the terms of the entries `from … to`, with undefined for entries not in the log. */
 export function termsIn({ context }: RaftNode, from: number, to: number): (number | undefined)[] {
   const terms: (number | undefined)[] = [];
   for (let index = from; index <= to; index++) {

@@ -1,4 +1,7 @@
-/** Who hears whom at a moment of a run, and who has what on its disk: what answers are made of. */
+/**
+ * Queries that the explanations use: which nodes can reach each other at a moment, and which
+ * entries each node has on disk.
+ */
 import type { Address } from '../../../actors/ports.js';
 import { type Configuration, isQuorum, votersOf } from '../../../machines/raft/configuration.js';
 import { termAt } from '../../../machines/raft/log-metadata.js';
@@ -7,7 +10,7 @@ import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 import { listText, sentence } from './words.js';
 
-/** A moment of a recording. */
+/** A position in a recording. */
 export interface Moment {
   readonly recording: Recording;
   readonly position: number;
@@ -17,18 +20,18 @@ export function nodeAt({ recording, position }: Moment, name: Address): RaftNode
   return raftNodeOf(recording.stateOf(name, position).snapshot);
 }
 
-/** The log of a node, as its disk has it when it is down. */
+/** Returns a node's log. If the node is down, returns the part that is on disk. */
 export function logAt({ recording, position }: Moment, name: Address): RaftNode | undefined {
   return keptLogOf(recording.stateOf(name, position));
 }
 
-/** Those with whom it keeps a log, itself included. */
+/** Returns the members of the node's group, including the node itself. */
 export function peersOf({ recording }: Moment, name: Address): readonly Address[] {
   const prefix = groupPrefix(name);
   return recording.actors.filter((other) => groupPrefix(other) === prefix);
 }
 
-/** The leader of the latest term among a node's peers, of those that are up. */
+/** Returns the live leader with the highest term in the node's group. */
 export function latestLeader(moment: Moment, name: Address): RaftNode | undefined {
   const leaders = peersOf(moment, name).flatMap((peer) => {
     const node = nodeAt(moment, peer);
@@ -37,13 +40,13 @@ export function latestLeader(moment: Moment, name: Address): RaftNode | undefine
   return leaders.sort((a, b) => b.term - a.term)[0];
 }
 
-/** Whether that very entry, or a snapshot that has it, is on the node's disk. */
+/** Checks whether the node's disk holds this exact entry, or a snapshot that covers it. */
 export function hasOnDisk(node: RaftNode | undefined, index: number, term: number): boolean {
   if (node === undefined || node.durableIndex < index) return false;
   return index <= node.snapshotIndex || termAt(node.context.log, index) === term;
 }
 
-/** Those whom a node cannot hear or be heard by, and why; '' when it can talk to all of them. */
+/** Explains which of `others` the node cannot reach and why. Returns '' if it can reach all. */
 export function obstaclesText(moment: Moment, from: Address, others: readonly Address[]): string {
   const { recording, position } = moment;
   const cuts = new Set(
@@ -63,28 +66,30 @@ export function obstaclesText(moment: Moment, from: Address, others: readonly Ad
   return [
     apart.length > 0 && `${from} cannot reach ${listText(apart)}`,
     down.length > 0 && `${listText(down)} ${be(down)} down`,
-    frozen.length > 0 && `${listText(frozen)} ${be(frozen)} frozen`,
+    frozen.length > 0 && `${listText(frozen)} ${be(frozen)} paused`,
   ]
     .filter((text) => text !== false)
     .join(', and ');
 }
 
-/** Whether two hear each other. */
+/** Describes both directions of the link between two nodes. */
 export function linkText({ recording, position }: Moment, a: Address, b: Address): string {
   const wrong = recording.linksAt(position);
   const says = (from: Address, to: Address): string | undefined => {
     const link = wrong.find((it) => it.from === from && it.to === to);
     if (link === undefined) return undefined;
-    if (link.isCut) return `${to} hears nothing from ${from}`;
-    const loss = link.dropPpm === 0 ? '' : ` loses ${link.dropPpm / 10_000} % of the messages`;
+    if (link.isCut) return `${to} receives nothing from ${from}`;
+    const loss = link.dropPpm === 0 ? '' : ` loses ${link.dropPpm / 10_000}% of messages`;
     const delay = link.delayMicros === 0 ? '' : ` takes ${link.delayMicros / 1000} ms longer`;
-    return `the way from ${from} to ${to}${[loss, delay].filter((it) => it !== '').join(' and')}`;
+    return `the link from ${from} to ${to}${[loss, delay].filter((it) => it !== '').join(' and')}`;
   };
   const words = [says(a, b), says(b, a)].filter((it) => it !== undefined);
-  return words.length === 0 ? `${a} and ${b} hear each other.` : sentence(words.join(', and '));
+  return words.length === 0
+    ? `${a} and ${b} can reach each other.`
+    : sentence(words.join(', and '));
 }
 
-/** How many it takes: `3 of 5`; in a joint configuration a majority of both halves. */
+/** Describes the quorum, such as `3 of 5`. A joint configuration needs two majorities. */
 export function quorumText(configuration: Configuration): string {
   const { voters, outgoing } = configuration;
   const most = (names: readonly Address[]) => Math.floor(names.length / 2) + 1;
@@ -93,7 +98,7 @@ export function quorumText(configuration: Configuration): string {
   return `${text} new voters and ${most(outgoing)} of ${outgoing.length} old ones`;
 }
 
-/** Which voters agree, which do not, and whether those that do are enough. */
+/** Splits the voters by `agrees`, and reports whether those that agree form a quorum. */
 export function countVoters(
   configuration: Configuration,
   agrees: (name: Address) => boolean,

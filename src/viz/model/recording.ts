@@ -1,7 +1,9 @@
 /**
- * All that happened in a run, so that every moment of it can be shown again at once: events,
- * messages, and what each actor was after each of its steps. Machines never change a snapshot but
- * make a new one, so keeping all of them is keeping references, and going back needs no replay.
+ * Stores everything that happened in a run, so that any moment can be shown immediately: events,
+ * messages, and each actor's snapshot after each transition. Snapshots are immutable, so the
+ * recording keeps only references, and seeking backwards needs no replay.
+ *
+ * A position is a number of events: position N is the moment just after the Nth event.
  */
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Address, Micros } from '../../../actors/ports.js';
@@ -35,26 +37,26 @@ export class Recording implements Recorder {
   readonly #links = new Links();
   readonly #shards = new Track<ShardsOverview>();
   readonly #tracks = new Map<Address, Track<ActorState>>();
-  /** Every name that sent or received. */
+  /** The names of all actors and clients seen so far, sorted. */
   #names: Address[] = [];
   #events: TraceEvent[] = [];
-  /** How many events of the simulator's own had been handled. */
+  /** For each event, the number of simulator steps that had run when it was recorded. */
   #steps: number[] = [];
   #sim: Simulation | undefined;
-  /** The bytes of the message that the simulator is about to send. */
+  /** The payload of the message that the simulator is about to send. */
   #leaving: Uint8Array | undefined;
   readonly #faultLinks = new FaultLinks();
   readonly #threadShards = new ThreadShards();
   readonly #samples = new SampleOrder();
-  /** By group of replicas: `g1n1` and `g1n2` keep one log, `c1` another. */
+  /** The highest commit index in each replica group, keyed by the group's name prefix. */
   readonly #committed = new Map<string, number>();
-  /** What happens again on the way to a place where somebody was is not noted twice. */
+  /** Set while a fork repeats the simulation, so that events are not recorded twice. */
   isMuted = false;
 
-  /** A run of the simulator tells more than its events. */
+  /** Attaches to a simulation, which also supplies payloads, arrival times and snapshots. */
   watch(sim: Simulation): void {
     this.#sim = sim;
-    // Before its event; what is lost at once never takes off.
+    // Capture the payload before the send event: a message dropped at once never becomes a flight.
     sim.watchSends((envelope) => {
       if (this.isMuted) return;
       this.entries.learn(envelope);
@@ -76,17 +78,17 @@ export class Recording implements Recorder {
     return this.#events.length;
   }
 
-  /** When the last event happened. */
+  /** The time of the last event. */
   get endAt(): Micros {
     return this.#events.at(-1)?.at ?? 0;
   }
 
-  /** Actors in the order of their spawning. */
+  /** The actors, in spawn order in a simulation and sorted by name otherwise. */
   get actors(): readonly Address[] {
     return [...this.#tracks.keys()];
   }
 
-  /** Those that are no actors: clients. */
+  /** The clients: names that send or receive messages but are not actors. */
   get endpoints(): readonly Address[] {
     return this.#names.filter((name) => !this.#tracks.has(name));
   }
@@ -96,7 +98,7 @@ export class Recording implements Recorder {
     this.add({ at, seq: this.#events.length, actor, ...body });
   }
 
-  /** An event of a trace, or of the run. */
+  /** Appends an event from a trace or from the simulation. */
   add(event: TraceEvent): void {
     this.#events.push(event);
     this.#steps.push(this.#sim?.kernel.steps ?? this.#events.length);
@@ -109,7 +111,7 @@ export class Recording implements Recorder {
     } else this.#happened(event, position);
   }
 
-  /** Looks at the links again, if any was changed. */
+  /** Records the simulator's link faults if they have changed. */
   lookAtLinks(): void {
     const { network } = this.#sim ?? {};
     if (network === undefined || this.isMuted) return;
@@ -117,12 +119,12 @@ export class Recording implements Recorder {
     this.#links.look(network, names, this.length);
   }
 
-  /** Where the shards are from now on. */
+  /** Records the shard placement, effective from the current position. */
   noteShards(shards: ShardsOverview): void {
     if (!this.isMuted && this.#shards.last !== shards) this.#shards.set(this.length, shards);
   }
 
-  /** Undefined in a run without shards. */
+  /** Returns the shard placement at the position, or undefined in a run without shards. */
   shardsAt(position: number): ShardsOverview | undefined {
     return this.#shards.at(position);
   }
@@ -131,12 +133,12 @@ export class Recording implements Recorder {
     return this.#tracks.get(actor)?.at(position) ?? NOT_BORN;
   }
 
-  /** An actor's changes between two positions. */
+  /** Yields an actor's state changes after `from`, up to and including `to`. */
   changesOf(actor: Address, from: number, to: number) {
     return this.#tracks.get(actor)?.between(from, to) ?? [].values();
   }
 
-  /** The same, latest first, with those at the position itself. */
+  /** Yields an actor's state changes up to and including the position, newest first. */
   changesBefore(actor: Address, position: number) {
     return this.#tracks.get(actor)?.backFrom(position) ?? [].values();
   }
@@ -145,27 +147,27 @@ export class Recording implements Recorder {
     return this.#links.at(position);
   }
 
-  /** How many events had happened at that time, those of the time itself included. */
+  /** Returns the position after all events at or before the given time. */
   positionAt(time: Micros): number {
     return countWhile(this.#events.length, (at) => (this.#events[at] as TraceEvent).at <= time);
   }
 
-  /** When the last event before that position happened. */
+  /** Returns the time of the last event before the position. */
   timeOf(position: number): Micros {
     return this.#events[position - 1]?.at ?? 0;
   }
 
-  /** How many events the simulator had handled, that of the position included. */
+  /** Returns the number of simulator steps that had run at the position. */
   stepOf(position: number): number {
     return this.#steps[position - 1] ?? 0;
   }
 
-  /** The last position that belongs to that event of the simulator. */
+  /** Returns the position after the last event of the given simulator step. */
   endOfStep(step: number): number {
     return countWhile(this.#steps.length, (at) => (this.#steps[at] as number) <= step);
   }
 
-  /** Forgets the first events: a run that never ends must not grow for ever. */
+  /** Discards the first `count` events, to bound memory use in a live run. */
   drop(count: number): void {
     this.#events = this.#events.slice(count);
     this.#steps = this.#events.map((_, at) => at + 1);
@@ -177,7 +179,7 @@ export class Recording implements Recorder {
     for (const track of this.#tracks.values()) track.drop(count);
   }
 
-  /** Forgets what came behind. */
+  /** Discards everything after the first `length` events. */
   truncate(length: number): void {
     this.#events = this.#events.slice(0, length);
     this.#steps = this.#steps.slice(0, length);
@@ -193,12 +195,12 @@ export class Recording implements Recorder {
     }
   }
 
-  /** A running system shows only some messages; what cannot be read says nothing. */
+  /** Extracts log entries from a payload that a live system recorded. */
   #learn(kind: MessageKind, from: Address, payload: Uint8Array): void {
     try {
       this.entries.learn({ kind, from, payload });
     } catch {
-      // It came from elsewhere.
+      // The payload comes from outside and may be malformed. Ignore it.
     }
   }
 
@@ -264,7 +266,7 @@ export class Recording implements Recorder {
     if (news !== undefined) this.#mark('fault', event, position, news);
     for (const actor of event.isReached ? [] : event.actors) {
       this.#exited(actor, false, position);
-      // Whichever life it has when it is heard again counts: another process begins at 1.
+      // Accept any incarnation when the server is back, because a new process counts from 1 again.
       this.#set(actor, position, { incarnation: 0 });
       this.flights.receiverDied(actor, event.at, position);
     }
@@ -274,7 +276,7 @@ export class Recording implements Recorder {
     this.#samples.forget(actor);
     const before = this.#tracks.get(actor)?.last;
     const last = before?.snapshot as { shown?: { type: string } } | undefined;
-    // The attempts of a job can be looked at when all is done.
+    // Keep a job's snapshot, so that its attempts stay visible after it has finished.
     const snapshot = last?.shown?.type === 'job' ? last : undefined;
     const remains = last ?? before?.remains;
     this.#set(actor, position, { status: 'down', hasStopped, value: null, snapshot, remains });
@@ -304,11 +306,11 @@ export class Recording implements Recorder {
     this.entries.taken(actor, before.lastIndex, now.lastIndex, now.term);
   }
 
-  /** On threads the machine's state comes by itself; until then the last one has to do. */
+  /** Handles a transition on threads, where the snapshot arrives later in a `state` event. */
   #steppedElsewhere(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
     const { actor, at, from, to } = event;
     const state = this.#tracks.get(actor)?.last;
-    // What comes late, of a life that is over, changes nothing.
+    // Ignore a late event from an incarnation that has already exited.
     if (state !== undefined && state.status === 'down' && from !== null) return;
     const last = { event: event.event, from, at };
     this.#set(actor, position, from === null ? { value: to, last, status: 'up' } : { last });
@@ -317,7 +319,7 @@ export class Recording implements Recorder {
   #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {
     const { actor, incarnation, machine, value, context, shown, clockAheadMicros = 0 } = event;
     const before = this.#tracks.get(actor)?.last ?? NOT_BORN;
-    // The name of who has stopped is free, and another actor may have it.
+    // Ignore stale samples, unless the actor stopped normally: a new actor may then reuse its name.
     if (!before.hasStopped) {
       if (incarnation < before.incarnation) return;
       if (incarnation === before.incarnation && before.status === 'down') return;
@@ -332,7 +334,7 @@ export class Recording implements Recorder {
     if (shards !== undefined) this.#shards.set(position, shards);
   }
 
-  /** Whether it is something that somebody looks for. */
+  /** Adds a mark if the transition elected a leader or committed entries. */
   #judge(
     event: TraceEvent,
     position: number,
@@ -349,14 +351,14 @@ export class Recording implements Recorder {
     if (node === undefined) return;
     const entries = this.#newlyCommitted(actor, node.commitIndex);
     if (entries === 0) return;
-    const text = `${node.commitIndex} is committed by ${actor}`;
+    const text = `${actor} commits up to ${node.commitIndex}`;
     this.marks.add({ kind: 'commit', position, at: event.at, actor, text, entries });
   }
 
-  /** How many entries its group had not committed before. */
+  /** Advances the group's commit index and returns the number of newly committed entries. */
   #newlyCommitted(actor: Address, index: number): number {
     const group = groupPrefix(actor);
-    // What threads had committed before anybody looked is no news.
+    // On threads, do not count the entries committed before the recording started.
     const before = this.#committed.get(group) ?? (this.#sim === undefined ? index : 0);
     this.#committed.set(group, Math.max(index, before));
     return Math.max(0, index - before);
@@ -366,7 +368,7 @@ export class Recording implements Recorder {
     this.marks.add({ kind, position, at: event.at, actor: event.actor, text });
   }
 
-  /** Threads are met in any order, and are looked for by their names. */
+  /** On threads, actors appear in arbitrary order, so sort them by name. */
   #sortTracks(): void {
     const sorted = [...this.#tracks].sort(([a], [b]) => byName(a, b));
     this.#tracks.clear();

@@ -1,7 +1,8 @@
 /**
- * Threads are sampled one after the other, so a follower's sample may be newer than its leader's,
- * and show as committed what the leader seems not to have. As a follower learns of a commit from
- * its leader (Raft §5.3), such a sample waits for the leader's next one.
+ * Orders state samples causally. Threads are sampled one after another, so a follower's sample can
+ * be newer than its leader's and show a commit that the leader does not seem to have yet. A
+ * follower learns of commits from its leader (Raft §5.3), so such a sample is held back until the
+ * leader's next sample.
  */
 import type { Address } from '../../../actors/ports.js';
 import type { TraceEvent } from '../../trace/record.js';
@@ -9,18 +10,18 @@ import { type RaftNode, raftNodeOf } from './raft-node.js';
 
 export type Sample = Extract<TraceEvent, { type: 'state' }>;
 
-/** Longer than between two samples of one actor, unless its state is very large. */
+/** Maximum time to hold a sample. It exceeds the sampling interval unless the state is huge. */
 const PATIENCE_MICROS = 1_000_000;
 
 export class SampleOrder {
   readonly #shown = new Map<Address, RaftNode | undefined>();
   readonly #waiting = new Map<Address, Sample>();
 
-  /** Those that can be shown now that this one is there. */
+  /** Adds a sample and returns the samples that can now be shown. */
   take(sample: Sample): readonly Sample[] {
     this.#waiting.delete(sample.actor);
     const due: Sample[] = [];
-    // First the new one: it may be the leader's.
+    // Process the new sample first, because it may be the leader's.
     for (const it of [sample, ...this.#waiting.values()]) {
       const node = raftNodeOf(it);
       if (sample.at < it.at + PATIENCE_MICROS && this.#isAhead(it.actor, node)) {
@@ -34,13 +35,13 @@ export class SampleOrder {
     return due;
   }
 
-  /** A life of the actor is over. */
+  /** Discards the samples of an actor that has exited. */
   forget(actor: Address): void {
     this.#shown.delete(actor);
     this.#waiting.delete(actor);
   }
 
-  /** Another role or term is shown at once. */
+  /** True if a follower's commit index is ahead of its leader's. False if role or term changed. */
   #isAhead(actor: Address, node: RaftNode | undefined): boolean {
     const before = this.#shown.get(actor);
     if (node === undefined || before?.role !== 'follower' || before.term !== node.term)

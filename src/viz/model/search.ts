@@ -1,6 +1,6 @@
-/** Binary search in lists that ascend. */
+/** Binary search in sorted lists. */
 
-/** How many of the first items satisfy `isBefore`, which holds up to some place and not behind. */
+/** Returns the length of the prefix that satisfies `isBefore`. All later items must fail it. */
 export function countWhile(length: number, isBefore: (index: number) => boolean): number {
   let low = 0;
   let high = length;

@@ -1,4 +1,4 @@
-/** The servers of a store that has several: who lives where, and which was in reach when. */
+/** Tracks the servers of a multi-server store: their actors, and when each was reachable. */
 import type { Address } from '../../../actors/ports.js';
 import { splitAddress } from '../../router/server-address.js';
 import type { TraceEvent } from '../../trace/record.js';
@@ -10,12 +10,12 @@ export class Servers {
   readonly #reach = new Map<string, Track<boolean>>();
   readonly #homes = new Map<Address, string>();
 
-  /** In the order in which they came; none where the system is one process. */
+  /** The server names in order of first appearance. Empty for a single-process system. */
   get names(): readonly string[] {
     return [...this.#reach.keys()];
   }
 
-  /** Returns a sentence when one has gone or come back. */
+  /** Records a server event. Returns a description if the server's reachability changed. */
   note({ actor, isReached, actors }: ServerEvent, position: number): string | undefined {
     const server = actor.slice(1);
     for (const name of actors) this.#homes.set(name, server);
@@ -23,7 +23,7 @@ export class Servers {
     this.#reach.set(server, track);
     const isNews = track.last === !isReached;
     track.set(position, isReached);
-    return isNews ? `server ${server} is ${isReached ? 'back' : 'out of reach'}` : undefined;
+    return isNews ? `server ${server} is ${isReached ? 'back' : 'unreachable'}` : undefined;
   }
 
   homeOf(name: Address): string | undefined {

@@ -1,4 +1,4 @@
-/** A run as the text behind the `#` of an address: scenario, seed, settings, and what was done. */
+/** Encodes a run in a URL fragment: scenario, seed, settings and the user's actions. */
 import { ConclaveError } from '../../errors.js';
 import { type DrivenRun, findScenario, readDriven } from '../../sim/index.js';
 import type { Setup } from './player.js';
@@ -11,7 +11,7 @@ export interface SharedRun {
 const SEED = /^\d{1,19}$/;
 const HASH_CHARS = 200_000;
 
-/** Without the `#`. */
+/** Returns the fragment without the leading `#`. */
 export function toHash({ setup, driven }: SharedRun): string {
   const { scenario, seed, nodes, bug, settings, isCalm = false } = setup;
   const parts = new URLSearchParams({ scenario, seed: String(seed) });
@@ -26,8 +26,8 @@ export function toHash({ setup, driven }: SharedRun): string {
 }
 
 /**
- * Undefined when the text names no scenario. Throws a `ConclaveError` on what is wrong: a link may
- * come from anywhere.
+ * Parses a fragment. Returns undefined if it names no scenario. Links are untrusted input, so
+ * anything malformed throws a `ConclaveError`.
  */
 export function fromHash(text: string): SharedRun | undefined {
   if (text.length > HASH_CHARS) throw new ConclaveError('INPUT', 'the link is too long');
@@ -36,10 +36,14 @@ export function fromHash(text: string): SharedRun | undefined {
   if (name === null) return undefined;
   const { name: scenario } = findScenario(name);
   const seed = parts.get('seed') ?? '1';
-  if (!SEED.test(seed)) throw new ConclaveError('INPUT', `no seed: ${seed}`);
+  if (!SEED.test(seed))
+    throw new ConclaveError('INPUT', `the link's seed must be a whole number: ${seed}`);
   const nodes = parts.get('nodes');
   if (nodes !== null && !/^\d{1,2}$/.test(nodes)) {
-    throw new ConclaveError('INPUT', `no number of nodes: ${nodes}`);
+    throw new ConclaveError(
+      'INPUT',
+      `the link's node count must be a whole number below 100: ${nodes}`,
+    );
   }
   const bug = parts.get('bug');
   const settings = parts.get('settings');
@@ -61,6 +65,6 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new ConclaveError('INPUT', 'the link is damaged', { cause });
+    throw new ConclaveError('INPUT', 'the link is incomplete or corrupt; copy it again', { cause });
   }
 }

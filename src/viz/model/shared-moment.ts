@@ -1,6 +1,6 @@
 /**
- * The moment that a link shows: how far the run is, what is chosen, which tab is open, and the part
- * of a story. It stands behind the run in the text after the `#`, and says nothing without one.
+ * Encodes the view in a URL fragment: the position, the selection, the open tab and the part of a
+ * story. These parameters follow those of the run and are meaningless without them.
  */
 import type { Micros } from '../../../actors/ports.js';
 
@@ -15,17 +15,17 @@ export interface SharedMoment {
   readonly position: number;
   readonly time: Micros;
   readonly chosen: Chosen;
-  /** The name of a tab: `state`. */
+  /** The name of the open tab, such as `state`. */
   readonly tab: string;
 }
 
 export interface SharedStory {
   readonly story: string;
-  /** From 0. */
+  /** The zero-based index of the part. */
   readonly part: number;
 }
 
-/** Adds it to what names the run. */
+/** Adds the moment to the parameters that identify the run. */
 export function addMoment(parts: URLSearchParams, moment: SharedMoment): void {
   const { position, time, chosen, tab } = moment;
   parts.set('event', String(position));
@@ -34,7 +34,7 @@ export function addMoment(parts: URLSearchParams, moment: SharedMoment): void {
   parts.set('tab', tab);
 }
 
-/** Undefined where no moment is named. A link may come from anywhere: what is odd is left out. */
+/** Returns undefined if the link names no moment. Malformed parameters are ignored. */
 export function momentFrom(hash: string): SharedMoment | undefined {
   const parts = new URLSearchParams(hash);
   const position = wholeIn(parts.get('event'));
@@ -79,13 +79,13 @@ function wholeIn(text: string | null): number | undefined {
   return text !== null && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-/** Who else can open a link to that page, and what must be sent along. */
+/** Tells the user who else can open a link to this page, and what to send with it. */
 export function reachText({ protocol, hostname }: { protocol: string; hostname: string }): string {
   if (protocol === 'file:') {
-    return 'It leads to a file on your disk: send the file along.';
+    return 'It points to a file on your disk, so send that file too.';
   }
   if (/^(127\.|localhost$|\[::1\]$)/.test(hostname)) {
-    return 'It leads to your machine: others need the page as a file (conclave viz --export).';
+    return 'It works only on your machine. Others need the file from conclave viz --export.';
   }
-  return 'Whoever opens it sees this moment.';
+  return 'Anyone who opens it sees this moment.';
 }

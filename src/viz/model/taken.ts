@@ -1,12 +1,12 @@
-/** Which transition of a drawn statechart an actor's last step has taken: one in each region. */
+/** Finds the statechart edges that an actor's last transition took, at most one per region. */
 import type { StateValue } from '../../trace/record.js';
 import { statePaths } from './describe.js';
 
-/** An arrow of the drawing, with all transitions that share it. */
+/** An edge in the drawing. Several transitions may share one edge. */
 export interface DrawnEdge {
   readonly from: string;
   readonly to: string;
-  /** Their events, and in brackets the guards of those without one. */
+  /** The edge's label: event names, and bracketed guards for eventless transitions. */
   readonly words: string;
 }
 
@@ -16,7 +16,7 @@ export interface TakenStep {
   readonly to: StateValue | null;
 }
 
-/** None when the step has stayed where it was. */
+/** Returns the edges taken. The result is empty if the active states did not change. */
 export function takenOf(edges: readonly DrawnEdge[], step: TakenStep): readonly DrawnEdge[] {
   if (step.from === null) return [];
   const before = new Set(statePaths(step.from));
@@ -35,7 +35,7 @@ export function takenOf(edges: readonly DrawnEdge[], step: TakenStep): readonly 
   return [...best.values()];
 }
 
-/** One that names the event, before one that needs none; then the one that begins nearest. */
+/** Ranks edges: one that names the event, then an eventless one; ties go to the deepest source. */
 function fitOf({ words, from }: DrawnEdge, { event }: TakenStep): number {
   const names = words.split(/[\s,]+/).includes(event);
   return (names ? 2000 : words.includes('[') ? 1000 : 0) + from.length;

@@ -1,4 +1,4 @@
-/** Where the shards of a store on threads are, out of what its replicas show (`state` events). */
+/** Reconstructs the shard placement of a store on threads from its replicas' `state` events. */
 import type { Address } from '../../../actors/ports.js';
 import type { ShownController } from '../../../actors/shards/controller-machine.js';
 import type { ShownGroup } from '../../../actors/shards/shown-group.js';
@@ -12,7 +12,7 @@ export class ThreadShards {
   readonly #groups = new Map<GroupId, ShownGroup>();
   readonly #servers = new Map<GroupId, readonly Address[]>();
 
-  /** The new overview, when there is one. Of a group's replicas the leader knows best. */
+  /** Applies a sample and returns the new overview, if any. A leader's sample takes precedence. */
   note(actor: Address, value: unknown, isLeader: boolean): ShardsOverview | undefined {
     const shown = value as Shown | undefined;
     if (shown?.type === 'controller') this.#controlled(shown);

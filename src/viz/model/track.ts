@@ -1,16 +1,16 @@
-/** What an actor, or the network, was at each position of a run: a value for each change. */
+/** The history of a value over the positions of a run. It stores one item per change. */
 import { countWhile } from './search.js';
 
 export class Track<T> {
   #positions: number[] = [];
   #values: T[] = [];
 
-  /** Undefined before the first. */
+  /** The latest value, or undefined if the track is empty. */
   get last(): T | undefined {
     return this.#values.at(-1);
   }
 
-  /** From that position on; it must not be before the last one. */
+  /** Sets the value from `position` on. Positions must not decrease from call to call. */
   set(position: number, value: T): void {
     if (this.#positions.at(-1) === position) {
       this.#values[this.#values.length - 1] = value;
@@ -20,12 +20,12 @@ export class Track<T> {
     this.#values.push(value);
   }
 
-  /** The value in force at that position; undefined before the first. */
+  /** Returns the value at the position, or undefined before the first change. */
   at(position: number): T | undefined {
     return this.#values[this.#count(position) - 1];
   }
 
-  /** The changes behind `from`, up to and including `to`. */
+  /** Yields the changes after `from`, up to and including `to`. */
   *between(from: number, to: number): Generator<readonly [position: number, value: T]> {
     const end = this.#count(to);
     for (let at = this.#count(from); at < end; at++) {
@@ -33,14 +33,14 @@ export class Track<T> {
     }
   }
 
-  /** The changes up to and including `position`, latest first. */
+  /** Yields the changes up to and including `position`, newest first. */
   *backFrom(position: number): Generator<readonly [position: number, value: T]> {
     for (let at = this.#count(position) - 1; at >= 0; at--) {
       yield [this.#positions[at] as number, this.#values[at] as T];
     }
   }
 
-  /** So many positions are gone: what was in force there is in force from the beginning. */
+  /** Discards the first `count` positions. The value at `count` becomes the initial value. */
   drop(count: number): void {
     const gone = Math.max(0, this.#count(count) - 1);
     this.#positions = this.#positions.slice(gone).map((position) => Math.max(0, position - count));

@@ -1,17 +1,17 @@
-/** Whether what the clients of a run were told has an order: the checker's word on each history. */
+/** Runs the linearizability checker on the client histories of a run. */
 import { type Model, models, type Operation, verify } from '../../checker/index.js';
 import type { Histories } from '../../sim/index.js';
 import { operationKey } from '../live/operation-log.js';
 
-/** How far the checker searches: a page must not stand still for long. */
+/** The checker's step budget, which keeps the browser responsive. */
 const STEPS_MAX = 2_000_000;
 
 export interface Verdict {
   readonly text: string;
   readonly isGood: boolean;
-  /** Operations that nothing explains, and those that contradict them. */
+  /** The keys (see `operationKey`) of the operations that together form a violation. */
   readonly failing: ReadonlySet<string>;
-  /** The first of them. */
+  /** The first operation that could not be linearized. */
   readonly first: Operation | undefined;
 }
 

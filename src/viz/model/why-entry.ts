@@ -1,6 +1,6 @@
 /**
- * Why an entry of a log is committed, or is not yet, or never will be: on whose disks it is, how
- * many it takes, who cannot be reached, and the rule of Raft §5.4.2.
+ * Explains why a log entry is committed, is not committed yet, or never will be. The explanation
+ * covers which nodes have it on disk, the quorum, unreachable nodes, and the rule of Raft §5.4.2.
  */
 import type { Address } from '../../../actors/ports.js';
 import { termAt } from '../../../machines/raft/log-metadata.js';
@@ -23,24 +23,24 @@ interface Entry {
   readonly owner: Address;
   readonly index: number;
   readonly term: number;
-  /** `entry 5 (x=1)`. */
+  /** The display name, such as `entry 5 (x=1)`. */
   readonly name: string;
 }
 
-/** The reason is to be read, not the command. */
+/** Commands are cut to this length to leave space for the explanation. */
 const TEXT_CHARS = 18;
 
-/** One sentence, or two where the story has two sides. */
+/** Returns an explanation of one or two sentences. */
 export function whyEntry(moment: Moment, owner: Address, index: number): string {
   const broken = brokenAt(moment);
   const isBroken = broken?.entries.some((it) => it.actor === owner && it.index === index);
   if (isBroken === true) return broken?.happened ?? '';
   const log = logAt(moment, owner);
-  if (log === undefined) return sentence(`${owner} keeps no log`);
+  if (log === undefined) return sentence(`${owner} has no log`);
   const term = index < log.firstIndex ? undefined : termAt(log.context.log, index);
   if (index <= log.snapshotIndex && term === undefined) {
     return sentence(
-      `entry ${index} was committed, and is part of ${owner}’s snapshot now (Raft §7)`,
+      `entry ${index} was committed and is now part of ${owner}’s snapshot (Raft §7)`,
     );
   }
   if (term === undefined || index > log.lastIndex) {
@@ -52,7 +52,7 @@ export function whyEntry(moment: Moment, owner: Address, index: number): string 
   return (fate(moment, entry) ?? whyOpen(moment, entry, log)).map(sentence).join(' ');
 }
 
-/** What is decided already; undefined while nothing is. */
+/** Explains the entry if a node has committed its index. Otherwise returns undefined. */
 function fate(moment: Moment, { owner, index, term, name }: Entry): string[] | undefined {
   const committers = peersOf(moment, owner).flatMap((peer) => {
     const node = nodeAt(moment, peer);
@@ -66,18 +66,21 @@ function fate(moment: Moment, { owner, index, term, name }: Entry): string[] | u
   const own = committers.find(({ peer }) => peer === owner);
   if (other !== undefined && (own === undefined || other.peer !== owner)) {
     const theirs = termAt(other.node.context.log, index);
-    const text = `${other.peer} has committed another entry ${index}, of term ${theirs}`;
+    const text = `${other.peer} has committed a different entry ${index}, of term ${theirs}`;
     if (own !== undefined) return [`${owner} has committed ${name} of term ${term}, but ${text}`];
-    return [`${name} of ${owner} will be removed: ${text} (Raft §5.3)`];
+    return [`${name} on ${owner} will be overwritten: ${text} (Raft §5.3)`];
   }
   const { configuration } = (own ?? first).node;
   const { yes } = countVoters(configuration, (peer) => hasOnDisk(logAt(moment, peer), index, term));
   const where = `${listText(yes)} ${yes.length === 1 ? 'has' : 'have'} it on disk`;
-  const committed = `${name} is committed: ${where}, and it takes ${quorumText(configuration)}`;
+  const committed = `${name} is committed: ${where}; the quorum is ${quorumText(configuration)}`;
   if (own !== undefined) return [committed];
   const obstacle = obstaclesText(moment, first.peer, [owner]);
-  const news = `${owner} has not heard so yet`;
-  return [committed, obstacle === '' ? `${news}: the next heartbeat says it (leaderCommit)` : news];
+  const news = `${owner} does not know this yet`;
+  return [
+    committed,
+    obstacle === '' ? `${news}: the next heartbeat will tell it (leaderCommit)` : news,
+  ];
 }
 
 function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
@@ -92,26 +95,28 @@ function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
   const where = yes.length === 0 ? 'on no disk yet' : `on ${listText(yes)}`;
   const has = `${where}${yes.length === 1 ? ' only' : ''}`;
   if (leader === undefined) {
-    return [`${name} is not committed: only a leader commits, and nobody leads; it is ${has}`];
+    return [`${name} is not committed: it is ${has}, and there is no leader to commit it`];
   }
   const id = leader.context.id;
   if (!hasEntry(leader, index, term)) {
     return [
-      `${name} of ${owner} will be removed: ${id} leads term ${leader.term} without it (Raft §5.3)`,
+      `${name} on ${owner} will be overwritten: ${id}, the leader of term ${leader.term}, ` +
+        'does not have it (Raft §5.3)',
     ];
   }
   if (isEnough && term < leader.term) {
     return [
-      `${name} is ${has}, which is enough, and still not committed: it is of term ${term}, and a ` +
-        `leader of term ${leader.term} counts only entries of its own term (Raft §5.4.2)`,
+      `${name} is ${has}, a majority, but is not committed: it is from term ${term}, and the ` +
+        `leader of term ${leader.term} counts replicas only for entries of its own term (Raft ` +
+        '§5.4.2)',
     ];
   }
-  if (isEnough) return [`${name} is ${has}: ${id} commits it when it has their answers`];
+  if (isEnough) return [`${name} is ${has}: ${id} will commit it when their replies arrive`];
   const obstacles = obstaclesText(moment, id, no);
   const rest = obstacles === '' ? `it is on its way to ${listText(no)}` : obstacles;
   const lines = [`${name} is not committed: it is ${has} and needs ${needs}; ${rest}`];
   if (latest !== undefined && latest.term > leader.term && !hasEntry(latest, index, term)) {
-    lines.push(`${latest.context.id} leads term ${latest.term} by now, without it`);
+    lines.push(`${latest.context.id} now leads term ${latest.term} and does not have it`);
   }
   return lines;
 }

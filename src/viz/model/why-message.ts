@@ -1,4 +1,4 @@
-/** What a message says, as a sentence with the words of the paper's Figure 2. */
+/** Explains a message in one sentence, using the field names of the Raft paper's Figure 2. */
 import type { RaftMessage } from '../../../machines/raft/messages.js';
 import { messageOf, refusalReason } from './ballots.js';
 import type { Flight } from './flights.js';
@@ -15,9 +15,9 @@ export function whyMessage(moment: Moment, flight: Flight): string {
 }
 
 const LOST = {
-  cut: 'It is lost: the link is cut.',
-  loss: 'The network has lost it.',
-  gone: 'Nobody is there to hear it.',
+  cut: 'The message was lost: the link is cut.',
+  loss: 'The network dropped the message.',
+  gone: 'The message was lost: the receiver is down.',
 } as const;
 
 function says(moment: Moment, flight: Flight, message: RaftMessage): string {
@@ -38,18 +38,18 @@ function says(moment: Moment, flight: Flight, message: RaftMessage): string {
       const would = message.type === 'preVoteResult' ? 'would give' : 'gives';
       if (message.isGranted) return `${would} ${to} its vote in term ${term} (voteGranted)`;
       const reason = refusalReason(moment, flight);
-      return `refuses ${to} its vote${reason === undefined ? '' : `: ${reason}`}`;
+      return `refuses to vote for ${to}${reason === undefined ? '' : `: ${reason}`}`;
     }
     case 'appendEntries':
       return appendText(to, message);
     case 'appendResult':
       return message.isSuccess
         ? `has all entries up to ${message.matchIndex} on disk (success, matchIndex)`
-        : `refuses what ${to} sent: its log has no such entry at prevLogIndex ` +
-            `${message.rejectedIndex}, and ${to} looks further back (Raft §5.3)`;
+        : `rejects the entries from ${to}: its log does not match at prevLogIndex ` +
+            `${message.rejectedIndex}, so ${to} retries from an earlier index (Raft §5.3)`;
     case 'installSnapshot':
       return (
-        `sends ${to} its snapshot, for it lacks entries that are compacted away ` +
+        `sends its snapshot because ${to} needs entries that were compacted ` +
         `(InstallSnapshot): lastIncludedIndex ${message.lastIndex}, offset ${message.offset}`
       );
     case 'snapshotResult':
@@ -57,7 +57,10 @@ function says(moment: Moment, flight: Flight, message: RaftMessage): string {
         ? `has the snapshot up to entry ${message.lastIndex}`
         : `has ${countText(message.nextOffset, 'byte')} of the snapshot`;
     case 'timeoutNow':
-      return `hands its office to ${to}, which is to campaign at once (TimeoutNow, thesis §3.10)`;
+      return (
+        `transfers leadership to ${to}, which starts an election immediately (TimeoutNow, ` +
+        'thesis §3.10)'
+      );
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Why a node is what it is: who made it leader, why it stepped down, what it lacks to be elected,
- * why it does not campaign, why it refused a vote.
+ * Explains a node's state: which nodes elected it, why it stepped down, which votes it still needs,
+ * why it does not campaign, or why it refused a vote.
  */
 import type { Address, Micros } from '../../../actors/ports.js';
 import { canCampaign } from '../../../machines/raft/election.js';
@@ -16,20 +16,20 @@ import {
 } from './reach.js';
 import { countText, listText, sentence, timeText } from './words.js';
 
-/** Steps of a node that are looked at for the end of its office. */
+/** How many of a node's transitions are searched for the point where it stepped down. */
 const STEPS_MAX = 4000;
-/** What was refused longer ago is no news. */
+/** Older vote refusals are not mentioned. */
 const REFUSAL_MICROS = 1_000_000;
 
-/** A sentence or two; '' when there is nothing to be said of such an actor. */
+/** Returns one or two sentences, or '' for a running actor that is not a Raft node. */
 export function whyNode(moment: Moment, actor: Address, time: Micros): string {
   const { recording, position } = moment;
   const state = recording.stateOf(actor, position);
   const node = raftNodeOf(state.snapshot);
   if (state.status === 'down') return downText(moment, actor);
   if (state.status === 'paused') {
-    const more = node?.role === 'leader' ? ', and still takes itself for the leader' : '';
-    return sentence(`${actor} is frozen: it hears and says nothing until it goes on${more}`);
+    const more = node?.role === 'leader' ? ', and still believes it is the leader' : '';
+    return sentence(`${actor} is paused: it handles no messages until it resumes${more}`);
   }
   if (node === undefined) return '';
   switch (node.role) {
@@ -49,12 +49,12 @@ export function whyNode(moment: Moment, actor: Address, time: Micros): string {
 
 function downText({ recording, position }: Moment, actor: Address): string {
   const { hasStopped, remains } = recording.stateOf(actor, position);
-  if (hasStopped) return sentence(`${actor} has done its work and ended`);
+  if (hasStopped) return sentence(`${actor} has finished its work and stopped`);
   const server = recording.servers.homeOf(actor);
   if (recording.servers.isAway(server, position)) {
-    return sentence(`${actor} is not heard: server ${server} is dead, or cut off from this one`);
+    return sentence(`${actor} is unreachable: server ${server} is down or cut off from this one`);
   }
-  const keeps = raftNodeOf(remains) === undefined ? '' : ': its log, term and vote are on its disk';
+  const keeps = raftNodeOf(remains) === undefined ? '' : ': its log, term and vote remain on disk';
   return sentence(`${actor} is down${keeps}`);
 }
 
@@ -67,17 +67,17 @@ function leaderText(moment: Moment, node: RaftNode): string {
     return name === id || obstaclesText(moment, id, [name]) === '';
   });
   if (!lost.isEnough) {
-    const end = node.context.options.checkQuorum ? ', and steps down soon' : '';
-    const heard = `it commits nothing more${end}`;
+    const end = node.context.options.checkQuorum ? ' and will step down soon' : '';
+    const heard = `it cannot commit anything${end}`;
     const but = obstacles.replace(`${id} cannot`, 'cannot');
     return sentence(`${id} leads term ${term}, but ${but}: ${heard}`);
   }
   const latest = latestLeader(moment, id);
   if (latest !== undefined && latest.term > term) {
-    const newer = `${latest.context.id} leads term ${latest.term} by now`;
-    return sentence(`${id} takes itself for the leader of term ${term}, but ${newer}`);
+    const newer = `${latest.context.id} now leads term ${latest.term}`;
+    return sentence(`${id} believes it is the leader of term ${term}, but ${newer}`);
   }
-  // Who has a later term, or is down, has other things to tell.
+  // Voters that are down or in a later term no longer show this vote, so they are omitted.
   const voters = configuration.voters.filter((name) => {
     const voter = nodeAt(moment, name);
     return voter?.term === term && voter.votedFor === id;
@@ -113,20 +113,20 @@ function candidateText(moment: Moment, node: RaftNode): string {
 
 function followerText(moment: Moment, { context, leaderId, term }: RaftNode): string {
   const { id } = context;
-  if (!canCampaign(context)) return `${id} does not campaign: it is no voter`;
+  if (!canCampaign(context)) return `${id} does not campaign: it is not a voter`;
   if (leaderId === null) {
-    return `${id} knows no leader of term ${term}, and campaigns when its ring has run out`;
+    return `${id} knows of no leader in term ${term} and will campaign when its timer expires`;
   }
   const obstacle = obstaclesText(moment, id, [leaderId]);
   const leader = nodeAt(moment, leaderId);
-  if (obstacle !== '') return `${obstacle}: ${id} campaigns when its ring has run out`;
+  if (obstacle !== '') return `${obstacle}: ${id} will campaign when its timer expires`;
   if (leader?.role !== 'leader') {
-    return `${leaderId} leads no more: ${id} campaigns when its ring has run out`;
+    return `${leaderId} is no longer the leader: ${id} will campaign when its timer expires`;
   }
-  return `${id} does not campaign while it hears ${leaderId}: each heartbeat fills its ring again`;
+  return `${id} follows ${leaderId}: each heartbeat resets its election timer (the ring)`;
 }
 
-/** How its last office ended; '' when that is long ago, or it had none. */
+/** Explains why the node last stepped down. Returns '' if it was not leader recently. */
 function fallText(moment: Moment, actor: Address): string {
   const { recording, position } = moment;
   let after: { readonly position: number; readonly node: RaftNode } | undefined;
@@ -157,16 +157,16 @@ function fallReason(
         return `${event.from} told it of term ${after.node.term} (Raft §5.1)`;
       }
     }
-    return `it heard of term ${after.node.term} (Raft §5.1)`;
+    return `it learned of term ${after.node.term} (Raft §5.1)`;
   }
   if (!after.node.configuration.voters.includes(context.id))
-    return 'it was no member any more (Raft §6)';
-  return `it had not heard ${quorumText(configuration)} for an election time-out (thesis §6.2)`;
+    return 'it was removed from the group (Raft §6)';
+  return `it could not reach ${quorumText(configuration)} for an election timeout (thesis §6.2)`;
 }
 
 function refusalText(moment: Moment, actor: Address, time: Micros): string {
   const refusal = lastRefusal(moment, actor);
   if (refusal === undefined || refusal.sentAt < time - REFUSAL_MICROS) return '';
   const reason = refusalReason(moment, refusal);
-  return reason === undefined ? '' : `it refused ${refusal.to} its vote: ${reason}`;
+  return reason === undefined ? '' : `it refused to vote for ${refusal.to}: ${reason}`;
 }

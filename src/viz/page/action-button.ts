@@ -1,4 +1,4 @@
-/** Buttons of the toolbar, which gives the focus back to them when it is drawn anew. */
+/** Creates a toolbar button. Its `data-do` label lets the toolbar restore focus after a redraw. */
 import { button } from './dom.js';
 
 export function doing(label: string, key: string | undefined, run: () => void): HTMLElement {

@@ -1,4 +1,4 @@
-/** What can be done to what is selected, with the keys that do it. */
+/** The toolbar of actions for the current selection, with their keyboard shortcuts. */
 
 import type { SimAction } from '../../sim/index.js';
 import { groupTitle } from '../model/groups.js';
@@ -20,9 +20,9 @@ import {
   write,
 } from './shard-actions.js';
 
-/** Longer than any election time-out. */
+/** Longer than any election timeout. */
 const JUMP_MICROS = 10_000_000;
-/** What is done about buttons that have no room, one after the other. */
+/** CSS classes that are added one at a time until the buttons fit. */
 const TIGHTER = ['keyless', 'tight', 'hintless'] as const;
 
 export class ActionsBar implements View {
@@ -34,7 +34,7 @@ export class ActionsBar implements View {
     parent.append(this.#element);
     let width = 0;
     new ResizeObserver(() => {
-      // Its height is not ours: to answer to that would go on for ever.
+      // React to width changes only. Fitting changes the height, which would cause a loop.
       if (this.#element.clientWidth === width) return;
       width = this.#element.clientWidth;
       this.#fit();
@@ -45,7 +45,7 @@ export class ActionsBar implements View {
     this.#drawn = '';
   }
 
-  /** At once for another selection: a button must not act on the one before. */
+  /** Redraws immediately when the selection changes, so that no button acts on the old one. */
   draw(app: App): void {
     if (app.selection !== this.#selection) this.drawSeldom(app);
   }
@@ -64,7 +64,7 @@ export class ActionsBar implements View {
     this.#element.querySelector<HTMLElement>(`[data-do="${label}"]`)?.focus();
   }
 
-  /** No button is out of reach: the names of keys go first, and then the hint. */
+  /** Makes all buttons fit by hiding the shortcut labels, tightening, and then hiding the hint. */
   #fit(): void {
     const { classList } = this.#element;
     classList.remove(...TIGHTER);
@@ -74,12 +74,12 @@ export class ActionsBar implements View {
     }
   }
 
-  /** What cannot be done stays where it is, and says why. */
+  /** Disables unavailable actions and gives the reason in a tooltip. */
   #greyOut({ player }: App): void {
     const refusal = player.refusalOf('kill');
     for (const control of this.#element.querySelectorAll<HTMLElement>('[data-do]')) {
       const label = control.dataset['do'] ?? '';
-      const isOfLinks = /^(cut|mend|delay|loss|isolate|split|heal)\b/.test(label);
+      const isOfLinks = /^(cut|restore|delay|loss|isolate|split|heal)\b/.test(label);
       const why = player.refusalOf(label === 'time out' ? 'jump' : isOfLinks ? 'cut' : 'kill');
       if (why === undefined || label === 'link') continue;
       control.setAttribute('aria-disabled', 'true');
@@ -124,7 +124,7 @@ function actorActions(app: App, actor: string): HTMLElement[] {
   const toLink = h(
     'select',
     {
-      'aria-label': `A link of ${actor}`,
+      'aria-label': `Links of ${actor}`,
       'data-do': 'link',
       onchange: (event: Event) => {
         const { value } = event.currentTarget as HTMLSelectElement;
@@ -139,7 +139,7 @@ function actorActions(app: App, actor: string): HTMLElement[] {
   return [
     h('b', { class: 'who' }, actor),
     doing(isDown(app, actor) ? 'restart' : 'kill', 'K', () => toggleLife(app, actor)),
-    doing(isPaused(app, actor) ? 'go on' : 'freeze', 'P', () => togglePause(app, actor)),
+    doing(isPaused(app, actor) ? 'resume' : 'pause', 'P', () => togglePause(app, actor)),
     doing(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', () => toggleIsolation(app, actor)),
     doing('time out', 'T', () => app.act({ type: 'jump', actor, micros: JUMP_MICROS })),
     ...(isRaft
@@ -180,19 +180,19 @@ function canRunJob({ player }: App): boolean {
 }
 
 function runJob(app: App): void {
-  // Its attempts stay in view when it is over.
+  // Select the coordinator, so that the attempts stay visible after the job ends.
   app.select({ type: 'actor', actor: 'mr-coordinator' });
-  app.tell('A job begins: the workers are new threads.');
+  app.tell('Starting a job. Its workers run on new threads.');
   app.act({ type: 'ask', request: { type: 'job' } });
 }
 
-/** Kills the leader of the group whose logs are shown. */
+/** Creates the button that kills the leader of the group whose logs are shown. */
 function killLeader(app: App): HTMLElement {
   const { prefix, names } = focusedGroup(app);
   const whose = prefix === '' ? '' : ` of ${groupTitle(prefix)}`;
   return doing(`kill the leader${whose}`, undefined, () => {
     const leader = leaderOf(app, names);
-    if (leader === undefined) app.tell('Nobody leads.');
+    if (leader === undefined) app.tell('There is no leader.');
     else app.act({ type: 'kill', actor: leader });
   });
 }
@@ -204,7 +204,7 @@ function isOfRaft({ player }: App): boolean {
   });
 }
 
-/** The leader of the latest term, of those that are alive. */
+/** Returns the live leader with the highest term. */
 export function leaderOf(
   { player }: App,
   names: readonly string[] = player.recording.actors,
@@ -254,7 +254,7 @@ export function toggleIsolation(app: App, actor: string): void {
   app.act({ type, from: '*', to: actor });
 }
 
-/** All links are up, who was frozen goes on, and who was killed starts again from its disk. */
+/** Restores all links, resumes paused actors, and restarts killed Raft nodes from their disks. */
 export function healAll(app: App): void {
   const { recording, position } = app.player;
   const wrong = recording.actors.flatMap((actor): SimAction[] => {
@@ -267,7 +267,9 @@ export function healAll(app: App): void {
   for (const action of wrong) app.act(action);
 }
 
-/** The leader and one more on one side; a minority of it, so that the other side goes on. */
+/**
+ * Partitions the network with the leader in the minority, so that the majority elects a new one.
+ */
 function split(app: App): void {
   const { actors } = app.player.recording;
   const leader = leaderOf(app) ?? actors[0] ?? '';
@@ -288,7 +290,7 @@ export function propose(app: App, at?: string): void {
 }
 
 export function read(app: App, actor: string): void {
-  if (shardsOf(app) !== undefined) app.tell('Choose a shard: that is where the keys are.');
+  if (shardsOf(app) !== undefined) app.tell('Select a shard to read from.');
   else ask(app, { type: 'read', to: actor });
 }
 
@@ -300,28 +302,28 @@ function isVoter(app: App, actor: string): boolean {
   return votersOf(app, actor).includes(actor);
 }
 
-/** Its vote counts from now on, or no more: both the old and the new members must agree. */
+/** Adds the actor to the voters or removes it, through joint consensus. */
 export function toggleMember(app: App, actor: string): void {
   if (!canPropose(app)) {
-    app.tell('Members change by the buttons here, or not at all.');
+    app.tell('This shortcut is unavailable here. Use the toolbar buttons, if there are any.');
     return;
   }
   const to = leaderOf(app);
   const others = votersOf(app, actor).filter((name) => name !== actor);
   const voters = isVoter(app, actor) ? others : [...others, actor].sort();
-  if (to === undefined) app.tell('Nobody leads who could change the members.');
+  if (to === undefined) app.tell('Membership cannot change while there is no leader.');
   else ask(app, { type: 'change', to, voters, learners: [] });
 }
 
-/** Its leader hands over to it; a store that runs knows who that is. */
+/** Transfers leadership to `target`. A live store finds the current leader itself. */
 export function makeLeader(app: App, target: string): void {
   if (gidOf(app, target) !== undefined) {
     ask(app, { type: 'transfer', target });
     return;
   }
   const leader = leaderOf(app);
-  if (!canPropose(app)) app.tell('This scenario takes no such requests.');
-  else if (leader === undefined) app.tell('Nobody leads who could hand over.');
+  if (!canPropose(app)) app.tell('This scenario does not support leadership transfer.');
+  else if (leader === undefined) app.tell('There is no leader to transfer from.');
   else ask(app, { type: 'transfer', to: leader, target });
 }
 

@@ -1,4 +1,4 @@
-/** Says what has become of a request, as soon as the run has the answer. */
+/** Shows the result of a request in the status line as soon as it arrives. */
 import type { Mark } from '../model/marks.js';
 import { answerText } from '../model/words.js';
 import type { App, View } from './app.js';
@@ -12,7 +12,7 @@ export class Answers implements View {
 
   drawSeldom(app: App): void {
     const { player } = app;
-    // Whoever looks back has heard it before.
+    // Do not repeat old results while the user is looking at the past.
     if (!player.isAtEnd) return;
     const mark = player.recording.marks.before(player.position + 1, 'answer');
     if (mark !== undefined && mark !== this.#last) app.tell(answerText(mark.text));

@@ -1,6 +1,6 @@
 /**
- * The state of the page, and its loop: the player goes on by the frame's share of time, and the
- * views draw the moment that it shows. Nothing is drawn while nothing changes.
+ * The visualizer's state and its animation loop. Each frame advances the player and lets the views
+ * draw the current moment. The loop stops while nothing changes.
  */
 import { messageOf } from '../../errors.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
@@ -14,41 +14,41 @@ import type { Going, StoryRun } from '../stories/story-run.js';
 
 export type Selection =
   | { readonly type: 'none' }
-  /** With `index`, an entry of its log, too. */
+  /** `index` also selects an entry in the actor's log. */
   | { readonly type: 'actor'; readonly actor: string; readonly index?: number }
   | { readonly type: 'link'; readonly from: string; readonly to: string }
   | { readonly type: 'shard'; readonly shard: number }
   | { readonly type: 'message'; readonly flight: Flight };
 
 export interface View {
-  /** Every frame in which something has changed. */
+  /** Called in every frame in which something has changed. */
   draw?(app: App): void;
-  /** A few times a second at most: for what is costly and need not be smooth. */
+  /** Called at most every `SELDOM_MS`, for expensive drawing that need not be smooth. */
   drawSeldom?(app: App): void;
-  /** Another run stands on the page. */
+  /** Called when a different run is opened. */
   reset?(app: App): void;
 }
 
 const SELDOM_MS = 90;
-/** The part of a frame for what is drawn seldom. */
+/** The time budget per frame for `drawSeldom` calls. */
 const SELDOM_SHARE_MS = 4;
-/** After so much of a frame, what is drawn seldom is left to the next one. */
+/** If a frame has already taken this long, `drawSeldom` calls wait for the next frame. */
 const FULL_FRAME_MS = 9;
-/** The part of a frame for the simulator. */
+/** The time budget per frame for the simulator. */
 const SIMULATE_MS = 11;
 const FRAME_MS_MAX = 100;
-/** A running system needs the machine more than its picture does: every other frame will do. */
+/** A live system is drawn at about half the frame rate, to leave it more CPU time. */
 const LIVE_FRAME_MS = 30;
 
 export const SPEEDS = { min: 0.01, max: 100, usual: 0.1 };
 
 export class App {
-  /** What is shown, whatever its source. */
+  /** The run being shown: simulated, live or loaded from a trace. */
   player: Playback;
-  /** The story that is told, whose run is the player's. */
+  /** The open story, if any. Its player is `player`. */
   story: StoryRun | undefined;
   selection: Selection = { type: 'none' };
-  /** The checker's, once somebody has asked for it. */
+  /** The result of the linearizability check, once the user has requested one. */
   verdict: Verdict | undefined;
   isPlaying = false;
   speed = SPEEDS.usual;
@@ -58,7 +58,7 @@ export class App {
   #lastFrameMs = 0;
   #lastSeldomMs = 0;
   #drawnMs = 0;
-  /** Those that have not been drawn since the last change. */
+  /** The views whose `drawSeldom` has not run since the last change. */
   #waiting: View[] = [];
   #hasPutOff = false;
   #isLooping = false;
@@ -73,12 +73,12 @@ export class App {
     this.#status = status;
   }
 
-  /** The simulator behind what is shown, if it is one. */
+  /** The player, if the run is simulated. */
   get simulated(): Player | undefined {
     return this.player instanceof Player ? this.player : undefined;
   }
 
-  /** The invariant that is broken at the moment that is shown. */
+  /** The latest invariant violation up to the moment shown. */
   get broken(): Broken | undefined {
     return brokenAt(this.player);
   }
@@ -88,12 +88,12 @@ export class App {
     for (const view of views) view.reset?.(this);
   }
 
-  /** Puts another run on the page. */
+  /** Opens a new simulated run. */
   open(setup: Setup, driven?: DrivenRun): void {
     this.attempt(() => this.show(new Player(setup, driven)));
   }
 
-  /** Puts what comes from elsewhere on the page. */
+  /** Shows an existing playback, such as a live system or a trace. */
   show(player: Playback): void {
     this.#put(player, undefined);
   }
@@ -104,12 +104,12 @@ export class App {
     if (shard !== undefined) this.select({ type: 'shard', shard });
   }
 
-  /** What came of going on with the story. */
+  /** Handles the outcome of advancing the story. */
   heard(how: Going | undefined): void {
     if (how === 'there') this.isPlaying = false;
     if (how === 'lost') {
       this.isPlaying = false;
-      this.tell('The run has gone another way than the story: tell it again.');
+      this.tell('The run no longer matches the story. Restart the story.');
     }
     this.changed();
   }
@@ -125,7 +125,7 @@ export class App {
     this.changed();
   }
 
-  /** Something is not what was drawn last. */
+  /** Schedules a redraw. */
   changed(): void {
     this.#isDirty = true;
     this.#isSeldomDirty = true;
@@ -145,7 +145,7 @@ export class App {
     this.changed();
   }
 
-  /** To the end of what has happened; the present of a running system goes on from there. */
+  /** Seeks to the end of the run. For a live system, resumes following the present. */
   toEnd(): void {
     this.player.toEnd();
     this.play(this.simulated === undefined && !this.player.isOver);
@@ -156,7 +156,7 @@ export class App {
     this.changed();
   }
 
-  /** Does it at the moment that is shown. */
+  /** Applies an action at the moment shown, or tells the user why it is unavailable. */
   act(action: SimAction): void {
     const refusal = this.player.refusalOf(action.type);
     if (refusal !== undefined) {
@@ -168,29 +168,30 @@ export class App {
       if (simulated?.isAtEnd === false) {
         const { setup, session, position, time } = simulated;
         this.#before = { setup, driven: session.driven, position, time };
-        this.tell('The run goes another way from here. U takes that back.');
+        this.tell('The run branches from here. Press U to undo.');
       }
       this.player.act(action);
       this.changed();
     });
   }
 
-  /** The run as it was before somebody did something in its past. */
+  /** Restores the run as it was before the user's last action in the past. */
   undo(): void {
     const before = this.#before;
     if (before === undefined) {
-      this.tell('Nothing was done in the past of this run.');
+      this.tell('There is nothing to undo.');
       return;
     }
     this.open(before.setup, before.driven);
     this.player.seekMoment(before.position, before.time);
-    this.tell('The run is as it was.');
+    this.tell('The previous run is restored.');
   }
 
   step(direction: 1 | -1): void {
     this.isPlaying = false;
     const hasMoved = direction > 0 ? this.player.stepForward() : this.player.stepBack();
-    if (!hasMoved) this.tell(direction > 0 ? 'Nothing more happens.' : 'This is the beginning.');
+    if (!hasMoved)
+      this.tell(direction > 0 ? 'There are no more events.' : 'This is the start of the run.');
     this.changed();
   }
 
@@ -204,7 +205,7 @@ export class App {
     this.changed();
   }
 
-  /** Checks all that has happened, also when an earlier moment is shown. */
+  /** Checks the whole client history for linearizability, even if an earlier moment is shown. */
   judge(): void {
     const { histories } = this.player;
     if (histories === undefined) return;
@@ -218,7 +219,7 @@ export class App {
     this.changed();
   }
 
-  /** Says it for a while, to screen readers too. */
+  /** Shows a message in the status line for a few seconds. Screen readers announce it. */
   tell(text: string): void {
     this.#status.textContent = text;
     this.#status.classList.add('shown');
@@ -254,7 +255,7 @@ export class App {
     if (this.#isLooping) requestAnimationFrame((next) => this.#frame(next));
   }
 
-  /** Views with costly drawings share several frames: one at least in each, and what has room. */
+  /** Spreads `drawSeldom` calls over frames: at least one per frame, and more if time allows. */
   #drawSeldom(now: number): void {
     const isDue = this.#waiting.length === 0 && now - this.#lastSeldomMs >= SELDOM_MS;
     if (this.#isSeldomDirty && isDue) {
@@ -285,7 +286,7 @@ export class App {
     this.#isSeldomDirty = true;
     if (!player.isOver || !player.isAtEnd || player.time > before) return;
     this.isPlaying = false;
-    // What has broken is said in its own place.
+    // A violation has its own banner.
     if (this.broken === undefined) this.tell('The run is over.');
   }
 }

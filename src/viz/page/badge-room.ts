@@ -1,13 +1,13 @@
-/** How many badges have room in a state of a chart, in the units of its drawing. */
+/** Works out how many actor badges fit into a state of a chart. Sizes are in SVG units. */
 import { shortName } from '../model/groups.js';
 
-/** What the outline leaves free in a state for those who are in it. */
+/** The width that the chart layout reserves for badges in each state. */
 const ROOM = 136;
 export const GAP = 3;
-/** For `+12`. */
+/** The width of an overflow label such as `+12`. */
 const MORE = 29;
 
-/** As many as have room, the chosen one among them; a number stands for the others. */
+/** Returns the names that fit, always including the selected one. The rest appear as a count. */
 export function badgesShown(names: readonly string[], chosen: string): readonly string[] {
   const widthOfAll = (some: readonly string[]) =>
     some.reduce((sum, name) => sum + widthOf(name) + GAP, -GAP);
@@ -25,7 +25,7 @@ export function badgeText(name: string): string {
   return shortName(name).slice(0, 6);
 }
 
-/** In the units of the drawing. */
+/** Returns the width of a badge in SVG units. */
 export function widthOf(name: string): number {
   return 11 + 6 * badgeText(name).length;
 }

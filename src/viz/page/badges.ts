@@ -1,4 +1,4 @@
-/** Everybody who runs a statechart, as a badge in the state in which they are. */
+/** Draws each actor that runs a statechart as a badge in its active state. */
 import type { StateValue } from '../../trace/record.js';
 import { statePaths } from '../model/describe.js';
 import { shortName } from '../model/groups.js';
@@ -6,14 +6,14 @@ import { badgesShown, badgeText, GAP, widthOf } from './badge-room.js';
 import { termColour } from './colours.js';
 import { s } from './dom.js';
 
-/** Somebody who runs the chart, where it stands. */
+/** An actor that runs the chart, with its active states and its term. */
 export interface Badge {
   readonly name: string;
   readonly value: StateValue | null;
   readonly term: number;
 }
 
-/** Puts them into the drawings, in the place of those that were there. */
+/** Replaces the badges in the chart. */
 export function placeBadges(sheet: HTMLElement, all: readonly Badge[], chosen: string): void {
   for (const old of sheet.querySelectorAll('.badges')) old.remove();
   const byState = new Map<string, Badge[]>();

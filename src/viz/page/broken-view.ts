@@ -1,4 +1,4 @@
-/** A broken invariant, across the page: what it is called, what must hold, and what happened. */
+/** The banner for an invariant violation: the invariant's name, its rule and what happened. */
 import type { Broken } from '../model/broken.js';
 import type { App, View } from './app.js';
 import { h } from './dom.js';
@@ -19,7 +19,7 @@ export class BrokenView implements View {
     if (broken === undefined) return;
     const { name, rule, happened } = broken;
     this.#element.replaceChildren(
-      h('b', {}, `Broken: ${name}.`),
+      h('b', {}, `Invariant violated: ${name}.`),
       h('span', {}, rule),
       h('span', { class: 'happened' }, happened),
     );

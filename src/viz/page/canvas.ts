@@ -1,4 +1,4 @@
-/** The strokes of the space–time diagram. */
+/** Canvas drawing primitives for the space–time diagram. */
 import { type Role, raftNodeOf } from '../model/raft-node.js';
 import { FAMILIES } from './colours.js';
 
@@ -37,7 +37,7 @@ const ROLE_WIDTH: Readonly<Record<Role, number>> = {
   leader: 9,
 };
 
-/** How an actor's line is drawn. There is one object for each look: those are compared. */
+/** The style of an actor's line. Instances are interned, so they can be compared by identity. */
 interface Look {
   readonly colour: string;
   readonly width: number;
@@ -45,7 +45,7 @@ interface Look {
 
 const PLAIN: Look = { colour: '--line-strong', width: 3 };
 const LOOKS = new Map<string, Look>();
-/** A machine's state never changes, and is asked for in every frame that shows it. */
+/** A cache by snapshot. Snapshots are immutable and are looked up in every frame. */
 const KNOWN = new WeakMap<object, Look>();
 
 function lookOf(snapshot: unknown): Look {
@@ -69,12 +69,12 @@ interface Banded {
   readonly snapshot: unknown;
 }
 
-/** Their stretches can be drawn as one. */
+/** True if two states look the same, so that their line segments can be merged. */
 export function areAlike(a: Banded, b: Banded): boolean {
   return a.status === b.status && lookOf(a.snapshot) === lookOf(b.snapshot);
 }
 
-/** A stretch of an actor's line: thicker for a leader, in its term's colour, none when dead. */
+/** Draws a segment of an actor's line: coloured by term, thicker for a leader, omitted if down. */
 export function band(
   { context, colours }: Pen,
   state: Banded,

@@ -1,6 +1,6 @@
 /**
- * One statechart, as `conclave charts` draws it: the states of an actor are lit, its latest
- * transition is traced, and everybody who runs the same chart stands where it is.
+ * Shows one statechart as `conclave charts` draws it. It highlights an actor's active states and
+ * latest transition, and shows a badge for every actor that runs the same chart.
  */
 
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
@@ -12,7 +12,7 @@ import type { App } from './app.js';
 import { placeBadges } from './badges.js';
 import { button, h, setText } from './dom.js';
 
-/** Whose chart it is. */
+/** The actor or shard whose chart is shown. */
 export type Subject =
   | { readonly type: 'actor'; readonly actor: string }
   | { readonly type: 'shard'; readonly shard: number };
@@ -24,19 +24,19 @@ export class ChartSheet {
     class: 'chart-sheet',
     tabindex: 0,
     role: 'region',
-    'aria-label': 'Statechart; scrolls',
+    'aria-label': 'Statechart (scrollable)',
   });
   #chart = '';
   #drawn = '';
-  /** Where the script itself has scrolled to; whoever scrolls elsewhere stays there. */
+  /** The last scroll position set by code. Automatic scrolling stops if the user moves away. */
   #scrolledTo = 0;
-  /** The state that was looked for last: to ask where things are has the page laid out. */
+  /** The state last scrolled into view. Skipping repeats avoids a forced layout. */
   #revealed = '';
 
-  /** Undefined: as wide as its pane. */
+  /** The zoom factor. Undefined fits the chart to the width of the pane. */
   #zoom: number | undefined;
 
-  /** The button stands beside its caption. */
+  /** `own` is an extra button to show next to the caption. */
   constructor(own: HTMLElement) {
     const zoom = (label: string, words: string, run: () => void) =>
       button(label, run, { 'aria-label': words, title: words });
@@ -47,9 +47,9 @@ export class ChartSheet {
       h(
         'span',
         { class: 'tools' },
-        zoom('−', 'Smaller chart', () => this.#scale((this.#zoom ?? this.#fitting()) / 1.3)),
-        zoom('+', 'Larger chart', () => this.#scale((this.#zoom ?? this.#fitting()) * 1.3)),
-        zoom('fit', 'The whole chart', () => {
+        zoom('−', 'Zoom the chart out', () => this.#scale((this.#zoom ?? this.#fitting()) / 1.3)),
+        zoom('+', 'Zoom the chart in', () => this.#scale((this.#zoom ?? this.#fitting()) * 1.3)),
+        zoom('fit', 'Fit the whole chart', () => {
           this.#sheet.scrollTo(0, 0);
           this.#scale(this.#whole());
         }),
@@ -96,7 +96,7 @@ export class ChartSheet {
     placeBadges(this.#sheet, badges, actor);
   }
 
-  /** A shard has a chart in each group; they stand in one drawing. */
+  /** Each group has its own state for a shard. All of them are shown in one chart. */
   #drawShard({ groups, shards }: ShardsOverview, shard: number): void {
     if (this.#chart !== 'shard') this.#put('shard');
     const holders = shards[shard]?.holders ?? [];
@@ -111,7 +111,7 @@ export class ChartSheet {
     if (key === this.#drawn) return;
     this.#drawn = key;
     const words = all.map(({ name, value }) => `${name} ${value}`).join(', ');
-    setText(this.#caption, `shard ${shard}, as each group sees it: ${words}`);
+    setText(this.#caption, `shard ${shard} in each group: ${words}`);
     const lit = new Set<string>(
       all.map(({ value }) => value).filter((value) => value !== 'absent'),
     );
@@ -125,13 +125,13 @@ export class ChartSheet {
     return [...this.#sheet.querySelectorAll<SVGSVGElement>(':scope > svg')];
   }
 
-  /** What the width of the pane makes of the widest region. */
+  /** Returns the zoom factor at which the chart currently fits the width of the pane. */
   #fitting(): number {
     const [first] = this.#drawings;
     return first === undefined ? 1 : first.clientWidth / first.viewBox.baseVal.width;
   }
 
-  /** All of the largest region is in view. */
+  /** Returns the zoom factor at which the largest region is fully visible. */
   #whole(): number {
     const sizes = this.#drawings.map(({ viewBox }) => viewBox.baseVal);
     const { clientWidth, clientHeight } = this.#sheet;
@@ -164,7 +164,7 @@ export class ChartSheet {
     if (this.#zoom !== undefined) this.#scale(this.#zoom);
   }
 
-  /** The state that is lit first comes into view. */
+  /** Scrolls the first active state into view. */
   #reveal(place: string): void {
     if (place === this.#revealed) return;
     this.#revealed = place;
@@ -211,5 +211,5 @@ function captionOf(actor: string, { status, value, last }: ActorState): string {
   const now = value === null ? '' : stateText(value);
   if (last === undefined) return `${actor}: ${now}`;
   const before = last.from === null ? now : stateText(last.from);
-  return `${actor}: ${now}${before === now ? '' : `, before ${before}`}; heard ${last.event}`;
+  return `${actor}: ${now}${before === now ? '' : `, was ${before}`}; last event ${last.event}`;
 }

@@ -1,10 +1,10 @@
-/** Statecharts side by side: that of what is selected, and those that were put beside it. */
+/** Shows the statechart of the selection next to the charts that the user has pinned. */
 import { raftNodeOf } from '../model/raft-node.js';
 import type { App, View } from './app.js';
 import { ChartSheet, type Subject } from './chart-sheet.js';
 import { button, h } from './dom.js';
 
-/** More have no room. */
+/** The pane has no space for more pinned charts. */
 const PINNED_MAX = 3;
 
 interface Pinned {
@@ -19,7 +19,7 @@ export class ChartView implements View {
 
   constructor(app: App, parent: HTMLElement) {
     const keep = button('compare', () => this.#pin(app), {
-      title: 'Keep this chart, and choose another actor or shard',
+      title: 'Pin this chart, then select another actor or shard',
     });
     this.#sheet = new ChartSheet(keep);
     this.#element.append(this.#sheet.element);
@@ -40,7 +40,7 @@ export class ChartView implements View {
 
   #pin(app: App): void {
     if (this.#pinned.length >= PINNED_MAX) {
-      app.tell(`There is room for ${PINNED_MAX + 1} charts.`);
+      app.tell(`At most ${PINNED_MAX + 1} charts fit. Close one first.`);
       return;
     }
     const close = button(
@@ -65,7 +65,7 @@ function subjectOf(app: App): Subject {
   return { type: 'actor', actor: chosenActor(app) };
 }
 
-/** The selected actor, or the one that leads, or the first. */
+/** Returns the selected actor, or else a leader, or else the first actor. */
 export function chosenActor({ selection, player }: App): string {
   const { recording, position } = player;
   if (selection.type === 'actor') return selection.actor;

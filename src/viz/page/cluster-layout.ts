@@ -1,7 +1,7 @@
 /**
- * Where everybody stands in the drawing of the cluster, in pixels of the room that there is: words
- * are as large on a small screen as on a large one. Nodes of one group stand in a ring; where
- * there are several groups, as in a sharded store, each has an island of its own.
+ * Lays out the cluster view in real pixels, so that text has the same size on every screen. The
+ * nodes of a group form a ring. With several groups, as in a sharded store, each group gets its own
+ * frame, called an island.
  */
 import { groupsOf } from '../model/groups.js';
 
@@ -9,22 +9,22 @@ export interface Place {
   readonly x: number;
   readonly y: number;
   readonly radius: number;
-  /** Lines of text below it. */
+  /** The number of label lines below the node. */
   readonly lines: 0 | 1 | 2;
 }
 
 export interface Island extends Area {
-  /** What the names of its nodes begin with. */
+  /** The name prefix of the group's nodes. */
   readonly prefix: string;
   readonly names: readonly string[];
 }
 
 export interface ClusterLayout extends Room {
-  /** Where nodes and clients stand. */
+  /** The positions of nodes and clients, by name. */
   readonly places: ReadonlyMap<string, Place>;
-  /** None where all stand in one ring. */
+  /** Empty if all nodes form a single ring. */
   readonly islands: readonly Island[];
-  /** One for each server, where there are several. */
+  /** One horizontal band per server, in a multi-server cluster. */
   readonly bands?: readonly Band[];
 }
 
@@ -44,7 +44,7 @@ export interface Area extends Room {
 
 export type Style = Pick<Place, 'radius' | 'lines'>;
 
-/** The largest that leaves every node and its words room is taken. */
+/** Node styles from largest to smallest. The layout uses the first that fits without overlap. */
 export const STYLES: readonly Style[] = [
   { radius: 35, lines: 2 },
   { radius: 30, lines: 2 },
@@ -52,13 +52,13 @@ export const STYLES: readonly Style[] = [
   { radius: 25, lines: 1 },
   { radius: 20, lines: 1 },
   { radius: 16, lines: 1 },
-  // A click says the rest.
+  // These have no label. The user clicks a node for details.
   { radius: 20, lines: 0 },
   { radius: 16, lines: 0 },
   { radius: 14, lines: 0 },
   { radius: 12, lines: 0 },
 ];
-/** Around the disk: how long a node will wait, and that it is chosen. */
+/** The space around a node for its election timer and selection ring, by label lines. */
 const RINGS = { 0: 6, 1: 11, 2: 11 } as const;
 const LABEL = {
   0: { width: 0, height: 0 },
@@ -69,7 +69,7 @@ export const GAP = 8;
 export const ISLAND = { widthMax: 400, heightMax: 250, head: 22, foot: 33 } as const;
 const CLIENTS = { width: 74, radius: 14 } as const;
 
-/** Where a node and its words are. */
+/** Returns the bounding box of a node and its label. */
 export function boxOf({ x, y, radius, lines }: Place): Area {
   const { width, height } = LABEL[lines];
   const reach = radius + RINGS[lines];
@@ -102,23 +102,23 @@ export function layoutCluster(
   return { width: room.width, height: room.height, places, islands };
 }
 
-/** How the nodes of a group stand. */
+/** A node style together with an arrangement (ring or row). */
 interface Look {
   readonly style: Style;
   readonly stand: typeof ringIn;
 }
 
-/** In a row links lie on top of each other: it is for where no ring has room. */
+/** Rings come first. A row makes links overlap, so it is used only if no ring fits. */
 const LOOKS: readonly Look[] = [ringIn, rowIn].flatMap((stand) =>
   STYLES.map((style) => ({ style, stand })),
 );
 
-/** The same for all groups: equals look alike. */
+/** Picks one look for all groups, so that they appear alike. */
 function lookFor(groups: readonly (readonly string[])[], area: Area): Look {
   return LOOKS[rankIn(groups, area)] ?? (LOOKS[STYLES.length - 1] as Look);
 }
 
-/** The place of the first look that fits; behind all of them when none does. */
+/** Returns the index of the first look that fits, or `LOOKS.length` if none does. */
 function rankIn(groups: readonly (readonly string[])[], area: Area): number {
   const fits = ({ stand, style }: Look) =>
     groups.every((names) => areFree(stand(area, names.length, style), area));
@@ -150,7 +150,7 @@ function ringIn(area: Area, count: number, style: Style): readonly Place[] {
   const widest = Math.max(0.01, ...angles.map(Math.cos));
   const isAlone = count === 1;
   const radiusY = isAlone ? 0 : (area.height - box.height) / (1 + lowest);
-  // A flat ring has its links on top of each other.
+  // Limit the width, because links overlap in a ring that is too flat.
   const flattest = 1.7 * radiusY + 40;
   const radiusX = isAlone ? 0 : Math.min(flattest, (area.width - box.width) / 2 / widest);
   const middle = {
@@ -175,12 +175,12 @@ export function rowIn(area: Area, count: number, style: Style): readonly Place[]
   }));
 }
 
-/** In as many columns as leave the nodes largest. */
+/** Arranges the islands in a grid, with the column count that allows the largest nodes. */
 function islandsIn(groups: ReadonlyMap<string, readonly string[]>, area: Area): readonly Island[] {
   const all = Array.from({ length: groups.size }, (_, at) => gridOf(groups, area, at + 1));
   const sizeOf = (islands: readonly Island[]): number => {
     const inner = innerOf(islands[0] as Island);
-    // Among equals, the one that is nearest to a square.
+    // Break ties in favour of islands that are neither very flat nor very narrow.
     return (
       -rankIn([...groups.values()], inner) + Math.min(inner.width / 1.6, inner.height) / 10_000
     );
@@ -208,7 +208,7 @@ function gridOf(
   }));
 }
 
-/** Between its title and its shards. */
+/** Returns the area for nodes, between the island's title and its shards. */
 function innerOf({ x, y, width, height }: Island): Area {
   const { head, foot } = ISLAND;
   return { x: x + 3, y: y + head, width: width - 6, height: height - head - foot };

@@ -1,4 +1,4 @@
-/** The cluster: who is what, which links hold, and the messages on their way. */
+/** Draws the cluster: nodes and their roles, links and their faults, and messages in flight. */
 import type { Flight } from '../model/flights.js';
 import { isLostAtOnce } from '../model/flights.js';
 import { isOfJob, shortName } from '../model/groups.js';
@@ -14,9 +14,9 @@ import { ServerBands } from './server-bands.js';
 import { layoutServers } from './server-layout.js';
 
 const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
-/** More are not drawn: they would be a cloud. */
+/** Maximum number of messages drawn. More would be unreadable. */
 const MESSAGES_MAX = 250;
-/** The two directions of a link pass beside each other. */
+/** The sideways offset that keeps the two directions of a link apart. */
 const LANE = 6;
 
 export class ClusterView implements View {
@@ -34,7 +34,7 @@ export class ClusterView implements View {
   #pool: SVGGElement[] = [];
   #flights: readonly Flight[] = [];
   #names = '';
-  /** To ask the drawing while the page changes would have it laid out each time. */
+  /** The cached size of the drawing. Reading it from the DOM would force a layout. */
   #room = { width: 600, height: 400 };
 
   constructor(app: App, parent: HTMLElement) {
@@ -49,7 +49,7 @@ export class ClusterView implements View {
       this.#islands.element,
       this.#bands.element,
       this.#links,
-      // Words are to be read whatever flies by.
+      // Messages go below the nodes, so that labels stay readable.
       this.#messages,
       this.#nodes,
       this.#islands.titles,
@@ -88,7 +88,7 @@ export class ClusterView implements View {
     for (const [actor, figure] of this.#figures)
       figure.draw(app, recording.stateOf(actor, position));
     this.#drawMessages(app);
-    // Somebody new has come: whoever goes by the keyboard stays where they were.
+    // The drawing was rebuilt for a new actor. Restore the keyboard focus.
     if (focused !== undefined) this.#root.querySelector<SVGElement>(focused)?.focus();
   }
 
@@ -170,7 +170,7 @@ export class ClusterView implements View {
     }
   }
 
-  /** Points the way that still holds. */
+  /** Returns an arrow that points in the direction that still works. */
   #arrow(a: string, b: string, isBackOpen: boolean): string {
     const [from, to] = isBackOpen
       ? [this.#place(b), this.#place(a)]
@@ -259,7 +259,7 @@ function clientFigure(name: string, { x, y, radius }: Place): SVGGElement {
   );
 }
 
-/** Names a node or a shard of the drawing, to find it again in another one. */
+/** Returns a CSS selector that finds the same node or shard after the drawing is rebuilt. */
 function placeOf(element: Element | null): string | undefined {
   const { actor, shard, gid } = (element as SVGElement | null)?.dataset ?? {};
   if (element?.matches('.node') === true) return `.node[data-actor="${actor}"]`;

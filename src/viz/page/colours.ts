@@ -1,9 +1,9 @@
-/** Colours by meaning; the values are the style sheet's, which knows the theme. */
+/** Maps terms and message families to CSS colour variables, which the theme defines. */
 import type { Family } from '../model/message-text.js';
 
 const TERM_COLOURS = 8;
 
-/** The terms go round a palette that colour-blind readers can tell apart. */
+/** Terms cycle through a colour-blind-safe palette. */
 export function termColour(term: number): string {
   return term === 0 ? 'var(--soft)' : `var(--term-${(term - 1) % TERM_COLOURS})`;
 }
@@ -15,7 +15,7 @@ export function familyColour(family: Family): string {
 const DARK = globalThis.matchMedia?.('(prefers-color-scheme: dark)');
 let known: { readonly theme: string; readonly colours: Map<string, string> } | undefined;
 
-/** Canvas takes no variables. To ask for them in every frame would cost more than to draw. */
+/** Resolves CSS variables for the canvas. Cached per theme, because the lookup is slow. */
 export function resolved(element: Element, names: readonly string[]): Map<string, string> {
   const theme = `${document.documentElement.dataset['theme']} ${DARK?.matches}`;
   if (known?.theme === theme) return known.colours;
@@ -37,7 +37,7 @@ export const FAMILIES: readonly (readonly [Family, string])[] = [
   ['move', 'between groups'],
 ];
 
-/** A shape for each family as well: colour alone is not enough. Centred on 0, 0. */
+/** An SVG path per family, centred on (0, 0), so that colour is not the only distinction. */
 export const SHAPES: Readonly<Record<Family, string>> = {
   vote: 'M0 -7L7 0L0 7L-7 0z',
   yes: 'M-6 0A6 6 0 1 1 6 0A6 6 0 1 1 -6 0z',
@@ -51,5 +51,5 @@ export const SHAPES: Readonly<Record<Family, string>> = {
   other: 'M-4 -4H4V4H-4z',
 };
 
-/** Drawn as outlines. */
+/** The families that are drawn as outlines. */
 export const HOLLOW: ReadonlySet<Family> = new Set<Family>(['ack', 'no', 'yes']);

@@ -1,4 +1,4 @@
-/** A line to the store that runs: what any client may send, from the page. */
+/** The input for sending Redis commands to a live store, and the buttons for checked clients. */
 import { LivePlayer } from '../model/live-player.js';
 import type { App, View } from './app.js';
 import { button, h, setText } from './dom.js';
@@ -22,7 +22,7 @@ export class CommandLine implements View {
       app.act({ type: 'ask', request: { type: 'clients', isOn } });
     };
     this.#clients = button('', toggle, { 'data-do': 'clients' });
-    this.#check = button('Check what they were told', () => app.judge(), { 'data-do': 'check' });
+    this.#check = button('Check linearizability', () => app.judge(), { 'data-do': 'check' });
     const onsubmit = (event: Event) => {
       event.preventDefault();
       void this.#send();
@@ -48,7 +48,7 @@ export class CommandLine implements View {
   drawSeldom(): void {
     setText(
       this.#clients,
-      this.#player?.isUsed === true ? 'Stop the clients' : 'Let clients use it',
+      this.#player?.isUsed === true ? 'Stop test clients' : 'Start test clients',
     );
     this.#check.hidden = this.#player?.histories === undefined;
   }
@@ -59,7 +59,7 @@ export class CommandLine implements View {
     const { isError, text } = await this.#player.line.command(line);
     this.#reply.classList.toggle('wrong', isError);
     this.#reply.textContent = text;
-    // Who has gone on to something else keeps the focus there.
+    // Select the text for the next command, unless the user has moved the focus elsewhere.
     if (!isError && document.activeElement === this.#input) this.#input.select();
   }
 }

@@ -1,4 +1,4 @@
-/** The few lines that stand in the place of a framework: elements made in one expression. */
+/** Minimal DOM helpers, used instead of a framework. */
 
 type Child = Node | string | undefined | false;
 type Attributes = Readonly<Record<string, string | number | boolean | undefined | Handler>>;
@@ -6,7 +6,7 @@ type Handler = (event: never) => void;
 
 const SVG = 'http://www.w3.org/2000/svg';
 
-/** Attributes by their names; `on…` are listeners; what is undefined or false is left out. */
+/** Creates an HTML element. `on…` attributes become listeners; undefined and false are omitted. */
 export function h<K extends keyof HTMLElementTagNameMap>(
   tag: K,
   attributes: Attributes = {},
@@ -15,6 +15,7 @@ export function h<K extends keyof HTMLElementTagNameMap>(
   return filled(document.createElement(tag), attributes, children);
 }
 
+/** Creates an SVG element, like `h`. */
 export function s<K extends keyof SVGElementTagNameMap>(
   tag: K,
   attributes: Attributes = {},
@@ -39,7 +40,7 @@ function filled<E extends Element>(
   return element;
 }
 
-/** Sets an attribute only where it changes: most frames change little. */
+/** Sets an attribute only if its value differs, because most frames change little. */
 export function set(element: Element, name: string, value: string | number): void {
   const text = String(value);
   if (element.getAttribute(name) !== text) element.setAttribute(name, text);
@@ -49,7 +50,7 @@ export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** A button with its key, if it has one. */
+/** Creates a button, with a hint for its keyboard shortcut if it has one. */
 export function button(
   label: string,
   onclick: () => void,

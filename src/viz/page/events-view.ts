@@ -1,4 +1,4 @@
-/** The events around the moment that is shown, filtered by kind and by words. */
+/** Lists the events around the moment shown, filtered by category and search words. */
 import { EVENT_GROUPS, type EventGroup } from '../model/describe.js';
 import { type EventRow, type RowFilter, rowsAround } from '../model/event-rows.js';
 import { timeText } from '../model/words.js';
@@ -45,7 +45,7 @@ export class EventsView implements View {
       return h('label', {}, box, group);
     });
     const beats = h('label', {}, this.#beats, 'heartbeats');
-    const only = h('label', {}, this.#onlySelected, 'chosen node only');
+    const only = h('label', {}, this.#onlySelected, 'selected node only');
     parent.append(h('div', { class: 'filter' }, this.#search, ...groups, beats, only), this.#list);
   }
 
@@ -62,7 +62,7 @@ export class EventsView implements View {
     if (key === this.#drawn) return;
     this.#drawn = key;
     const all = rowsAround({ recording, position }, this.#filter(actor), ROWS);
-    // The moment is at the last row that has happened.
+    // The current row is the last one before the position.
     const now = all.findLastIndex(({ at }) => at < position);
     const rows = all.map((row, at) => this.#row(app, row, at - now));
     this.#list.replaceChildren(...rows);
@@ -82,7 +82,7 @@ export class EventsView implements View {
     };
   }
 
-  /** `ahead`: how many rows behind the moment it stands. */
+  /** `ahead` is the row's offset from the current row. */
   #row(app: App, { at, group, who, text, count }: EventRow, ahead: number): HTMLElement {
     const mood = ahead === 0 ? ' current' : ahead > 0 ? ' ahead' : '';
     const event = app.player.recording.events[at];

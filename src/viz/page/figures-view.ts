@@ -1,4 +1,4 @@
-/** The figures of the run, by time and in all, and the checker's verdict on its clients. */
+/** The statistics tab: plots, totals and the result of the linearizability check. */
 import type { Histories } from '../../sim/index.js';
 import { type Figures, FiguresCounter, SLOT_MICROS } from '../model/figures.js';
 import type { App, View } from './app.js';
@@ -7,7 +7,7 @@ import { plot, type Series } from './plot.js';
 
 const SECOND = 1_000_000;
 const NANOS = 1000;
-/** More lines would be a fence. */
+/** Maximum number of event markers in a plot. More would hide the curve. */
 const MARKS_MAX = 60;
 
 export class FiguresView implements View {
@@ -21,7 +21,7 @@ export class FiguresView implements View {
   #drawn = -1;
 
   constructor(app: App, parent: HTMLElement) {
-    this.#check = button('Check what the clients were told', () => app.judge());
+    this.#check = button('Check linearizability', () => app.judge());
     this.#element = h(
       'div',
       { class: 'inspector' },
@@ -63,15 +63,15 @@ export class FiguresView implements View {
 
 function seriesOf({ slots }: Figures, time: number): Series[] {
   const each = SECOND / SLOT_MICROS;
-  // The last stretch is not over.
+  // Omit the last interval, which is incomplete.
   const full = slots.slice(0, Math.floor(time / SLOT_MICROS));
   return [
-    { name: 'commits', unit: 'a second', values: full.map(({ commits }) => commits * each) },
-    { name: 'messages', unit: 'a second', values: full.map(({ messages }) => messages * each) },
+    { name: 'commits', unit: 'per second', values: full.map(({ commits }) => commits * each) },
+    { name: 'messages', unit: 'per second', values: full.map(({ messages }) => messages * each) },
   ];
 }
 
-/** The median latency of the operations that were answered within each stretch. */
+/** Returns the median latency of the operations that completed in each interval. */
 function latencyOf(histories: Histories, from: number, to: number): Series {
   const times: number[][] = [];
   for (const { call, return: end } of Object.values(histories).flat()) {
@@ -83,23 +83,23 @@ function latencyOf(histories: Histories, from: number, to: number): Series {
   const values = Array.from(times, (some) => {
     return some?.sort((a, b) => a - b)[Math.floor(some.length / 2)];
   });
-  return { name: 'latency of clients, median', unit: 'ms', values };
+  return { name: 'median client latency', unit: 'ms', values };
 }
 
 function rowsOf(it: Figures, time: number): HTMLElement[] {
   const seconds = Math.max(0.001, time / SECOND);
-  const rate = (count: number) => `${count} (${(count / seconds).toFixed(1)} a second)`;
+  const rate = (count: number) => `${count} (${(count / seconds).toFixed(1)}/s)`;
   return [
     row('events', rate(it.events)),
     row('messages sent', rate(it.sent)),
     row('delivered', String(it.delivered)),
     row('dropped', String(it.dropped)),
     row('bytes sent', String(it.sentBytes)),
-    row('time on the way, median', `${(it.flightMedianMicros / 1000).toFixed(1)} ms`),
+    row('median message latency', `${(it.flightMedianMicros / 1000).toFixed(1)} ms`),
     row('elections', String(it.elections)),
     row('commits', rate(it.commits)),
-    row('invariants broken', String(it.violations)),
-    ...(it.missing > 0 ? [row('not kept, of a flood', `${it.missing} events`)] : []),
+    row('invariant violations', String(it.violations)),
+    ...(it.missing > 0 ? [row('omitted under load', `${it.missing} events`)] : []),
   ];
 }
 

@@ -1,8 +1,8 @@
-/** Which group a view shows that has room for one: that of what is selected. */
+/** Chooses the group for views that show only one: the group of the current selection. */
 import { groupPrefix, groupsOf } from '../model/groups.js';
 import type { App } from './app.js';
 
-/** The names of the group, and what they have in common; of all actors where there is one group. */
+/** Returns the group's prefix and names. With a single group, returns all actors. */
 export function focusedGroup(app: App): {
   readonly prefix: string;
   readonly names: readonly string[];

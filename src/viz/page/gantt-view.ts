@@ -1,4 +1,4 @@
-/** A MapReduce job as a Gantt chart: a row for each worker, a bar for each attempt. */
+/** Shows a MapReduce job as a Gantt chart, with a row per worker and a bar per attempt. */
 import type { Attempt } from '../../../actors/mapreduce/attempt-log.js';
 import type { Micros } from '../../../actors/ports.js';
 import { Attempts } from '../model/attempts.js';
@@ -7,14 +7,14 @@ import { countText, durationText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { h, s, set } from './dom.js';
 
-/** In the simulator, and on threads. */
+/** Matches the coordinator's name in the simulator and on threads. */
 const COORDINATOR = /^(mr-)?coordinator$/;
 const WORKER = /^mr-worker/;
 const NAMES = 44;
 const ROW = 26;
 const AXIS = 22;
 const TICKS = 6;
-/** For half of the last time on the axis. */
+/** The right margin, which leaves space for half of the last axis label. */
 const MARGIN = 24;
 const SPAN_MIN = 1_000_000;
 
@@ -39,7 +39,7 @@ export class GanttView implements View {
   drawSeldom(app: App): void {
     const { recording, position, time } = app.player;
     const coordinator = recording.actors.find((name) => COORDINATOR.test(name));
-    // Where there are logs too, the job has the pane while it runs or is looked at.
+    // The pane is shared with the logs. The job takes it while it is running or selected.
     const isJob = coordinator !== undefined && isAboutJob(app, coordinator);
     this.#box.hidden = !isJob;
     this.#pane.classList.toggle('tasks', isJob);
@@ -78,11 +78,11 @@ function isAboutJob({ player, selection }: App, coordinator: string): boolean {
 interface Span {
   readonly from: Micros;
   readonly to: Micros;
-  /** What goes on has come so far. */
+  /** The current time, at which the bars of running attempts end. */
   readonly now: Micros;
 }
 
-/** The job from its beginning; when all is over it does not shrink any more. */
+/** Returns the time span of the job. It stops growing when all attempts have ended. */
 function spanOf(attempts: readonly Attempt[], time: Micros): Span {
   const from = attempts[0]?.startedAt ?? 0;
   const ends = attempts.map(({ endedAt }) => endedAt ?? time);
@@ -108,7 +108,7 @@ function bar(attempt: Attempt, y: number, { from, now }: Span, scale: number): s
   const label = `${isBackup ? '↻ ' : ''}${kind === 'map' ? 'm' : 'r'}${task.split(' ')[1]}`;
   const middle = (x + width / 2).toFixed(1);
   const text = width > 24 ? `<text x="${middle}" y="${y + 17}">${label}</text>` : '';
-  const words = `${task}, attempt ${number}${isBackup ? ' (backup)' : ''}: ${end ?? 'goes on'}`;
+  const words = `${task}, attempt ${number}${isBackup ? ' (backup)' : ''}: ${end ?? 'running'}`;
   return (
     `<g class="attempt ${mood}"><title>${words}, ${durationText(endedAt - startedAt)}</title>` +
     `<rect x="${x.toFixed(1)}" y="${y + 3}" width="${width.toFixed(1)}"` +
@@ -129,7 +129,7 @@ function summary(attempts: readonly Attempt[]): string {
   const parts = [
     countText(attempts.length, 'attempt'),
     `done: ${count('map')} map, ${count('reduce')} reduce`,
-    lost > 0 && `${lost} came to nothing`,
+    lost > 0 && `${lost} lost`,
     backups.length > 0 &&
       `${countText(backups.length, 'backup')} ` +
         `(${backups.filter(({ end }) => end === 'won').length} won)`,

@@ -1,4 +1,4 @@
-/** What is selected, in full: a node's state as its machine holds it, a message's bytes decoded. */
+/** Shows the selection in detail: an actor's machine state, or a message's decoded fields. */
 import { stateText } from '../model/describe.js';
 import type { Flight } from '../model/flights.js';
 import { textOf } from '../model/message-text.js';
@@ -8,13 +8,13 @@ import type { App, View } from './app.js';
 import { chosenActor } from './chart-view.js';
 import { button, h } from './dom.js';
 
-const STATUS = { up: 'up', paused: 'frozen', down: 'down' } as const;
+const STATUS = { up: 'up', paused: 'paused', down: 'down' } as const;
 
-/** How its leader sends to it, where that is not the usual way. */
+/** The label for each replication mode of a follower. The normal mode has none. */
 const MODES = {
   replicate: '',
-  probe: ', looks for where the logs agree',
-  snapshot: ', gets a snapshot',
+  probe: ', probing for a match',
+  snapshot: ', receiving a snapshot',
 } as const;
 
 type Fact = readonly [string, string];
@@ -50,9 +50,9 @@ export class Inspector implements View {
       ['sent', timeText(flight.sentAt, 6)],
       [
         flight.end === undefined ? 'arrives' : 'ended',
-        flight.arrivesAt === undefined ? 'not known' : timeText(flight.arrivesAt, 6),
+        flight.arrivesAt === undefined ? 'unknown' : timeText(flight.arrivesAt, 6),
       ],
-      ['what became of it', flight.end ?? 'on its way'],
+      ['outcome', flight.end ?? 'in flight'],
       ['size', `${flight.sizeBytes} bytes`],
       ...fields,
     ];
@@ -67,8 +67,9 @@ export class Inspector implements View {
       h(
         'p',
         { class: 'row' },
-        button('when it left', goTo(flight.sentPosition)),
-        Number.isFinite(flight.endPosition) && button('when it ended', goTo(flight.endPosition)),
+        button('go to send', goTo(flight.sentPosition)),
+        Number.isFinite(flight.endPosition) &&
+          button('go to delivery or loss', goTo(flight.endPosition)),
       ),
     );
   }
@@ -95,7 +96,7 @@ export class Inspector implements View {
       h(
         'details',
         { open: isOpen },
-        h('summary', {}, 'the machine’s whole state'),
+        h('summary', {}, 'full machine context'),
         h('pre', { tabindex: 0 }, text),
       ),
     );
@@ -109,10 +110,10 @@ function raftFacts(node: RaftNode): Fact[] {
     configuration.outgoing.length > 0 ? ` (joint, with ${configuration.outgoing.join(' ')})` : '';
   return [
     ['currentTerm', String(node.term)],
-    ['votedFor', node.votedFor ?? 'nobody'],
-    ['leader', node.leaderId ?? 'nobody that it knows'],
+    ['votedFor', node.votedFor ?? 'none'],
+    ['leader', node.leaderId ?? 'unknown'],
     ['log', `${node.firstIndex} to ${node.lastIndex}, last of term ${node.lastTerm}`],
-    ['on its disk', `up to ${node.durableIndex}`],
+    ['on disk', `up to ${node.durableIndex}`],
     ['commitIndex', String(node.commitIndex)],
     [
       'snapshot',

@@ -1,4 +1,4 @@
-/** The groups of a sharded store: a frame for each, and the shards that it has or is to have. */
+/** Draws the groups of a sharded store: a frame (island) per group, with a chip per shard. */
 import type {
   GroupOverview,
   ShardHolder,
@@ -11,9 +11,9 @@ import { s, set, setText } from './dom.js';
 
 const CHIP = { width: 27, height: 20, gap: 4, bottom: 31, readable: 13 };
 
-/** What the button that enlarges the pane takes of it. */
+/** The width that the enlarge button covers in the pane's corner. */
 const CORNER = 40;
-/** A smaller one has room for the number only. */
+/** An island narrower than this shows only the configuration number. */
 const ISLAND_FOR_WORDS = 190;
 
 interface Chip {
@@ -24,7 +24,7 @@ interface Chip {
 
 export class Islands {
   readonly element = s('g', { class: 'islands' });
-  /** What they are called: above the messages that fly over them. */
+  /** The group titles, in a separate layer above the messages. */
   readonly titles = s('g', { class: 'islands titles' });
   readonly #moves = s('g', { class: 'moves', 'aria-hidden': 'true' });
   readonly #frames = new Map<string, { frame: SVGGElement; note: SVGTextElement }>();
@@ -42,7 +42,7 @@ export class Islands {
     this.titles.replaceChildren();
     for (const island of islands) {
       const { x, y, width, height, prefix } = island;
-      // Where others have their shards, the controller says how far the configurations are.
+      // The controller has no shards, so its island shows the configuration status there.
       const note =
         prefix === 'c'
           ? s('text', { x: x + width / 2, y: y + height - 18, class: 'note centred' })
@@ -69,7 +69,7 @@ export class Islands {
     for (const island of this.#islands) {
       const group = groupOf(overview, island);
       if (group === undefined) {
-        // Others have nothing to do with shards.
+        // Other groups, such as MapReduce workers, have no shard information to show.
         if (island.prefix === 'c') this.#drawController(island, overview);
         continue;
       }
@@ -114,7 +114,7 @@ export class Islands {
       return holder === undefined ? [] : [{ shard, holder }];
     });
     const step = Math.min(CHIP.width + CHIP.gap, (width - 20) / Math.max(1, here.length));
-    // Many shards get narrow chips; their numbers stand in the tab as well.
+    // With many shards the chips are too narrow for numbers. The Shards tab still lists them.
     const wide = Math.min(CHIP.width, step - 2);
     const start = x + width / 2 - (here.length * step) / 2 + CHIP.gap / 2;
     return here.map(({ shard, holder }, at) => {
@@ -168,7 +168,7 @@ function groupOf({ groups }: ShardsOverview, { names }: Island): GroupOverview |
   return groups.find(({ servers }) => servers.some((name) => names.includes(name)));
 }
 
-/** From the group that hands a shard over to the one that takes it. */
+/** Returns the path of the arrow from a moving shard's old group to its new one. */
 function moveOf(
   holders: readonly ShardHolder[],
   elementOf: (gid: number) => SVGGElement | undefined,
@@ -185,7 +185,7 @@ function moveOf(
   return `M${a.x} ${a.y}C${a.x} ${top} ${b.x} ${top} ${b.x} ${b.y}`;
 }
 
-/** The middle of a chip's upper edge. */
+/** Returns the midpoint of a chip's top edge. */
 function placeOf(element: SVGGElement): { x: number; y: number } {
   const [, x = 0, y = 0] = (
     /\(([\d.]+) ([\d.]+)\)/.exec(element.getAttribute('transform') ?? '') ?? []

@@ -1,4 +1,4 @@
-/** Keys: everything that the mouse can do. */
+/** Keyboard shortcuts. */
 
 import { keptLogOf } from '../model/raft-node.js';
 import {
@@ -22,7 +22,7 @@ type Key = (app: App) => void;
 const onActor = (run: (app: App, actor: string) => void): Key => {
   return (app) => {
     if (app.selection.type === 'actor') run(app, app.selection.actor);
-    else app.tell('Choose a node first: press its number.');
+    else app.tell('Select a node first: press its number.');
   };
 };
 
@@ -56,36 +56,36 @@ const KEYS: Readonly<Record<string, Key>> = {
   s: (app) => void share(app),
   x: (app) => {
     if (app.selection.type === 'link') cutLink(app, app.selection.from, app.selection.to);
-    else app.tell('Choose a link first.');
+    else app.tell('Select a link first.');
   },
   ',': (app) => chooseEntry(app, -1),
   '.': (app) => chooseEntry(app, 1),
   Escape: (app) => app.select({ type: 'none' }),
 };
 
-/** For the help: what each key does. */
+/** The rows of the help dialog: each key and what it does. */
 export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['Space', 'play or pause'],
-  ['← →', 'one event back or forward'],
-  ['Home, End', 'to the beginning; to the end of what has happened'],
-  ['[ ]', 'half or twice the speed'],
-  ['E, Shift+E', 'to the next or previous election'],
-  ['M, Shift+M', 'to the next or previous commit'],
-  ['V, Shift+V', 'to the next or previous violation'],
-  ['1 … 9', 'choose a node'],
-  [', .', 'the entry before or after in its log: is it committed, and why not'],
-  ['K', 'kill the chosen node, or start it again'],
-  ['P', 'freeze it, or let it go on'],
-  ['I', 'cut all its links, or mend them'],
-  ['T', 'time out: its clock jumps ahead'],
-  ['C, R', 'propose a command to it; read from it (a shard: write, read)'],
-  ['A, L', 'add it to the members, or remove it; make it the leader'],
-  ['X', 'cut the chosen link'],
-  ['H', 'heal all: links, frozen and dead nodes'],
-  ['U', 'take back what was done in the past: the run goes on as it had'],
-  ['S', 'share: a link to this moment'],
-  ['Esc', 'choose nothing'],
-  ['?', 'this list'],
+  ['← →', 'step one event back or forward'],
+  ['Home, End', 'go to the start or the end of the run'],
+  ['[ ]', 'halve or double the speed'],
+  ['E, Shift+E', 'go to the next or previous election'],
+  ['M, Shift+M', 'go to the next or previous commit'],
+  ['V, Shift+V', 'go to the next or previous violation'],
+  ['1 … 9', 'select a node'],
+  [', .', 'select the previous or next log entry and explain its commit status'],
+  ['K', 'kill or restart the selected node'],
+  ['P', 'pause or resume the node'],
+  ['I', 'isolate or reconnect the node'],
+  ['T', 'expire the node’s election timer'],
+  ['C, R', 'propose a command; read (on a shard: write; read)'],
+  ['A, L', 'add or remove the node as a member; make it the leader'],
+  ['X', 'cut the selected link'],
+  ['H', 'heal all: restore links, resume and restart nodes'],
+  ['U', 'undo the last action taken in the past'],
+  ['S', 'copy a link to this moment'],
+  ['Esc', 'clear the selection'],
+  ['?', 'show this list'],
 ];
 
 function seek(app: App, time: number): void {
@@ -98,7 +98,7 @@ export function listen(app: App, showHelp: () => void): void {
   document.addEventListener('keydown', (event) => {
     const target = event.target as HTMLElement;
     if (event.ctrlKey || event.metaKey || event.altKey || isTyping(target, event.key)) return;
-    // Whoever has gone to a button by the keyboard presses it; what was clicked has no focus.
+    // Space activates a focused button. Clicked buttons lose the focus (see pointer-focus.ts).
     if (event.key === ' ' && target.closest('button, a, summary') !== null) return;
     if (event.key === '?') showHelp();
     else if (/^[1-9]$/.test(event.key)) chooseNode(app, Number(event.key));
@@ -116,11 +116,11 @@ function chooseNode(app: App, digit: number): void {
   if (actor !== undefined) app.select({ type: 'actor', actor });
 }
 
-/** Entry by entry through the log of the chosen node, from its end. */
+/** Moves the selection through the node's log, starting at the last entry. */
 function chooseEntry(app: App, step: 1 | -1): void {
   const { selection, player } = app;
   if (selection.type !== 'actor') {
-    app.tell('Choose a node first: press its number.');
+    app.tell('Select a node first: press its number.');
     return;
   }
   const { actor, index } = selection;
@@ -137,6 +137,6 @@ function chooseEntry(app: App, step: 1 | -1): void {
 function isTyping(target: HTMLElement, key: string): boolean {
   if (target.closest('dialog, textarea, select') !== null) return true;
   if (!(target instanceof HTMLInputElement) || target.type === 'checkbox') return false;
-  // A slider has keys of its own, and no others.
+  // A slider consumes only its navigation keys.
   return target.type !== 'range' || /^(Arrow|Home|End|Page)/.test(key);
 }

@@ -1,4 +1,4 @@
-/** What can be done to a link, or to all: cut it, one way too, slow it, have it lose messages. */
+/** Toolbar actions for links: cut one or both directions, add delay, or drop messages. */
 import type { SimAction } from '../../sim/index.js';
 import { doing } from './action-button.js';
 import type { App, Selection } from './app.js';
@@ -27,11 +27,11 @@ export function linkActions(app: App, { from, to }: LinkSelection): HTMLElement[
     lossChoice((now?.dropPpm ?? 0) / 10_000, (ppm) =>
       both((a, b) => ({ type: 'lose', from: a, to: b, ppm })),
     ),
-    doing('mend', undefined, () => both((a, b) => ({ type: 'mend', from: a, to: b }))),
+    doing('restore', undefined, () => both((a, b) => ({ type: 'mend', from: a, to: b }))),
   ];
 }
 
-/** Sets the loss of every link. */
+/** Creates the control that sets packet loss on every link. */
 export function lossOfAll(app: App): HTMLElement {
   const { recording, position } = app.player;
   const losses = new Set(recording.linksAt(position).map(({ dropPpm }) => dropPpm));
@@ -40,7 +40,7 @@ export function lossOfAll(app: App): HTMLElement {
 }
 
 function lossChoice(percent: number, choose: (ppm: number) => void): HTMLElement {
-  return choice('loss', LOSSES_PERCENT, ' %', percent, (chosen) => choose(chosen * 10_000));
+  return choice('loss', LOSSES_PERCENT, '%', percent, (chosen) => choose(chosen * 10_000));
 }
 
 function choice(

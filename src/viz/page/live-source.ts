@@ -1,17 +1,17 @@
-/** The page's line to a running system: it hears what happens there, and asks for things. */
+/** The WebSocket client for a running system: it receives events and sends the user's requests. */
 import type { SimAction } from '../../sim/index.js';
 import { type Deed, type FromPage, type Hello, LIVE_PATH, type ToPage } from '../live/protocol.js';
 import { type CommandReply, type LiveLine, LivePlayer } from '../model/live-player.js';
 import type { App } from './app.js';
 
 const AGAIN_MS = 1_000;
-/** The server's word for a wrong token; see `CLOSED_FOR`. */
+/** The close code for a wrong token; see `CLOSED_FOR`. */
 const WRONG_TOKEN = 4401;
 
 type Answer = Extract<ToPage, { type: 'answer' }>;
 
 export class LiveSource implements LiveLine {
-  refusal: string | undefined = 'There is no connection to the system.';
+  refusal: string | undefined = 'Not connected to the system.';
   hasJob = false;
   readonly #app: App;
   readonly #token: string;
@@ -21,23 +21,23 @@ export class LiveSource implements LiveLine {
   #isShown = false;
   #count = 0;
 
-  /** `token`: what the address has behind `#t=`. */
+  /** `token` is the part of the URL after `#t=`. */
   constructor(app: App, token: string) {
     this.#app = app;
     this.#token = token;
-    // What else the page could show is not that system.
+    // Hide the default simulated run, so that the user does not mistake it for the live system.
     document.body.classList.add('connecting');
     this.#connect();
   }
 
   act(action: SimAction): void {
     this.#do(action, (answer) => {
-      // What is done to a thread or a link is to be seen.
+      // A plain success needs no message, because its effect is visible.
       if (answer.text !== 'done') this.#app.tell(answer.text);
     });
   }
 
-  /** Resolves with the reply, or with what went wrong. */
+  /** Sends a command. Resolves with the reply or an error text, and never rejects. */
   command(line: string): Promise<CommandReply> {
     if (this.refusal !== undefined) return Promise.resolve({ isError: true, text: this.refusal });
     return new Promise((resolve) => this.#do({ type: 'command', line }, resolve));
@@ -74,7 +74,7 @@ export class LiveSource implements LiveLine {
   #begin({ title, header, refusal, hasJob }: Hello): void {
     this.refusal = refusal ?? undefined;
     this.hasJob = hasJob;
-    // After a break the same system goes on.
+    // After a reconnect to the same system, keep the existing recording.
     if (this.#player?.header.seed === header.seed) {
       this.#app.changed();
       return;
@@ -89,7 +89,7 @@ export class LiveSource implements LiveLine {
     this.#isShown = false;
   }
 
-  /** Once it is known what there is. */
+  /** Shows the live player when its first events have arrived. */
   #show(): void {
     if (this.#isShown || this.#player === undefined) return;
     this.#isShown = true;
@@ -100,18 +100,21 @@ export class LiveSource implements LiveLine {
   }
 
   #closed(code: number): void {
-    this.refusal = 'There is no connection to the system.';
+    this.refusal = 'Not connected to the system.';
     for (const answer of this.#waiting.values()) {
-      answer({ type: 'answer', id: 0, isError: true, text: 'The connection broke: who knows.' });
+      answer({
+        type: 'answer',
+        id: 0,
+        isError: true,
+        text: 'Connection lost. The outcome is unknown.',
+      });
     }
     this.#waiting.clear();
     if (code === WRONG_TOKEN) {
-      this.#app.tell(
-        'This address is not the one that the server has printed: its token is wrong.',
-      );
+      this.#app.tell('The token in this URL is wrong. Open the URL that the server printed.');
       return;
     }
-    this.#app.tell('No connection to the system; trying again.');
+    this.#app.tell('Not connected to the system. Retrying.');
     setTimeout(() => this.#connect(), AGAIN_MS);
   }
 

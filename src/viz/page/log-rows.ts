@@ -1,4 +1,4 @@
-/** The drawing of logs: a row for each node, a cell for each entry, as parts that can be kept. */
+/** Renders Raft logs as reusable SVG parts, with a row per node and a cell per entry. */
 import type { Broken } from '../model/broken.js';
 import { shortened } from '../model/command-text.js';
 import { type RaftNode, termsIn } from '../model/raft-node.js';
@@ -6,31 +6,31 @@ import type { Recording } from '../model/recording.js';
 import { termColour } from './colours.js';
 import type { SvgPart } from './svg-parts.js';
 
-/** Layers of the drawing. */
+/** The number of SVG layers: background, entries and markers. */
 export const LAYERS = 3;
 const [GROUND, ENTRIES, SIGNS] = [0, 1, 2];
 export const HEAD = 20;
 const CELL = { min: 56, max: 104 };
-/** A term alone needs no more. */
+/** The cell width when cells show only the term. */
 const NARROW = { min: 26, max: 104 };
 const ROW = { min: 21, max: 34 };
-/** Lower rows have room for one line. */
+/** Rows at least this high show two lines of text. */
 const TWO_LINES = 27;
-/** A letter of a command, at most. */
+/** The maximum width of one character of a command, in pixels. */
 const LETTER = 5.9;
 
 export interface LogRow {
   readonly actor: string;
-  /** What it has of its log; undefined when nothing is known. */
+  /** The node's log, or undefined if it is unknown. */
   readonly node: RaftNode | undefined;
   readonly isDown: boolean;
 }
 
-/** Cells are as large as the room and the number of entries and nodes allow. */
+/** The cell width and row height in pixels, fitted to the pane and the number of entries. */
 export interface Grid {
   readonly cell: number;
   readonly row: number;
-  /** The columns that are in view. */
+  /** `from … to` is the range of visible log indexes. */
   readonly from: number;
   readonly to: number;
 }
@@ -78,7 +78,7 @@ export function partsOf(shown: Shown, row: LogRow, at: number, grid: Grid): SvgP
     if (term !== undefined)
       add(ENTRIES, `${index}`, entryPart(shown, row, { index, term }, y, grid));
   }
-  // Both are forgotten with a life.
+  // The commit and match markers show volatile state, which a crash loses.
   if (isDown) return parts;
   if (node.commitIndex >= from - 1) {
     const line = `M${x(node.commitIndex + 1, cell)} ${y + 1}v${grid.row - 2}`;

@@ -1,4 +1,4 @@
-/** The logs replica by replica: entries by term, how far they are committed, on disk, snapshots. */
+/** Shows each replica's log: entries by term, commit index, what is on disk, and snapshots. */
 import { groupTitle, shortName } from '../model/groups.js';
 import { keptLogOf, type RaftNode } from '../model/raft-node.js';
 import { countText } from '../model/words.js';
@@ -15,13 +15,13 @@ export class LogsView implements View {
   readonly #parts = new SvgParts(LAYERS);
   readonly #drawing: SVGSVGElement;
   readonly #scroller: HTMLElement;
-  readonly #empty = h('p', { class: 'empty' }, 'No actor of this scenario keeps a Raft log.');
+  readonly #empty = h('p', { class: 'empty' }, 'No actor in this scenario has a Raft log.');
   readonly #title: Element;
-  /** To ask the element while the page changes would have it laid out each time. */
+  /** The cached size of the pane. Reading it from the DOM would force a layout. */
   #room = { width: 400, height: 190 };
   #sizes = { cell: 0, row: 0 };
   #follows = true;
-  /** Where the script itself has scrolled to. */
+  /** The last scroll position set by code, to tell it apart from scrolling by the user. */
   #scrolledTo = -1;
 
   constructor(app: App, parent: HTMLElement) {
@@ -39,7 +39,7 @@ export class LogsView implements View {
         class: 'log-scroller',
         tabindex: 0,
         role: 'region',
-        'aria-label': 'Entries of the logs; scrolls sideways',
+        'aria-label': 'Log entries (scrollable)',
         onscroll: () => {
           const { scrollLeft, scrollWidth, clientWidth } = this.#scroller;
           if (Math.abs(scrollLeft - this.#scrolledTo) > 2) {
@@ -105,7 +105,7 @@ export class LogsView implements View {
     const leader = own?.role === 'leader' ? own : leaderOf(rows);
     const shown = { recording, leader, chosen, broken: app.broken };
     const grid = { ...this.#sizes, from, to };
-    // Most of a growing log stays as it is; to draw all anew would take a frame of its own.
+    // Update only the parts that changed. Redrawing a whole log would take a full frame.
     this.#parts.draw([
       ...headOf(grid),
       ...rows.flatMap((row, at) => partsOf(shown, row, at, grid)),
@@ -149,5 +149,5 @@ function leaderOf(rows: readonly LogRow[]): RaftNode | undefined {
 function textOf({ actor, node, isDown }: LogRow): string {
   if (node === undefined) return `${actor} is down`;
   const log = `${actor}: ${countText(node.lastIndex, 'entry', 'entries')}`;
-  return isDown ? `${log} on its disk; it is down` : `${log}, ${node.commitIndex} committed`;
+  return isDown ? `${log} on disk; the node is down` : `${log}, ${node.commitIndex} committed`;
 }

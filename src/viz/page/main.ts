@@ -1,4 +1,4 @@
-/** Puts the page together: the run that the address names, the views, the keys. */
+/** The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. */
 import { messageOf } from '../../errors.js';
 import { Player, USUAL_SETUP } from '../model/player.js';
 import { fromHash } from '../model/share.js';
@@ -46,8 +46,8 @@ function installHelp(): () => void {
   );
   const dialog: HTMLDialogElement = h(
     'dialog',
-    { class: 'help', 'aria-label': 'Keys' },
-    h('h2', {}, 'Keys'),
+    { class: 'help', 'aria-label': 'Keyboard shortcuts' },
+    h('h2', {}, 'Keyboard shortcuts'),
     h('table', {}, h('tbody', {}, ...rows)),
     h(
       'p',
@@ -58,7 +58,7 @@ function installHelp(): () => void {
   document.body.append(dialog);
   return () => {
     dialog.showModal();
-    // The button that closes it has the focus, and is its end.
+    // The Close button at the bottom takes the focus, so scroll back to the top.
     dialog.scrollTop = 0;
   };
 }
@@ -104,7 +104,7 @@ function start(): void {
     });
   });
   const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
-  // A link to a moment shows that moment.
+  // The fragment names a live system, a served trace, a story or a moment of a run.
   const token = /^#trace=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const liveToken = /^#t=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   if (liveToken !== undefined) new LiveSource(app, liveToken);
@@ -112,7 +112,7 @@ function start(): void {
   else if (!stories.tellNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isStill && !location.hash.includes('run='));
   }
-  // For who drives the page from its console, and for its tests.
+  // Expose the app for the browser console and for tests.
   Object.assign(window, { conclave: app });
   document.documentElement.dataset['ready'] = 'true';
   performance.mark('ready');

@@ -1,4 +1,4 @@
-/** Makes a link of what stands on the page, and puts on the page what a link names. */
+/** Creates a link to the current view, and restores the view from such a link. */
 import { toHash } from '../model/share.js';
 import {
   addMoment,
@@ -10,7 +10,7 @@ import {
 import type { App, Selection } from './app.js';
 import { byId } from './dom.js';
 
-/** Puts the link into the address bar, and into the clipboard where that is allowed. */
+/** Puts the link in the address bar, and on the clipboard if the browser allows it. */
 export async function share(app: App): Promise<void> {
   const hash = hashOf(app);
   if (hash === undefined) return;
@@ -18,18 +18,18 @@ export async function share(app: App): Promise<void> {
   const reach = reachText(location);
   try {
     await navigator.clipboard.writeText(location.href);
-    app.tell(`The link is in the clipboard. ${reach}`);
+    app.tell(`Link copied. ${reach}`);
   } catch {
     app.tell(`The link is in the address bar. ${reach}`);
   }
 }
 
-/** Undefined: what runs elsewhere cannot be put into a link. */
+/** Returns undefined for live systems and thread traces, which a link cannot reproduce. */
 function hashOf(app: App): string | undefined {
   const { simulated, story } = app;
   if (simulated === undefined) return undefined;
   const { setup, session } = simulated;
-  // Whoever has done something else in a story shares the run that it has become.
+  // If the user has acted during a story, share the resulting run instead of the story.
   const parts =
     story?.isAsTold === true
       ? new URLSearchParams({ story: story.story.id, part: String(story.at) })
@@ -49,7 +49,7 @@ function chosenOf(selection: Selection): Chosen {
   return { type: 'message', message: selection.flight.message };
 }
 
-/** False when the link names no moment. */
+/** Restores the moment in a link. Returns false if the link names none. */
 export function showMoment(app: App, hash: string): boolean {
   const moment = momentFrom(hash);
   if (moment === undefined) return false;

@@ -1,4 +1,4 @@
-/** A node of the cluster: its role, its term, how its log stands, and how long it will wait. */
+/** Draws one node of the cluster: its role, term, log summary and election timer. */
 
 import type { Configuration } from '../../../machines/raft/configuration.js';
 import { stateText } from '../model/describe.js';
@@ -12,13 +12,13 @@ import type { Place } from './cluster-layout.js';
 import { termColour } from './colours.js';
 import { s, set, setText } from './dom.js';
 
-/** From the disk to the arc, and from there to the mark of who is chosen. */
+/** The distances from the node's circle to the timer arc and to the selection ring. */
 const GAP = { arc: 5, halo: 9.5 } as const;
-/** A smaller disk has room for a name only. */
+/** A node with a smaller radius shows only its name, not its term. */
 const TERM_RADIUS = 25;
-/** On a line below a small node. */
+/** The maximum length of the label below a small node. */
 const LETTERS_MAX = 14;
-/** A smaller one has none for the group of a name. */
+/** A node with a smaller radius omits the group prefix from its name. */
 const NAME_RADIUS = 18;
 
 const ROLE_WORDS: Readonly<Record<Role, string>> = {
@@ -120,9 +120,9 @@ export class NodeFigure {
     members: Configuration | undefined,
   ) {
     if (state.status === 'down') {
-      return { role: state.hasStopped ? 'has ended' : 'down', term: '', log: '' };
+      return { role: state.hasStopped ? 'stopped' : 'down', term: '', log: '' };
     }
-    const paused = state.status === 'paused' ? 'frozen ' : '';
+    const paused = state.status === 'paused' ? 'paused ' : '';
     if (node === undefined || role === undefined) {
       const text = state.value === null ? '' : stateText(state.value);
       return {
@@ -134,7 +134,7 @@ export class NodeFigure {
     const { voters, outgoing, learners } = members ?? node.configuration;
     const isMember = voters.includes(this.#actor) || outgoing.includes(this.#actor);
     const isLearner = learners.includes(this.#actor);
-    const office = isMember ? ROLE_WORDS[role] : isLearner ? 'learner' : 'no member';
+    const office = isMember ? ROLE_WORDS[role] : isLearner ? 'learner' : 'non-member';
     const votes =
       role === 'candidate' || role === 'preCandidate'
         ? `: ${countText(node.votes.length, 'vote')}`
@@ -147,13 +147,13 @@ export class NodeFigure {
   }
 }
 
-/** The title of its island says which group it is of. */
+/** Small nodes drop the group prefix, because the island's title already shows it. */
 function nameOn(actor: string, radius: number): string {
   const name = shortName(actor);
   return radius < NAME_RADIUS ? name.replace(/^g\d+(?=n)/, '') : name;
 }
 
-/** On an island there is room for one line below a node. */
+/** Returns the one-line label of a small node. */
 function shortLog(node: RaftNode | undefined, role: string, hasTerm: boolean): string {
   if (node === undefined || (role !== 'leader' && role !== 'follower')) return role;
   const log = `${node.commitIndex}/${node.lastIndex}`;
@@ -165,7 +165,7 @@ function shortOf(words: string, fewer: string): string {
   return words.length <= LETTERS_MAX ? words : fewer;
 }
 
-/** What is left of the silence that a follower bears before it campaigns. */
+/** Returns the arc that shows the time left until the node's election timeout. */
 function countdown(
   { role, electionDeadline, electionMicros, context }: RaftNode,
   now: number,

@@ -1,4 +1,4 @@
-/** What clients asked and were told, as bars from call to return on the lines of the clients. */
+/** Draws client operations in the space–time diagram, as bars from call to return. */
 import type { Histories, HistoryOperation } from '../../sim/index.js';
 import { operationKey } from '../live/operation-log.js';
 import type { Verdict } from '../model/verdict.js';
@@ -7,7 +7,7 @@ import type { TimeAxis } from './time-axis.js';
 
 const NANOS = 1000;
 const TEXT_HEIGHT_MIN = 11;
-/** Pixels. */
+/** The width in pixels of the bar for an operation without a result. */
 const STUB = 9;
 
 interface Bar {
@@ -19,7 +19,7 @@ interface Bar {
 }
 
 export interface Rows {
-  /** Undefined: that client has no line. */
+  /** Returns the y coordinate of a client's line, or undefined if the client is not shown. */
   readonly yOf: (endpoint: string) => number | undefined;
   readonly height: number;
 }
@@ -46,11 +46,11 @@ export class OperationsLayer {
     for (const operation of Object.values(histories).flat()) {
       const [call, end] = [operation.call / NANOS, (operation.return ?? Infinity) / NANOS];
       if (call > Math.min(now, axis.right) || end < axis.left) continue;
-      // `client1.2` is the second operation that client1 has under way at a time.
+      // A suffix, as in `client1.2`, numbers the concurrent operations of one client.
       const y = rows.yOf(operation.client.replace(/\.\w+$/, ''));
       if (y === undefined) continue;
       const x1 = axis.x(call);
-      // Whoever got no answer went on; when, nobody has written down.
+      // The history does not record when a client gave up waiting, so draw a short stub.
       const x2 = operation.return === null ? x1 + STUB : axis.x(Math.min(end, now));
       const bar = { operation, x1, x2: Math.max(x1 + 2, x2), y: y - height / 2, height };
       this.#bars.push(bar);
@@ -74,7 +74,7 @@ function drawBar({ context, colours }: Pen, bar: Bar, isFailing: boolean): void 
   context.fillStyle = colour;
   context.strokeStyle = colour;
   context.lineWidth = isFailing ? 2.5 : 1;
-  // Without an answer nobody knows whether it took effect.
+  // A dashed outline means that the outcome is unknown.
   context.setLineDash(result === null ? [3, 3] : []);
   context.globalAlpha = result?.ok === true ? (isFailing ? 0.5 : 0.28) : 0.08;
   context.fillRect(x1, y, x2 - x1, height);
@@ -103,7 +103,7 @@ export function operationText({
 }: HistoryOperation): string {
   const written = value === undefined || value === null ? '' : ` ${JSON.stringify(value)}`;
   const asked = `${client}: ${op} ${key}${written}`;
-  if (result === null || times.return === null) return `${asked} → nobody knows`;
+  if (result === null || times.return === null) return `${asked} → outcome unknown`;
   const took = `${((times.return - times.call) / 1_000_000).toFixed(0)} ms`;
   if (!result.ok) return `${asked} → ${result.error ?? 'refused'}, ${took}`;
   const got = op === 'get' ? JSON.stringify(result.value ?? null) : 'done';

@@ -1,4 +1,4 @@
-/** Any part of the page can fill it, for a closer look. */
+/** Adds a button to each pane that enlarges it to fill the window. */
 import { button } from './dom.js';
 
 export function installEnlarging(panes: Iterable<HTMLElement>, changed: () => void): void {

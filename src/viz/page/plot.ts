@@ -1,4 +1,4 @@
-/** A small plot over the time of a run: one quantity, with elections and faults as lines. */
+/** A small time-series plot of one quantity, with vertical lines for elections and faults. */
 import type { Micros } from '../../../actors/ports.js';
 import type { Mark } from '../model/marks.js';
 import { s } from './dom.js';
@@ -10,7 +10,7 @@ const HEAD = 15;
 export interface Series {
   readonly name: string;
   readonly unit: string;
-  /** One for each stretch of `stepMicros`, from the beginning; undefined where there is none. */
+  /** One value per interval of `stepMicros`. Undefined where there is no data. */
   readonly values: readonly (number | undefined)[];
 }
 
@@ -35,7 +35,7 @@ export function plot(
     return value === undefined ? [] : [`${x(middle)} ${y(value)}`];
   });
   const last = known.at(-1);
-  const words = `${last === undefined ? '–' : round(last)} ${unit}, at most ${round(max)}`;
+  const words = `${last === undefined ? '–' : round(last)} ${unit}, max ${round(max)}`;
   return s(
     'svg',
     {

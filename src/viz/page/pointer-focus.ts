@@ -1,6 +1,6 @@
 /**
- * What was clicked does not keep the keyboard: after _kill the leader_ the space bar plays, and
- * does not kill again. Whoever goes from control to control by the keyboard keeps the focus.
+ * Removes the focus from a control after a click. Otherwise, pressing Space after clicking "kill
+ * the leader" would kill again instead of toggling playback. Keyboard navigation keeps the focus.
  */
 const CONTROLS = 'button, summary, select, input[type="range"], input[type="checkbox"], [tabindex]';
 
@@ -24,9 +24,9 @@ export function installPointerFocus(): void {
     if (!isByPointer || !(target instanceof Element)) return;
     const { activeElement } = document;
     if (!(activeElement instanceof HTMLElement || activeElement instanceof SVGElement)) return;
-    // In a dialog the focus is the dialog's to give.
+    // Dialogs manage their own focus.
     if (activeElement.closest('dialog') !== null || !activeElement.matches(CONTROLS)) return;
-    // An open list is still being chosen from.
+    // Do not close a dropdown that the user is still choosing from.
     if (activeElement instanceof HTMLSelectElement && target !== activeElement) return;
     activeElement.blur();
   };

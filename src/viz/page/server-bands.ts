@@ -1,4 +1,4 @@
-/** The servers in the drawing of the cluster: each with its name, and whether it is in reach. */
+/** Draws a band for each server in the cluster view, with its name and reachability. */
 import type { App } from './app.js';
 import type { ClusterLayout } from './cluster-layout.js';
 import { s, set } from './dom.js';
@@ -20,7 +20,7 @@ export class ServerBands {
         s('title', {}, `Server ${server}`),
         s('rect', { ...area, rx: 8 }),
         s('text', { x, y: area.y + 16, class: 'title' }, fitted(server, letters)),
-        s('text', { x, y: area.y + 31, class: 'state' }, 'out of reach'),
+        s('text', { x, y: area.y + 31, class: 'state' }, 'unreachable'),
       );
       this.#bands.set(server, band);
     }
@@ -31,12 +31,12 @@ export class ServerBands {
     for (const [server, band] of this.#bands) {
       const isAway = recording.servers.isAway(server, position);
       set(band, 'class', isAway ? 'server away' : 'server');
-      set(band, 'aria-label', `Server ${server}: ${isAway ? 'out of' : 'in'} reach`);
+      set(band, 'aria-label', `Server ${server}: ${isAway ? 'unreachable' : 'reachable'}`);
     }
   }
 }
 
-/** Hosts differ in their first label, addresses at their end. */
+/** Shortens a server name, keeping a host's first label or the end of an IP address. */
 function fitted(server: string, letters: number): string {
   const label = server.replace(/^([a-z][^.]*)\..*/i, '$1');
   const fitting = [`server ${server}`, server, label].find(({ length }) => length <= letters);

@@ -1,6 +1,6 @@
 /**
- * A store on several servers as a table: a band for each server, across a column for each group.
- * So a row is what dies together, and a column what votes together.
+ * Lays out a multi-server store as a table, with a row (band) per server and a column per group.
+ * The nodes in a row fail together, and the nodes in a column form one Raft group.
  */
 import { groupsOf } from '../model/groups.js';
 import type { Servers } from '../model/servers.js';
@@ -20,7 +20,7 @@ import {
   type Style,
 } from './cluster-layout.js';
 
-/** At the left of a band: the server's name, and its port. */
+/** The width at the left of a band for the server's name and its Redis front end. */
 const HEAD = { min: 78, max: 150, share: 0.17 } as const;
 const BAND = { heightMax: 130, gap: 4 } as const;
 const PORT = { x: 38, radius: 10 } as const;
@@ -28,7 +28,7 @@ const SWAY_MAX = 45;
 
 interface Cell extends Area {
   readonly names: readonly string[];
-  /** To which side one that is alone stands: links along a straight line would hide each other. */
+  /** -1 or 1: the side to which a lone node is shifted, so that links do not overlap. */
   readonly side: number;
 }
 

@@ -1,31 +1,37 @@
-/** What can be set for a run, as somebody reads it who has not read the program. */
+/** Labels and help texts for the scenario settings in the setup dialog. */
 
 export interface SettingWords {
   readonly label: string;
-  /** One line. */
+  /** One line of help text. */
   readonly help: string;
 }
 
 const WORDS: Readonly<Record<string, SettingWords>> = {
   electionMillis: {
-    label: 'election time-out, ms',
-    help: 'the shortest; each is drawn from here to twice as much',
+    label: 'election timeout, ms',
+    help: 'each timeout is random, between this value and twice it',
   },
-  heartbeatMillis: { label: 'heartbeat, ms', help: 'a leader is heard at least this often' },
-  preVote: { label: 'pre-vote', help: 'ask first whether an election would be won' },
-  checkQuorum: { label: 'check-quorum', help: 'a leader that hears no majority steps down' },
-  leaseReads: { label: 'lease reads', help: 'a leader with a lease reads without asking' },
+  heartbeatMillis: { label: 'heartbeat, ms', help: 'the longest gap between a leader’s messages' },
+  preVote: { label: 'pre-vote', help: 'check that an election can be won before starting it' },
+  checkQuorum: { label: 'check-quorum', help: 'a leader steps down if no majority replies' },
+  leaseReads: {
+    label: 'lease reads',
+    help: 'a leader with a lease serves reads without a quorum check',
+  },
   operationsPerMinute: {
-    label: 'requests a minute',
-    help: 'of all clients together; 0: only yours',
+    label: 'requests per minute',
+    help: 'total for all clients; 0 disables them',
   },
-  readsPercent: { label: 'reads, %', help: 'of the requests; the others write' },
-  oneEntryAMessage: { label: 'one entry a message', help: 'the next one waits for its answer' },
-  spares: { label: 'spare nodes', help: 'are no members at the start, and can be added' },
-  snapshotEvery: { label: 'entries a snapshot', help: 'so many go into one; 0: none is taken' },
+  readsPercent: { label: 'reads, %', help: 'share of all requests; the rest are writes' },
+  oneEntryAMessage: {
+    label: 'one entry per message',
+    help: 'each entry waits for the previous reply',
+  },
+  spares: { label: 'spare nodes', help: 'nodes that start outside the group and can be added' },
+  snapshotEvery: { label: 'entries per snapshot', help: '0 disables snapshots' },
   snapshotBytes: { label: 'snapshot, bytes', help: '' },
-  shards: { label: 'shards', help: 'parts of the keys that can move between groups' },
-  joined: { label: 'groups at the start', help: 'have the shards; others can join' },
+  shards: { label: 'shards', help: 'key partitions that can move between groups' },
+  joined: { label: 'initial groups', help: 'groups that own shards at the start; others can join' },
 };
 
 export function wordsOf(setting: string): SettingWords {

@@ -1,4 +1,6 @@
-/** Which run stands on the page: scenario, seed, size, faults, bug, settings; files and links. */
+/**
+ * The header controls: the dialog for a new run, the share button, and saving and opening traces.
+ */
 import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
 import { isSameEvent } from '../../trace/record.js';
 import { formatTrace, readTrace } from '../../trace/trace-file.js';
@@ -10,19 +12,19 @@ import { share } from './moment.js';
 import { wordsOf } from './setting-words.js';
 
 const MEGABYTE = 1024 * 1024;
-/** The largest trace file that a browser may load. */
+/** The largest trace file that the visualizer opens. */
 const FILE_BYTES_MAX = 64 * MEGABYTE;
 const NODES_MAX = 9;
 
 export class SetupView implements View {
-  readonly #dialog = h('dialog', { class: 'setup', 'aria-label': 'Another run' });
-  readonly #title = h('button', { type: 'button', class: 'run-title', title: 'Another run' });
+  readonly #dialog = h('dialog', { class: 'setup', 'aria-label': 'New run' });
+  readonly #title = h('button', { type: 'button', class: 'run-title', title: 'New run' });
 
   readonly #share: HTMLElement;
 
   constructor(app: App, parent: HTMLElement) {
     const onshare = () => void share(app);
-    this.#share = button('Share', onshare, { title: 'Copy a link to this very moment' });
+    this.#share = button('Share', onshare, { title: 'Copy a link to this moment' });
     const file = h('input', {
       type: 'file',
       accept: '.jsonl,.json,.txt',
@@ -37,7 +39,7 @@ export class SetupView implements View {
     parent.append(
       this.#title,
       this.#share,
-      button('Save trace', () => saveTrace(app), { title: 'The form of conclave sim --trace' }),
+      button('Save trace', () => saveTrace(app), { title: 'Same format as conclave sim --trace' }),
       button('Open trace', () => file.click()),
       file,
     );
@@ -46,7 +48,7 @@ export class SetupView implements View {
 
   reset(app: App): void {
     setText(this.#title, app.player.title);
-    // What runs elsewhere cannot be put into a link.
+    // Only simulated runs can be shared as links.
     this.#share.hidden = app.simulated === undefined;
   }
 
@@ -66,8 +68,8 @@ export class SetupView implements View {
           this.#fill(app, { scenario: scenario.value, seed: setup.seed, isCalm });
         },
       },
-      h('optgroup', { label: 'calm, to be watched' }, ...LABS.map(named)),
-      h('optgroup', { label: 'under faults, to find bugs' }, ...SCENARIOS.map(named)),
+      h('optgroup', { label: 'no faults, for exploring' }, ...LABS.map(named)),
+      h('optgroup', { label: 'with faults, for finding bugs' }, ...SCENARIOS.map(named)),
     );
     const fields = fieldsOf(setup);
     const rows = [...fields].map(([key, { label, control }]) =>
@@ -81,7 +83,7 @@ export class SetupView implements View {
       h(
         'form',
         { method: 'dialog', onsubmit },
-        h('h2', {}, 'Another run'),
+        h('h2', {}, 'New run'),
         h('p', { class: 'about' }, description),
         row('scenario', scenario),
         ...rows,
@@ -97,7 +99,7 @@ export class SetupView implements View {
 }
 
 interface Field {
-  /** Default: the words of its key. */
+  /** Defaults to the label that `wordsOf` gives for the key. */
   readonly label?: string;
   readonly control: HTMLInputElement | HTMLSelectElement;
 }
@@ -121,11 +123,14 @@ function fieldsOf(setup: Setup): Fields {
     [
       '#faults',
       {
-        label: 'the seed’s own faults',
+        label: 'random faults',
         control: h('input', { type: 'checkbox', checked: !isCalm }),
       },
     ],
-    ['#bug', { label: 'a bug', control: h('select', {}, choice('', 'none', false), ...known) }],
+    [
+      '#bug',
+      { label: 'injected bug', control: h('select', {}, choice('', 'none', false), ...known) },
+    ],
     ...own,
   ]);
 }
@@ -169,7 +174,7 @@ function row(label: string, control: HTMLElement, help = ''): HTMLElement {
 
 function saveTrace(app: App): void {
   const { header, recording } = app.player;
-  // A running system is heard in pieces, whose numbers may leave places free or meet.
+  // Live events arrive in batches whose sequence numbers can skip or repeat, so renumber them.
   const events = recording.events.map((event, seq) =>
     event.seq === seq ? event : { ...event, seq },
   );
@@ -184,39 +189,41 @@ function saveTrace(app: App): void {
 
 async function loadTrace(app: App, file: File): Promise<void> {
   if (file.size > FILE_BYTES_MAX) {
-    app.tell(`The file is larger than ${FILE_BYTES_MAX / MEGABYTE} MiB.`);
+    app.tell(`The file is too large: the limit is ${FILE_BYTES_MAX / MEGABYTE} MiB.`);
     return;
   }
   const text = await file.text();
   app.attempt(() => openTrace(app, text));
 }
 
-/** The trace that `conclave viz --replay` serves beside the page. */
+/** Loads the trace that `conclave viz --replay` serves along with the visualizer. */
 export async function loadServedTrace(app: App, token: string): Promise<void> {
   try {
     const response = await fetch(`trace-${token}.jsonl`);
     const text = await response.text();
     app.attempt(() => openTrace(app, text));
   } catch {
-    app.tell('The trace cannot be loaded: is conclave viz still running?');
+    app.tell('Cannot load the trace. Check that conclave viz is still running.');
   }
 }
 
 /**
- * Runs the trace's seed again, with all that was done, up to its end. A trace of worker threads
- * cannot be run again: its events are what is shown.
+ * Opens a trace. A simulator trace is reproduced from its seed and actions. A trace from worker
+ * threads cannot be reproduced, so its recorded events are shown.
  */
 export function openTrace(app: App, text: string): void {
   const { header, events } = readTrace(text.split('\n'));
   const { seed, scenario, host, options } = header;
   if (host !== 'sim' || seed === null || scenario === null) {
-    const title = 'a trace of threads';
+    const title = 'worker thread trace';
     const player = new LivePlayer({ title, header, now: () => performance.now() });
     player.hear(events, 0);
     player.seek(player.startTime);
     app.show(player);
     app.setSpeed(1);
-    app.tell(`${events.length} events of worker threads: play, or go to any moment.`);
+    app.tell(
+      `Loaded ${events.length} events from worker threads. Press Play or seek to any moment.`,
+    );
     return;
   }
   const { driven, ...rest } = options;
@@ -229,8 +236,8 @@ export function openTrace(app: App, text: string): void {
   });
   app.tell(
     differs < 0
-      ? `The run of the trace: ${events.length} events, all the same.`
-      : `From event ${differs} on this version runs another way.`,
+      ? `Reproduced the trace: all ${events.length} events match.`
+      : `This version diverges from the trace at event ${differs}.`,
   );
   player.seek(0);
   app.changed();

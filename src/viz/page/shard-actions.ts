@@ -1,4 +1,4 @@
-/** What can be asked of a sharded store: groups join and leave, shards move, keys are written. */
+/** Toolbar actions for a sharded store: join and leave groups, move shards, read and write keys. */
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import { doing } from './action-button.js';
 import type { App } from './app.js';
@@ -8,9 +8,9 @@ export function shardsOf({ player }: App): ShardsOverview | undefined {
   return player.recording.shardsAt(player.position);
 }
 
-/** For the whole store. A running one makes the replicas of a group that joins. */
+/** Creates a join or leave button per group. A live store can also start a new group. */
 export function groupActions(app: App, { groups, newest }: ShardsOverview): HTMLElement[] {
-  // The first groups join by themselves: a button would turn into its opposite under the pointer.
+  // Wait until the initial groups have joined, or "joins" could become "leaves" during a click.
   if (newest === 0) return [];
   const next = { gid: Math.max(0, ...groups.map(({ gid }) => gid)) + 1, isMember: false };
   const isFull = app.simulated === undefined && groups.every(({ isMember }) => isMember);
@@ -22,7 +22,7 @@ export function groupActions(app: App, { groups, newest }: ShardsOverview): HTML
   );
 }
 
-/** The group of a replica of a running store; in the simulator they are its scenario's affair. */
+/** Returns the group id of a live store's replica. Undefined in a simulation. */
 export function gidOf(app: App, actor: string): number | undefined {
   const gid = /^g(\d+)n/.exec(actor)?.[1];
   const isLive = app.simulated === undefined && app.player.refusalOf('ask') === undefined;
@@ -52,7 +52,7 @@ export function shardActions(app: App, shard: number): HTMLElement[] {
   ];
 }
 
-/** To a key of the chosen shard, or of the first. */
+/** Appends to a key in the given shard. */
 export function write(app: App, shard: number): void {
   ask(app, { type: 'append', shard });
 }
@@ -66,5 +66,5 @@ export function ask(
   request: { readonly type: string; readonly [field: string]: unknown },
 ): void {
   app.act({ type: 'ask', request });
-  if (!app.isPlaying) app.tell('Asked. Play, or step, to see what becomes of it.');
+  if (!app.isPlaying) app.tell('Request sent. Play or step to see the result.');
 }

@@ -1,21 +1,21 @@
-/** Which group has which shard: a row for each shard, a column for each group, and the load. */
+/** The Shards tab: a row per shard, a column per group, and each shard's write rate. */
 import type { ShardOverview, ShardsOverview } from '../../../machines/shards/overview.js';
 import type { ShardValue } from '../../../machines/shards/shard.js';
 import type { App, View } from './app.js';
 import { h } from './dom.js';
 
-/** The load is that of so much time. */
+/** The window over which the write rate is averaged. */
 const LOAD_MICROS = 5_000_000;
 
 const WORDS: Readonly<Record<ShardValue, string>> = {
   absent: '',
-  pulling: 'is to come',
-  installing: 'arrives',
-  claiming: 'serves, takes over',
-  serving: 'serves',
-  offered: 'serves, goes away',
+  pulling: 'pulling',
+  installing: 'installing',
+  claiming: 'serving, taking over',
+  serving: 'serving',
+  offered: 'serving, handing over',
   frozen: 'frozen',
-  deleting: 'deleted',
+  deleting: 'deleting',
 };
 
 export class ShardsView implements View {

@@ -1,6 +1,6 @@
 /**
- * The space–time diagram (Lamport): actors are lines, messages are arrows between them, time runs
- * to the right. The wheel zooms about the pointer, dragging moves, a click goes to that moment.
+ * The space–time (Lamport) diagram. Actors are horizontal lines, messages are arrows, and time runs
+ * to the right. The wheel zooms around the pointer, dragging pans, and a click seeks.
  */
 import type { Micros } from '../../../actors/ports.js';
 import { type Flight, isLost } from '../model/flights.js';
@@ -28,7 +28,7 @@ import { OperationsLayer, operationText } from './operations-layer.js';
 import { GUTTER, lostAfter, TimeAxis } from './time-axis.js';
 
 const AXIS = 20;
-/** More arrows in the window are a grey cloud: heartbeats and their answers go first. */
+/** Maximum number of arrows drawn. Heartbeats and acknowledgements are omitted first. */
 const ARROWS_MAX = 2500;
 const NEAR = 7;
 const CLIENTS = 'clients';
@@ -37,9 +37,9 @@ export class SpaceTimeView implements View {
   readonly #canvas: HTMLCanvasElement;
   readonly #tip = h('div', { class: 'tip', role: 'status' });
   readonly #beats: HTMLInputElement;
-  readonly #whom = h('select', { 'aria-label': 'Whose lines are shown' });
+  readonly #whom = h('select', { 'aria-label': 'Actors to show' });
   readonly #axis = new TimeAxis();
-  /** To ask the canvas while the page changes would have it laid out each time. */
+  /** The cached size of the canvas. Reading it from the DOM would force a layout. */
   #size = { width: 0, height: 0 };
   readonly #operations = new OperationsLayer();
   #rows: string[] = [];
@@ -52,8 +52,8 @@ export class SpaceTimeView implements View {
       tabindex: 0,
       role: 'img',
       'aria-label':
-        'Space–time diagram: arrow keys move, plus and minus zoom. ' +
-        'The event list says the same in words.',
+        'Space–time diagram. Arrow keys pan, plus and minus zoom. The Events tab has the same ' +
+        'information as text.',
       onwheel: (event: WheelEvent) => this.#wheel(app, event),
       onpointerdown: (event: PointerEvent) => this.#down(event),
       onpointermove: (event: PointerEvent) => this.#move(app, event),
@@ -89,13 +89,13 @@ export class SpaceTimeView implements View {
     const groups = [...groupsOf(app.player.recording.actors).keys()];
     this.#whom.hidden = groups.length < 3 && app.player.histories === undefined;
     this.#whom.replaceChildren(
-      h('option', { value: '' }, 'everybody'),
+      h('option', { value: '' }, 'all'),
       h('option', { value: CLIENTS }, 'clients'),
       ...groups.map((prefix) => h('option', { value: prefix }, groupTitle(prefix))),
     );
   }
 
-  /** A group alone, or everybody. */
+  /** Returns the names to show: one group, the clients, or everything. */
   #rowsOf({ player }: App): string[] {
     const { clients, recording } = player;
     const prefix = this.#whom.value;
@@ -194,7 +194,7 @@ export class SpaceTimeView implements View {
     for (const [place, next] of recording.changesOf(name, from, position)) {
       const at = recording.timeOf(place);
       if (at >= right) break;
-      // Most steps change nothing that is to be seen here.
+      // Most transitions do not change how the line looks, so merge their segments.
       if (!areAlike(state, next)) {
         draw(state, start, at);
         start = at;
@@ -280,7 +280,7 @@ export class SpaceTimeView implements View {
     event.preventDefault();
     if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) this.#pan(app, event.deltaX);
     else {
-      // What stands still does so under the pointer, too.
+      // While paused, stop following the current time, so that the zoom centres on the pointer.
       if (!app.isPlaying) this.#axis.hold();
       this.#zoom(app, Math.exp(event.deltaY / 400), event.offsetX);
     }

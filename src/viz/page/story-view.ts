@@ -1,4 +1,4 @@
-/** Stories: the text beside the running system, with its claims looked up in the run. */
+/** The story pane: a story's text next to its simulation, with the claims checked live. */
 import { momentFrom, storyFrom } from '../model/shared-moment.js';
 import { STORIES } from '../stories/index.js';
 import type { Story } from '../stories/story.js';
@@ -14,7 +14,7 @@ export class StoryView implements View {
   readonly #list = h('dialog', { class: 'stories', 'aria-label': 'Stories' });
   readonly #isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
   #drawn = '';
-  /** Somebody has just chosen a story: the next key is for it. */
+  /** Set when the user picked a story with the keyboard, so that its button takes the focus. */
   #takesFocus = false;
 
   constructor(app: App, pane: HTMLElement, opener: HTMLElement) {
@@ -35,7 +35,7 @@ export class StoryView implements View {
     );
     this.#list.append(
       h('h2', {}, 'Stories'),
-      h('p', { class: 'about' }, 'Each runs the real machines, and checks what it tells.'),
+      h('p', { class: 'about' }, 'Each story runs the real code and checks its own claims.'),
       h('ul', {}, ...items),
       h(
         'p',
@@ -47,7 +47,7 @@ export class StoryView implements View {
     new ResizeObserver(() => this.#reveal()).observe(pane);
   }
 
-  /** Tells the story that an address names, if it names one. */
+  /** Opens the story in a URL fragment. Returns false if the fragment names none. */
   tellNamed(app: App, hash: string): boolean {
     const named = storyFrom(hash.slice(1));
     const story = STORIES.find((it) => it.id === named?.story);
@@ -65,7 +65,7 @@ export class StoryView implements View {
   }
 
   tell(app: App, story: Story): void {
-    // What was clicked leaves the keyboard to the run.
+    // After a mouse click, leave the focus free for the playback shortcuts.
     this.#takesFocus = document.activeElement?.matches('.story-choice:focus-visible') === true;
     this.#list.close();
     app.attempt(() => {
@@ -101,7 +101,7 @@ export class StoryView implements View {
     else beats.scrollTop = wasAt;
   }
 
-  /** All of this part of the story, or its beginning; the page itself stays where it is. */
+  /** Scrolls the story pane to show the current part, or its start if it is too long. */
   #reveal(): void {
     const beats = this.#pane.querySelector('.beats');
     const now = beats?.querySelector<HTMLElement>('.now');
@@ -138,7 +138,7 @@ export class StoryView implements View {
         run.isGoing
           ? button('Skip ahead', () => this.#skip(app), { class: 'primary', id: 'story-next' })
           : isOver
-            ? button('Tell it again', () => this.tell(app, story), {
+            ? button('Restart story', () => this.tell(app, story), {
                 class: 'primary',
                 id: 'story-next',
               })
@@ -179,7 +179,7 @@ function claimList(claims: ReturnType<StoryRun['claims']>): HTMLElement {
       { class: isTrue ? 'true' : 'open' },
       h(
         'span',
-        { class: 'sign', role: 'img', 'aria-label': isTrue ? 'it holds:' : 'not yet:' },
+        { class: 'sign', role: 'img', 'aria-label': isTrue ? 'true:' : 'not yet:' },
         isTrue ? '✓' : '·',
       ),
       text,

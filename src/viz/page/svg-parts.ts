@@ -1,15 +1,15 @@
 /**
- * A drawing of many small parts, each written as SVG. Only the parts that have changed are made
- * anew: a browser that parses, styles and lays out a thousand elements at once skips a frame.
+ * An SVG drawing made of keyed parts. Only changed parts are recreated, because parsing and laying
+ * out a thousand elements at once would drop a frame.
  */
 import { s } from './dom.js';
 
 export interface SvgPart {
-  /** Parts of later layers lie above those of earlier ones. */
+  /** The layer index. Higher layers are drawn on top. */
   readonly layer: number;
-  /** What it is, unique in the drawing. */
+  /** Identifies the part. Must be unique within the drawing. */
   readonly key: string;
-  /** One element. */
+  /** The SVG markup of exactly one element. */
   readonly text: string;
 }
 

@@ -1,4 +1,4 @@
-/** Tabs, as the ARIA practices have them: arrow keys go from one to the next. */
+/** Tabs that follow the ARIA authoring practices: arrow keys move between them. */
 export function installTabs(list: HTMLElement, changed: () => void): void {
   const tabs = [...list.querySelectorAll<HTMLButtonElement>('[role="tab"]')];
   const choose = (chosen: HTMLButtonElement): void => {

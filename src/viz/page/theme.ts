@@ -1,4 +1,4 @@
-/** Light or dark: the reader's system says, unless the reader says. */
+/** The light or dark theme. It follows the system setting unless the user picks one. */
 const KEY = 'conclave-theme';
 const CHOICES = ['auto', 'light', 'dark'] as const;
 const SIGNS = { auto: '◐', light: '☀', dark: '☾' } as const;
@@ -20,7 +20,7 @@ export function installTheme(toggle: HTMLElement, changed: () => void): void {
   show();
 }
 
-/** A page from a disk may have no storage. */
+/** `localStorage` may be unavailable when the visualizer is opened from a file. */
 function remembered(): string | null {
   try {
     return localStorage.getItem(KEY);
@@ -33,6 +33,6 @@ function remember(choice: string): void {
   try {
     localStorage.setItem(KEY, choice);
   } catch {
-    // It holds until the page is closed.
+    // Without storage, the choice lasts until the tab is closed.
   }
 }

@@ -1,22 +1,22 @@
-/** Which part of a run's time a drawing shows, and where on it a moment stands. */
+/** Maps between time and x coordinates in the visible window of the space–time diagram. */
 import type { Micros } from '../../../actors/ports.js';
 
-/** Left of it stand the names. */
+/** The width of the name column on the left. */
 export const GUTTER = 84;
 const MARGIN = 8;
 const WINDOW_MIN = 200;
 const WINDOW_MAX = 600_000_000;
-/** The moment that is shown stands at this share of the width while it is followed. */
+/** While following, the current time is drawn at this fraction of the width. */
 const NOW_AT = 0.82;
 
 export class TimeAxis {
   #windowMicros = 900_000;
-  /** Undefined: follows the moment that is shown. */
+  /** The time at the left edge, or undefined to follow the current time. */
   #from: Micros | undefined;
   #time: Micros = 0;
   #width = 1;
 
-  /** What stands there, before anything is drawn. */
+  /** Sets the current time and the canvas width. Call it before drawing. */
   set(time: Micros, width: number): void {
     this.#time = time;
     this.#width = Math.max(1, width - GUTTER - MARGIN);
@@ -46,7 +46,7 @@ export class TimeAxis {
     this.#from = undefined;
   }
 
-  /** Stays where it is, also while time goes on. */
+  /** Fixes the window in place, so that it no longer follows the current time. */
   hold(): void {
     this.#from = this.left;
   }
@@ -63,7 +63,7 @@ export class TimeAxis {
     return (pixels / this.#width) * this.#windowMicros;
   }
 
-  /** About that place, if there is one and time is not followed. */
+  /** Scales the window. It zooms around `x` if `x` is given and the window is fixed. */
   zoom(factor: number, x?: number): void {
     const about = x === undefined ? undefined : this.timeAt(x);
     const before = this.#windowMicros;
@@ -74,8 +74,8 @@ export class TimeAxis {
 }
 
 /**
- * How many rows from its sender what is lost at once ends, by how many it had to go: on the row of
- * somebody else it would look as if it were lost there.
+ * Returns the length, in rows, of the arrow for a message dropped at its sender. It is always less
+ * than one row, so that the message does not seem to be lost at another actor.
  */
 export function lostAfter(rows: number): number {
   return rows === 0 ? 0 : Math.sign(rows) * (0.75 - 0.5 / Math.abs(rows));

@@ -1,4 +1,4 @@
-/** Time: play, pause, step, scrub, speed, and jumps to the places that matter. */
+/** The playback controls: play, pause, step, seek, speed, and jumps to marks. */
 
 import type { MarkKind } from '../model/marks.js';
 import { timeText } from '../model/words.js';
@@ -33,7 +33,7 @@ export class Transport implements View {
       max: SCRUB_STEPS,
       value: 0,
       class: 'scrub',
-      'aria-label': 'Moment of the run',
+      'aria-label': 'Position in the run',
       oninput: () => {
         app.isPlaying = false;
         const { startTime, endTime } = app.player;
@@ -75,7 +75,7 @@ export class Transport implements View {
         }),
         button('▶|', () => app.toEnd(), {
           'aria-label': 'To the end',
-          title: 'To the end of what has happened (End)',
+          title: 'To the end (End)',
         }),
       ),
       h('div', { class: 'scrubber' }, this.#strip, this.#scrub),

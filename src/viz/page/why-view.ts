@@ -1,6 +1,6 @@
 /**
- * One click on a thing, one sentence: why a node, an entry, a link or a message is as it is. It
- * stands where the key of the signs stands while nothing is chosen, so that nothing moves.
+ * Explains the selected node, entry, link or message in a sentence. The sentence replaces the
+ * legend, so that the layout does not shift.
  */
 import { linkText, type Moment } from '../model/reach.js';
 import { whyEntry } from '../model/why-entry.js';
@@ -45,7 +45,7 @@ function textOf({ selection, player }: App, moment: Moment): string {
   }
 }
 
-/** A place that has a sentence, or what stands there otherwise. */
+/** A box that shows an explanation, or its usual content if there is none. */
 class Answer {
   readonly #text = h('p', { class: 'why' });
   readonly #box = h('div', { class: 'answer' });
@@ -55,7 +55,7 @@ class Answer {
     this.#box.append(usual, this.#text);
   }
 
-  /** Only what stands still is read out. */
+  /** Sets the text. Screen readers announce it only while playback is paused. */
   say(text: string, isPlaying: boolean): void {
     set(this.#text, 'aria-live', isPlaying ? 'off' : 'polite');
     setText(this.#text, text);

@@ -1,11 +1,11 @@
-/** Whether a claim of a story holds in a run, and the claim in words. */
+/** Evaluates the claims of a story against a run, and describes them in words. */
 import { invariantIdOf, invariantName } from '../../sim/invariants.js';
 import type { MarkKind } from '../model/marks.js';
 import type { Player } from '../model/player.js';
 import { type RaftNode, raftNodeOf, termsIn } from '../model/raft-node.js';
 import type { Claim } from './story.js';
 
-/** `since`: how many events had happened when this part of the story began. */
+/** Evaluates a claim at the player's position. `since` is the position where the part began. */
 export function holds(claim: Claim, player: Player, since: number): boolean {
   switch (claim.type) {
     case 'leads':
@@ -58,13 +58,13 @@ export function claimText(claim: Claim): string {
     case 'leads':
       return `${claim.node} leads term ${claim.term}`;
     case 'someoneLeads':
-      return `somebody leads term ${claim.termMin} or a later one`;
+      return `there is a leader in term ${claim.termMin} or later`;
     case 'nobodyLeads':
-      return 'nobody leads';
+      return 'there is no leader';
     case 'role':
       return `${claim.node} is ${ROLES[claim.role]}${during(claim.term)}`;
     case 'follows':
-      return `${claim.node} takes ${claim.leader} for the leader`;
+      return `${claim.node} follows ${claim.leader}`;
     case 'down':
       return `${claim.node} is down`;
     case 'log':
@@ -80,11 +80,11 @@ export function claimText(claim: Claim): string {
     case 'members': {
       const voters = claim.voters.join(' ');
       const before = claim.outgoing?.join(' ');
-      if (before === undefined) return `to ${claim.node} the voters are ${voters}`;
-      return `to ${claim.node} both ${before} and ${voters} must agree`;
+      if (before === undefined) return `${claim.node} sees the voters ${voters}`;
+      return `${claim.node} needs majorities of both ${before} and ${voters}`;
     }
     case 'answered':
-      return `the answer: ${claim.text}`;
+      return `result: ${claim.text}`;
     case 'sent': {
       const end = claim.end === undefined ? '' : ` (${claim.end})`;
       return `${claim.from} has sent ${claim.kind} to ${claim.to}${end}`;
@@ -92,7 +92,7 @@ export function claimText(claim: Claim): string {
     case 'shard':
       return `shard ${claim.shard} in group ${claim.gid}: ${claim.value}`;
     case 'violation':
-      return `an invariant is broken: ${claim.invariants.map(invariantName).join(' or ')}`;
+      return `invariant violated: ${claim.invariants.map(invariantName).join(' or ')}`;
     case 'counts':
       return claim.what;
   }

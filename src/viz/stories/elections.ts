@@ -1,4 +1,4 @@
-/** Stories of who leads: Raft §5.2, and what the thesis adds to it. */
+/** Stories about leader election: Raft §5.2 and the extensions in the Raft thesis. */
 import {
   alone,
   committed,
@@ -17,23 +17,23 @@ const MILLI = 1000;
 
 export const election: Story = {
   id: 'election',
-  title: 'An election',
+  title: 'Leader election',
   source: 'Raft §5.2; thesis §9.6',
-  about: 'Five followers, and one whose patience runs out first.',
+  about: 'Five nodes start as followers, and the first to time out becomes the leader.',
   setup: lab(5),
   beats: [
     {
       say:
-        'All five begin as followers. Nobody leads, and nobody says so: each waits for a ' +
-        'leader to be heard, for a time that it has drawn at random. The ring around a node ' +
-        'shows what is left of it.',
+        'All five nodes start as followers, and there is no leader. Each node waits for a ' +
+        'heartbeat until its randomized election timeout expires. The ring around a node ' +
+        'shows the time left.',
       steps: [{ forMicros: 150 * MILLI }],
       claims: [{ type: 'nobodyLeads' }],
     },
     {
       say:
-        'The patience of n3 is over. Before it disturbs anybody with a new term, it asks ' +
-        'whether it could win (violet diamonds). That term is nobody’s yet.',
+        'n3 times out first. Before it starts a new term, it asks the others whether it could ' +
+        'win. This is the pre-vote (violet diamonds); no node changes its term yet.',
       steps: [
         {
           act: [timeOut('n3')],
@@ -47,8 +47,8 @@ export const election: Story = {
     },
     {
       say:
-        'Two others would vote for it; with its own voice that is a majority of five. Now it ' +
-        'enters term 1, votes for itself, and asks for the votes in earnest.',
+        'Two other nodes would vote for n3. With its own vote, that is a majority of five. So ' +
+        'n3 starts term 1, votes for itself and requests real votes.',
       claims: [
         { type: 'role', node: 'n3', role: 'candidate', term: 1 },
         { type: 'sent', kind: 'raftVote', from: 'n3', to: 'n1' },
@@ -56,15 +56,15 @@ export const election: Story = {
     },
     {
       say:
-        'Each node gives one vote a term, and writes it to its disk before it says so. With ' +
-        'three votes n3 leads: there cannot be two majorities in one term.',
+        'Each node casts one vote per term and writes it to disk before replying. With three ' +
+        'votes, n3 becomes the leader. There cannot be two majorities in one term.',
       claims: [leads('n3', 1)],
     },
     {
       say:
-        'From now on it is heard every 80 ms, and the others’ rings fill up again before they ' +
-        'run out. Its first entry tells them who the members are; a majority has it on disk, ' +
-        'so it is committed.',
+        'n3 now sends a heartbeat every 80 ms, which resets the followers’ timers before they ' +
+        'expire. Its first entry lists the members. A majority has that entry on disk, so it ' +
+        'is committed.',
       steps: [{ until: [committed('n1', 1), committed('n5', 1)], forMicros: 300 * MILLI }],
       claims: [
         leads('n3', 1),
@@ -75,8 +75,8 @@ export const election: Story = {
     },
     {
       say:
-        'n3 dies. The others notice by its silence; one of them runs out of patience first, ' +
-        'and is elected in a later term.',
+        'n3 crashes and its heartbeats stop. One of the followers times out first and is ' +
+        'elected in a later term.',
       steps: [{ act: [kill('n3')], until: [{ type: 'someoneLeads', termMin: 2 }] }],
       claims: [
         { type: 'down', node: 'n3' },
@@ -90,13 +90,13 @@ export const splitVote: Story = {
   id: 'split-vote',
   title: 'A split vote',
   source: 'Raft §5.2',
-  about: 'Two candidates, two votes each, and why time-outs are drawn at random.',
+  about: 'Two candidates get two votes each. This is why election timeouts are randomized.',
   setup: lab(4, { preVote: false }),
   beats: [
     {
       say:
-        'Four nodes; three are a majority. The patience of n1 and of n2 ends in the same ' +
-        'instant, and each is nearer to another neighbour.',
+        'With four nodes, a majority is three. n1 and n2 time out at the same instant. n1 has ' +
+        'the faster link to n3, and n2 has the faster link to n4.',
       steps: [
         {
           act: [
@@ -120,8 +120,8 @@ export const splitVote: Story = {
     },
     {
       say:
-        'n3 votes for n1, and n4 for n2: whoever asks first has the vote. Two votes each are ' +
-        'no majority of four. Nobody wins term 1.',
+        'Each node votes for the first candidate that asks: n3 for n1, and n4 for n2. Two ' +
+        'votes are not a majority of four, so term 1 has no leader.',
       steps: [
         {
           until: [
@@ -139,8 +139,8 @@ export const splitVote: Story = {
     },
     {
       say:
-        'Were all time-outs alike, this could go on for ever. Each node draws its own at ' +
-        'random, so one of them is alone next time, and wins a later term.',
+        'With equal timeouts, this could repeat forever. Each node picks a random timeout ' +
+        'instead, so one node soon campaigns alone and wins a later term.',
       steps: [{ until: [{ type: 'someoneLeads', termMin: 2 }] }],
       claims: [{ type: 'someoneLeads', termMin: 2 }],
     },
@@ -149,7 +149,7 @@ export const splitVote: Story = {
 
 const DISRUPTED = [
   {
-    say: 'n1 leads term 1, and all is well.',
+    say: 'n1 is the leader of term 1, and the cluster is healthy.',
     steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n5', 1)] }],
     claims: [leads('n1', 1)],
   },
@@ -157,16 +157,16 @@ const DISRUPTED = [
 
 export const disruptive: Story = {
   id: 'disruptive-server',
-  title: 'The one who was away',
+  title: 'A disruptive server',
   source: 'thesis §4.2.3, §9.6',
-  about: 'A node that was cut off comes back, and must not depose a leader that works.',
+  about: 'An isolated node rejoins. Pre-vote keeps it from deposing a healthy leader.',
   setup: lab(5),
   beats: [
     ...DISRUPTED,
     {
       say:
-        'n5 is cut off. It hears nobody, and asks around again and again; but it asks before ' +
-        'it takes a new term, nobody answers, and so its term stays 1.',
+        'n5 is isolated and times out again and again. It needs to win a pre-vote before it ' +
+        'starts a new term. No node answers, so its term stays at 1.',
       steps: [{ act: [alone(['n5'], 5)], forMicros: 4000 * MILLI }],
       speed: 1,
       claims: [
@@ -176,9 +176,9 @@ export const disruptive: Story = {
     },
     {
       say:
-        'The network heals. n5 has no higher term to throw at the others, and those who hear ' +
-        'their leader would not vote for it anyway. n1 leads on in term 1, as if nothing had ' +
-        'been.',
+        'The network heals. n5 has no higher term that would force the leader to step down, ' +
+        'and followers with a live leader would not vote for it anyway. n1 remains the leader ' +
+        'of term 1.',
       steps: [
         {
           act: [HEAL],
@@ -193,16 +193,16 @@ export const disruptive: Story = {
 
 export const transferred: Story = {
   id: 'transfer',
-  title: 'Handing over',
+  title: 'Leadership transfer',
   source: 'thesis §3.10',
-  about: 'A leader hands its office to another node, without a gap.',
+  about: 'A leader transfers leadership to another node without waiting for a timeout.',
   setup: lab(5, { operationsPerMinute: 600 }),
   beats: [
     ...DISRUPTED,
     {
       say:
-        'Somebody asks n1 to hand over to n2. It takes no more proposals, brings n2 up to ' +
-        'date, and tells it to campaign at once.',
+        'An operator asks n1 to transfer leadership to n2. n1 stops accepting proposals, ' +
+        'brings n2 up to date, and tells it to start an election immediately.',
       steps: [
         {
           act: [transfer('n1', 'n2')],
@@ -213,8 +213,8 @@ export const transferred: Story = {
     },
     {
       say:
-        'n2 needs no time-out and no asking around: its request says that the leader itself ' +
-        'wants this. It leads term 2 a moment later, and whoever asked is told.',
+        'n2 skips the timeout and the pre-vote, and marks its vote requests as a transfer. A ' +
+        'moment later it leads term 2, and the operator gets a reply.',
       steps: [
         { until: [leads('n2', 2), { type: 'answered', text: 'done' }], forMicros: 60 * MILLI },
       ],
@@ -225,16 +225,16 @@ export const transferred: Story = {
 
 export const staleRead: Story = {
   id: 'stale-read',
-  title: 'The stale read that does not happen',
+  title: 'Preventing a stale read',
   source: 'Raft §8; thesis §6.2, §6.4',
-  about: 'A leader on the wrong side of a partition must not answer from an old state.',
+  about: 'A leader on the minority side of a partition must not serve stale data.',
   setup: lab(5),
   beats: [
     ...DISRUPTED,
     {
       say:
-        'The network splits: n1 and n2 here, the other three there. n1 does not know it yet, ' +
-        'and still believes that it leads.',
+        'The network splits, with n1 and n2 on one side and the other three nodes on the ' +
+        'other. n1 has not noticed yet and still believes it is the leader.',
       steps: [
         {
           act: [
@@ -253,8 +253,8 @@ export const staleRead: Story = {
     },
     {
       say:
-        'The majority misses its leader and elects another one. Now two nodes believe that ' +
-        'they lead, in two terms; only one of them can commit anything.',
+        'The majority times out and elects a new leader. For a while, two nodes can believe ' +
+        'they are the leader, in different terms. Only the new one can commit entries.',
       steps: [
         {
           until: [{ type: 'someoneLeads', termMin: 2 }],
@@ -264,16 +264,15 @@ export const staleRead: Story = {
     },
     {
       say:
-        'Somebody reads at n1. It does not answer from what it has: first a majority must ' +
-        'confirm that it still leads. Only n2 answers. At last n1 gives up its office by ' +
-        'itself, and refuses the read.',
+        'A client reads from n1. Before n1 may answer, a majority must confirm that it is ' +
+        'still the leader. It can reach only n2, so it steps down and refuses the read.',
       steps: [{ act: [read('n1')], until: [{ type: 'answered', text: 'read: ' }] }],
       claims: [{ type: 'answered', text: 'read: refused' }],
     },
     {
       say:
-        'The partition heals. n1 hears of the later term, and follows. No state was shown ' +
-        'that had been overtaken.',
+        'The partition heals. n1 learns of the later term and becomes a follower. No client ' +
+        'saw stale data.',
       steps: [{ act: [HEAL], until: [{ type: 'role', node: 'n1', role: 'follower' }] }],
       claims: [
         { type: 'role', node: 'n1', role: 'follower' },
@@ -285,21 +284,21 @@ export const staleRead: Story = {
 
 export const halfDeaf: Story = {
   id: 'half-deaf',
-  title: 'The leader that hears nobody',
+  title: 'A one-way partition',
   source: 'thesis §6.2',
-  about: 'A link that works one way only: the leader is heard, and hears nothing.',
+  about: 'The leader can send messages but cannot receive any.',
   setup: lab(3),
   beats: [
     {
-      say: 'n1 leads three nodes.',
+      say: 'n1 is the leader of three nodes.',
       steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],
       claims: [leads('n1', 1)],
     },
     {
       say:
-        'Now nothing reaches n1 any more, but what it sends arrives. Its heartbeats keep the ' +
-        'others quiet, and it can commit nothing: without a cure the system would stand still ' +
-        'for ever.',
+        'Now no messages reach n1, but its own messages still arrive. Its heartbeats prevent ' +
+        'an election, yet it cannot commit anything. Without a safeguard, the cluster would ' +
+        'stall forever.',
       steps: [
         {
           act: [
@@ -313,8 +312,8 @@ export const halfDeaf: Story = {
     },
     {
       say:
-        'The cure: a leader that has not heard a majority for an election time-out gives up ' +
-        'its office. Then n1 falls silent, and another one is elected.',
+        'The safeguard is CheckQuorum: a leader steps down if no majority replies within an ' +
+        'election timeout. n1’s heartbeats stop, and another node is elected.',
       steps: [{ until: [{ type: 'someoneLeads', termMin: 2 }] }],
       claims: [{ type: 'someoneLeads', termMin: 2 }],
     },

@@ -1,4 +1,4 @@
-/** Figure 7 of the Raft paper: how logs come to differ, and how a leader mends them. */
+/** Figure 7 of the Raft paper: how logs diverge, and how a leader repairs them. */
 import {
   alone,
   apart,
@@ -16,7 +16,7 @@ import {
 import type { Story } from './story.js';
 
 const MILLI = 1000;
-/** Time for a round of messages and for the disks. */
+/** Enough time for one round trip and its disk writes. */
 const A_ROUND = 120 * MILLI;
 
 const F7 = { l: 'n1', a: 'n2', b: 'n3', c: 'n4', d: 'n5', e: 'n6', f: 'n7' } as const;
@@ -24,15 +24,16 @@ const L10 = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6] as const;
 
 export const figure7: Story = {
   id: 'figure-7',
-  title: 'Figure 7: six followers out of step',
+  title: 'Figure 7: six diverging followers',
   source: 'Raft §5.3, Figure 7',
-  about: 'How logs come to differ, and how one leader brings all of them to its own.',
+  about: 'How logs diverge, and how a new leader makes them match its own.',
   setup: lab(7, PLAIN),
   beats: [
     {
       say:
-        'Seven nodes. n1 will be the leader of the figure, n2 to n7 its followers (a) to (f). ' +
-        'First n1 leads term 1, and everybody gets three entries.',
+        'There are seven nodes. n1 will be the leader in the figure, and n2 to n7 are its ' +
+        'followers (a) to (f). First, n1 leads term 1 and replicates three entries to all ' +
+        'nodes.',
       steps: [
         { act: [timeOut(F7.l)], until: [leads(F7.l, 1)] },
         {
@@ -44,8 +45,8 @@ export const figure7: Story = {
     },
     {
       say:
-        '(f) leads terms 2 and 3, but each time it is cut off in the very instant of its ' +
-        'election: it fills its own log, and nobody else hears of it.',
+        '(f) wins terms 2 and 3, but each time it is isolated right after the election. It ' +
+        'appends entries to its own log that no other node receives.',
       steps: [
         { act: [timeOut(F7.f)], until: [leads(F7.f, 2)] },
         {
@@ -65,8 +66,8 @@ export const figure7: Story = {
     },
     {
       say:
-        '(e) leads term 4. Its first entry reaches all but (f), the second one not (b) ' +
-        'either, and then it is alone with two more.',
+        '(e) leads term 4. Its first entry reaches every node but (f), and its second also ' +
+        'misses (b). It is then isolated and appends two more.',
       steps: [
         {
           act: [timeOut(F7.e)],
@@ -88,8 +89,8 @@ export const figure7: Story = {
     },
     {
       say:
-        'n1 leads term 5 with those that are left, then (c) leads term 6: (a) is cut off ' +
-        'after two entries of it, then (c) itself.',
+        'n1 leads the remaining nodes in term 5, then (c) leads term 6. (a) is cut off after ' +
+        'two entries of term 6, and later so is (c).',
       steps: [
         { act: [timeOut(F7.l)], until: [leads(F7.l, 5)] },
         {
@@ -119,8 +120,8 @@ export const figure7: Story = {
     },
     {
       say:
-        '(d) leads term 7 and is cut off at once, with two entries of its own. This is Figure ' +
-        '7: no two of the logs are the same.',
+        '(d) wins term 7 and is isolated at once, with two entries that only it has. This is ' +
+        'Figure 7: no two logs are the same.',
       steps: [
         {
           act: [apart([F7.l, F7.a, F7.b, F7.d, F7.e], [F7.c], [F7.f]), timeOut(F7.d)],
@@ -145,16 +146,16 @@ export const figure7: Story = {
     },
     {
       say:
-        'All links are up again, and n1 campaigns. (c) and (d) have newer logs and refuse; ' +
-        'the other four vote for it. It leads term 8.',
+        'All links are restored, and n1 campaigns. (c) and (d) have newer logs and refuse, ' +
+        'but the other four vote for it. n1 leads term 8.',
       steps: [{ act: [HEAL, timeOut(F7.l)], until: [leads(F7.l, 8)] }],
       claims: [leads(F7.l, 8)],
     },
     {
       say:
-        'For each follower it looks for the place where the logs agree, and from there on the ' +
-        'follower’s log becomes its own: entries that lack are sent, and what is too much is ' +
-        'removed. No committed entry was among that.',
+        'For each follower, n1 finds the last index at which their logs match. The follower ' +
+        'deletes its conflicting entries after that index and receives the missing ones. None ' +
+        'of the deleted entries was committed.',
       steps: [{ until: names1to(7).map((it) => log(it, ...L10, 8)), forMicros: 300 * MILLI }],
       claims: [...names1to(7).map((it) => log(it, ...L10, 8)), committed(F7.l, 11)],
     },

@@ -1,4 +1,4 @@
-/** All stories, in the order of the list. */
+/** All stories, in menu order. */
 import { disruptive, election, halfDeaf, splitVote, staleRead, transferred } from './elections.js';
 import { figure7 } from './figure-7.js';
 import { figure8, figure8Broken, joint, snapshot } from './logs.js';

@@ -1,4 +1,4 @@
-/** Stories of the logs: Raft §5.3, §5.4, §6 and §7, with the paper's own figures. */
+/** Stories about log replication, snapshots and membership: Raft §5.3, §5.4, §6 and §7. */
 import {
   alone,
   apart,
@@ -19,15 +19,15 @@ import type { Beat, Claim, Story } from './story.js';
 
 const MILLI = 1000;
 
-/** Time for a round of messages and for the disks. */
+/** Enough time for one round trip and its disk writes. */
 const A_ROUND = 120 * MILLI;
 
 const F8 = { ...PLAIN, oneEntryAMessage: true } as const;
 
-/** (a) and (b) of the figure. */
+/** Stages (a) and (b) of Figure 8. */
 const UP_TO_B: readonly Beat[] = [
   {
-    say: 'Five nodes; the figure calls them S1 to S5. Everybody has one entry of term 1.',
+    say: 'There are five nodes, called S1 to S5 in the figure. Each has one entry from term 1.',
     steps: [
       {
         act: [timeOut('n3')],
@@ -50,8 +50,8 @@ const UP_TO_B: readonly Beat[] = [
   },
   {
     say:
-      '(b) n1 crashes. n5 is elected in term 3 with the votes of n3, n4 and its own, and ' +
-      'takes another entry at index 2; nobody else has it.',
+      '(b) n1 crashes. n5 wins term 3 with votes from n3, n4 and itself. It appends a ' +
+      'different entry at index 2, which no other node receives.',
     steps: [
       { act: [kill('n1'), timeOut('n5')], until: [leads('n5', 3)] },
       { act: [alone(['n5'], 5)], until: [log('n5', 1, 3)], forMicros: A_ROUND },
@@ -60,7 +60,7 @@ const UP_TO_B: readonly Beat[] = [
   },
 ];
 
-/** (c), as far as the two rules go together. */
+/** The start of stage (c), which is the same with and without the commit rule. */
 const C_BEGINS = [
   {
     act: [kill('n5'), HEAL, restart('n1'), alone(['n4'], 5), timeOut('n1')],
@@ -72,9 +72,9 @@ const C_BEGINS = [
 ] as const;
 
 const C_SAYS =
-  '(c) n5 crashes. n1 comes back, is elected in term 4, and goes on replicating: its entry of ' +
-  'term 2 reaches n3 and is now on a majority. Its own first entry, of term 4, has not come that ' +
-  'far when the link to n3 breaks.';
+  '(c) n5 crashes. n1 restarts, wins term 4 and resumes replication. Its entry from term 2 ' +
+  'reaches n3 and is now on a majority. The link to n3 fails before n1’s entry from term 4 ' +
+  'gets there.';
 
 const D_BEGINS = [
   {
@@ -89,7 +89,7 @@ export const figure8: Story = {
   id: 'figure-8',
   title: 'Figure 8, with the rule',
   source: 'Raft §5.4.2, Figure 8',
-  about: 'Why an entry of an earlier term is not committed by counting who has it.',
+  about: 'Why a leader must not commit an entry from an earlier term by counting replicas.',
   setup: lab(5, F8),
   beats: [
     ...UP_TO_B,
@@ -100,22 +100,22 @@ export const figure8: Story = {
     },
     {
       say:
-        'Three of five have the entry of term 2 at index 2. Is it committed? n1 does not say ' +
-        'so: a leader counts only entries of its own term.',
+        'Three of five nodes have the entry from term 2 at index 2. Even so, n1 does not ' +
+        'commit it: a leader counts replicas only for entries of its own term.',
       steps: [{ forMicros: 30 * MILLI }],
       claims: [{ type: 'uncommitted', node: 'n1', index: 2 }, log('n1', 1, 2, 4), log('n3', 1, 2)],
     },
     {
       say:
-        '(d) And it is right. n1 crashes; n5 comes back and can be elected by n3 and n4, ' +
-        'because its last entry is of term 3.',
+        '(d) This is why. n1 crashes and n5 restarts. n3 and n4 can vote for n5, because its ' +
+        'last entry is from term 3.',
       steps: D_BEGINS,
       claims: [leads('n5', 5)],
     },
     {
       say:
-        'n5 brings everybody to its own log. The entry of term 2 is gone, although a majority ' +
-        'had it; nobody had been told that it was committed.',
+        'n5 overwrites the other logs with its own. The entry from term 2 is gone, although a ' +
+        'majority had it. That is safe, because it was never reported as committed.',
       steps: [{ until: ['n2', 'n3', 'n4'].map((it) => log(it, 1, 3, 5)), forMicros: 200 * MILLI }],
       claims: [log('n2', 1, 3, 5), log('n3', 1, 3, 5), committed('n5', 3)],
     },
@@ -126,7 +126,7 @@ export const figure8Broken: Story = {
   id: 'figure-8-without',
   title: 'Figure 8, without the rule',
   source: 'Raft §5.4.2, Figure 8',
-  about: 'The same run on nodes with a bug: they commit by counting. An invariant breaks.',
+  about: 'The same run with an injected bug: leaders commit old entries by counting replicas.',
   setup: { ...lab(5, F8), bug: 'B1-old-terms-by-counting' },
   beats: [
     ...UP_TO_B,
@@ -137,10 +137,10 @@ export const figure8Broken: Story = {
     },
     {
       say:
-        'These nodes have a bug, put into them for this story: they count entries of any ' +
-        'term. Three of five have the entry of term 2, so n1 declares it committed. The ' +
-        'oracle that watches each step objects at once, for the entry is not of term 4: n5 ' +
-        'could still be elected, and it has another entry there.',
+        'These nodes have an injected bug: they count replicas for entries of any term. Three ' +
+        'of five have the entry from term 2, so n1 commits it. The invariant checker reports ' +
+        'a violation at once, because the entry is not from term 4: n5 could still be elected ' +
+        'and overwrite it.',
       steps: [
         {
           act: [{ type: 'cut', from: 'n1', to: 'n3' }],
@@ -154,22 +154,22 @@ export const figure8Broken: Story = {
 
 export const snapshot: Story = {
   id: 'snapshot',
-  title: 'A snapshot for the one who slept',
+  title: 'Catching up from a snapshot',
   source: 'Raft §7',
-  about: 'The entries that a node lacks are compacted away, so it gets a snapshot.',
+  about: 'The entries that a follower needs have been compacted, so it receives a snapshot.',
   setup: lab(3, { snapshotEvery: 6 }),
   beats: [
     {
       say:
-        'n1 leads. Every six entries each node puts its state into a snapshot, and lets go of ' +
-        'the entries before it.',
+        'n1 is the leader. Every six entries, each node takes a snapshot of its state and ' +
+        'discards the entries that the snapshot covers.',
       steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],
       claims: [leads('n1', 1)],
     },
     {
       say:
-        'n3 goes down, and the others go on. After a dozen commands n1 has a snapshot, and ' +
-        'what n3 would need next is not in its log any more.',
+        'n3 crashes while the others continue. After a dozen commands, n1 has a snapshot, and ' +
+        'the next entries that n3 needs are no longer in its log.',
       steps: [
         {
           act: [kill('n3'), ...Array.from({ length: 13 }, (_, at) => propose('n1', `x=${at + 1}`))],
@@ -183,8 +183,8 @@ export const snapshot: Story = {
     },
     {
       say:
-        'n3 comes back. n1 looks for a common place in the logs, finds that it has none to ' +
-        'offer, and sends the snapshot (orange squares).',
+        'n3 restarts. n1 finds that its log no longer reaches back to where n3’s ends, so it ' +
+        'sends the snapshot (orange squares).',
       steps: [
         {
           act: [restart('n3')],
@@ -195,8 +195,8 @@ export const snapshot: Story = {
     },
     {
       say:
-        'n3 puts it on its disk, takes its state from it, and then the entries behind it, as ' +
-        'anybody does.',
+        'n3 writes the snapshot to disk and restores its state from it. It then receives the ' +
+        'later entries as usual.',
       steps: [{ until: [{ type: 'snapshot', node: 'n3', indexMin: 12 }, committed('n3', 14)] }],
       claims: [{ type: 'snapshot', node: 'n3', indexMin: 12 }, committed('n3', 14)],
     },
@@ -214,18 +214,18 @@ export const joint: Story = {
   id: 'joint-consensus',
   title: 'Joint consensus',
   source: 'Raft §6; thesis §4.2, §4.3',
-  about: 'Three members become three others, and at no instant can two leaders be elected.',
+  about: 'The membership changes, and at no point can two leaders be elected in one term.',
   setup: lab(5, { spares: 2 }),
   beats: [
     {
-      say: 'n1, n2 and n3 are the members; n4 and n5 wait. n1 leads.',
+      say: 'The members are n1, n2 and n3, and n1 is the leader. n4 and n5 are spares.',
       steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],
       claims: [leads('n1', 1), { type: 'members', node: 'n1', voters: OLD }],
     },
     {
       say:
-        'Somebody wants n3, n4 and n5 in their place. First the new ones get the log, without ' +
-        'a vote: a new member that lags must hold nobody up.',
+        'An operator changes the members to n3, n4 and n5. The new nodes first catch up as ' +
+        'non-voting learners, so that a lagging node cannot delay commits.',
       steps: [
         {
           act: [propose('n1', 'x=1'), change('n1', NEW)],
@@ -236,16 +236,16 @@ export const joint: Story = {
     },
     {
       say:
-        'Then both rule together: whatever is decided needs a majority of the old three and a ' +
-        'majority of the new three. A node goes by the latest members in its log, committed ' +
-        'or not.',
+        'In the joint configuration, every decision needs a majority of the old three and a ' +
+        'majority of the new three. A node uses the latest configuration in its log, ' +
+        'committed or not.',
       steps: [{ until: [{ type: 'members', node: 'n1', voters: NEW, outgoing: OLD }] }],
       claims: [{ type: 'members', node: 'n1', voters: NEW, outgoing: OLD }],
     },
     {
       say:
-        'When both majorities have that, the new ones rule alone. n1 is no member any more; ' +
-        'it leads until that, too, is committed, and steps down.',
+        'Once the joint configuration is committed, the new one takes over. n1 is no longer a ' +
+        'member. It leads until the new configuration is committed, then steps down.',
       steps: [
         {
           until: [
@@ -260,7 +260,7 @@ export const joint: Story = {
       ],
     },
     {
-      say: 'n1 and n2 are switched off. The new members elect one of themselves.',
+      say: 'n1 and n2 are shut down. The new members elect a leader.',
       steps: [{ act: [kill('n1'), kill('n2')], until: [{ type: 'someoneLeads', termMin: 2 }] }],
       claims: [
         { type: 'someoneLeads', termMin: 2 },

@@ -1,4 +1,4 @@
-/** Stories of the other protocols: MapReduce, and additions that count once. */
+/** Stories about exactly-once requests and MapReduce. */
 import type { Story } from './story.js';
 
 const MILLI = 1000;
@@ -7,13 +7,13 @@ export const exactlyOnce: Story = {
   id: 'exactly-once',
   title: 'Exactly once',
   source: 'Raft §8; thesis §6.3',
-  about: 'Half of the answers are lost, every request is sent again, and each counts once.',
+  about: 'Replies are lost and the client retries, but each request is applied only once.',
   setup: { scenario: 'exactly-once', seed: '1', nodes: 3, isCalm: true },
   beats: [
     {
       say:
-        'Two clients add numbers at a server, which writes each addition to its disk before ' +
-        'it answers.',
+        'Two clients send additions to a server, which writes each one to disk before it ' +
+        'replies.',
       steps: [
         {
           until: [
@@ -22,7 +22,7 @@ export const exactlyOnce: Story = {
               node: 'client-1',
               path: ['acknowledged'],
               min: 2,
-              what: 'client-1 was told of two additions',
+              what: 'client-1 has replies for two additions',
             },
           ],
         },
@@ -33,14 +33,14 @@ export const exactlyOnce: Story = {
           node: 'client-1',
           path: ['acknowledged'],
           min: 2,
-          what: 'client-1 was told of two additions',
+          what: 'client-1 has replies for two additions',
         },
       ],
     },
     {
       say:
-        'Now the way back to client-1 is cut. The server has added, and has it on its disk; ' +
-        'the client cannot know. It asks again, and again.',
+        'Now the link back to client-1 is cut. The server has applied the addition and ' +
+        'written it to disk, but the client cannot know that, so it keeps retrying.',
       steps: [
         {
           act: [{ type: 'cut', from: 'server', to: 'client-1' }],
@@ -52,8 +52,8 @@ export const exactlyOnce: Story = {
     },
     {
       say:
-        'The server even dies, and starts again from its disk. There stands which addition of ' +
-        'each client was the last.',
+        'The server crashes and recovers from its disk, which records the last addition of ' +
+        'each client.',
       steps: [
         {
           act: [
@@ -75,8 +75,9 @@ export const exactlyOnce: Story = {
     },
     {
       say:
-        'The link is mended, and the answer comes: the total after the addition, which was ' +
-        'made once. The invariants of the run look at the disk after every event; all hold.',
+        'The link is restored and the reply arrives with the new total. The addition was ' +
+        'applied exactly once. The invariants, which check the disk after every event, all ' +
+        'hold.',
       steps: [
         {
           act: [{ type: 'mend', from: 'server', to: 'client-1' }],
@@ -86,7 +87,7 @@ export const exactlyOnce: Story = {
               node: 'client-1',
               path: ['acknowledged'],
               min: 3,
-              what: 'client-1 was told of its third addition',
+              what: 'client-1 has the reply for its third addition',
             },
           ],
         },
@@ -97,7 +98,7 @@ export const exactlyOnce: Story = {
           node: 'client-1',
           path: ['acknowledged'],
           min: 3,
-          what: 'client-1 was told of its third addition',
+          what: 'client-1 has the reply for its third addition',
         },
       ],
     },
@@ -109,7 +110,7 @@ const BACKUP = {
   node: 'coordinator',
   path: ['tally', 'backups'],
   min: 1,
-  what: 'the coordinator has given out a backup task',
+  what: 'the coordinator has assigned a backup task',
 } as const;
 const WON = {
   type: 'counts',
@@ -123,13 +124,13 @@ export const straggler: Story = {
   id: 'straggler',
   title: 'A straggler’s backup task',
   source: 'MapReduce §3.6',
-  about: 'One attempt takes far too long; the task is given to another worker too.',
+  about: 'One attempt is very slow, so a second worker runs the same task.',
   setup: { scenario: 'mapreduce', seed: '2', nodes: 5, isCalm: true },
   beats: [
     {
       say:
-        'A coordinator hands out map tasks, then reduce tasks, to workers that ask for them. ' +
-        'The statechart shows the job; choose a worker to see its own.',
+        'The coordinator assigns map tasks, then reduce tasks, to workers that ask for them. ' +
+        'The statechart shows the job. Select a worker to see its statechart.',
       steps: [
         {
           until: [
@@ -155,15 +156,15 @@ export const straggler: Story = {
     },
     {
       say:
-        'Near the end of a phase somebody is slow, for whatever reason. Everybody would wait ' +
-        'for it. So an idle worker gets the same task again: a backup.',
+        'Near the end of a phase, one worker is slow and would delay the whole job. The ' +
+        'coordinator gives the same task to an idle worker as a backup.',
       steps: [{ until: [BACKUP] }],
       claims: [BACKUP],
     },
     {
       say:
-        'The backup finishes first. Its output counts; the slow attempt is told to stop, and ' +
-        'what it made is never seen.',
+        'The backup finishes first, and its output is used. The slow attempt is cancelled, ' +
+        'and its output is discarded.',
       steps: [{ until: [WON] }],
       claims: [WON],
     },

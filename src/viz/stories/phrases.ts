@@ -1,11 +1,11 @@
-/** What stories are made of: short names for actions and claims that many of them use. */
+/** Shorthand for the actions and claims that many stories use. */
 import type { SimAction } from '../../sim/index.js';
 import type { Setup } from '../model/player.js';
 import type { Claim } from './story.js';
 
 type Settings = NonNullable<Setup['settings']>;
 
-/** Longer than any time-out of a story. */
+/** Longer than any timeout in a story. */
 const JUMP_MICROS = 60_000_000;
 
 export function lab(nodes: number, settings: Settings = {}): Setup {
@@ -13,10 +13,10 @@ export function lab(nodes: number, settings: Settings = {}): Setup {
   return { scenario: 'raft-lab', seed: '1', nodes, isCalm: true, settings: quiet };
 }
 
-/** Nobody campaigns but who is told to, and whoever campaigns takes a new term. */
+/** Settings under which a node campaigns only when the story says so, and without a pre-vote. */
 export const PLAIN: Settings = { preVote: false, checkQuorum: false, electionMillis: 20_000 };
 
-/** Its patience is over at once. */
+/** Makes the node's election timer expire now, by advancing its clock. */
 export function timeOut(actor: string): SimAction {
   return { type: 'jump', actor, micros: JUMP_MICROS };
 }
@@ -29,7 +29,7 @@ export function restart(actor: string): SimAction {
   return { type: 'restart', actor };
 }
 
-/** It forgets that it led, and stays where it is. */
+/** Kills and restarts a node, which comes back as a follower with the same log. */
 export function reboot(actor: string): readonly SimAction[] {
   return [kill(actor), restart(actor)];
 }
@@ -38,7 +38,7 @@ export function apart(...groups: readonly (readonly string[])[]): SimAction {
   return { type: 'partition', groups };
 }
 
-/** Each of them alone, the others together. */
+/** Isolates each of the named nodes. The other nodes stay connected to each other. */
 export function alone(names: readonly string[], nodes: number): SimAction {
   const rest = names1to(nodes).filter((name) => !names.includes(name));
   return apart(...names.map((name) => [name]), rest);

@@ -1,4 +1,4 @@
-/** A story of the sharded store: a shard moves, and who moves it dies in the middle. */
+/** A story about the sharded store: the receiving group's leader crashes while a shard moves. */
 import type { ShardValue } from '../../../machines/shards/shard.js';
 import { kill } from './phrases.js';
 import type { Claim, Story } from './story.js';
@@ -15,9 +15,9 @@ function asks(type: string, more: Readonly<Record<string, unknown>>) {
 
 export const movingShard: Story = {
   id: 'moving-shard',
-  title: 'A shard on the move, and a crash',
+  title: 'A crash during shard migration',
   source: 'MIT 6.5840, lab 5; challenge 2',
-  about: 'A group joins and takes its share; its leader dies half-way, and nothing is lost.',
+  about: 'A new group takes over shards. Its leader crashes midway, and no data is lost.',
   setup: {
     scenario: 'shards-lab',
     seed: '7',
@@ -29,9 +29,9 @@ export const movingShard: Story = {
   beats: [
     {
       say:
-        'The keys of this store are in six shards. A controller says which group of replicas ' +
-        'has which: groups 1 and 2 have three each, group 3 has none yet. You write a value ' +
-        'into shard 2, which is in group 1.',
+        'This store has six shards, and a controller assigns each to a replica group. Groups ' +
+        '1 and 2 have three shards each; group 3 has none yet. You write a value to shard 2, ' +
+        'which is in group 1.',
       steps: [
         { until: [inGroup(1, 'serving')] },
         {
@@ -44,31 +44,31 @@ export const movingShard: Story = {
     },
     {
       say:
-        'Group 3 joins. Configuration 2 gives it shards 2 and 5, and as few others move as can ' +
-        'be. The group that is to have a shard drives its move: it copies shard 2 while group 1 ' +
-        'still serves it, and has it frozen there only for the last changes, so that nobody ' +
-        'writes to a copy that is left behind.',
+        'Group 3 joins. Configuration 2 gives it shards 2 and 5 and moves no others. The ' +
+        'receiving group drives the migration. It copies shard 2 while group 1 still serves ' +
+        'it. Group 1 freezes the shard only for the final changes, so that no write goes to ' +
+        'the old copy.',
       steps: [{ act: [asks('join', { gids: [3] })], until: [inGroup(1, 'frozen')] }],
       claims: [inGroup(1, 'frozen'), inGroup(3, 'installing')],
     },
     {
       say:
-        'At this moment the leader of group 3 dies, with all that it was about to do. For now ' +
-        'nobody serves shard 2. The four that stay where they are do not notice.',
+        'Now the leader of group 3 crashes, and shard 2 is unavailable for a while. The four ' +
+        'shards that are not moving are unaffected.',
       steps: [{ act: [kill('g3n1')], forMicros: 150_000 }],
       claims: [{ type: 'down', node: 'g3n1' }, inGroup(1, 'frozen'), inGroup(3, 'installing')],
     },
     {
       say:
-        'Every step of a move is an entry of a log. Whoever leads group 3 next finds there how ' +
-        'far it has come, asks for what is missing, and serves the shard as soon as it has ' +
-        'all of it. Only then does group 1 delete its copy.',
+        'Every step of a migration is a log entry. The next leader of group 3 reads the ' +
+        'progress from its log, fetches what is missing, and serves the shard once it is ' +
+        'complete. Only then does group 1 delete its copy.',
       steps: [{ until: [inGroup(3, 'serving')] }],
       speed: 0.25,
       claims: [inGroup(3, 'serving'), inGroup(1, 'deleting')],
     },
     {
-      say: 'You read the key again. The value is there; it has moved with its shard.',
+      say: 'You read the key again. The value has moved with its shard.',
       steps: [
         {
           act: [asks('get', { shard: SHARD })],

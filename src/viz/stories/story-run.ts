@@ -1,4 +1,6 @@
-/** A story as it is told: one part after the other, forwards by running, backwards by looking. */
+/**
+ * Plays a story part by part. Going forward runs the simulation; going back seeks in the recording.
+ */
 import type { Micros } from '../../../actors/ports.js';
 import type { SimAction } from '../../sim/index.js';
 import { Player } from '../model/player.js';
@@ -7,7 +9,7 @@ import { type Beat, type Claim, STEP_MICROS_MAX, type Step, type Story } from '.
 
 export type Going = 'going' | 'there' | 'lost';
 
-/** Where a part of the story began and ended, in the run. */
+/** The positions at which a finished part began and ended, and its end time. */
 interface Told {
   readonly since: number;
   readonly end: number;
@@ -18,15 +20,15 @@ export class StoryRun {
   readonly story: Story;
   readonly player: Player;
   readonly #told: Told[] = [];
-  /** What the story itself has done to the run. */
+  /** The actions that the story itself has applied. */
   readonly #acted: SimAction[] = [];
-  /** The number of the part that is shown; -1 before the first. */
+  /** The index of the current part, or -1 before the first. */
   #at = -1;
   #since = 0;
-  /** The step that goes on; undefined: none does. */
+  /** The index of the running step, or undefined if no step is running. */
   #step: number | undefined;
   #startedAt: Micros = 0;
-  /** When the step ends; undefined while what it waits for has not come. */
+  /** When the step ends. Undefined until its `until` claims hold. */
   #endsAt: Micros | undefined;
 
   constructor(story: Story) {
@@ -34,7 +36,7 @@ export class StoryRun {
     this.player = new Player(story.setup);
   }
 
-  /** The number of the part that is shown; -1 before the first. */
+  /** The index of the current part, or -1 before the first. */
   get at(): number {
     return this.#at;
   }
@@ -51,14 +53,14 @@ export class StoryRun {
     return this.#at + 1 < this.story.beats.length;
   }
 
-  /** Nobody else has done anything to its run. */
+  /** True if the user has not applied any actions to the story's run. */
   get isAsTold(): boolean {
     const { actions } = this.player.session;
     if (actions.length !== this.#acted.length) return false;
     return actions.every(({ action }, at) => action === this.#acted[at]);
   }
 
-  /** Tells all parts up to that one at once. */
+  /** Plays all parts up to the given one without animation. */
   tellTo(part: number): void {
     while (this.hasNext && this.#at < part) {
       this.next();
@@ -66,19 +68,19 @@ export class StoryRun {
     }
   }
 
-  /** The claims of the part that is shown, with whether each has come true. */
+  /** Returns the claims of the current part, and whether each holds. */
   claims(): readonly { readonly text: string; readonly isTrue: boolean }[] {
     const told = this.#told[this.#at];
     const { beat } = this;
     if (beat === undefined) return [];
     return beat.claims.map((claim) => ({
       text: claimText(claim),
-      // What was told stays told, also while somebody looks at an earlier moment of it.
+      // The claims of a finished part stay true while the user looks at an earlier moment.
       isTrue: told !== undefined || this.#holds(claim),
     }));
   }
 
-  /** Begins the next part, or shows where it ended if it was told before. */
+  /** Starts the next part, or seeks to its end if it has already been played. */
   next(): void {
     if (this.isGoing || !this.hasNext) return;
     this.#at++;
@@ -93,7 +95,7 @@ export class StoryRun {
     this.#begin(0);
   }
 
-  /** Shows where the part before ended; the run itself stays. */
+  /** Seeks to the end of the previous part. The run itself is unchanged. */
   back(): void {
     if (this.isGoing) this.skip();
     if (this.#at < 0) return;
@@ -103,7 +105,7 @@ export class StoryRun {
     else this.#show(told);
   }
 
-  /** Goes on for that much of the run's time, at most to the end of the part. */
+  /** Advances by `micros` of simulated time, stopping at the end of the part. */
   advance(micros: Micros, isLate?: () => boolean): Going {
     const { player } = this;
     const until = player.time + micros;
@@ -125,7 +127,7 @@ export class StoryRun {
     return 'there';
   }
 
-  /** Runs to the end of the part at once. */
+  /** Runs to the end of the part without animation. */
   skip(): Going {
     let going: Going = 'going';
     while (going === 'going') going = this.advance(1_000_000);
@@ -141,7 +143,7 @@ export class StoryRun {
     return this.#step === undefined ? undefined : this.#steps[this.#step];
   }
 
-  /** False when there is no such step. */
+  /** Starts a step. Returns false if the part has no such step. */
   #begin(step: number): boolean {
     const begun = this.#steps[step];
     if (begun === undefined) return false;

@@ -1,7 +1,7 @@
 /**
- * A story is data: a run, what is done to it, and what its text claims happens. The claims are
- * looked up in the run itself, on the page beside the text and in a test of every story: a text
- * that says what does not happen fails.
+ * A story is a guided tour, written as data: a simulated run, the actions applied to it, and claims
+ * about what happens. The visualizer checks the claims against the run and shows them next to the
+ * text. A test checks them too, so a story that no longer matches its run fails.
  */
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Micros } from '../../../actors/ports.js';
@@ -12,16 +12,16 @@ import type { Role } from '../model/raft-node.js';
 
 export type Claim =
   | { readonly type: 'leads'; readonly node: string; readonly term: number }
-  /** Somebody does, of that term or a later one. */
+  /** Some node is the leader of term `termMin` or later. */
   | { readonly type: 'someoneLeads'; readonly termMin: number }
   | { readonly type: 'nobodyLeads' }
   | { readonly type: 'role'; readonly node: string; readonly role: Role; readonly term?: number }
   | { readonly type: 'follows'; readonly node: string; readonly leader: string }
   | { readonly type: 'down'; readonly node: string }
-  /** The terms of the entries from index 1 on, or behind the snapshot. */
+  /** The terms of the node's entries, from index 1 or from the end of its snapshot. */
   | { readonly type: 'log'; readonly node: string; readonly terms: readonly number[] }
   | { readonly type: 'committed'; readonly node: string; readonly index: number }
-  /** As far as it knows. */
+  /** The node's own commit index is below `index`. */
   | { readonly type: 'uncommitted'; readonly node: string; readonly index: number }
   | { readonly type: 'hasEntries'; readonly node: string; readonly indexMin: number }
   | { readonly type: 'snapshot'; readonly node: string; readonly indexMin: number }
@@ -29,21 +29,21 @@ export type Claim =
       readonly type: 'members';
       readonly node: string;
       readonly voters: readonly string[];
-      /** The voters before, while both must agree. */
+      /** The old voters, during joint consensus. */
       readonly outgoing?: readonly string[];
     }
-  /** The answer to what was asked last. */
+  /** The result of the latest request contains `text`. */
   | { readonly type: 'answered'; readonly text: string }
-  /** Such a message was sent since this part of the story began. */
+  /** A matching message was sent since this part of the story began. */
   | {
       readonly type: 'sent';
       readonly kind: MessageKind;
       readonly from: string;
       readonly to: string;
-      /** What became of it. */
+      /** The required outcome of the message. */
       readonly end?: 'delivered' | 'cut' | 'loss' | 'gone';
     }
-  /** What a group has of a shard; `absent`: nothing. */
+  /** The state of a shard in a group. `absent` means that the group does not hold it. */
   | {
       readonly type: 'shard';
       readonly shard: number;
@@ -51,7 +51,7 @@ export type Claim =
       readonly value: ShardValue;
     }
   | { readonly type: 'violation'; readonly invariants: readonly string[] }
-  /** A number in the state of an actor's machine is at least that. */
+  /** The number at `path` in the actor's context is at least `min`. `what` is the text shown. */
   | {
       readonly type: 'counts';
       readonly node: string;
@@ -60,7 +60,7 @@ export type Claim =
       readonly what: string;
     };
 
-/** Something is done, and then the run goes on until all of these hold, and for so long. */
+/** Applies `act`, runs until all `until` claims hold, then runs for another `forMicros`. */
 export interface Step {
   readonly act?: readonly SimAction[];
   readonly until?: readonly Claim[];
@@ -68,13 +68,14 @@ export interface Step {
 }
 
 /**
- * A part of a story. One step follows the other at once, before anything else can happen; when the
- * last one is over, the claims hold. Without steps the run goes on until they do.
+ * One part of a story. Each step starts immediately after the previous one, and the claims must
+ * hold after the last. A part without steps runs until its claims hold.
  */
 export interface Beat {
+  /** The text shown to the user. */
   readonly say: string;
   readonly steps?: readonly Step[];
-  /** How fast it is shown, in parts of real time. Default 0.1. */
+  /** The playback speed as a multiple of real time. Default 0.1. */
   readonly speed?: number;
   readonly claims: readonly Claim[];
 }
@@ -82,15 +83,15 @@ export interface Beat {
 export interface Story {
   readonly id: string;
   readonly title: string;
-  /** Where it comes from. */
+  /** The paper and section that the story illustrates. */
   readonly source: string;
-  /** One sentence for the list. */
+  /** A one-sentence summary for the menu. */
   readonly about: string;
   readonly setup: Setup;
-  /** The shard that is looked at from the beginning. */
+  /** The shard that is selected when the story opens. */
   readonly shard?: number;
   readonly beats: readonly Beat[];
 }
 
-/** What a step waits for comes within this, or the story is wrong. */
+/** A step fails if its `until` claims do not hold within this much simulated time. */
 export const STEP_MICROS_MAX = 60_000_000;
