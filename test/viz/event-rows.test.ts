@@ -6,7 +6,7 @@ import { Player } from '../../src/viz/model/player.js';
 import { lab, PLAIN, propose, timeOut } from '../../src/viz/stories/phrases.js';
 
 const GROUPS = new Set<EventGroup>(['steps', 'messages', 'faults', 'remarks']);
-const ALL = { groups: GROUPS, actor: undefined, words: [], areBeatsShown: false };
+const ALL = { groups: GROUPS, actor: undefined, words: [], areHeartbeatsShown: false };
 const LIMITS = { before: 400, after: 0 };
 
 function elected(): Player {

@@ -21,9 +21,9 @@ test('live player: the attempts of a job stay when it is over, until another one
   const player = new LivePlayer({ title: 'a job', header: HEADER, now: () => 0 });
   const { recording } = player;
   let seq = 0;
-  const hear = (body: TraceBody): void => {
+  const addEvents = (body: TraceBody): void => {
     seq++;
-    player.hear([{ at: seq, seq, actor: 'mr-coordinator', ...body }], seq);
+    player.addEvents([{ at: seq, seq, actor: 'mr-coordinator', ...body }], seq);
   };
   const attempts = new Attempts();
   const shownAt = (position: number) => attempts.at(recording, 'mr-coordinator', position);
@@ -32,14 +32,14 @@ test('live player: the attempts of a job stay when it is over, until another one
     const what = { machine: 'job', value: 'mapping', context: null } as const;
     return { type: 'state', incarnation: 1, ...what, shown: { type: 'job', attempts: all } };
   };
-  hear(state('map 0'));
-  hear(state('map 0', 'map 1'));
-  hear({ type: 'exit', incarnation: 1, reason: 'stopped' });
+  addEvents(state('map 0'));
+  addEvents(state('map 0', 'map 1'));
+  addEvents({ type: 'exit', incarnation: 1, reason: 'stopped' });
   t.match(recording.stateOf('mr-coordinator', 3), { status: 'down', hasStopped: true });
   t.match(shownAt(3), [{ task: 'map 0' }, { task: 'map 1' }]);
   t.equal(shownAt(1).length, 1, 'as it was then');
   // A new coordinator has the name, and lives its first life.
-  hear(state());
+  addEvents(state());
   t.match(recording.stateOf('mr-coordinator', 4), { status: 'up', hasStopped: false });
   t.same(shownAt(4), []);
   t.end();
@@ -76,7 +76,7 @@ test('live player: a follower never shows more as committed than its leader', (t
     const { value, context } = run.session.sim.state(actor) as { value: never; context: unknown };
     seq++;
     const what = { type: 'state', incarnation: 1, machine: 'raft', value, context } as const;
-    player.hear([{ at: run.time, seq, actor, ...what }], run.time);
+    player.addEvents([{ at: run.time, seq, actor, ...what }], run.time);
   };
   const committed = (): number[] =>
     ['n1', 'n2'].map((actor) => {

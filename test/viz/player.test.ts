@@ -12,8 +12,18 @@ function shown(player: Player) {
   return recording.actors.map((actor) => {
     const { status, value, snapshot } = recording.stateOf(actor, position);
     const node = raftNodeOf(snapshot);
-    const inAir = recording.flights.inAir(position, time, 1000).map(({ message }) => message);
-    return [actor, status, value, node?.term, node?.commitIndex, node?.lastIndex, inAir.sort()];
+    const inFlightAt = recording.flights
+      .inFlightAt(position, time, 1000)
+      .map(({ message }) => message);
+    return [
+      actor,
+      status,
+      value,
+      node?.term,
+      node?.commitIndex,
+      node?.lastIndex,
+      inFlightAt.sort(),
+    ];
   });
 }
 
@@ -139,7 +149,7 @@ test('player: the messages in the air are those sent and not yet ended', (t) => 
       if (event.type === 'deliver' || event.type === 'drop') open.delete(event.message);
     }
     const flying = recording.flights
-      .inAir(position, player.time, 1000)
+      .inFlightAt(position, player.time, 1000)
       .filter(({ endPosition }) => endPosition > position);
     t.same(flying.map(({ message }) => message).sort(), [...open].sort());
     for (const { sentAt, arrivesAt } of flying) {

@@ -11,7 +11,7 @@ test('servers: a replica is down with its server, and up in whichever life comes
   recording.record(2, '@b', { ...server, isReached: true });
   recording.record(3, 'c1@b', { ...state, incarnation: 1 });
   const seen = [1, 2, 3, 4].map((at) => {
-    return `${recording.stateOf('c1@b', at).status} ${recording.servers.isAway('b', at)}`;
+    return `${recording.stateOf('c1@b', at).status} ${recording.servers.isUnreachable('b', at)}`;
   });
   t.same(seen, ['up false', 'down true', 'down false', 'up false']);
 });

@@ -46,11 +46,11 @@ test('story: told to a part at once, it is where it was told step by step', (t) 
     slow.skip();
   }
   const quick = new StoryRun(story);
-  quick.tellTo(2);
+  quick.playTo(2);
   t.equal(quick.at, slow.at);
   t.equal(quick.player.session.sim.traceHash(), slow.player.session.sim.traceHash());
-  t.ok(quick.isAsTold);
+  t.ok(quick.isUnmodified);
   quick.player.act(kill('n4'));
-  t.notOk(quick.isAsTold, 'somebody has done something else');
+  t.notOk(quick.isUnmodified, 'somebody has done something else');
   t.end();
 });

@@ -8,7 +8,7 @@ test('stories: what the text of each claims is what happens', (t) => {
   t.equal(new Set(STORIES.map(({ id }) => id)).size, STORIES.length);
   for (const story of STORIES) {
     const run = new StoryRun(story);
-    for (const [at, { say, claims }] of story.beats.entries()) {
+    for (const [at, { say, claims }] of story.parts.entries()) {
       run.next();
       const how = run.skip();
       const told = run.claims();
@@ -18,9 +18,9 @@ test('stories: what the text of each claims is what happens', (t) => {
     }
     t.notOk(run.hasNext);
     const { steps } = run.player.session;
-    for (let at = story.beats.length - 2; at >= 0; at--) {
+    for (let at = story.parts.length - 2; at >= 0; at--) {
       run.back();
-      const { claims = [] } = run.beat ?? {};
+      const { claims = [] } = run.part ?? {};
       const lasting = claims.filter(({ type }) => !['sent', 'answered'].includes(type));
       t.ok(
         lasting.every((claim) => holds(claim, run.player, 0)),
@@ -28,7 +28,7 @@ test('stories: what the text of each claims is what happens', (t) => {
       );
     }
     t.equal(run.player.session.steps, steps, 'looking back runs nothing');
-    const broken = story.beats.some((beat) => beat.claims.some(({ type }) => type === 'violation'));
+    const broken = story.parts.some((part) => part.claims.some(({ type }) => type === 'violation'));
     t.equal(run.player.session.violations.length > 0, broken, `${story.id}: the invariants`);
   }
   t.end();

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { brokenAt } from '../../src/viz/model/broken.js';
 import { Player } from '../../src/viz/model/player.js';
+import { brokenAt } from '../../src/viz/model/violation.js';
 import { whyEntry } from '../../src/viz/model/why-entry.js';
 import { whyMessage } from '../../src/viz/model/why-message.js';
 import { whyNode } from '../../src/viz/model/why-node.js';

@@ -26,7 +26,7 @@ export interface LastStep {
   readonly at: Micros;
 }
 
-export const NOT_BORN: ActorState = {
+export const NOT_STARTED: ActorState = {
   status: 'down',
   hasStopped: false,
   incarnation: 0,

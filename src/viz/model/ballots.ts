@@ -14,7 +14,7 @@ import type { Moment } from './reach.js';
 type Request = EventOf<'preVote'> | EventOf<'requestVote'>;
 
 /** Maximum number of messages that one search examines. */
-const LOOKED_AT_MAX = 3000;
+const SEARCH_MAX = 3000;
 
 /** Decodes a Raft message. Returns undefined if its payload was not recorded or is invalid. */
 export function messageOf({ kind, from, payload }: Flight): RaftMessage | undefined {
@@ -95,11 +95,11 @@ function isRefusal(flight: Flight): boolean {
   return message !== undefined && 'isGranted' in message && !message.isGranted;
 }
 
-/** Yields up to `LOOKED_AT_MAX` messages sent before the moment, newest first. */
+/** Yields up to `SEARCH_MAX` messages sent before the moment, newest first. */
 function* latest({ recording, position }: Moment): Generator<Flight> {
   const { flights } = recording;
   const count = flights.countSent(position);
-  for (let at = count - 1; at >= Math.max(0, count - LOOKED_AT_MAX); at--) {
+  for (let at = count - 1; at >= Math.max(0, count - SEARCH_MAX); at--) {
     yield flights.all[at] as Flight;
   }
 }

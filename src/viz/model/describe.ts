@@ -119,7 +119,7 @@ function stepText(event: string, from: StateValue | null, to: StateValue): strin
 }
 
 /** Idle states, which are omitted for every parallel region but the first. */
-const AT_REST: ReadonlySet<string> = new Set(['settled', 'none']);
+const IDLE_STATES: ReadonlySet<string> = new Set(['settled', 'none']);
 
 /** Describes the active state of the first region, and of the other regions that are not idle. */
 export function stateText(value: StateValue): string {
@@ -128,7 +128,7 @@ export function stateText(value: StateValue): string {
   if (first === undefined) return '';
   const main = leavesOf(first[1]).join(' · ');
   const more = others.flatMap(([region, child]) => {
-    const leaves = leavesOf(child).filter((leaf) => !AT_REST.has(leaf));
+    const leaves = leavesOf(child).filter((leaf) => !IDLE_STATES.has(leaf));
     return leaves.length === 0 ? [] : [`${region}: ${leaves.join(' · ')}`];
   });
   return [main, ...more].join(' · ');

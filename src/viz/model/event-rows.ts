@@ -27,11 +27,11 @@ export interface RowFilter {
   readonly actor: string | undefined;
   /** Lowercase search words. A row must contain all of them. */
   readonly words: readonly string[];
-  readonly areBeatsShown: boolean;
+  readonly areHeartbeatsShown: boolean;
 }
 
 /** Maximum number of events examined in each direction. */
-const LOOKED_AT_MAX = 60_000;
+const SEARCH_MAX = 60_000;
 const SENTENCES = new WeakMap<TraceEvent, string>();
 
 /** Returns up to `limits.before` rows before the moment and `limits.after` after it, in order. */
@@ -52,19 +52,19 @@ function gather(
   filter: RowFilter,
 ): EventRow[] {
   const rows: EventRow[] = [];
-  let beats: number[] = [];
+  let heartbeats: number[] = [];
   const endFold = (): void => {
-    if (beats.length > 0) rows.push(foldOf(recording, beats));
-    beats = [];
+    if (heartbeats.length > 0) rows.push(foldOf(recording, heartbeats));
+    heartbeats = [];
   };
-  const isFolding = !filter.areBeatsShown && filter.words.length === 0;
-  for (let looked = 0; looked < LOOKED_AT_MAX && rows.length < limit; looked++) {
+  const isFolding = !filter.areHeartbeatsShown && filter.words.length === 0;
+  for (let looked = 0; looked < SEARCH_MAX && rows.length < limit; looked++) {
     const at = from + looked * direction;
     const event = recording.events[at];
     if (event === undefined) break;
     if (!isWanted(recording, event, at, filter)) continue;
-    if (isFolding && isOfBeat(recording, event, at)) {
-      beats.push(at);
+    if (isFolding && isHeartbeatTraffic(recording, event, at)) {
+      heartbeats.push(at);
       continue;
     }
     endFold();
@@ -136,15 +136,15 @@ const LOST: Readonly<Record<string, string>> = {
 };
 
 /** True if the event concerns a heartbeat or a reply to one. */
-function isOfBeat(recording: Recording, event: TraceEvent, at: number): boolean {
+function isHeartbeatTraffic(recording: Recording, event: TraceEvent, at: number): boolean {
   if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') return false;
   const flight = recording.flights.find(event.message, at + 1);
   if (flight === undefined) return false;
   const family = familyOf(flight);
-  return family === 'beat' || (family === 'ack' && isAnswerToBeat(recording, flight));
+  return family === 'heartbeat' || (family === 'ack' && isHeartbeatReply(recording, flight));
 }
 
-function isAnswerToBeat({ flights }: Recording, answer: Flight): boolean {
+function isHeartbeatReply({ flights }: Recording, answer: Flight): boolean {
   const question = flights.lastBetween(answer.to, answer.from, answer.sentPosition);
-  return question !== undefined && familyOf(question) === 'beat';
+  return question !== undefined && familyOf(question) === 'heartbeat';
 }

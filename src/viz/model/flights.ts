@@ -38,7 +38,7 @@ export const LOSS_SHOWN_MICROS = 15_000;
 const SEEN_WITHIN_MICROS = 200_000;
 
 /** Maximum number of messages that one search examines. */
-const LOOKED_AT_MAX = 2000;
+const SEARCH_MAX = 2000;
 
 export class Flights {
   #all: Flight[] = [];
@@ -82,13 +82,13 @@ export class Flights {
   }
 
   /** Handles a gap in the trace: old messages still in flight get the outcome `not seen`. */
-  gapCame(at: Micros, position: number): void {
+  noteGap(at: Micros, position: number): void {
     const isOld = ({ sentAt }: Flight) => sentAt < at - SEEN_WITHIN_MICROS;
     this.#close(isOld, 'not seen', undefined, position);
   }
 
   /** Records the arrival time that the network scheduled. A second call records a duplicate. */
-  tookOff(message: number, payload: Uint8Array, arrivesAt: Micros): void {
+  scheduled(message: number, payload: Uint8Array, arrivesAt: Micros): void {
     const copies = this.#open.get(message);
     const first = copies?.[0];
     if (copies === undefined || first === undefined) return;
@@ -104,7 +104,7 @@ export class Flights {
   }
 
   /** Returns the messages in flight at the position and those just lost, newest first. */
-  inAir(position: number, time: Micros, limit: number): Flight[] {
+  inFlightAt(position: number, time: Micros, limit: number): Flight[] {
     const found: Flight[] = [];
     const last = this.countSent(position);
     const oldest = time - this.#longestMicros;
@@ -159,7 +159,7 @@ export class Flights {
 
   #latest(position: number, isMeant: (flight: Flight) => boolean): Flight | undefined {
     const last = this.countSent(position) - 1;
-    for (let at = last; at >= Math.max(0, last - LOOKED_AT_MAX); at--) {
+    for (let at = last; at >= Math.max(0, last - SEARCH_MAX); at--) {
       if (isMeant(this.#flight(at))) return this.#flight(at);
     }
     return undefined;
@@ -205,7 +205,7 @@ export class Flights {
     const [flight] = copies.splice(Math.max(0, arrived), 1);
     if (copies.length === 0) this.#open.delete(event.message);
     if (flight === undefined) {
-      if (this.#early.size >= LOOKED_AT_MAX) this.#early.clear();
+      if (this.#early.size >= SEARCH_MAX) this.#early.clear();
       this.#early.set(event.message, event);
       return;
     }

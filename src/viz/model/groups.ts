@@ -11,7 +11,7 @@ export function isReplicaOfStore(name: Address): boolean {
 }
 
 /** True for the actors of a MapReduce job. */
-export function isOfJob(name: Address): boolean {
+export function isJobActor(name: Address): boolean {
   return /^(mr-|coordinator$)/.test(name);
 }
 

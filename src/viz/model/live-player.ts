@@ -21,10 +21,10 @@ const SHOWN_MS = 350;
 const USED_MS = 1_500;
 /** These messages are rare and important, so sampling never hides them. */
 const ALWAYS_SHOWN = /Vote|TimeoutNow|Snapshot/;
-const OF_LINKS: readonly ActionType[] = ['cut', 'mend', 'slow', 'lose', 'partition', 'heal'];
+const LINK_ACTIONS: readonly ActionType[] = ['cut', 'mend', 'slow', 'lose', 'partition', 'heal'];
 
 /** The connection through which the visualizer acts on a running system. */
-export interface LiveLine {
+export interface LiveConnection {
   /** The reason why actions are disabled, or undefined if they are allowed. */
   readonly refusal: string | undefined;
   /** True if the user can start a demo MapReduce job. */
@@ -43,11 +43,11 @@ export interface LiveOptions {
   readonly title: string;
   readonly header: TraceHeader;
   /** Undefined when playing a trace file. */
-  readonly line?: LiveLine;
+  readonly line?: LiveConnection;
   /** Returns the current time in milliseconds. The epoch does not matter. */
   readonly now: () => number;
   /** Disables message animation. Messages then appear only in the space–time diagram. */
-  readonly isStill?: boolean;
+  readonly isMotionReduced?: boolean;
 }
 
 export class LivePlayer extends Playback {
@@ -67,7 +67,7 @@ export class LivePlayer extends Playback {
   }
 
   /** Adds new events. `now` is the system's current time. */
-  hear(events: readonly TraceEvent[], now: Micros): void {
+  addEvents(events: readonly TraceEvent[], now: Micros): void {
     const isFirst = this.recording.length === 0;
     for (const event of events) this.recording.add(event);
     const ahead = now - this.#options.now() * 1000;
@@ -79,7 +79,7 @@ export class LivePlayer extends Playback {
   }
 
   /** Adds operations of the checked clients that the visualizer started. */
-  hearOperations(operations: readonly HistoryOperation[]): void {
+  addOperations(operations: readonly HistoryOperation[]): void {
     if (operations.length === 0) return;
     for (const operation of operations) this.#operations.add(operation);
     this.#histories = { kv: this.#operations.all };
@@ -101,7 +101,7 @@ export class LivePlayer extends Playback {
   }
 
   /** Undefined when playing a trace file. */
-  get line(): LiveLine | undefined {
+  get line(): LiveConnection | undefined {
     return this.#options.line;
   }
 
@@ -137,7 +137,7 @@ export class LivePlayer extends Playback {
     const { line } = this.#options;
     if (line === undefined) return 'This is a recorded trace, so it is read-only.';
     if (action === 'jump') return 'The clock of a running system cannot be changed.';
-    const isReal = this.recording.servers.names.length > 0 && OF_LINKS.includes(action);
+    const isReal = this.recording.servers.names.length > 0 && LINK_ACTIONS.includes(action);
     return line.refusal ?? (isReal ? REAL_LINKS : undefined);
   }
 
@@ -162,7 +162,7 @@ export class LivePlayer extends Playback {
   /** Real messages take microseconds, so each is drawn for `SHOWN_MS` at any playback speed. */
   override flightsShown(limit: number): readonly Flight[] {
     const { recording, time, position } = this;
-    if (this.#options.isStill === true) return [];
+    if (this.#options.isMotionReduced === true) return [];
     const since = time - this.#shownMicros;
     const all = recording.flights.between(since, time, position).filter((flight) => {
       const { sentAt, arrivesAt = sentAt } = flight;
@@ -177,7 +177,7 @@ export class LivePlayer extends Playback {
     return all.filter(isChosen).slice(-limit).reverse();
   }
 
-  override wayOf(flight: Flight): number {
+  override progressOf(flight: Flight): number {
     const { sentAt, arrivesAt = sentAt } = flight;
     const takes = isLostAtOnce(flight) ? 0 : arrivesAt - sentAt;
     const way = (this.time - sentAt) / Math.max(this.#shownMicros, takes);

@@ -9,7 +9,7 @@ import { type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 
 /** Returns the live leader with the highest term in the actor's group. */
-export function leaderAbove(
+export function groupLeader(
   recording: Recording,
   position: number,
   actor: Address,
@@ -30,7 +30,7 @@ export function configurationAround(
   position: number,
   actor: Address,
 ): Configuration | undefined {
-  const leader = leaderAbove(recording, position, actor);
+  const leader = groupLeader(recording, position, actor);
   const own = raftNodeOf(recording.stateOf(actor, position).snapshot);
   return leader?.configuration ?? own?.configuration;
 }

@@ -17,7 +17,7 @@ export type Family =
   | 'yes'
   | 'no'
   | 'append'
-  | 'beat'
+  | 'heartbeat'
   | 'ack'
   | 'snapshot'
   | 'client'
@@ -77,7 +77,7 @@ function plainFamily({ kind, sizeBytes, from, to }: Flight): Family {
       return 'yes';
     case 'raftAppend':
       // Without the payload, guess from the size: the header alone is about 16 bytes.
-      return sizeBytes > 16 ? 'append' : 'beat';
+      return sizeBytes > 16 ? 'append' : 'heartbeat';
     case 'raftAppendResult':
     case 'raftSnapshotResult':
       return 'ack';
@@ -126,7 +126,7 @@ function raftFamily(message: RaftMessage): Family {
     case 'voteResult':
       return message.isGranted ? 'yes' : 'no';
     case 'appendEntries':
-      return message.count > 0 ? 'append' : 'beat';
+      return message.count > 0 ? 'append' : 'heartbeat';
     case 'appendResult':
       return message.isSuccess ? 'ack' : 'no';
     case 'installSnapshot':

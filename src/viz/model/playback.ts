@@ -116,11 +116,11 @@ export abstract class Playback {
 
   /** Returns the messages to draw in flight, newest first. */
   flightsShown(limit: number): readonly Flight[] {
-    return this.recording.flights.inAir(this.#position, this.#time, limit);
+    return this.recording.flights.inFlightAt(this.#position, this.#time, limit);
   }
 
   /** Returns the fraction of its path that a message has travelled on screen, from 0 to 1. */
-  wayOf(flight: Flight): number {
+  progressOf(flight: Flight): number {
     const { sentAt, arrivesAt = this.#time + 1 } = flight;
     const takes = isLostAtOnce(flight) ? LOSS_SHOWN_MICROS : arrivesAt - sentAt;
     return Math.min(1, Math.max(0, (this.#time - sentAt) / Math.max(1, takes)));

@@ -22,7 +22,7 @@ export type Setup = Pick<
 > & { readonly scenario: string };
 
 /** The run that the visualizer shows by default. */
-export const USUAL_SETUP: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
+export const DEFAULT_SETUP: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
 
 /** A run stops at this many events, to bound the browser's memory use. */
 export const EVENTS_MAX = 600_000;
@@ -83,12 +83,12 @@ export class Player extends Playback {
 
   /**
    * Advances playback by `micros`. Stops early, between two events, if `isLate` (called
-   * periodically) or `hasCome` (called after each simulator step) returns true.
+   * periodically) or `shouldStop` (called after each simulator step) returns true.
    */
   override advance(
     micros: Micros,
     isLate: () => boolean = never,
-    hasCome: () => boolean = never,
+    shouldStop: () => boolean = never,
   ): void {
     const until = Math.round(this.time + micros);
     if (until <= this.#session.now) {
@@ -96,7 +96,7 @@ export class Player extends Playback {
       return;
     }
     this.toEnd();
-    this.#runUntil(until, isLate, hasCome);
+    this.#runUntil(until, isLate, shouldStop);
     this.toEnd();
   }
 
@@ -150,7 +150,7 @@ export class Player extends Playback {
     // Run the simulator steps up to the time shown. They record no trace events.
     if (time > this.#session.now) this.#session.runUntil(time - 1);
     if (time > this.#session.now) this.#session.goTo(this.#session.steps, time);
-    this.#lookAround();
+    this.#recordLinksAndShards();
     this.toEnd();
   }
 
@@ -158,7 +158,7 @@ export class Player extends Playback {
     const { recording } = this;
     const watch: SessionOptions['watch'] = (sim) => recording.watch(sim);
     const session = new SimulationSession({ ...this.setup, recorder: recording, watch });
-    this.#lookAround(session);
+    this.#recordLinksAndShards(session);
     return session;
   }
 
@@ -179,25 +179,25 @@ export class Player extends Playback {
     const before = this.recording.length;
     this.#session.act(action);
     this.#actionPositions.push(before);
-    this.#lookAround();
+    this.#recordLinksAndShards();
   }
 
   #step(): boolean {
     const goesOn = this.#session.step();
-    this.#lookAround();
+    this.#recordLinksAndShards();
     return goesOn;
   }
 
   /** Records the state that changes without a trace event: link faults and shard placement. */
-  #lookAround(session = this.#session): void {
-    this.recording.lookAtLinks();
+  #recordLinksAndShards(session = this.#session): void {
+    this.recording.recordLinks();
     const shards = session.run.shards?.();
     if (shards !== undefined) this.recording.noteShards(shards);
   }
 
-  #runUntil(until: Micros, isLate: () => boolean, hasCome: () => boolean): void {
+  #runUntil(until: Micros, isLate: () => boolean, shouldStop: () => boolean): void {
     const session = this.#session;
-    if (hasCome()) return;
+    if (shouldStop()) return;
     for (let left = SLICE_EVENTS; !this.isOver; left--) {
       const next = session.nextAt();
       if (next === undefined || next > until) {
@@ -206,7 +206,7 @@ export class Player extends Playback {
       }
       this.#step();
       this.show(this.recording.length, this.time);
-      if (hasCome()) return;
+      if (shouldStop()) return;
       if (left > 0) continue;
       if (isLate()) return;
       left = SLICE_EVENTS;

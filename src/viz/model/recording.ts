@@ -10,7 +10,7 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import type { Simulation } from '../../sim/index.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../trace/record.js';
-import { type ActorState, NOT_BORN } from './actor-state.js';
+import { type ActorState, NOT_STARTED } from './actor-state.js';
 import { violationText } from './describe.js';
 import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
@@ -66,7 +66,7 @@ export class Recording implements Recorder {
       if (!this.isMuted) this.entries.arrived(envelope);
     });
     sim.watchFlights(({ message, envelope, arrivesAt }) => {
-      if (!this.isMuted) this.flights.tookOff(message, envelope.payload, arrivesAt);
+      if (!this.isMuted) this.flights.scheduled(message, envelope.payload, arrivesAt);
     });
   }
 
@@ -104,7 +104,7 @@ export class Recording implements Recorder {
     this.#steps.push(this.#sim?.kernel.steps ?? this.#events.length);
     const position = this.#events.length;
     if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {
-      for (const name of [event.from, event.to]) this.#meet(name);
+      for (const name of [event.from, event.to]) this.#addName(name);
       const flight = this.flights.event(event, position);
       if (flight !== undefined && this.#sim !== undefined) flight.payload = this.#leaving;
       else if (flight?.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
@@ -112,7 +112,7 @@ export class Recording implements Recorder {
   }
 
   /** Records the simulator's link faults if they have changed. */
-  lookAtLinks(): void {
+  recordLinks(): void {
     const { network } = this.#sim ?? {};
     if (network === undefined || this.isMuted) return;
     const names = [...this.#tracks.keys(), ...this.endpoints];
@@ -130,7 +130,7 @@ export class Recording implements Recorder {
   }
 
   stateOf(actor: Address, position: number): ActorState {
-    return this.#tracks.get(actor)?.at(position) ?? NOT_BORN;
+    return this.#tracks.get(actor)?.at(position) ?? NOT_STARTED;
   }
 
   /** Yields an actor's state changes after `from`, up to and including `to`. */
@@ -204,7 +204,7 @@ export class Recording implements Recorder {
     }
   }
 
-  #meet(name: Address): void {
+  #addName(name: Address): void {
     if (!this.#names.includes(name)) this.#names = [...this.#names, name].sort(byName);
   }
 
@@ -213,9 +213,9 @@ export class Recording implements Recorder {
     switch (event.type) {
       case 'spawn':
       case 'restart':
-        this.#meet(actor);
+        this.#addName(actor);
         this.#set(actor, position, {
-          ...NOT_BORN,
+          ...NOT_STARTED,
           status: 'up',
           incarnation: event.incarnation,
           remains: this.#tracks.get(actor)?.last?.remains,
@@ -226,10 +226,10 @@ export class Recording implements Recorder {
         if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
         break;
       case 'server':
-        this.#serverTurned(event, position);
+        this.#serverChanged(event, position);
         break;
       case 'gap':
-        this.flights.gapCame(event.at, position);
+        this.flights.noteGap(event.at, position);
         break;
       case 'pause':
         this.#set(actor, position, { status: 'paused' });
@@ -261,7 +261,7 @@ export class Recording implements Recorder {
     }
   }
 
-  #serverTurned(event: ServerEvent, position: number): void {
+  #serverChanged(event: ServerEvent, position: number): void {
     const news = this.servers.note(event, position);
     if (news !== undefined) this.#mark('fault', event, position, news);
     for (const actor of event.isReached ? [] : event.actors) {
@@ -285,7 +285,7 @@ export class Recording implements Recorder {
   #stepped(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
     const { actor, at, from, to } = event;
     if (this.#sim === undefined) {
-      this.#steppedElsewhere(event, position);
+      this.#steppedOnThread(event, position);
       return;
     }
     const snapshot = this.#sim.state(actor) as { readonly value: StateValue };
@@ -297,7 +297,7 @@ export class Recording implements Recorder {
       last: { event: event.event, from, at },
       clockAheadMicros: clock - at,
     });
-    this.#judge(event, position, from, snapshot);
+    this.#markElectionOrCommit(event, position, from, snapshot);
   }
 
   #proposed(actor: Address, snapshot: unknown): void {
@@ -307,7 +307,7 @@ export class Recording implements Recorder {
   }
 
   /** Handles a transition on threads, where the snapshot arrives later in a `state` event. */
-  #steppedElsewhere(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
+  #steppedOnThread(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
     const { actor, at, from, to } = event;
     const state = this.#tracks.get(actor)?.last;
     // Ignore a late event from an incarnation that has already exited.
@@ -318,24 +318,24 @@ export class Recording implements Recorder {
 
   #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {
     const { actor, incarnation, machine, value, context, shown, clockAheadMicros = 0 } = event;
-    const before = this.#tracks.get(actor)?.last ?? NOT_BORN;
+    const before = this.#tracks.get(actor)?.last ?? NOT_STARTED;
     // Ignore stale samples, unless the actor stopped normally: a new actor may then reuse its name.
     if (!before.hasStopped) {
       if (incarnation < before.incarnation) return;
       if (incarnation === before.incarnation && before.status === 'down') return;
     }
-    this.#meet(actor);
+    this.#addName(actor);
     const snapshot = { value, context, machine: { id: machine }, shown };
     const status = before.status === 'down' ? 'up' : before.status;
-    const life = { status, hasStopped: false, incarnation };
-    this.#set(actor, position, { ...life, value, snapshot, clockAheadMicros });
-    this.#judge(event, position, before.value, snapshot);
+    const lifecycle = { status, hasStopped: false, incarnation };
+    this.#set(actor, position, { ...lifecycle, value, snapshot, clockAheadMicros });
+    this.#markElectionOrCommit(event, position, before.value, snapshot);
     const shards = this.#threadShards.note(actor, shown, roleOf(value) === 'leader');
     if (shards !== undefined) this.#shards.set(position, shards);
   }
 
   /** Adds a mark if the transition elected a leader or committed entries. */
-  #judge(
+  #markElectionOrCommit(
     event: TraceEvent,
     position: number,
     before: StateValue | null,
@@ -382,7 +382,7 @@ export class Recording implements Recorder {
       this.#tracks.set(actor, track);
       if (this.#sim === undefined) this.#sortTracks();
     }
-    track.set(position, { ...(track.last ?? NOT_BORN), ...change });
+    track.set(position, { ...(track.last ?? NOT_STARTED), ...change });
   }
 }
 

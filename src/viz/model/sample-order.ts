@@ -11,7 +11,7 @@ import { type RaftNode, raftNodeOf } from './raft-node.js';
 export type Sample = Extract<TraceEvent, { type: 'state' }>;
 
 /** Maximum time to hold a sample. It exceeds the sampling interval unless the state is huge. */
-const PATIENCE_MICROS = 1_000_000;
+const HOLD_MICROS_MAX = 1_000_000;
 
 export class SampleOrder {
   readonly #shown = new Map<Address, RaftNode | undefined>();
@@ -24,7 +24,7 @@ export class SampleOrder {
     // Process the new sample first, because it may be the leader's.
     for (const it of [sample, ...this.#waiting.values()]) {
       const node = raftNodeOf(it);
-      if (sample.at < it.at + PATIENCE_MICROS && this.#isAhead(it.actor, node)) {
+      if (sample.at < it.at + HOLD_MICROS_MAX && this.#isAhead(it.actor, node)) {
         this.#waiting.set(it.actor, it);
         continue;
       }

@@ -8,7 +8,7 @@ export type ServerEvent = Extract<TraceEvent, { type: 'server' }>;
 
 export class Servers {
   readonly #reach = new Map<string, Track<boolean>>();
-  readonly #homes = new Map<Address, string>();
+  readonly #serverByActor = new Map<Address, string>();
 
   /** The server names in order of first appearance. Empty for a single-process system. */
   get names(): readonly string[] {
@@ -18,7 +18,7 @@ export class Servers {
   /** Records a server event. Returns a description if the server's reachability changed. */
   note({ actor, isReached, actors }: ServerEvent, position: number): string | undefined {
     const server = actor.slice(1);
-    for (const name of actors) this.#homes.set(name, server);
+    for (const name of actors) this.#serverByActor.set(name, server);
     const track = this.#reach.get(server) ?? new Track<boolean>();
     this.#reach.set(server, track);
     const isNews = track.last === !isReached;
@@ -26,11 +26,11 @@ export class Servers {
     return isNews ? `server ${server} is ${isReached ? 'back' : 'unreachable'}` : undefined;
   }
 
-  homeOf(name: Address): string | undefined {
-    return this.#homes.get(name) ?? splitAddress(name)?.server.slice(1);
+  serverOf(name: Address): string | undefined {
+    return this.#serverByActor.get(name) ?? splitAddress(name)?.server.slice(1);
   }
 
-  isAway(server: string | undefined, position: number): boolean {
+  isUnreachable(server: string | undefined, position: number): boolean {
     return this.#reach.get(server ?? '')?.at(position) === false;
   }
 

@@ -15,12 +15,13 @@ export class ThreadShards {
   /** Applies a sample and returns the new overview, if any. A leader's sample takes precedence. */
   note(actor: Address, value: unknown, isLeader: boolean): ShardsOverview | undefined {
     const shown = value as Shown | undefined;
-    if (shown?.type === 'controller') this.#controlled(shown);
-    else if (shown?.type !== 'group' || !this.#heard(actor, shown, isLeader)) return undefined;
+    if (shown?.type === 'controller') this.#updateController(shown);
+    else if (shown?.type !== 'group' || !this.#updateGroup(actor, shown, isLeader))
+      return undefined;
     return this.#view();
   }
 
-  #controlled(shown: ShownController): void {
+  #updateController(shown: ShownController): void {
     const { newest, complete } = shown;
     const known = this.#controller;
     const isOld = known !== undefined && newest.number < known.newest.number;
@@ -29,7 +30,7 @@ export class ThreadShards {
     for (const { gid, servers } of newest.groups) this.#servers.set(gid, servers);
   }
 
-  #heard(actor: Address, shown: ShownGroup, isLeader: boolean): boolean {
+  #updateGroup(actor: Address, shown: ShownGroup, isLeader: boolean): boolean {
     const { gid, configuration } = shown;
     const known = this.#groups.get(gid);
     if (known !== undefined && !isLeader && known.configuration >= configuration) return false;

@@ -15,7 +15,7 @@ export interface Verdict {
   readonly first: Operation | undefined;
 }
 
-export function judge(histories: Histories): Verdict {
+export function checkHistories(histories: Histories): Verdict {
   const words: string[] = [];
   const failing = new Set<string>();
   let first: Operation | undefined;

@@ -4,7 +4,6 @@
  */
 import type { Address } from '../../../actors/ports.js';
 import { termAt } from '../../../machines/raft/log-metadata.js';
-import { brokenAt } from './broken.js';
 import type { RaftNode } from './raft-node.js';
 import {
   countVoters,
@@ -17,6 +16,7 @@ import {
   peersOf,
   quorumText,
 } from './reach.js';
+import { brokenAt } from './violation.js';
 import { listText, sentence } from './words.js';
 
 interface Entry {

@@ -39,7 +39,11 @@ export function whyNode(moment: Moment, actor: Address, time: Micros): string {
     case 'preCandidate':
       return candidateText(moment, node);
     case 'follower':
-      return [followerText(moment, node), fallText(moment, actor), refusalText(moment, actor, time)]
+      return [
+        followerText(moment, node),
+        stepDownText(moment, actor),
+        refusalText(moment, actor, time),
+      ]
         .filter((text) => text !== '')
         .slice(0, 2)
         .map(sentence)
@@ -50,8 +54,8 @@ export function whyNode(moment: Moment, actor: Address, time: Micros): string {
 function downText({ recording, position }: Moment, actor: Address): string {
   const { hasStopped, remains } = recording.stateOf(actor, position);
   if (hasStopped) return sentence(`${actor} has finished its work and stopped`);
-  const server = recording.servers.homeOf(actor);
-  if (recording.servers.isAway(server, position)) {
+  const server = recording.servers.serverOf(actor);
+  if (recording.servers.isUnreachable(server, position)) {
     return sentence(`${actor} is unreachable: server ${server} is down or cut off from this one`);
   }
   const keeps = raftNodeOf(remains) === undefined ? '' : ': its log, term and vote remain on disk';
@@ -127,7 +131,7 @@ function followerText(moment: Moment, { context, leaderId, term }: RaftNode): st
 }
 
 /** Explains why the node last stepped down. Returns '' if it was not leader recently. */
-function fallText(moment: Moment, actor: Address): string {
+function stepDownText(moment: Moment, actor: Address): string {
   const { recording, position } = moment;
   let after: { readonly position: number; readonly node: RaftNode } | undefined;
   let steps = 0;
@@ -137,14 +141,14 @@ function fallText(moment: Moment, actor: Address): string {
     if (node.role === 'leader') {
       if (after === undefined) return '';
       const when = timeText(recording.timeOf(after.position));
-      return `it led term ${node.term} until ${when}, when ${fallReason(moment, node, after)}`;
+      return `it led term ${node.term} until ${when}, when ${stepDownReason(moment, node, after)}`;
     }
     after = { position: at, node };
   }
   return '';
 }
 
-function fallReason(
+function stepDownReason(
   { recording }: Moment,
   before: RaftNode,
   after: { readonly position: number; readonly node: RaftNode },

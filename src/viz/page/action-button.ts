@@ -1,6 +1,6 @@
 /** Creates a toolbar button. Its `data-do` label lets the toolbar restore focus after a redraw. */
 import { button } from './dom.js';
 
-export function doing(label: string, key: string | undefined, run: () => void): HTMLElement {
+export function actionButton(label: string, key: string | undefined, run: () => void): HTMLElement {
   return button(label, run, { ...(key !== undefined && { key }), 'data-do': label });
 }

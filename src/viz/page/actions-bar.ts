@@ -5,7 +5,7 @@ import { groupTitle } from '../model/groups.js';
 import { LivePlayer } from '../model/live-player.js';
 import { configurationAround } from '../model/membership.js';
 import { keptLogOf, raftNodeOf } from '../model/raft-node.js';
-import { doing } from './action-button.js';
+import { actionButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { h } from './dom.js';
 import { focusedGroup } from './focus.js';
@@ -47,10 +47,10 @@ export class ActionsBar implements View {
 
   /** Redraws immediately when the selection changes, so that no button acts on the old one. */
   draw(app: App): void {
-    if (app.selection !== this.#selection) this.drawSeldom(app);
+    if (app.selection !== this.#selection) this.drawThrottled(app);
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     this.#selection = app.selection;
     const key = keyOf(app);
     if (key === this.#drawn) return;
@@ -79,8 +79,8 @@ export class ActionsBar implements View {
     const refusal = player.refusalOf('kill');
     for (const control of this.#element.querySelectorAll<HTMLElement>('[data-do]')) {
       const label = control.dataset['do'] ?? '';
-      const isOfLinks = /^(cut|restore|delay|loss|isolate|split|heal)\b/.test(label);
-      const why = player.refusalOf(label === 'time out' ? 'jump' : isOfLinks ? 'cut' : 'kill');
+      const isLinkAction = /^(cut|restore|delay|loss|isolate|split|heal)\b/.test(label);
+      const why = player.refusalOf(label === 'time out' ? 'jump' : isLinkAction ? 'cut' : 'kill');
       if (why === undefined || label === 'link') continue;
       control.setAttribute('aria-disabled', 'true');
       control.title = why;
@@ -106,7 +106,7 @@ function keyOf(app: App): string {
     JSON.stringify(recording.linksAt(position)),
     recording.actors.length,
     player.refusalOf('kill'),
-    isOfRaft(app),
+    hasRaftNodes(app),
     JSON.stringify([groups, shards?.map(({ owner }) => owner)]),
   ].join();
 }
@@ -138,22 +138,24 @@ function actorActions(app: App, actor: string): HTMLElement[] {
   const gid = gidOf(app, actor);
   return [
     h('b', { class: 'who' }, actor),
-    doing(isDown(app, actor) ? 'restart' : 'kill', 'K', () => toggleLife(app, actor)),
-    doing(isPaused(app, actor) ? 'resume' : 'pause', 'P', () => togglePause(app, actor)),
-    doing(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', () => toggleIsolation(app, actor)),
-    doing('time out', 'T', () => app.act({ type: 'jump', actor, micros: JUMP_MICROS })),
+    actionButton(isDown(app, actor) ? 'restart' : 'kill', 'K', () => toggleKilled(app, actor)),
+    actionButton(isPaused(app, actor) ? 'resume' : 'pause', 'P', () => togglePause(app, actor)),
+    actionButton(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', () =>
+      toggleIsolation(app, actor),
+    ),
+    actionButton('time out', 'T', () => app.act({ type: 'jump', actor, micros: JUMP_MICROS })),
     ...(isRaft
       ? [
-          doing('propose', 'C', () => propose(app, actor)),
-          doing('read', 'R', () => ask(app, { type: 'read', to: actor })),
-          doing('make leader', 'L', () => makeLeader(app, actor)),
-          doing(isVoter(app, actor) ? 'remove' : 'add', 'A', () => toggleMember(app, actor)),
+          actionButton('propose', 'C', () => propose(app, actor)),
+          actionButton('read', 'R', () => ask(app, { type: 'read', to: actor })),
+          actionButton('make leader', 'L', () => makeLeader(app, actor)),
+          actionButton(isVoter(app, actor) ? 'remove' : 'add', 'A', () => toggleMember(app, actor)),
         ]
       : []),
     ...(gid === undefined
       ? []
       : [
-          doing('make leader', 'L', () => makeLeader(app, actor)),
+          actionButton('make leader', 'L', () => makeLeader(app, actor)),
           ...replicaActions(app, gid, actor),
         ]),
     toLink,
@@ -166,12 +168,12 @@ function systemActions(app: App): (HTMLElement | string)[] {
   return [
     h('span', { class: 'hint' }, `Click a node${isStore ? ', a shard' : ''} or a link, or`),
     ...(isStore ? groupActions(app, shards) : []),
-    ...(isOfRaft(app) ? [killLeader(app)] : []),
-    ...(shards === undefined ? [doing('split in two', undefined, () => split(app))] : []),
+    ...(hasRaftNodes(app) ? [killLeader(app)] : []),
+    ...(shards === undefined ? [actionButton('split in two', undefined, () => split(app))] : []),
     lossOfAll(app),
-    ...(canPropose(app) ? [doing('propose', 'C', () => propose(app))] : []),
-    ...(canRunJob(app) ? [doing('run a MapReduce job', undefined, () => runJob(app))] : []),
-    doing('heal all', 'H', () => healAll(app)),
+    ...(canPropose(app) ? [actionButton('propose', 'C', () => propose(app))] : []),
+    ...(canRunJob(app) ? [actionButton('run a MapReduce job', undefined, () => runJob(app))] : []),
+    actionButton('heal all', 'H', () => healAll(app)),
   ];
 }
 
@@ -182,7 +184,7 @@ function canRunJob({ player }: App): boolean {
 function runJob(app: App): void {
   // Select the coordinator, so that the attempts stay visible after the job ends.
   app.select({ type: 'actor', actor: 'mr-coordinator' });
-  app.tell('Starting a job. Its workers run on new threads.');
+  app.notify('Starting a job. Its workers run on new threads.');
   app.act({ type: 'ask', request: { type: 'job' } });
 }
 
@@ -190,14 +192,14 @@ function runJob(app: App): void {
 function killLeader(app: App): HTMLElement {
   const { prefix, names } = focusedGroup(app);
   const whose = prefix === '' ? '' : ` of ${groupTitle(prefix)}`;
-  return doing(`kill the leader${whose}`, undefined, () => {
+  return actionButton(`kill the leader${whose}`, undefined, () => {
     const leader = leaderOf(app, names);
-    if (leader === undefined) app.tell('There is no leader.');
+    if (leader === undefined) app.notify('There is no leader.');
     else app.act({ type: 'kill', actor: leader });
   });
 }
 
-function isOfRaft({ player }: App): boolean {
+function hasRaftNodes({ player }: App): boolean {
   const { recording, position } = player;
   return recording.actors.some((name) => {
     return raftNodeOf(recording.stateOf(name, position).snapshot) !== undefined;
@@ -240,7 +242,7 @@ function isIsolated({ player }: App, actor: string): boolean {
   });
 }
 
-export function toggleLife(app: App, actor: string): void {
+export function toggleKilled(app: App, actor: string): void {
   app.act({ type: isDown(app, actor) ? 'restart' : 'kill', actor });
 }
 
@@ -290,7 +292,7 @@ export function propose(app: App, at?: string): void {
 }
 
 export function read(app: App, actor: string): void {
-  if (shardsOf(app) !== undefined) app.tell('Select a shard to read from.');
+  if (shardsOf(app) !== undefined) app.notify('Select a shard to read from.');
   else ask(app, { type: 'read', to: actor });
 }
 
@@ -305,13 +307,13 @@ function isVoter(app: App, actor: string): boolean {
 /** Adds the actor to the voters or removes it, through joint consensus. */
 export function toggleMember(app: App, actor: string): void {
   if (!canPropose(app)) {
-    app.tell('This shortcut is unavailable here. Use the toolbar buttons, if there are any.');
+    app.notify('This shortcut is unavailable here. Use the toolbar buttons, if there are any.');
     return;
   }
   const to = leaderOf(app);
   const others = votersOf(app, actor).filter((name) => name !== actor);
   const voters = isVoter(app, actor) ? others : [...others, actor].sort();
-  if (to === undefined) app.tell('Membership cannot change while there is no leader.');
+  if (to === undefined) app.notify('Membership cannot change while there is no leader.');
   else ask(app, { type: 'change', to, voters, learners: [] });
 }
 
@@ -322,8 +324,8 @@ export function makeLeader(app: App, target: string): void {
     return;
   }
   const leader = leaderOf(app);
-  if (!canPropose(app)) app.tell('This scenario does not support leadership transfer.');
-  else if (leader === undefined) app.tell('There is no leader to transfer from.');
+  if (!canPropose(app)) app.notify('This scenario does not support leadership transfer.');
+  else if (leader === undefined) app.notify('There is no leader to transfer from.');
   else ask(app, { type: 'transfer', to: leader, target });
 }
 

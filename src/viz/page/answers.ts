@@ -10,12 +10,12 @@ export class Answers implements View {
     this.#last = player.recording.marks.before(player.recording.length + 1, 'answer');
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     const { player } = app;
     // Do not repeat old results while the user is looking at the past.
     if (!player.isAtEnd) return;
     const mark = player.recording.marks.before(player.position + 1, 'answer');
-    if (mark !== undefined && mark !== this.#last) app.tell(answerText(mark.text));
+    if (mark !== undefined && mark !== this.#last) app.notify(answerText(mark.text));
     this.#last = mark;
   }
 }

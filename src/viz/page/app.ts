@@ -4,12 +4,12 @@
  */
 import { messageOf } from '../../errors.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
-import { type Broken, brokenAt } from '../model/broken.js';
 import type { Flight } from '../model/flights.js';
 import type { MarkKind } from '../model/marks.js';
 import type { Playback } from '../model/playback.js';
 import { Player, type Setup } from '../model/player.js';
-import { judge, type Verdict } from '../model/verdict.js';
+import { checkHistories, type Verdict } from '../model/verdict.js';
+import { type Broken, brokenAt } from '../model/violation.js';
 import type { Going, StoryRun } from '../stories/story-run.js';
 
 export type Selection =
@@ -23,16 +23,16 @@ export type Selection =
 export interface View {
   /** Called in every frame in which something has changed. */
   draw?(app: App): void;
-  /** Called at most every `SELDOM_MS`, for expensive drawing that need not be smooth. */
-  drawSeldom?(app: App): void;
+  /** Called at most every `THROTTLE_MS`, for expensive drawing that need not be smooth. */
+  drawThrottled?(app: App): void;
   /** Called when a different run is opened. */
   reset?(app: App): void;
 }
 
-const SELDOM_MS = 90;
-/** The time budget per frame for `drawSeldom` calls. */
-const SELDOM_SHARE_MS = 4;
-/** If a frame has already taken this long, `drawSeldom` calls wait for the next frame. */
+const THROTTLE_MS = 90;
+/** The time budget per frame for `drawThrottled` calls. */
+const THROTTLED_BUDGET_MS = 4;
+/** If a frame has already taken this long, `drawThrottled` calls wait for the next frame. */
 const FULL_FRAME_MS = 9;
 /** The time budget per frame for the simulator. */
 const SIMULATE_MS = 11;
@@ -54,15 +54,15 @@ export class App {
   speed = SPEEDS.usual;
   readonly #views: View[] = [];
   #isDirty = true;
-  #isSeldomDirty = true;
+  #isThrottledDirty = true;
   #lastFrameMs = 0;
-  #lastSeldomMs = 0;
+  #lastThrottledMs = 0;
   #drawnMs = 0;
-  /** The views whose `drawSeldom` has not run since the last change. */
+  /** The views whose `drawThrottled` has not run since the last change. */
   #waiting: View[] = [];
-  #hasPutOff = false;
+  #hasDeferred = false;
   #isLooping = false;
-  #toldTimer = 0;
+  #statusTimer = 0;
   #before:
     | { readonly setup: Setup; readonly driven: DrivenRun; position: number; time: number }
     | undefined;
@@ -105,11 +105,11 @@ export class App {
   }
 
   /** Handles the outcome of advancing the story. */
-  heard(how: Going | undefined): void {
+  onStoryProgress(how: Going | undefined): void {
     if (how === 'there') this.isPlaying = false;
     if (how === 'lost') {
       this.isPlaying = false;
-      this.tell('The run no longer matches the story. Restart the story.');
+      this.notify('The run no longer matches the story. Restart the story.');
     }
     this.changed();
   }
@@ -128,7 +128,7 @@ export class App {
   /** Schedules a redraw. */
   changed(): void {
     this.#isDirty = true;
-    this.#isSeldomDirty = true;
+    this.#isThrottledDirty = true;
     if (this.#isLooping) return;
     this.#isLooping = true;
     requestAnimationFrame((now) => this.#frame(now));
@@ -160,7 +160,7 @@ export class App {
   act(action: SimAction): void {
     const refusal = this.player.refusalOf(action.type);
     if (refusal !== undefined) {
-      this.tell(refusal);
+      this.notify(refusal);
       return;
     }
     this.attempt(() => {
@@ -168,7 +168,7 @@ export class App {
       if (simulated?.isAtEnd === false) {
         const { setup, session, position, time } = simulated;
         this.#before = { setup, driven: session.driven, position, time };
-        this.tell('The run branches from here. Press U to undo.');
+        this.notify('The run branches from here. Press U to undo.');
       }
       this.player.act(action);
       this.changed();
@@ -179,19 +179,19 @@ export class App {
   undo(): void {
     const before = this.#before;
     if (before === undefined) {
-      this.tell('There is nothing to undo.');
+      this.notify('There is nothing to undo.');
       return;
     }
     this.open(before.setup, before.driven);
     this.player.seekMoment(before.position, before.time);
-    this.tell('The previous run is restored.');
+    this.notify('The previous run is restored.');
   }
 
   step(direction: 1 | -1): void {
     this.isPlaying = false;
     const hasMoved = direction > 0 ? this.player.stepForward() : this.player.stepBack();
     if (!hasMoved)
-      this.tell(direction > 0 ? 'There are no more events.' : 'This is the start of the run.');
+      this.notify(direction > 0 ? 'There are no more events.' : 'This is the start of the run.');
     this.changed();
   }
 
@@ -201,17 +201,17 @@ export class App {
     const mark = direction > 0 ? player.jumpForward(kind) : player.jumpBack(kind);
     const isOpen = direction > 0 && this.simulated !== undefined && !player.isOver;
     const where = direction < 0 ? 'before' : isOpen ? 'in the next two minutes' : 'ahead';
-    this.tell(mark?.text ?? `There is no ${kind} ${where}.`);
+    this.notify(mark?.text ?? `There is no ${kind} ${where}.`);
     this.changed();
   }
 
   /** Checks the whole client history for linearizability, even if an earlier moment is shown. */
-  judge(): void {
+  checkHistories(): void {
     const { histories } = this.player;
     if (histories === undefined) return;
-    this.verdict = judge(histories);
+    this.verdict = checkHistories(histories);
     const { text, first } = this.verdict;
-    this.tell(text);
+    this.notify(text);
     if (first?.return != null) {
       this.isPlaying = false;
       this.player.seek(first.return / 1000);
@@ -220,18 +220,18 @@ export class App {
   }
 
   /** Shows a message in the status line for a few seconds. Screen readers announce it. */
-  tell(text: string): void {
+  notify(text: string): void {
     this.#status.textContent = text;
     this.#status.classList.add('shown');
-    window.clearTimeout(this.#toldTimer);
-    this.#toldTimer = window.setTimeout(() => this.#status.classList.remove('shown'), 4500);
+    window.clearTimeout(this.#statusTimer);
+    this.#statusTimer = window.setTimeout(() => this.#status.classList.remove('shown'), 4500);
   }
 
   attempt(run: () => void): void {
     try {
       run();
     } catch (error) {
-      this.tell(messageOf(error));
+      this.notify(messageOf(error));
     }
   }
 
@@ -248,24 +248,24 @@ export class App {
       for (const view of this.#views) view.draw?.(this);
     }
     const isFull = performance.now() - startedMs > FULL_FRAME_MS;
-    this.#hasPutOff = isFull && !this.#hasPutOff;
-    if (!this.#hasPutOff) this.#drawSeldom(now);
-    const isWaiting = this.#isSeldomDirty || this.#waiting.length > 0;
+    this.#hasDeferred = isFull && !this.#hasDeferred;
+    if (!this.#hasDeferred) this.#drawThrottled(now);
+    const isWaiting = this.#isThrottledDirty || this.#waiting.length > 0;
     this.#isLooping = this.isPlaying || this.#isDirty || isWaiting;
     if (this.#isLooping) requestAnimationFrame((next) => this.#frame(next));
   }
 
-  /** Spreads `drawSeldom` calls over frames: at least one per frame, and more if time allows. */
-  #drawSeldom(now: number): void {
-    const isDue = this.#waiting.length === 0 && now - this.#lastSeldomMs >= SELDOM_MS;
-    if (this.#isSeldomDirty && isDue) {
-      this.#isSeldomDirty = false;
-      this.#lastSeldomMs = now;
-      this.#waiting = this.#views.filter((view) => view.drawSeldom !== undefined);
+  /** Spreads `drawThrottled` calls over frames: at least one per frame, and more if time allows. */
+  #drawThrottled(now: number): void {
+    const isDue = this.#waiting.length === 0 && now - this.#lastThrottledMs >= THROTTLE_MS;
+    if (this.#isThrottledDirty && isDue) {
+      this.#isThrottledDirty = false;
+      this.#lastThrottledMs = now;
+      this.#waiting = this.#views.filter((view) => view.drawThrottled !== undefined);
     }
     const startedMs = performance.now();
-    do this.#waiting.shift()?.drawSeldom?.(this);
-    while (this.#waiting.length > 0 && performance.now() - startedMs < SELDOM_SHARE_MS);
+    do this.#waiting.shift()?.drawThrottled?.(this);
+    while (this.#waiting.length > 0 && performance.now() - startedMs < THROTTLED_BUDGET_MS);
   }
 
   #advance(now: number): void {
@@ -279,14 +279,14 @@ export class App {
     const micros = Math.max(1, passedMs * 1000 * this.speed);
     player.speed = this.speed;
     this.attempt(() => {
-      if (this.story?.isGoing === true) this.heard(this.story.advance(micros, isLate));
+      if (this.story?.isGoing === true) this.onStoryProgress(this.story.advance(micros, isLate));
       else player.advance(micros, isLate);
     });
     this.#isDirty = true;
-    this.#isSeldomDirty = true;
+    this.#isThrottledDirty = true;
     if (!player.isOver || !player.isAtEnd || player.time > before) return;
     this.isPlaying = false;
     // A violation has its own banner.
-    if (this.broken === undefined) this.tell('The run is over.');
+    if (this.broken === undefined) this.notify('The run is over.');
   }
 }

@@ -2,7 +2,7 @@
 import type { StateValue } from '../../trace/record.js';
 import { statePaths } from '../model/describe.js';
 import { shortName } from '../model/groups.js';
-import { badgesShown, badgeText, GAP, widthOf } from './badge-room.js';
+import { badgesShown, badgeText, GAP, widthOf } from './badge-layout.js';
 import { termColour } from './colours.js';
 import { s } from './dom.js';
 

@@ -7,7 +7,7 @@ import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import { statePaths, stateText } from '../model/describe.js';
 import { isRaftValue, raftNodeOf } from '../model/raft-node.js';
 import type { ActorState } from '../model/recording.js';
-import { takenOf } from '../model/taken.js';
+import { takenOf } from '../model/taken-edges.js';
 import type { App } from './app.js';
 import { placeBadges } from './badges.js';
 import { button, h, setText } from './dom.js';

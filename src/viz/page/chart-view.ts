@@ -32,7 +32,7 @@ export class ChartView implements View {
     this.#pinned = [];
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
     this.#sheet.draw(app, subjectOf(app));
     for (const { sheet, subject } of this.#pinned) sheet.draw(app, subject);
@@ -40,7 +40,7 @@ export class ChartView implements View {
 
   #pin(app: App): void {
     if (this.#pinned.length >= PINNED_MAX) {
-      app.tell(`At most ${PINNED_MAX + 1} charts fit. Close one first.`);
+      app.notify(`At most ${PINNED_MAX + 1} charts fit. Close one first.`);
       return;
     }
     const close = button(

@@ -19,7 +19,7 @@ export interface Island extends Area {
   readonly names: readonly string[];
 }
 
-export interface ClusterLayout extends Room {
+export interface ClusterLayout extends Size {
   /** The positions of nodes and clients, by name. */
   readonly places: ReadonlyMap<string, Place>;
   /** Empty if all nodes form a single ring. */
@@ -32,12 +32,12 @@ export interface Band extends Area {
   readonly server: string;
 }
 
-export interface Room {
+export interface Size {
   readonly width: number;
   readonly height: number;
 }
 
-export interface Area extends Room {
+export interface Area extends Size {
   readonly x: number;
   readonly y: number;
 }
@@ -80,7 +80,7 @@ export function boxOf({ x, y, radius, lines }: Place): Area {
 export function layoutCluster(
   actors: readonly string[],
   clients: readonly string[],
-  room: Room,
+  room: Size,
 ): ClusterLayout {
   const left = clients.length === 0 ? GAP : CLIENTS.width;
   const groups = groupsOf(actors);
@@ -88,12 +88,12 @@ export function layoutCluster(
   const area = { x: left, y: 2, width: room.width - left - GAP, height: room.height - 2 };
   const islands = isIslands ? islandsIn(groups, area) : [];
   const places = new Map<string, Place>();
-  if (!isIslands) standIn(area, actors, lookFor([actors], area), places);
+  if (!isIslands) placeIn(area, actors, lookFor([actors], area), places);
   const inners = islands.map(innerOf);
   const smallest = inners[0] ?? area;
   const look = lookFor([...groups.values()], smallest);
   for (const [at, { names }] of islands.entries()) {
-    standIn(inners[at] as Area, names, look, places);
+    placeIn(inners[at] as Area, names, look, places);
   }
   for (const [at, name] of clients.entries()) {
     const y = (room.height * (at + 1)) / (clients.length + 1);
@@ -126,7 +126,7 @@ function rankIn(groups: readonly (readonly string[])[], area: Area): number {
   return found < 0 ? LOOKS.length : found;
 }
 
-function standIn(
+function placeIn(
   area: Area,
   names: readonly string[],
   { stand, style }: Look,

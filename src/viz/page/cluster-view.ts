@@ -1,7 +1,7 @@
 /** Draws the cluster: nodes and their roles, links and their faults, and messages in flight. */
 import type { Flight } from '../model/flights.js';
 import { isLostAtOnce } from '../model/flights.js';
-import { isOfJob, shortName } from '../model/groups.js';
+import { isJobActor, shortName } from '../model/groups.js';
 import type { LinkView } from '../model/links.js';
 import { familyOf, textOf } from '../model/message-text.js';
 import type { App, View } from './app.js';
@@ -35,7 +35,7 @@ export class ClusterView implements View {
   #flights: readonly Flight[] = [];
   #names = '';
   /** The cached size of the drawing. Reading it from the DOM would force a layout. */
-  #room = { width: 600, height: 400 };
+  #size = { width: 600, height: 400 };
 
   constructor(app: App, parent: HTMLElement) {
     this.#root = s(
@@ -56,9 +56,9 @@ export class ClusterView implements View {
     );
     parent.append(this.#root, this.#legend);
     new ResizeObserver(([entry]) => {
-      const { width, height } = entry?.contentRect ?? this.#room;
+      const { width, height } = entry?.contentRect ?? this.#size;
       if (width === 0 || height === 0) return;
-      this.#room = { width, height };
+      this.#size = { width, height };
       this.#names = '';
       app.changed();
     }).observe(this.#root);
@@ -82,7 +82,11 @@ export class ClusterView implements View {
     this.#islands.draw(app);
     this.#bands.draw(app);
     for (const [name, figure] of this.#clients) {
-      set(figure, 'display', servers.isAway(servers.homeOf(name), position) ? 'none' : 'inline');
+      set(
+        figure,
+        'display',
+        servers.isUnreachable(servers.serverOf(name), position) ? 'none' : 'inline',
+      );
     }
     this.#drawLinks(app, links);
     for (const [actor, figure] of this.#figures)
@@ -96,14 +100,14 @@ export class ClusterView implements View {
     const { actors, endpoints, servers } = app.player.recording;
     const layout =
       servers.names.length > 1
-        ? layoutServers({ actors, endpoints }, servers, this.#room)
-        : layoutCluster(actors, endpoints, this.#room);
+        ? layoutServers({ actors, endpoints }, servers, this.#size)
+        : layoutCluster(actors, endpoints, this.#size);
     this.#places = layout.places;
     set(this.#root, 'viewBox', `0 0 ${layout.width} ${layout.height}`);
     this.#islands.arrange(layout);
     this.#bands.arrange(layout);
     this.#legend.classList.toggle('plain', layout.islands.length === 0);
-    this.#legend.classList.toggle('raftless', actors.every(isOfJob));
+    this.#legend.classList.toggle('raftless', actors.every(isJobActor));
     this.#figures.clear();
     this.#nodes.replaceChildren();
     for (const [at, name] of actors.entries()) {
@@ -190,7 +194,7 @@ export class ClusterView implements View {
     for (const [at, flight] of this.#flights.entries()) {
       const figure = this.#pool[at] ?? this.#newFigure(app, at);
       const family = familyOf(flight);
-      const { x, y, opacity } = this.#where(flight, player.wayOf(flight));
+      const { x, y, opacity } = this.#where(flight, player.progressOf(flight));
       const isLost = isLostAtOnce(flight);
       set(figure, 'transform', `translate(${x.toFixed(1)} ${y.toFixed(1)})`);
       set(figure, 'opacity', opacity.toFixed(2));

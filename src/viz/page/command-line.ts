@@ -22,7 +22,9 @@ export class CommandLine implements View {
       app.act({ type: 'ask', request: { type: 'clients', isOn } });
     };
     this.#clients = button('', toggle, { 'data-do': 'clients' });
-    this.#check = button('Check linearizability', () => app.judge(), { 'data-do': 'check' });
+    this.#check = button('Check linearizability', () => app.checkHistories(), {
+      'data-do': 'check',
+    });
     const onsubmit = (event: Event) => {
       event.preventDefault();
       void this.#send();
@@ -45,7 +47,7 @@ export class CommandLine implements View {
     this.#form.hidden = this.#player?.line?.refusal !== undefined || !this.#player?.line;
   }
 
-  drawSeldom(): void {
+  drawThrottled(): void {
     setText(
       this.#clients,
       this.#player?.isUsed === true ? 'Stop test clients' : 'Start test clients',

@@ -16,7 +16,7 @@ export class EventsView implements View {
     'aria-label': 'Events; the current one is marked',
   });
   readonly #onlySelected: HTMLInputElement;
-  readonly #beats: HTMLInputElement;
+  readonly #heartbeats: HTMLInputElement;
   #drawn = '';
 
   constructor(app: App, parent: HTMLElement) {
@@ -31,7 +31,7 @@ export class EventsView implements View {
       oninput: redraw,
     });
     this.#onlySelected = h('input', { type: 'checkbox', onchange: redraw });
-    this.#beats = h('input', { type: 'checkbox', onchange: redraw });
+    this.#heartbeats = h('input', { type: 'checkbox', onchange: redraw });
     const groups = EVENT_GROUPS.map((group) => {
       const box = h('input', {
         type: 'checkbox',
@@ -44,7 +44,7 @@ export class EventsView implements View {
       });
       return h('label', {}, box, group);
     });
-    const beats = h('label', {}, this.#beats, 'heartbeats');
+    const beats = h('label', {}, this.#heartbeats, 'heartbeats');
     const only = h('label', {}, this.#onlySelected, 'selected node only');
     parent.append(h('div', { class: 'filter' }, this.#search, ...groups, beats, only), this.#list);
   }
@@ -53,7 +53,7 @@ export class EventsView implements View {
     this.#drawn = '';
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     if (this.#list.closest('[hidden]') !== null) return;
     const { recording, position } = app.player;
     const { selection } = app;
@@ -78,7 +78,7 @@ export class EventsView implements View {
       groups: this.#shown,
       actor: this.#onlySelected.checked && actor !== '' ? actor : undefined,
       words: words.filter((word) => word !== ''),
-      areBeatsShown: this.#beats.checked,
+      areHeartbeatsShown: this.#heartbeats.checked,
     };
   }
 

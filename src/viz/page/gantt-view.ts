@@ -36,7 +36,7 @@ export class GanttView implements View {
     this.#drawn = '';
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     const { recording, position, time } = app.player;
     const coordinator = recording.actors.find((name) => COORDINATOR.test(name));
     // The pane is shared with the logs. The job takes it while it is running or selected.

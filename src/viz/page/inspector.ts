@@ -31,7 +31,7 @@ export class Inspector implements View {
     this.#drawn = '';
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
     const { selection } = app;
     if (selection.type === 'message') this.#drawMessage(app, selection.flight);

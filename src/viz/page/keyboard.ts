@@ -9,7 +9,7 @@ import {
   read,
   timeOut,
   toggleIsolation,
-  toggleLife,
+  toggleKilled,
   toggleMember,
   togglePause,
 } from './actions-bar.js';
@@ -22,7 +22,7 @@ type Key = (app: App) => void;
 const onActor = (run: (app: App, actor: string) => void): Key => {
   return (app) => {
     if (app.selection.type === 'actor') run(app, app.selection.actor);
-    else app.tell('Select a node first: press its number.');
+    else app.notify('Select a node first: press its number.');
   };
 };
 
@@ -40,7 +40,7 @@ const KEYS: Readonly<Record<string, Key>> = {
   V: (app) => app.jump('violation', -1),
   Home: (app) => seek(app, 0),
   End: (app) => app.toEnd(),
-  k: onActor(toggleLife),
+  k: onActor(toggleKilled),
   p: onActor(togglePause),
   i: onActor(toggleIsolation),
   t: onActor(timeOut),
@@ -56,7 +56,7 @@ const KEYS: Readonly<Record<string, Key>> = {
   s: (app) => void share(app),
   x: (app) => {
     if (app.selection.type === 'link') cutLink(app, app.selection.from, app.selection.to);
-    else app.tell('Select a link first.');
+    else app.notify('Select a link first.');
   },
   ',': (app) => chooseEntry(app, -1),
   '.': (app) => chooseEntry(app, 1),
@@ -120,13 +120,13 @@ function chooseNode(app: App, digit: number): void {
 function chooseEntry(app: App, step: 1 | -1): void {
   const { selection, player } = app;
   if (selection.type !== 'actor') {
-    app.tell('Select a node first: press its number.');
+    app.notify('Select a node first: press its number.');
     return;
   }
   const { actor, index } = selection;
   const log = keptLogOf(player.recording.stateOf(actor, player.position));
   if (log === undefined || log.lastIndex < log.firstIndex) {
-    app.tell(`${actor} has no entries.`);
+    app.notify(`${actor} has no entries.`);
     return;
   }
   const next = index === undefined ? log.lastIndex : index + step;

@@ -1,6 +1,6 @@
 /** Toolbar actions for links: cut one or both directions, add delay, or drop messages. */
 import type { SimAction } from '../../sim/index.js';
-import { doing } from './action-button.js';
+import { actionButton } from './action-button.js';
 import type { App, Selection } from './app.js';
 import { h } from './dom.js';
 
@@ -18,16 +18,18 @@ export function linkActions(app: App, { from, to }: LinkSelection): HTMLElement[
   };
   return [
     h('b', { class: 'who' }, `${from} – ${to}`),
-    doing('cut', 'X', () => both((a, b) => ({ type: 'cut', from: a, to: b }))),
-    doing(`cut ${from} → ${to}`, undefined, () => app.act({ type: 'cut', from, to })),
-    doing(`cut ${to} → ${from}`, undefined, () => app.act({ type: 'cut', from: to, to: from })),
+    actionButton('cut', 'X', () => both((a, b) => ({ type: 'cut', from: a, to: b }))),
+    actionButton(`cut ${from} → ${to}`, undefined, () => app.act({ type: 'cut', from, to })),
+    actionButton(`cut ${to} → ${from}`, undefined, () =>
+      app.act({ type: 'cut', from: to, to: from }),
+    ),
     choice('delay', DELAYS_MILLIS, ' ms', (now?.delayMicros ?? 0) / 1000, (millis) =>
       both((a, b) => ({ type: 'slow', from: a, to: b, micros: millis * 1000 })),
     ),
     lossChoice((now?.dropPpm ?? 0) / 10_000, (ppm) =>
       both((a, b) => ({ type: 'lose', from: a, to: b, ppm })),
     ),
-    doing('restore', undefined, () => both((a, b) => ({ type: 'mend', from: a, to: b }))),
+    actionButton('restore', undefined, () => both((a, b) => ({ type: 'mend', from: a, to: b }))),
   ];
 }
 

@@ -1,16 +1,16 @@
 /** The WebSocket client for a running system: it receives events and sends the user's requests. */
 import type { SimAction } from '../../sim/index.js';
 import { type Deed, type FromPage, type Hello, LIVE_PATH, type ToPage } from '../live/protocol.js';
-import { type CommandReply, type LiveLine, LivePlayer } from '../model/live-player.js';
+import { type CommandReply, type LiveConnection, LivePlayer } from '../model/live-player.js';
 import type { App } from './app.js';
 
-const AGAIN_MS = 1_000;
+const RECONNECT_MS = 1_000;
 /** The close code for a wrong token; see `CLOSED_FOR`. */
 const WRONG_TOKEN = 4401;
 
 type Answer = Extract<ToPage, { type: 'answer' }>;
 
-export class LiveSource implements LiveLine {
+export class LiveSource implements LiveConnection {
   refusal: string | undefined = 'Not connected to the system.';
   hasJob = false;
   readonly #app: App;
@@ -33,7 +33,7 @@ export class LiveSource implements LiveLine {
   act(action: SimAction): void {
     this.#do(action, (answer) => {
       // A plain success needs no message, because its effect is visible.
-      if (answer.text !== 'done') this.#app.tell(answer.text);
+      if (answer.text !== 'done') this.#app.notify(answer.text);
     });
   }
 
@@ -46,23 +46,23 @@ export class LiveSource implements LiveLine {
   #connect(): void {
     const socket = new WebSocket(`ws://${location.host}${LIVE_PATH}`);
     this.#socket = socket;
-    socket.addEventListener('open', () => this.#say({ type: 'token', token: this.#token }));
-    socket.addEventListener('message', ({ data }) => this.#hear(JSON.parse(String(data))));
+    socket.addEventListener('open', () => this.#send({ type: 'token', token: this.#token }));
+    socket.addEventListener('message', ({ data }) => this.#receive(JSON.parse(String(data))));
     socket.addEventListener('close', ({ code }) => this.#closed(code));
   }
 
-  #hear(message: ToPage): void {
+  #receive(message: ToPage): void {
     switch (message.type) {
       case 'hello':
         this.#begin(message);
         break;
       case 'events':
-        this.#player?.hear(message.events, message.now);
+        this.#player?.addEvents(message.events, message.now);
         this.#show();
         this.#app.changed();
         break;
       case 'operations':
-        this.#player?.hearOperations(message.operations);
+        this.#player?.addOperations(message.operations);
         break;
       case 'answer':
         this.#waiting.get(message.id)?.(message);
@@ -84,7 +84,7 @@ export class LiveSource implements LiveLine {
       header,
       line: this,
       now: () => performance.now(),
-      isStill: matchMedia('(prefers-reduced-motion: reduce)').matches,
+      isMotionReduced: matchMedia('(prefers-reduced-motion: reduce)').matches,
     });
     this.#isShown = false;
   }
@@ -111,20 +111,20 @@ export class LiveSource implements LiveLine {
     }
     this.#waiting.clear();
     if (code === WRONG_TOKEN) {
-      this.#app.tell('The token in this URL is wrong. Open the URL that the server printed.');
+      this.#app.notify('The token in this URL is wrong. Open the URL that the server printed.');
       return;
     }
-    this.#app.tell('Not connected to the system. Retrying.');
-    setTimeout(() => this.#connect(), AGAIN_MS);
+    this.#app.notify('Not connected to the system. Retrying.');
+    setTimeout(() => this.#connect(), RECONNECT_MS);
   }
 
-  #do(deed: Deed, hear: (answer: Answer) => void): void {
+  #do(deed: Deed, onAnswer: (answer: Answer) => void): void {
     const id = ++this.#count;
-    this.#waiting.set(id, hear);
-    this.#say({ type: 'do', id, deed });
+    this.#waiting.set(id, onAnswer);
+    this.#send({ type: 'do', id, deed });
   }
 
-  #say(message: FromPage): void {
+  #send(message: FromPage): void {
     if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(message));
   }
 }

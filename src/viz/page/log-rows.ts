@@ -1,8 +1,9 @@
 /** Renders Raft logs as reusable SVG parts, with a row per node and a cell per entry. */
-import type { Broken } from '../model/broken.js';
+
 import { shortened } from '../model/command-text.js';
 import { type RaftNode, termsIn } from '../model/raft-node.js';
 import type { Recording } from '../model/recording.js';
+import type { Broken } from '../model/violation.js';
 import { termColour } from './colours.js';
 import type { SvgPart } from './svg-parts.js';
 

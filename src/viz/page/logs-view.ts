@@ -18,7 +18,7 @@ export class LogsView implements View {
   readonly #empty = h('p', { class: 'empty' }, 'No actor in this scenario has a Raft log.');
   readonly #title: Element;
   /** The cached size of the pane. Reading it from the DOM would force a layout. */
-  #room = { width: 400, height: 190 };
+  #size = { width: 400, height: 190 };
   #sizes = { cell: 0, row: 0 };
   #follows = true;
   /** The last scroll position set by code, to tell it apart from scrolling by the user. */
@@ -53,7 +53,7 @@ export class LogsView implements View {
     const logs = h('div', { class: 'logs' }, this.#names, this.#scroller);
     parent.append(logs, this.#empty);
     new ResizeObserver(() => {
-      this.#room = { width: this.#scroller.clientWidth, height: logs.clientHeight - 14 };
+      this.#size = { width: this.#scroller.clientWidth, height: logs.clientHeight - 14 };
       app.changed();
     }).observe(logs);
   }
@@ -62,7 +62,7 @@ export class LogsView implements View {
     this.#follows = true;
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     const { recording, position } = app.player;
     const { prefix, names } = focusedGroup(app);
     setText(this.#title, prefix === '' ? 'Logs' : `Logs of ${groupTitle(prefix)}`);
@@ -77,7 +77,7 @@ export class LogsView implements View {
     (this.#scroller.parentElement as HTMLElement).hidden = !hasLogs;
     if (!hasLogs) return;
     const end = Math.max(1, ...rows.map(({ node }) => node?.lastIndex ?? 0));
-    this.#sizes = sizesFor(this.#room, rows.length, end);
+    this.#sizes = sizesFor(this.#size, rows.length, end);
     const { cell, row } = this.#sizes;
     const width = (end + 1) * cell + 8;
     const height = HEAD + rows.length * row;

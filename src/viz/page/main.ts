@@ -1,17 +1,15 @@
 /** The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. */
 import { messageOf } from '../../errors.js';
-import { Player, USUAL_SETUP } from '../model/player.js';
+import { DEFAULT_SETUP, Player } from '../model/player.js';
 import { fromHash } from '../model/share.js';
 import { ActionsBar } from './actions-bar.js';
 import { Answers } from './answers.js';
 import { App } from './app.js';
-import { BrokenView } from './broken-view.js';
 import { ChartView } from './chart-view.js';
 import { ClusterView } from './cluster-view.js';
 import { CommandLine } from './command-line.js';
 import { button, byId, h } from './dom.js';
 import { EventsView } from './events-view.js';
-import { FiguresView } from './figures-view.js';
 import { GanttView } from './gantt-view.js';
 import { Inspector } from './inspector.js';
 import { KEY_HELP, listen } from './keyboard.js';
@@ -23,10 +21,12 @@ import { installPointerFocus } from './pointer-focus.js';
 import { loadServedTrace, SetupView } from './setup-view.js';
 import { ShardsView } from './shards-view.js';
 import { SpaceTimeView } from './space-time-view.js';
+import { StatsView } from './stats-view.js';
 import { StoryView } from './story-view.js';
 import { installTabs } from './tabs.js';
 import { installTheme } from './theme.js';
 import { Transport } from './transport.js';
+import { BrokenView } from './violation-view.js';
 import { WhyView } from './why-view.js';
 
 function openRun(status: HTMLElement): Player {
@@ -37,7 +37,7 @@ function openRun(status: HTMLElement): Player {
     status.textContent = `The link cannot be opened: ${messageOf(error)}`;
     status.classList.add('shown');
   }
-  return new Player(USUAL_SETUP);
+  return new Player(DEFAULT_SETUP);
 }
 
 function installHelp(): () => void {
@@ -84,7 +84,7 @@ function start(): void {
     new ChartView(app, byId('panel-chart')),
     new Inspector(byId('panel-state')),
     new EventsView(app, byId('panel-events')),
-    new FiguresView(app, byId('panel-figures')),
+    new StatsView(app, byId('panel-figures')),
     new ShardsView(byId('panel-shards'), byId('tab-shards')),
     new SpaceTimeView(app, byId('space-time')),
     new Transport(app, byId('transport')),
@@ -96,21 +96,21 @@ function start(): void {
   listen(app, showHelp);
   window.addEventListener('hashchange', () => {
     app.attempt(() => {
-      if (stories.tellNamed(app, location.hash)) return;
+      if (stories.openNamed(app, location.hash)) return;
       const shared = fromHash(location.hash.slice(1));
       if (shared === undefined) return;
       app.open(shared.setup, shared.driven);
       showMoment(app, location.hash.slice(1));
     });
   });
-  const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
+  const isMotionReduced = matchMedia('(prefers-reduced-motion: reduce)').matches;
   // The fragment names a live system, a served trace, a story or a moment of a run.
   const token = /^#trace=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const liveToken = /^#t=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   if (liveToken !== undefined) new LiveSource(app, liveToken);
   else if (token !== undefined) void loadServedTrace(app, token);
-  else if (!stories.tellNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
-    app.play(!isStill && !location.hash.includes('run='));
+  else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
+    app.play(!isMotionReduced && !location.hash.includes('run='));
   }
   // Expose the app for the browser console and for tests.
   Object.assign(window, { conclave: app });

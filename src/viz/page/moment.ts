@@ -18,9 +18,9 @@ export async function share(app: App): Promise<void> {
   const reach = reachText(location);
   try {
     await navigator.clipboard.writeText(location.href);
-    app.tell(`Link copied. ${reach}`);
+    app.notify(`Link copied. ${reach}`);
   } catch {
-    app.tell(`The link is in the address bar. ${reach}`);
+    app.notify(`The link is in the address bar. ${reach}`);
   }
 }
 
@@ -31,7 +31,7 @@ function hashOf(app: App): string | undefined {
   const { setup, session } = simulated;
   // If the user has acted during a story, share the resulting run instead of the story.
   const parts =
-    story?.isAsTold === true
+    story?.isUnmodified === true
       ? new URLSearchParams({ story: story.story.id, part: String(story.at) })
       : new URLSearchParams(toHash({ setup, driven: session.driven }));
   const tab = document.querySelector('[role="tab"][aria-selected="true"]');

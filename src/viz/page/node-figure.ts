@@ -134,13 +134,13 @@ export class NodeFigure {
     const { voters, outgoing, learners } = members ?? node.configuration;
     const isMember = voters.includes(this.#actor) || outgoing.includes(this.#actor);
     const isLearner = learners.includes(this.#actor);
-    const office = isMember ? ROLE_WORDS[role] : isLearner ? 'learner' : 'non-member';
+    const roleLabel = isMember ? ROLE_WORDS[role] : isLearner ? 'learner' : 'non-member';
     const votes =
       role === 'candidate' || role === 'preCandidate'
         ? `: ${countText(node.votes.length, 'vote')}`
         : '';
     return {
-      role: `${paused}${office}${votes}`,
+      role: `${paused}${roleLabel}${votes}`,
       term: `term ${node.term}`,
       log: `${node.commitIndex} of ${node.lastIndex} committed`,
     };

@@ -29,9 +29,9 @@ export class ServerBands {
 
   draw({ player: { recording, position } }: App): void {
     for (const [server, band] of this.#bands) {
-      const isAway = recording.servers.isAway(server, position);
-      set(band, 'class', isAway ? 'server away' : 'server');
-      set(band, 'aria-label', `Server ${server}: ${isAway ? 'unreachable' : 'reachable'}`);
+      const isUnreachable = recording.servers.isUnreachable(server, position);
+      set(band, 'class', isUnreachable ? 'server away' : 'server');
+      set(band, 'aria-label', `Server ${server}: ${isUnreachable ? 'unreachable' : 'reachable'}`);
     }
   }
 }

@@ -14,8 +14,8 @@ import {
   ISLAND,
   type Island,
   type Place,
-  type Room,
   rowIn,
+  type Size,
   STYLES,
   type Style,
 } from './cluster-layout.js';
@@ -35,7 +35,7 @@ interface Cell extends Area {
 export function layoutServers(
   { actors, endpoints }: Readonly<Record<'actors' | 'endpoints', readonly string[]>>,
   servers: Pick<Servers, 'names' | 'homeOf'>,
-  room: Room,
+  room: Size,
 ): ClusterLayout {
   const groups = groupsOf(actors);
   const left = GAP + Math.min(HEAD.max, Math.max(HEAD.min, HEAD.share * room.width));
@@ -53,19 +53,19 @@ export function layoutServers(
   });
   const cells = bands.flatMap((band, at) =>
     islands.map(({ x, width, names: all }): Cell => {
-      const names = all.filter((name) => servers.homeOf(name) === band.server);
+      const names = all.filter((name) => servers.serverOf(name) === band.server);
       return { ...band, x, width, names, side: at % 2 === 0 ? -1 : 1 };
     }),
   );
-  const fits = (style: Style) => cells.every((cell) => areFree(standIn(cell, style), cell));
+  const fits = (style: Style) => cells.every((cell) => areFree(placeIn(cell, style), cell));
   const style = STYLES.find(fits) ?? (STYLES.at(-1) as Style);
   const places = new Map<string, Place>();
   for (const cell of cells) {
-    const found = standIn(cell, style);
+    const found = placeIn(cell, style);
     for (const [at, name] of cell.names.entries()) places.set(name, found[at] as Place);
   }
   for (const name of endpoints) {
-    const band = bands.find(({ server }) => server === servers.homeOf(name));
+    const band = bands.find(({ server }) => server === servers.serverOf(name));
     if (band === undefined) continue;
     const bottom = band.y + band.height - PORT.radius - BAND.gap;
     places.set(name, { x: band.x + PORT.x, y: bottom, radius: PORT.radius, lines: 1 });
@@ -73,7 +73,7 @@ export function layoutServers(
   return { ...room, places, islands, bands };
 }
 
-function standIn(cell: Cell, style: Style): readonly Place[] {
+function placeIn(cell: Cell, style: Style): readonly Place[] {
   const places = rowIn(cell, cell.names.length, style);
   if (places.length !== 1) return places;
   return places.map((place) => {

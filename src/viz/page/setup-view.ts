@@ -5,11 +5,11 @@ import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../s
 import { isSameEvent } from '../../trace/record.js';
 import { formatTrace, readTrace } from '../../trace/trace-file.js';
 import { LivePlayer } from '../model/live-player.js';
-import { type Setup, USUAL_SETUP } from '../model/player.js';
+import { DEFAULT_SETUP, type Setup } from '../model/player.js';
 import type { App, View } from './app.js';
 import { button, h, setText } from './dom.js';
 import { share } from './moment.js';
-import { wordsOf } from './setting-words.js';
+import { wordsOf } from './setting-labels.js';
 
 const MEGABYTE = 1024 * 1024;
 /** The largest trace file that the visualizer opens. */
@@ -53,7 +53,7 @@ export class SetupView implements View {
   }
 
   #open(app: App): void {
-    this.#fill(app, app.simulated?.setup ?? USUAL_SETUP);
+    this.#fill(app, app.simulated?.setup ?? DEFAULT_SETUP);
     this.#dialog.showModal();
   }
 
@@ -184,12 +184,12 @@ function saveTrace(app: App): void {
   h('a', { href: url, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(url), 10_000);
   const command = header.host === 'sim' ? 'replay runs it again' : 'viz --replay shows it';
-  app.tell(`Saved ${name}: conclave ${command}.`);
+  app.notify(`Saved ${name}: conclave ${command}.`);
 }
 
 async function loadTrace(app: App, file: File): Promise<void> {
   if (file.size > FILE_BYTES_MAX) {
-    app.tell(`The file is too large: the limit is ${FILE_BYTES_MAX / MEGABYTE} MiB.`);
+    app.notify(`The file is too large: the limit is ${FILE_BYTES_MAX / MEGABYTE} MiB.`);
     return;
   }
   const text = await file.text();
@@ -203,7 +203,7 @@ export async function loadServedTrace(app: App, token: string): Promise<void> {
     const text = await response.text();
     app.attempt(() => openTrace(app, text));
   } catch {
-    app.tell('Cannot load the trace. Check that conclave viz is still running.');
+    app.notify('Cannot load the trace. Check that conclave viz is still running.');
   }
 }
 
@@ -217,11 +217,11 @@ export function openTrace(app: App, text: string): void {
   if (host !== 'sim' || seed === null || scenario === null) {
     const title = 'worker thread trace';
     const player = new LivePlayer({ title, header, now: () => performance.now() });
-    player.hear(events, 0);
+    player.addEvents(events, 0);
     player.seek(player.startTime);
     app.show(player);
     app.setSpeed(1);
-    app.tell(
+    app.notify(
       `Loaded ${events.length} events from worker threads. Press Play or seek to any moment.`,
     );
     return;
@@ -234,7 +234,7 @@ export function openTrace(app: App, text: string): void {
   const differs = events.findIndex((event, at) => {
     return !isSameEvent(event, player.recording.events[at]);
   });
-  app.tell(
+  app.notify(
     differs < 0
       ? `Reproduced the trace: all ${events.length} events match.`
       : `This version diverges from the trace at event ${differs}.`,

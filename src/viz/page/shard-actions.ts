@@ -1,6 +1,6 @@
 /** Toolbar actions for a sharded store: join and leave groups, move shards, read and write keys. */
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
-import { doing } from './action-button.js';
+import { actionButton } from './action-button.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
 
@@ -16,7 +16,7 @@ export function groupActions(app: App, { groups, newest }: ShardsOverview): HTML
   const isFull = app.simulated === undefined && groups.every(({ isMember }) => isMember);
   const all = isFull ? [...groups, next] : groups;
   return all.map(({ gid, isMember }) =>
-    doing(isMember ? `group ${gid} leaves` : `group ${gid} joins`, undefined, () => {
+    actionButton(isMember ? `group ${gid} leaves` : `group ${gid} joins`, undefined, () => {
       ask(app, { type: isMember ? 'leave' : 'join', gids: [gid] });
     }),
   );
@@ -31,8 +31,10 @@ export function gidOf(app: App, actor: string): number | undefined {
 
 export function replicaActions(app: App, gid: number, actor: string): HTMLElement[] {
   return [
-    doing('remove', undefined, () => ask(app, { type: 'removeReplica', gid, target: actor })),
-    doing(`add to group ${gid}`, undefined, () => ask(app, { type: 'addReplica', gid })),
+    actionButton('remove', undefined, () =>
+      ask(app, { type: 'removeReplica', gid, target: actor }),
+    ),
+    actionButton(`add to group ${gid}`, undefined, () => ask(app, { type: 'addReplica', gid })),
   ];
 }
 
@@ -43,12 +45,12 @@ export function shardActions(app: App, shard: number): HTMLElement[] {
   return [
     h('b', { class: 'who' }, `shard ${shard}`),
     ...others.map(({ gid }) =>
-      doing(`move to group ${gid}`, undefined, () => {
+      actionButton(`move to group ${gid}`, undefined, () => {
         ask(app, { type: 'move', shards: [shard], gid });
       }),
     ),
-    doing('write', 'C', () => write(app, shard)),
-    doing('read', 'R', () => readShard(app, shard)),
+    actionButton('write', 'C', () => write(app, shard)),
+    actionButton('read', 'R', () => readShard(app, shard)),
   ];
 }
 
@@ -66,5 +68,5 @@ export function ask(
   request: { readonly type: string; readonly [field: string]: unknown },
 ): void {
   app.act({ type: 'ask', request });
-  if (!app.isPlaying) app.tell('Request sent. Play or step to see the result.');
+  if (!app.isPlaying) app.notify('Request sent. Play or step to see the result.');
 }

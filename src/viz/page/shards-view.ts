@@ -38,7 +38,7 @@ export class ShardsView implements View {
     this.#tab.hidden = !hasShards;
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
     const { recording, position, time } = app.player;
     const overview = recording.shardsAt(position);

@@ -36,8 +36,8 @@ const CLIENTS = 'clients';
 export class SpaceTimeView implements View {
   readonly #canvas: HTMLCanvasElement;
   readonly #tip = h('div', { class: 'tip', role: 'status' });
-  readonly #beats: HTMLInputElement;
-  readonly #whom = h('select', { 'aria-label': 'Actors to show' });
+  readonly #heartbeats: HTMLInputElement;
+  readonly #actorFilter = h('select', { 'aria-label': 'Actors to show' });
   readonly #axis = new TimeAxis();
   /** The cached size of the canvas. Reading it from the DOM would force a layout. */
   #size = { width: 0, height: 0 };
@@ -62,12 +62,12 @@ export class SpaceTimeView implements View {
       onkeydown: (event: KeyboardEvent) => this.#key(app, event),
     });
     const redraw = () => app.changed();
-    this.#beats = h('input', { type: 'checkbox', checked: true, onchange: redraw });
+    this.#heartbeats = h('input', { type: 'checkbox', checked: true, onchange: redraw });
     const bar = h(
       'div',
       { class: 'pane-tools' },
-      this.#whom,
-      h('label', {}, this.#beats, 'heartbeats'),
+      this.#actorFilter,
+      h('label', {}, this.#heartbeats, 'heartbeats'),
       button('−', () => this.#zoom(app, 1.6), { 'aria-label': 'Zoom out' }),
       button('+', () => this.#zoom(app, 1 / 1.6), { 'aria-label': 'Zoom in' }),
       button('follow', () => {
@@ -77,7 +77,7 @@ export class SpaceTimeView implements View {
     );
     parent.querySelector('.pane-head')?.append(bar);
     parent.append(h('div', { class: 'canvas-box' }, this.#canvas, this.#tip));
-    this.#whom.addEventListener('change', redraw);
+    this.#actorFilter.addEventListener('change', redraw);
     new ResizeObserver(() => {
       this.#size = { width: this.#canvas.clientWidth, height: this.#canvas.clientHeight };
       redraw();
@@ -87,8 +87,8 @@ export class SpaceTimeView implements View {
   reset(app: App): void {
     this.#axis.follow();
     const groups = [...groupsOf(app.player.recording.actors).keys()];
-    this.#whom.hidden = groups.length < 3 && app.player.histories === undefined;
-    this.#whom.replaceChildren(
+    this.#actorFilter.hidden = groups.length < 3 && app.player.histories === undefined;
+    this.#actorFilter.replaceChildren(
       h('option', { value: '' }, 'all'),
       h('option', { value: CLIENTS }, 'clients'),
       ...groups.map((prefix) => h('option', { value: prefix }, groupTitle(prefix))),
@@ -98,7 +98,7 @@ export class SpaceTimeView implements View {
   /** Returns the names to show: one group, the clients, or everything. */
   #rowsOf({ player }: App): string[] {
     const { clients, recording } = player;
-    const prefix = this.#whom.value;
+    const prefix = this.#actorFilter.value;
     if (prefix === CLIENTS) return [...clients];
     if (prefix !== '') return recording.actors.filter((name) => groupPrefix(name) === prefix);
     return [...recording.actors, ...clients];
@@ -219,8 +219,10 @@ export class SpaceTimeView implements View {
     const all = flights
       .filter(({ from, to }) => rows.has(from) && rows.has(to))
       .map((flight) => ({ flight, family: familyOf(flight) }));
-    const isCalm = !this.#beats.checked || all.length > ARROWS_MAX;
-    const chosen = isCalm ? all.filter(({ family }) => family !== 'beat' && family !== 'ack') : all;
+    const isCalm = !this.#heartbeats.checked || all.length > ARROWS_MAX;
+    const chosen = isCalm
+      ? all.filter(({ family }) => family !== 'heartbeat' && family !== 'ack')
+      : all;
     return chosen.slice(-ARROWS_MAX);
   }
 
@@ -249,7 +251,7 @@ export class SpaceTimeView implements View {
     const isOther =
       selection.type === 'actor' && ![arrow.flight.from, arrow.flight.to].includes(selection.actor);
     const colour = colours.get(ends.isLost ? '--bad' : `--msg-${arrow.family}`) ?? '';
-    const isQuiet = arrow.family === 'beat' || arrow.family === 'ack';
+    const isQuiet = arrow.family === 'heartbeat' || arrow.family === 'ack';
     context.globalAlpha = isOther ? 0.18 : isQuiet && !isSelected ? 0.55 : 1;
     line(context, colour, isSelected ? 2.5 : 1.2, ends.x1, ends.y1, ends.x2, ends.y2);
     if (ends.isLost) cross(context, colour, ends.x2, ends.y2);

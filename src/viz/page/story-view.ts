@@ -7,12 +7,12 @@ import type { App, View } from './app.js';
 import { button, h } from './dom.js';
 import { showMoment } from './moment.js';
 
-const USUAL_SPEED = 0.1;
+const DEFAULT_SPEED = 0.1;
 
 export class StoryView implements View {
   readonly #pane: HTMLElement;
   readonly #list = h('dialog', { class: 'stories', 'aria-label': 'Stories' });
-  readonly #isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
+  readonly #isMotionReduced = matchMedia('(prefers-reduced-motion: reduce)').matches;
   #drawn = '';
   /** Set when the user picked a story with the keyboard, so that its button takes the focus. */
   #takesFocus = false;
@@ -26,7 +26,7 @@ export class StoryView implements View {
         {},
         h(
           'button',
-          { type: 'button', class: 'story-choice', onclick: () => this.tell(app, story) },
+          { type: 'button', class: 'story-choice', onclick: () => this.open(app, story) },
           h('b', {}, story.title),
           h('span', {}, story.about),
           h('small', {}, story.source),
@@ -48,15 +48,15 @@ export class StoryView implements View {
   }
 
   /** Opens the story in a URL fragment. Returns false if the fragment names none. */
-  tellNamed(app: App, hash: string): boolean {
+  openNamed(app: App, hash: string): boolean {
     const named = storyFrom(hash.slice(1));
     const story = STORIES.find((it) => it.id === named?.story);
     if (story === undefined) return false;
-    if (momentFrom(hash.slice(1)) === undefined) this.tell(app, story);
+    if (momentFrom(hash.slice(1)) === undefined) this.open(app, story);
     else {
       app.attempt(() => {
         const run = new StoryRun(story);
-        run.tellTo(named?.part ?? 0);
+        run.playTo(named?.part ?? 0);
         app.openStory(run);
         showMoment(app, hash.slice(1));
       });
@@ -64,7 +64,7 @@ export class StoryView implements View {
     return true;
   }
 
-  tell(app: App, story: Story): void {
+  open(app: App, story: Story): void {
     // After a mouse click, leave the focus free for the playback shortcuts.
     this.#takesFocus = document.activeElement?.matches('.story-choice:focus-visible') === true;
     this.#list.close();
@@ -82,7 +82,7 @@ export class StoryView implements View {
     document.body.classList.toggle('telling', isTelling);
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     const { story: run } = app;
     if (run === undefined) return;
     const claims = run.claims();
@@ -96,23 +96,23 @@ export class StoryView implements View {
     this.#takesFocus = false;
     this.#pane.replaceChildren(...this.#content(app, run, claims));
     if (focused) this.#pane.querySelector<HTMLElement>('.primary')?.focus();
-    const beats = this.#pane.querySelector('.beats') as HTMLElement;
+    const parts = this.#pane.querySelector('.beats') as HTMLElement;
     if (isNew) this.#reveal();
-    else beats.scrollTop = wasAt;
+    else parts.scrollTop = wasAt;
   }
 
   /** Scrolls the story pane to show the current part, or its start if it is too long. */
   #reveal(): void {
-    const beats = this.#pane.querySelector('.beats');
-    const now = beats?.querySelector<HTMLElement>('.now');
-    if (beats == null || now == null) return;
+    const parts = this.#pane.querySelector('.beats');
+    const now = parts?.querySelector<HTMLElement>('.now');
+    if (parts == null || now == null) return;
     const top = now.offsetTop;
-    beats.scrollTop = Math.min(top, top + now.offsetHeight - beats.clientHeight);
+    parts.scrollTop = Math.min(top, top + now.offsetHeight - parts.clientHeight);
   }
 
   #content(app: App, run: StoryRun, claims: ReturnType<StoryRun['claims']>): HTMLElement[] {
     const { story } = run;
-    const beats = story.beats.slice(0, run.at + 1).map(({ say }, at) => {
+    const parts = story.parts.slice(0, run.at + 1).map(({ say }, at) => {
       const isNow = at === run.at;
       const list = isNow && claims.length > 0 && claimList(claims);
       return h('li', { class: `beat${isNow ? ' now' : ''}` }, h('p', {}, say), list);
@@ -129,8 +129,8 @@ export class StoryView implements View {
         h('h2', {}, story.title),
         button('×', close, { class: 'close', 'aria-label': 'Close the story' }),
       ),
-      h('p', { class: 'source' }, `${story.source} · part ${run.at + 1} of ${story.beats.length}`),
-      h('ol', { class: 'beats', 'aria-live': 'polite' }, ...beats),
+      h('p', { class: 'source' }, `${story.source} · part ${run.at + 1} of ${story.parts.length}`),
+      h('ol', { class: 'beats', 'aria-live': 'polite' }, ...parts),
       h(
         'div',
         { class: 'story-buttons' },
@@ -138,7 +138,7 @@ export class StoryView implements View {
         run.isGoing
           ? button('Skip ahead', () => this.#skip(app), { class: 'primary', id: 'story-next' })
           : isOver
-            ? button('Restart story', () => this.tell(app, story), {
+            ? button('Restart story', () => this.open(app, story), {
                 class: 'primary',
                 id: 'story-next',
               })
@@ -152,8 +152,8 @@ export class StoryView implements View {
     if (run === undefined) return;
     app.attempt(() => {
       run.next();
-      app.setSpeed(run.beat?.speed ?? USUAL_SPEED);
-      if (this.#isStill) this.#skip(app);
+      app.setSpeed(run.part?.speed ?? DEFAULT_SPEED);
+      if (this.#isMotionReduced) this.#skip(app);
       else app.play(run.isGoing);
     });
   }
@@ -161,7 +161,7 @@ export class StoryView implements View {
   #skip(app: App): void {
     app.attempt(() => {
       app.isPlaying = false;
-      app.heard(app.story?.skip());
+      app.onStoryProgress(app.story?.skip());
     });
   }
 

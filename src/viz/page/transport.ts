@@ -113,7 +113,7 @@ export class Transport implements View {
     setText(this.#speedText, `${speed >= 10 ? Math.round(speed) : Number(speed.toPrecision(2))}×`);
   }
 
-  drawSeldom({ player }: App): void {
+  drawThrottled({ player }: App): void {
     const { marks } = player.recording;
     const { startTime } = player;
     const length = Math.max(1, player.endTime - startTime);

@@ -18,7 +18,7 @@ export class WhyView implements View {
     this.#ofEntry.replace(logs.querySelector('.key') as HTMLElement);
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     const { selection, player, isPlaying } = app;
     const { recording, position } = player;
     const moment = { recording, position };

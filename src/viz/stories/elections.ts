@@ -21,7 +21,7 @@ export const election: Story = {
   source: 'Raft §5.2; thesis §9.6',
   about: 'Five nodes start as followers, and the first to time out becomes the leader.',
   setup: lab(5),
-  beats: [
+  parts: [
     {
       say:
         'All five nodes start as followers, and there is no leader. Each node waits for a ' +
@@ -92,7 +92,7 @@ export const splitVote: Story = {
   source: 'Raft §5.2',
   about: 'Two candidates get two votes each. This is why election timeouts are randomized.',
   setup: lab(4, { preVote: false }),
-  beats: [
+  parts: [
     {
       say:
         'With four nodes, a majority is three. n1 and n2 time out at the same instant. n1 has ' +
@@ -161,7 +161,7 @@ export const disruptive: Story = {
   source: 'thesis §4.2.3, §9.6',
   about: 'An isolated node rejoins. Pre-vote keeps it from deposing a healthy leader.',
   setup: lab(5),
-  beats: [
+  parts: [
     ...DISRUPTED,
     {
       say:
@@ -197,7 +197,7 @@ export const transferred: Story = {
   source: 'thesis §3.10',
   about: 'A leader transfers leadership to another node without waiting for a timeout.',
   setup: lab(5, { operationsPerMinute: 600 }),
-  beats: [
+  parts: [
     ...DISRUPTED,
     {
       say:
@@ -229,7 +229,7 @@ export const staleRead: Story = {
   source: 'Raft §8; thesis §6.2, §6.4',
   about: 'A leader on the minority side of a partition must not serve stale data.',
   setup: lab(5),
-  beats: [
+  parts: [
     ...DISRUPTED,
     {
       say:
@@ -282,13 +282,13 @@ export const staleRead: Story = {
   ],
 };
 
-export const halfDeaf: Story = {
+export const oneWayPartition: Story = {
   id: 'half-deaf',
   title: 'A one-way partition',
   source: 'thesis §6.2',
   about: 'The leader can send messages but cannot receive any.',
   setup: lab(3),
-  beats: [
+  parts: [
     {
       say: 'n1 is the leader of three nodes.',
       steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],

@@ -28,7 +28,7 @@ export const figure7: Story = {
   source: 'Raft §5.3, Figure 7',
   about: 'How logs diverge, and how a new leader makes them match its own.',
   setup: lab(7, PLAIN),
-  beats: [
+  parts: [
     {
       say:
         'There are seven nodes. n1 will be the leader in the figure, and n2 to n7 are its ' +

@@ -1,5 +1,12 @@
 /** All stories, in menu order. */
-import { disruptive, election, halfDeaf, splitVote, staleRead, transferred } from './elections.js';
+import {
+  disruptive,
+  election,
+  oneWayPartition,
+  splitVote,
+  staleRead,
+  transferred,
+} from './elections.js';
 import { figure7 } from './figure-7.js';
 import { figure8, figure8Broken, joint, snapshot } from './logs.js';
 import { exactlyOnce, straggler } from './other.js';
@@ -16,7 +23,7 @@ export const STORIES: readonly Story[] = [
   snapshot,
   joint,
   disruptive,
-  halfDeaf,
+  oneWayPartition,
   transferred,
   exactlyOnce,
   movingShard,

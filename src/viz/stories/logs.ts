@@ -15,7 +15,7 @@ import {
   restart,
   timeOut,
 } from './phrases.js';
-import type { Beat, Claim, Story } from './story.js';
+import type { Claim, Story, StoryPart } from './story.js';
 
 const MILLI = 1000;
 
@@ -25,7 +25,7 @@ const A_ROUND = 120 * MILLI;
 const F8 = { ...PLAIN, oneEntryAMessage: true } as const;
 
 /** Stages (a) and (b) of Figure 8. */
-const UP_TO_B: readonly Beat[] = [
+const UP_TO_B: readonly StoryPart[] = [
   {
     say: 'There are five nodes, called S1 to S5 in the figure. Each has one entry from term 1.',
     steps: [
@@ -91,7 +91,7 @@ export const figure8: Story = {
   source: 'Raft §5.4.2, Figure 8',
   about: 'Why a leader must not commit an entry from an earlier term by counting replicas.',
   setup: lab(5, F8),
-  beats: [
+  parts: [
     ...UP_TO_B,
     {
       say: C_SAYS,
@@ -128,7 +128,7 @@ export const figure8Broken: Story = {
   source: 'Raft §5.4.2, Figure 8',
   about: 'The same run with an injected bug: leaders commit old entries by counting replicas.',
   setup: { ...lab(5, F8), bug: 'B1-old-terms-by-counting' },
-  beats: [
+  parts: [
     ...UP_TO_B,
     {
       say: C_SAYS,
@@ -158,7 +158,7 @@ export const snapshot: Story = {
   source: 'Raft §7',
   about: 'The entries that a follower needs have been compacted, so it receives a snapshot.',
   setup: lab(3, { snapshotEvery: 6 }),
-  beats: [
+  parts: [
     {
       say:
         'n1 is the leader. Every six entries, each node takes a snapshot of its state and ' +
@@ -216,7 +216,7 @@ export const joint: Story = {
   source: 'Raft §6; thesis §4.2, §4.3',
   about: 'The membership changes, and at no point can two leaders be elected in one term.',
   setup: lab(5, { spares: 2 }),
-  beats: [
+  parts: [
     {
       say: 'The members are n1, n2 and n3, and n1 is the leader. n4 and n5 are spares.',
       steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],

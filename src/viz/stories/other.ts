@@ -9,7 +9,7 @@ export const exactlyOnce: Story = {
   source: 'Raft §8; thesis §6.3',
   about: 'Replies are lost and the client retries, but each request is applied only once.',
   setup: { scenario: 'exactly-once', seed: '1', nodes: 3, isCalm: true },
-  beats: [
+  parts: [
     {
       say:
         'Two clients send additions to a server, which writes each one to disk before it ' +
@@ -126,7 +126,7 @@ export const straggler: Story = {
   source: 'MapReduce §3.6',
   about: 'One attempt is very slow, so a second worker runs the same task.',
   setup: { scenario: 'mapreduce', seed: '2', nodes: 5, isCalm: true },
-  beats: [
+  parts: [
     {
       say:
         'The coordinator assigns map tasks, then reduce tasks, to workers that ask for them. ' +

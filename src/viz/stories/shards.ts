@@ -26,7 +26,7 @@ export const movingShard: Story = {
     settings: { operationsPerMinute: 0 },
   },
   shard: SHARD,
-  beats: [
+  parts: [
     {
       say:
         'This store has six shards, and a controller assigns each to a replica group. Groups ' +

@@ -5,12 +5,12 @@ import type { Micros } from '../../../actors/ports.js';
 import type { SimAction } from '../../sim/index.js';
 import { Player } from '../model/player.js';
 import { claimText, holds } from './claims.js';
-import { type Beat, type Claim, STEP_MICROS_MAX, type Step, type Story } from './story.js';
+import { type Claim, STEP_MICROS_MAX, type Step, type Story, type StoryPart } from './story.js';
 
 export type Going = 'going' | 'there' | 'lost';
 
 /** The positions at which a finished part began and ended, and its end time. */
-interface Told {
+interface PlayedPart {
   readonly since: number;
   readonly end: number;
   readonly time: Micros;
@@ -19,7 +19,7 @@ interface Told {
 export class StoryRun {
   readonly story: Story;
   readonly player: Player;
-  readonly #told: Told[] = [];
+  readonly #played: PlayedPart[] = [];
   /** The actions that the story itself has applied. */
   readonly #acted: SimAction[] = [];
   /** The index of the current part, or -1 before the first. */
@@ -41,8 +41,8 @@ export class StoryRun {
     return this.#at;
   }
 
-  get beat(): Beat | undefined {
-    return this.story.beats[this.#at];
+  get part(): StoryPart | undefined {
+    return this.story.parts[this.#at];
   }
 
   get isGoing(): boolean {
@@ -50,18 +50,18 @@ export class StoryRun {
   }
 
   get hasNext(): boolean {
-    return this.#at + 1 < this.story.beats.length;
+    return this.#at + 1 < this.story.parts.length;
   }
 
   /** True if the user has not applied any actions to the story's run. */
-  get isAsTold(): boolean {
+  get isUnmodified(): boolean {
     const { actions } = this.player.session;
     if (actions.length !== this.#acted.length) return false;
     return actions.every(({ action }, at) => action === this.#acted[at]);
   }
 
   /** Plays all parts up to the given one without animation. */
-  tellTo(part: number): void {
+  playTo(part: number): void {
     while (this.hasNext && this.#at < part) {
       this.next();
       if (this.isGoing && this.skip() === 'lost') return;
@@ -70,10 +70,10 @@ export class StoryRun {
 
   /** Returns the claims of the current part, and whether each holds. */
   claims(): readonly { readonly text: string; readonly isTrue: boolean }[] {
-    const told = this.#told[this.#at];
-    const { beat } = this;
-    if (beat === undefined) return [];
-    return beat.claims.map((claim) => ({
+    const told = this.#played[this.#at];
+    const { part } = this;
+    if (part === undefined) return [];
+    return part.claims.map((claim) => ({
       text: claimText(claim),
       // The claims of a finished part stay true while the user looks at an earlier moment.
       isTrue: told !== undefined || this.#holds(claim),
@@ -84,7 +84,7 @@ export class StoryRun {
   next(): void {
     if (this.isGoing || !this.hasNext) return;
     this.#at++;
-    const told = this.#told[this.#at];
+    const told = this.#played[this.#at];
     if (told !== undefined) {
       this.#show(told);
       return;
@@ -100,7 +100,7 @@ export class StoryRun {
     if (this.isGoing) this.skip();
     if (this.#at < 0) return;
     this.#at--;
-    const told = this.#told[this.#at];
+    const told = this.#played[this.#at];
     if (told === undefined) this.player.seekPosition(0);
     else this.#show(told);
   }
@@ -111,8 +111,8 @@ export class StoryRun {
     const until = player.time + micros;
     while (this.isGoing) {
       if (this.#endsAt === undefined) {
-        player.advance(Math.max(0, until - player.time), isLate, () => this.#hasCome());
-        if (!this.#hasCome()) {
+        player.advance(Math.max(0, until - player.time), isLate, () => this.#isStepConditionMet());
+        if (!this.#isStepConditionMet()) {
           const isLost = player.isOver || player.time - this.#startedAt > STEP_MICROS_MAX;
           return isLost ? this.#end() : 'going';
         }
@@ -135,8 +135,8 @@ export class StoryRun {
   }
 
   get #steps(): readonly Step[] {
-    const { beat } = this;
-    return beat?.steps ?? [{ until: beat?.claims ?? [] }];
+    const { part } = this;
+    return part?.steps ?? [{ until: part?.claims ?? [] }];
   }
 
   get #now(): Step | undefined {
@@ -161,13 +161,13 @@ export class StoryRun {
     const { player } = this;
     const isOver = this.#step === this.#steps.length - 1 && this.#endsAt !== undefined;
     this.#step = undefined;
-    const isTrue = this.beat?.claims.every((claim) => this.#holds(claim)) === true;
+    const isTrue = this.part?.claims.every((claim) => this.#holds(claim)) === true;
     if (!isOver || !isTrue) return 'lost';
-    this.#told[this.#at] = { since: this.#since, end: player.position, time: player.time };
+    this.#played[this.#at] = { since: this.#since, end: player.position, time: player.time };
     return 'there';
   }
 
-  #hasCome(): boolean {
+  #isStepConditionMet(): boolean {
     return (this.#now?.until ?? []).every((claim) => this.#holds(claim));
   }
 
@@ -175,7 +175,7 @@ export class StoryRun {
     return holds(claim, this.player, this.#since);
   }
 
-  #show({ since, end, time }: Told): void {
+  #show({ since, end, time }: PlayedPart): void {
     this.#since = since;
     this.player.seekMoment(end, time);
   }

@@ -71,7 +71,7 @@ export interface Step {
  * One part of a story. Each step starts immediately after the previous one, and the claims must
  * hold after the last. A part without steps runs until its claims hold.
  */
-export interface Beat {
+export interface StoryPart {
   /** The text shown to the user. */
   readonly say: string;
   readonly steps?: readonly Step[];
@@ -90,7 +90,7 @@ export interface Story {
   readonly setup: Setup;
   /** The shard that is selected when the story opens. */
   readonly shard?: number;
-  readonly beats: readonly Beat[];
+  readonly parts: readonly StoryPart[];
 }
 
 /** A step fails if its `until` claims do not hold within this much simulated time. */

@@ -1,5 +1,5 @@
 /** The banner for an invariant violation: the invariant's name, its rule and what happened. */
-import type { Broken } from '../model/broken.js';
+import type { Broken } from '../model/violation.js';
 import type { App, View } from './app.js';
 import { h } from './dom.js';
 

@@ -13,7 +13,7 @@ export interface Slot {
   readonly commits: number;
 }
 
-export interface Figures {
+export interface Stats {
   readonly events: number;
   readonly sent: number;
   readonly delivered: number;
@@ -49,15 +49,15 @@ interface Counts {
   readonly of: Record<'election' | 'commit' | 'violation', number>;
   readonly kinds: Map<MessageKind, number>;
   readonly times: Uint32Array;
-  readonly onTheWay: Map<number, Micros>;
+  readonly sendTimes: Map<number, Micros>;
   readonly slots: { messages: number; commits: number }[];
 }
 
-export class FiguresCounter {
+export class StatsCounter {
   #recording: Recording | undefined;
   #counts = nothing(0);
 
-  at(recording: Recording, position: number, startAt: Micros = 0): Figures {
+  at(recording: Recording, position: number, startAt: Micros = 0): Stats {
     const isOther = recording !== this.#recording || startAt !== this.#counts.startAt;
     if (isOther || position < this.#counts.position) this.#counts = nothing(startAt);
     this.#recording = recording;
@@ -103,7 +103,7 @@ function nothing(startAt: Micros): Counts {
     of: { election: 0, commit: 0, violation: 0 },
     kinds: new Map(),
     times: new Uint32Array(BINS + 1),
-    onTheWay: new Map(),
+    sendTimes: new Map(),
     slots: [],
   };
 }
@@ -113,11 +113,11 @@ function count(counts: Counts, event: TraceEvent): void {
     counts.sent++;
     counts.sentBytes += event.sizeBytes;
     counts.kinds.set(event.kind, (counts.kinds.get(event.kind) ?? 0) + 1);
-    counts.onTheWay.set(event.message, event.at);
+    counts.sendTimes.set(event.message, event.at);
     slotAt(counts, event.at).messages++;
   } else if (event.type === 'deliver') {
     counts.delivered++;
-    const took = event.at - (counts.onTheWay.get(event.message) ?? event.at);
+    const took = event.at - (counts.sendTimes.get(event.message) ?? event.at);
     const bin = Math.min(BINS, Math.floor(took / BIN_MICROS));
     counts.times[bin] = (counts.times[bin] ?? 0) + 1;
   } else if (event.type === 'drop') counts.dropped++;

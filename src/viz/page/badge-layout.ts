@@ -2,7 +2,7 @@
 import { shortName } from '../model/groups.js';
 
 /** The width that the chart layout reserves for badges in each state. */
-const ROOM = 136;
+const BADGES_WIDTH = 136;
 export const GAP = 3;
 /** The width of an overflow label such as `+12`. */
 const MORE = 29;
@@ -11,11 +11,11 @@ const MORE = 29;
 export function badgesShown(names: readonly string[], chosen: string): readonly string[] {
   const widthOfAll = (some: readonly string[]) =>
     some.reduce((sum, name) => sum + widthOf(name) + GAP, -GAP);
-  if (widthOfAll(names) <= ROOM) return names;
+  if (widthOfAll(names) <= BADGES_WIDTH) return names;
   const own = names.filter((name) => name === chosen);
   const shown = new Set(own);
   for (const name of names) {
-    if (widthOfAll([...shown, name]) + GAP + MORE > ROOM) break;
+    if (widthOfAll([...shown, name]) + GAP + MORE > BADGES_WIDTH) break;
     shown.add(name);
   }
   return names.filter((name) => shown.has(name));

@@ -1,12 +1,12 @@
 /** Labels and help texts for the scenario settings in the setup dialog. */
 
-export interface SettingWords {
+export interface SettingLabel {
   readonly label: string;
   /** One line of help text. */
   readonly help: string;
 }
 
-const WORDS: Readonly<Record<string, SettingWords>> = {
+const WORDS: Readonly<Record<string, SettingLabel>> = {
   electionMillis: {
     label: 'election timeout, ms',
     help: 'each timeout is random, between this value and twice it',
@@ -34,7 +34,7 @@ const WORDS: Readonly<Record<string, SettingWords>> = {
   joined: { label: 'initial groups', help: 'groups that own shards at the start; others can join' },
 };
 
-export function wordsOf(setting: string): SettingWords {
+export function wordsOf(setting: string): SettingLabel {
   const label = setting.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
   return WORDS[setting] ?? { label, help: '' };
 }

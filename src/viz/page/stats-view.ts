@@ -1,6 +1,6 @@
 /** The statistics tab: plots, totals and the result of the linearizability check. */
 import type { Histories } from '../../sim/index.js';
-import { type Figures, FiguresCounter, SLOT_MICROS } from '../model/figures.js';
+import { SLOT_MICROS, type Stats, StatsCounter } from '../model/stats.js';
 import type { App, View } from './app.js';
 import { button, h, setText } from './dom.js';
 import { plot, type Series } from './plot.js';
@@ -10,8 +10,8 @@ const NANOS = 1000;
 /** Maximum number of event markers in a plot. More would hide the curve. */
 const MARKS_MAX = 60;
 
-export class FiguresView implements View {
-  readonly #counter = new FiguresCounter();
+export class StatsView implements View {
+  readonly #counter = new StatsCounter();
   readonly #plots = h('div', { class: 'plots' });
   readonly #table = h('tbody');
   readonly #kinds = h('tbody');
@@ -21,7 +21,7 @@ export class FiguresView implements View {
   #drawn = -1;
 
   constructor(app: App, parent: HTMLElement) {
-    this.#check = button('Check linearizability', () => app.judge());
+    this.#check = button('Check linearizability', () => app.checkHistories());
     this.#element = h(
       'div',
       { class: 'inspector' },
@@ -39,7 +39,7 @@ export class FiguresView implements View {
     this.#drawn = -1;
   }
 
-  drawSeldom(app: App): void {
+  drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
     setText(this.#verdict, app.verdict?.text ?? '');
     const { recording, position, startTime, histories } = app.player;
@@ -61,7 +61,7 @@ export class FiguresView implements View {
   }
 }
 
-function seriesOf({ slots }: Figures, time: number): Series[] {
+function seriesOf({ slots }: Stats, time: number): Series[] {
   const each = SECOND / SLOT_MICROS;
   // Omit the last interval, which is incomplete.
   const full = slots.slice(0, Math.floor(time / SLOT_MICROS));
@@ -86,7 +86,7 @@ function latencyOf(histories: Histories, from: number, to: number): Series {
   return { name: 'median client latency', unit: 'ms', values };
 }
 
-function rowsOf(it: Figures, time: number): HTMLElement[] {
+function rowsOf(it: Stats, time: number): HTMLElement[] {
   const seconds = Math.max(0.001, time / SECOND);
   const rate = (count: number) => `${count} (${(count / seconds).toFixed(1)}/s)`;
   return [

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { badgesShown, GAP, widthOf } from '../../src/viz/page/badge-room.js';
+import { badgesShown, GAP, widthOf } from '../../src/viz/page/badge-layout.js';
 
 const NAMES = [
   'c1',

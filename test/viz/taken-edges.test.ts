@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { type DrawnEdge, takenOf } from '../../src/viz/model/taken.js';
+import { type DrawnEdge, takenOf } from '../../src/viz/model/taken-edges.js';
 
 const EDGES: readonly DrawnEdge[] = [
   { from: 'role', to: 'role.follower', words: 'requestVote, voteResult' },
