@@ -34,7 +34,7 @@ interface Cell extends Area {
 
 export function layoutServers(
   { actors, endpoints }: Readonly<Record<'actors' | 'endpoints', readonly string[]>>,
-  servers: Pick<Servers, 'names' | 'homeOf'>,
+  servers: Pick<Servers, 'names' | 'serverOf'>,
   room: Size,
 ): ClusterLayout {
   const groups = groupsOf(actors);
