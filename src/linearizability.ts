@@ -1,9 +1,6 @@
 /**
- * `conclave/checker`: is a history of concurrent operations linearizable? It is for histories of
- * any system that can write them down.
- *
- *     const result = checkLinearizable(history, models.kv, { timeoutMs: 10_000 });
- *     if (result.verdict === 'violation') console.log(result.failure);
+ * `conclave/checker` checks whether a history of concurrent operations is linearizable. It works
+ * with histories recorded from any system.
  */
 
 import { type CheckOptions, type CheckResult, sinceFirstCall, verify } from './checker/index.js';
@@ -32,10 +29,20 @@ export {
 } from './checker/index.js';
 
 /**
- * Checks the history against the model. `timeoutMs` is real time, without limit by default; when it
- * has passed, the verdict is `unknown`. Operations come in any order; see `Operation` for their
- * form. Where times are bigints, those of the result count from the first call. Throws a
- * `HistoryError` when one is malformed.
+ * Checks a history against a model. The operations may be in any order; see `Operation` for their
+ * format. If the times are bigints, the times in the result are relative to the first call.
+ *
+ * There is no time limit by default. If `timeoutMs` passes first, the verdict is `unknown`. Throws
+ * a `HistoryError` if an operation is malformed.
+ *
+ * @example
+ * import { checkLinearizable, models } from 'conclave/checker';
+ *
+ * const history = [
+ *   { client: 'a', op: 'put', key: 'k', value: '1', result: { ok: true }, call: 0, return: 10 },
+ *   { client: 'b', op: 'get', key: 'k', result: { ok: true, value: null }, call: 20, return: 30 },
+ * ];
+ * checkLinearizable(history, models.kv).verdict; // 'violation': the read missed the write
  */
 export function checkLinearizable<State>(
   history: Iterable<RecordedOperation>,

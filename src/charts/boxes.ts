@@ -1,11 +1,11 @@
 /**
- * How large the parts of a drawing are. Everything that is measured is set in a monospaced face, in
- * which all characters are as wide: nothing overlaps, whatever font the reader's machine has.
+ * Measures the boxes and labels of a chart. All text uses a monospaced font, so its width can be
+ * computed from the character count and nothing overlaps, whichever font is installed.
  */
 import { behaviourLines, internalLines, transitionLabel, wrap } from './labels.js';
 import type { StateModel, TransitionModel } from './model.js';
 
-/** A monospaced letter's width in parts of its size: a little more than the widest in use. */
+/** A character's width as a fraction of the font size, slightly above that of common fonts. */
 const ADVANCE = 0.612;
 
 export const TITLE_SIZE = 14;
@@ -13,12 +13,12 @@ export const TEXT_SIZE = 11;
 export const LINE_HEIGHT = 15;
 const TITLE_HEIGHT = 20;
 const PADDING = 10;
-/** What separates title and description from what the state does. */
+/** The height of the divider between a state's description and its actions. */
 const RULE_HEIGHT = 9;
 export const STATE_COLUMNS = 44;
 const INDENT = '  ';
 
-/** The words in the box of a state, and the room they take. */
+/** The text in a state's box, and the size in pixels that it needs. */
 export interface Box {
   readonly title: string;
   readonly description: readonly string[];
@@ -54,7 +54,7 @@ export function boxOf(state: StateModel, columns = STATE_COLUMNS): Box {
   };
 }
 
-/** One edge stands for all transitions from one state to another: its label names each. */
+/** Builds an edge's label. All transitions between two states share one edge. */
 export function labelOf(transitions: readonly TransitionModel[], columns: number): Label {
   const lines = transitions.flatMap((it) => wrapHanging(transitionLabel(it), columns));
   return {
@@ -64,7 +64,7 @@ export function labelOf(transitions: readonly TransitionModel[], columns: number
   };
 }
 
-/** Where the lines of a box stand, from its top. */
+/** Returns the y coordinates of a box's text lines and divider, measured from its top. */
 export function baselines({ description, lines }: Box): {
   readonly title: number;
   readonly description: readonly number[];

@@ -1,10 +1,15 @@
-/** A chart for Graphviz: states are nodes, states with children clusters. */
+/** Exports a chart for Graphviz. Atomic states are nodes, and states with children are clusters. */
 import { behaviourLines, internalLines, transitionLabel, wrap } from './labels.js';
 import { type ChartModel, type StateModel, statesOf } from './model.js';
 
 const COLUMNS = 48;
 
-/** DOT source, with a line end behind the last line. */
+/**
+ * Returns the chart as Graphviz DOT source, ending with a newline.
+ *
+ * @example
+ * writeFileSync('raft.dot', toDot(model)); // then run: dot -Tpng raft.dot -o raft.png
+ */
 export function toDot({ name, root }: ChartModel): string {
   const lines = [
     `digraph ${quote(name)} {`,
@@ -22,8 +27,8 @@ export function toDot({ name, root }: ChartModel): string {
 }
 
 /**
- * Graphviz draws edges between nodes only. One to or from a state with children has one of these as
- * its end, and is cut off at the border of the cluster, which must not hold the other end.
+ * One end of an edge. Graphviz connects only nodes, so an edge to or from a cluster ends at a node
+ * inside it and is clipped at the cluster's border. The other end must be outside that cluster.
  */
 interface End {
   readonly node: string;
@@ -88,7 +93,7 @@ function arrowsOf(root: StateModel): Arrow[] {
   const heads = new Set(arrows.map(({ head }) => head.node));
   const beginnings = [...all.values()].flatMap(({ path, initial, states }) => {
     const tail = { node: beginOf(path) };
-    // In a parallel state all children begin, which is drawn where an arrow leads to them.
+    // A parallel state enters all its children. Draw that only if an arrow leads to its start.
     if (initial === undefined && !heads.has(tail.node)) return [];
     const first = states.filter(({ key }) => initial === undefined || key === initial);
     return first.map((child): Arrow => ({ tail, head: endOf(all, child.path) }));
@@ -96,7 +101,7 @@ function arrowsOf(root: StateModel): Arrow[] {
   return [...beginnings, ...arrows];
 }
 
-/** Whether the state has children, and the other one is itself or inside it. */
+/** Checks that `path` has children and that `other` is `path` itself or one of its descendants. */
 function holds(all: ReadonlyMap<string, StateModel>, path: string, other: string): boolean {
   if (all.get(path)?.states.length === 0) return false;
   return path === '' || other === path || other.startsWith(`${path}.`);
@@ -119,12 +124,12 @@ function drawn({ tail, head, label: text }: Arrow): string {
   return `${quote(tail.node)} -> ${quote(head.node)} [${attributes.join(', ')}]`;
 }
 
-/** The point from which the arrow to a state's first child comes. */
+/** Returns the id of the dot from which a state's initial arrow starts. */
 function beginOf(path: string): string {
   return `${path}#initial`;
 }
 
-/** Stands for any child of a state: arrows from the state to what is in it begin there. */
+/** Returns the id of the "any state" node, where arrows from a state to its descendants start. */
 function anyOf(path: string): string {
   return `${path}#any`;
 }
@@ -133,7 +138,7 @@ function clusterOf(path: string): string {
   return `cluster ${path}`;
 }
 
-/** Graphviz reads the entities of HTML in what it shows. */
+/** Quotes a label. `&` is escaped because Graphviz interprets HTML entities. */
 function label(text: string): string {
   return quote(text.replaceAll('&', '&amp;'));
 }

@@ -1,13 +1,13 @@
 /**
- * One way to draw a chart, by ELK's layered algorithm (elkjs: of the layout libraries the one that
- * knows states within states, and places the labels of edges).
+ * Lays out a chart with ELK's layered algorithm. We use elkjs because it supports nested states and
+ * places edge labels.
  */
 import elkjs, { type ElkExtendedEdge, type ElkNode } from 'elkjs/lib/elk.bundled.js';
 import { type Box, boxOf, type Label, labelOf } from './boxes.js';
 import type { ChartLayout, PlacedEdge, Point, Size } from './layout.js';
 import { type StateModel, statesOf, type TransitionModel } from './model.js';
 
-/** What may be chosen: no choice is the best for every chart. */
+/** A set of layout options. No set suits every chart, so `layout.ts` tries several. */
 export interface Variant {
   readonly direction: 'DOWN' | 'RIGHT';
   readonly cycleBreaking: 'DEPTH_FIRST' | 'GREEDY' | 'INTERACTIVE';
@@ -35,7 +35,7 @@ const OPTIONS = {
   'elk.layered.nodePlacement.strategy': 'NETWORK_SIMPLEX',
 } as const;
 
-/** Places a state with all that is in it. */
+/** Lays out a state and all its descendants. */
 export async function placeState(root: StateModel, variant: Variant): Promise<Placed> {
   const graph = new GraphBuilder(root, variant);
   return new Reader(root, graph, await new elkjs.default().layout(graph.root)).read();
@@ -50,7 +50,7 @@ interface Edge {
   readonly label: Label | undefined;
 }
 
-/** What ELK is given. */
+/** Builds the input graph for ELK. */
 class GraphBuilder {
   readonly root: ElkNode;
   readonly edges = new Map<string, Edge>();
@@ -98,8 +98,8 @@ class GraphBuilder {
   }
 
   /**
-   * Edges go through its upper rim to the states within it, and none leaves it: its words stand at
-   * the bottom, out of their way.
+   * True if edges enter the state's descendants from outside and none leave it. Such edges cross
+   * the top border, so the state's text goes at the bottom.
    */
   isEnteredFromAbove({ path, states }: StateModel): boolean {
     if (path === '' || states.length === 0) return false;
@@ -136,7 +136,7 @@ class GraphBuilder {
   }
 }
 
-/** ELK's answer, in coordinates of the whole drawing. */
+/** Converts ELK's result to absolute coordinates. */
 class Reader {
   readonly #root: StateModel;
   readonly #graph: GraphBuilder;
@@ -185,7 +185,7 @@ class Reader {
 
   #edge(edge: ElkExtendedEdge): PlacedEdge {
     const { label, ...rest } = this.#graph.edges.get(edge.id) as Edge;
-    // ELK's coordinates are those of the state that holds both ends.
+    // ELK's edge coordinates are relative to the state that contains both ends.
     const container = (edge as { container?: string }).container ?? ROOT;
     const { x, y } = this.#at(container);
     const moved = (point: Point) => ({ x: point.x + x, y: point.y + y });
@@ -198,7 +198,7 @@ class Reader {
   }
 }
 
-/** An edge to a state's own descendant begins inside it, at a mark for any of its children. */
+/** Returns the node where an edge starts. An edge to a descendant starts at an "any state" node. */
 function sourceOf(edge: string, from: string | undefined, to: string): string {
   if (from === undefined) return `${idOf(edge.slice(0, -1))}#`;
   return isInside(to, from) ? `${idOf(from)}*` : idOf(from);

@@ -1,11 +1,11 @@
 /**
- * Transitions that are taken as soon as they can be. Where a machine comes to rest because its
- * guards look at what its actions have changed, a reader of the chart alone knows neither, and
- * could go round for ever.
+ * Finds loops of eventless transitions. The real machine leaves such a loop because its actions
+ * change what its guards see. An exported chart has no implementations of either, so an interpreter
+ * could loop forever.
  */
 import { type StateModel, statesOf, type TransitionModel } from './model.js';
 
-/** Transitions without event and guard that lead back to themselves, or nowhere. */
+/** Returns the eventless, unguarded transitions that are part of a cycle or have no target. */
 export function endlessTransitions(root: StateModel): ReadonlySet<TransitionModel> {
   const all = new Map(statesOf(root).map((state) => [state.path, state]));
   const free = [...all.values()].flatMap(freeTransitions);
@@ -30,7 +30,9 @@ function leadsBack(start: TransitionModel, all: ReadonlyMap<string, StateModel>)
   return false;
 }
 
-/** The states around the target, and those in which it begins. */
+/**
+ * Returns the states active after entering `target`: its ancestors, itself and its initial states.
+ */
 function activeAfter(target: string, all: ReadonlyMap<string, StateModel>): StateModel[] {
   const keys = target.split('.');
   const around = keys.map((_, length) => all.get(keys.slice(0, length).join('.')));

@@ -1,6 +1,6 @@
 /**
- * `conclave/charts`: the statecharts of the system as drawings and documents, made from the
- * machines that run.
+ * `conclave/charts` exports Conclave's statecharts as SVG, Mermaid, DOT, SCXML and JSON. Every
+ * format is generated from the XState machines that actually run.
  */
 export { toDot } from './dot.js';
 export { toConfig, toJson } from './json.js';

@@ -1,17 +1,29 @@
 /**
- * A chart as the configuration that `createMachine()` takes, and with it the Stately tools: actions
- * and guards by name, descriptions, tags and meta data.
+ * Exports a chart as a configuration for XState's `createMachine()` and the Stately tools. It
+ * includes descriptions, tags and metadata, and refers to actions and guards by name.
  */
 import type { ChartModel, StateModel, TransitionModel } from './model.js';
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** JSON, indented by two spaces, with a line end behind the last line. */
+/**
+ * Returns `toConfig(model)` as JSON, indented by two spaces and ending with a newline.
+ *
+ * @example
+ * writeFileSync('raft.json', toJson(model));
+ */
 export function toJson(model: ChartModel): string {
   return `${JSON.stringify(toConfig(model), null, 2)}\n`;
 }
 
-/** `createMachine(toConfig(model))` is a machine with the same states and transitions. */
+/**
+ * Returns an XState configuration with the chart's states and transitions. Actions and guards
+ * appear by name only, without implementations.
+ *
+ * @example
+ * const config = toConfig(model);
+ * console.log(config['id'] === model.name); // true
+ */
 export function toConfig({ name, root }: ChartModel): Json {
   return { id: name, ...stateConfig(root, name) };
 }

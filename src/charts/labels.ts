@@ -1,7 +1,7 @@
-/** The words on a drawing, the same in every format. */
+/** The text of states and transitions, shared by all drawing formats. */
 import type { StateModel, TransitionModel } from './model.js';
 
-/** `event [guard] / action, action`, as UML writes it. An `always` has no event. */
+/** Formats a transition in UML style: `event [guard] / action, action`. */
 export function transitionLabel({ event, guard, actions }: TransitionModel): string {
   const parts = [event ?? '', guard === undefined ? '' : `[${guard}]`];
   const head = parts.filter((part) => part !== '').join(' ');
@@ -9,7 +9,7 @@ export function transitionLabel({ event, guard, actions }: TransitionModel): str
   return `${head} / ${actions.join(', ')}`.trimStart();
 }
 
-/** What a state does by itself: its actions on entry and exit, and its timers. */
+/** Lists a state's timers and its entry and exit actions. */
 export function behaviourLines({ entry, exit, timers }: StateModel): string[] {
   const lines = Object.entries(timers).map(([timer, delay]) => `timer ${timer}: ${delay}`);
   if (entry.length > 0) lines.push(`entry / ${entry.join(', ')}`);
@@ -17,12 +17,12 @@ export function behaviourLines({ entry, exit, timers }: StateModel): string[] {
   return lines;
 }
 
-/** What a state hears without leaving; drawn inside it. */
+/** Lists a state's targetless transitions, which are drawn inside its box. */
 export function internalLines(state: StateModel): string[] {
   return state.transitions.filter(({ target }) => target === undefined).map(transitionLabel);
 }
 
-/** Breaks at spaces and line ends, so that no line is longer than `columns` unless a word is. */
+/** Wraps text at whitespace. A line exceeds `columns` only if a single word does. */
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(/[ \t\r\n]+/)) {

@@ -1,4 +1,4 @@
-/** Where everything of a drawing stands: tries several ways, and takes the one that fits a page. */
+/** Lays out a chart. It tries several layout variants and picks the one that best fits a page. */
 import { type Box, boxOf, type Label, STATE_COLUMNS } from './boxes.js';
 import { type Placed, placeState, type Variant } from './elk-graph.js';
 import { type ChartModel, type StateModel, statesOf, type TransitionModel } from './model.js';
@@ -16,12 +16,12 @@ export interface Size {
 export interface PlacedState extends Point, Size {
   readonly state: StateModel;
   readonly box: Box;
-  /** How far below its upper rim its words begin. */
+  /** The offset of the state's text from its top border. */
   readonly wordsY: number;
 }
 
 export interface PlacedEdge {
-  /** The path of the state that it leaves; undefined: it shows where a state begins. */
+  /** The path of the source state. Undefined for the arrow to an initial state. */
   readonly from: string | undefined;
   readonly to: string;
   readonly transitions: readonly TransitionModel[];
@@ -29,21 +29,28 @@ export interface PlacedEdge {
   readonly label: (Label & Point) | undefined;
 }
 
-/** Plain data, in pixels; parents come before their children. */
+/**
+ * The positions and sizes of everything in a chart, as plain data in pixels. Parents come before
+ * their children in `states`.
+ *
+ * @example
+ * const layout: ChartLayout = await layoutChart(model);
+ * for (const { state, x, y } of layout.states) console.log(state.path, x, y);
+ */
 export interface ChartLayout extends Size {
   readonly name: string;
   readonly states: readonly PlacedState[];
   readonly edges: readonly PlacedEdge[];
-  /** The dots from which the initial arrows come. */
+  /** The dots from which the arrows to initial states start. */
   readonly dots: readonly Point[];
-  /** Marks from which edges come that may be taken in any child of the state around them. */
+  /** The "any state" markers. Their edges apply in every child of the enclosing state. */
   readonly anyStates: readonly (Point & Size)[];
 }
 
-/** A drawing that is not wider than this can be read at the width of a page of text. */
+/** The widest drawing that is readable at the width of a documentation page. */
 const PAGE_WIDTH = 880;
 const LATE_COST = 250;
-/** What it costs to have the initial state anywhere but first. */
+/** The penalty, in pixels, for a root whose initial state is not at the top. */
 const LATE_FIRST_COST = 900;
 const GAP = 20;
 const MARGIN = 14;
@@ -61,7 +68,7 @@ const VARIANTS: readonly Variant[] = [
   }),
 ];
 
-/** For a chart that no other way fits on a page: its words are broken more often. */
+/** Fallback variants with narrower text, for charts that are otherwise too wide. */
 const NARROW_VARIANTS: readonly Variant[] = (['DEPTH_FIRST', 'GREEDY'] as const).flatMap(
   (cycleBreaking) =>
     [22, 16, 13].map((labelColumns): Variant => {
@@ -69,6 +76,13 @@ const NARROW_VARIANTS: readonly Variant[] = (['DEPTH_FIRST', 'GREEDY'] as const)
     }),
 );
 
+/**
+ * Computes the layout of a chart, which `toSvg` can then draw.
+ *
+ * @example
+ * const layout = await layoutChart(model);
+ * console.log(layout.width, layout.height);
+ */
 export async function layoutChart({ name, root }: ChartModel): Promise<ChartLayout> {
   const placed = areApart(root) ? await placeRegions(root) : await placeBest(root);
   const framed = moved(placed, { x: MARGIN, y: MARGIN });
@@ -88,7 +102,7 @@ async function placeCheapest(root: StateModel, variants: readonly Variant[]): Pr
   return all.reduce((best, it) => (costOf(it) < costOf(best) ? it : best));
 }
 
-/** In pixels: what is too wide costs most, then size, then a beginning that is not at the top. */
+/** Scores a layout; lower is better. It penalizes excess width, size and low initial states. */
 function costOf({ width, height, states }: Placed): number {
   const late = states.filter(({ state }) => beginsLate(state, states));
   const lateCost = late.reduce((sum, { state }) => {
@@ -97,7 +111,7 @@ function costOf({ width, height, states }: Placed): number {
   return Math.max(0, width - PAGE_WIDTH) * 5 + width + height + lateCost;
 }
 
-/** The state in which another one begins stands behind a sibling: readers look for it first. */
+/** True if the initial state is drawn below one of its siblings. Readers expect it at the top. */
 function beginsLate({ initial, states }: StateModel, all: readonly PlacedState[]): boolean {
   const places = all.filter(({ state }) => states.includes(state));
   const first = places.find(({ state }) => state.key === initial);
@@ -105,7 +119,7 @@ function beginsLate({ initial, states }: StateModel, all: readonly PlacedState[]
   return places.some(({ y }) => y < first.y);
 }
 
-/** Whether the regions of a parallel root have no edge in common: each may be placed alone. */
+/** True if the root is parallel and no edge leaves a region, so each can be laid out separately. */
 function areApart({ type, states, transitions }: StateModel): boolean {
   if (type !== 'parallel' || transitions.some(({ target }) => target !== undefined)) return false;
   return states.every((region) =>
@@ -115,7 +129,7 @@ function areApart({ type, states, transitions }: StateModel): boolean {
   );
 }
 
-/** Region by region, in rows as wide as the page allows. */
+/** Lays out each region separately and arranges them in rows of page width. */
 async function placeRegions(root: StateModel): Promise<Placed> {
   const regions = await Promise.all(root.states.map(placeBest));
   const box = boxOf(root);

@@ -1,11 +1,10 @@
 /**
- * What each part of a drawing looks like. Its light colours are attributes, which all programs that
- * show SVG understand; a style sheet replaces them for readers who prefer the dark, and is passed
- * over by programs that know none.
+ * The styles of the SVG elements. The light theme is written as attributes, which every SVG viewer
+ * supports. A style sheet overrides them for dark mode in viewers that support CSS.
  */
 import { TITLE_SIZE } from './boxes.js';
 
-/** Light, dark. */
+/** Each colour as `[light, dark]`. */
 const COLOURS = {
   page: ['#ffffff', '#0d1117'],
   ink: ['#1d2433', '#e6e9ef'],
@@ -23,11 +22,11 @@ const COLOURS = {
 type Colour = keyof typeof COLOURS;
 
 interface Look {
-  /** Where the style sheet finds it. */
+  /** The CSS selector for the dark-mode rule. */
   readonly selector: string;
   readonly fill: Colour;
   readonly stroke?: Colour;
-  /** Attributes that are the same in the dark. */
+  /** Further attributes, which are the same in both themes. */
   readonly more?: string;
 }
 
@@ -58,7 +57,7 @@ const LOOKS = {
   labelText: { selector: '.label > text', fill: 'ink' },
 } as const satisfies Readonly<Record<string, Look>>;
 
-/** Attributes, with a space before the first. */
+/** Returns the SVG attributes for a style, with a leading space. */
 export function look(name: keyof typeof LOOKS): string {
   const { fill, stroke, more }: Look = LOOKS[name];
   const line = stroke === undefined ? '' : ` stroke="${COLOURS[stroke][0]}"`;

@@ -1,9 +1,14 @@
-/** A chart as Mermaid's `stateDiagram-v2`: text that GitHub and others draw where it stands. */
+/** Exports a chart as a Mermaid `stateDiagram-v2`, which GitHub renders inline in Markdown. */
 import { behaviourLines, internalLines, transitionLabel } from './labels.js';
 import { type ChartModel, type StateModel, statesOf } from './model.js';
 import { distinctNames } from './names.js';
 
-/** Mermaid source, with a line end behind the last line. */
+/**
+ * Returns the chart as Mermaid source, ending with a newline.
+ *
+ * @example
+ * writeFileSync('raft.mmd', toMermaid(model));
+ */
 export function toMermaid({ name, root }: ChartModel): string {
   return new Diagram(name, root).text();
 }
@@ -11,7 +16,7 @@ export function toMermaid({ name, root }: ChartModel): string {
 class Diagram {
   readonly #title: string;
   readonly #root: StateModel;
-  /** Path → identifier. */
+  /** Maps each state's path to its Mermaid identifier. */
   readonly #ids: ReadonlyMap<string, string>;
   readonly #lines: string[] = [];
 
@@ -27,11 +32,11 @@ class Diagram {
   }
 
   text(): string {
-    // A title is YAML, of which JSON is a part.
+    // The front matter is YAML, and a JSON string is a valid YAML string.
     this.#lines.push('---', `title: ${JSON.stringify(this.#title)}`, '---', 'stateDiagram-v2');
     if (isState(this.#root)) this.#state(this.#root, 1);
     else this.#body(this.#root, 1);
-    // Behind all states: within a region Mermaid cannot draw an arrow that leads out of it.
+    // Emit arrows after all states: Mermaid cannot draw one declared in a region that it leaves.
     for (const state of statesOf(this.#root)) this.#arrows(state);
     return `${this.#lines.join('\n')}\n`;
   }
@@ -72,7 +77,7 @@ class Diagram {
     for (const transition of state.transitions) {
       const { target } = transition;
       if (target === undefined) continue;
-      // Mermaid draws no line between a state and what is in it.
+      // Mermaid cannot draw an arrow between a state and its own descendant.
       const any = isInside(target, state.path) ? 'any' : '';
       const to = isInside(state.path, target) ? this.#firstIn(target) : target;
       const label = escaped(transitionLabel(transition));
@@ -80,7 +85,7 @@ class Diagram {
     }
   }
 
-  /** Where a state begins, if that is one state. */
+  /** Returns the path of a state's initial child, or its own path if it has none. */
   #firstIn(path: string): string {
     const { initial, states } = statesOf(this.#root).find((it) => it.path === path) as StateModel;
     return states.find(({ key }) => key === initial)?.path ?? path;
@@ -91,7 +96,7 @@ class Diagram {
   }
 }
 
-/** Only a state can have regions, and arrows that begin or end at it. */
+/** True if the root must be drawn as a state, because it has regions or arrows of its own. */
 function isState(root: StateModel): boolean {
   if (root.type === 'parallel') return true;
   return statesOf(root).some(({ path, transitions }) =>
@@ -104,19 +109,19 @@ function isInside(path: string, state: string): boolean {
 }
 
 /**
- * Letters, digits and underscores. The last one keeps an identifier apart from Mermaid's words
- * (`end`, `note`, `root`), and from the names that it gives to beginnings and ends (`x_start`).
+ * Converts a path to letters, digits and underscores. The trailing underscore avoids clashes with
+ * Mermaid's keywords (`end`, `note`, `root`) and generated names (`x_start`).
  */
 function spelt(path: string): string {
   return `${path.replaceAll(/[^\p{L}\p{M}\p{N}]/gu, '_')}_`;
 }
 
-/** What ends a statement or a string, and what Markdown takes for its own. */
+/** Characters that end a Mermaid statement or string, or that Markdown interprets. */
 const SIGNS = /["#$%&*:;<>@\\^`{|}~]|(?<=\[)\[|(?<=\])\(|(?<![\p{L}\p{N}])_|_(?![\p{L}\p{N}])/gu;
-/** A list's beginning, a link without a scheme, and Mermaid's own word for how it draws. */
+/** Text that would start a list, an automatic link or a `direction` statement. */
 const STARTS = /(?<=^\d+)[.)]|^[+=-]|(?<=\bwww)\.|(?<=\bdirection) (?=TB|BT|RL|LR)/giu;
 
-/** Mermaid knows entities without the ampersand. */
+/** Escapes text with Mermaid's entity codes, which are HTML entities without the ampersand. */
 function escaped(text: string): string {
   const entity = (sign: string) => `#${sign.codePointAt(0)};`;
   const line = text.replaceAll(/\s+/g, ' ').trim();

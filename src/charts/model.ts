@@ -1,10 +1,17 @@
 /**
- * A statechart as the drawings and exporters need it: read off the machine that runs, never kept
- * beside it. Plain data, so that a page can have it too.
+ * The chart model that all exporters use. It is extracted from the running machine's definition, so
+ * it cannot go out of date, and it is plain data, so it can be sent to a browser.
  */
 import type { AnyStateMachine, AnyStateNode } from 'xstate';
 import type { Chart } from '../../machines/chart.js';
 
+/**
+ * A statechart as plain data: its name and its tree of states.
+ *
+ * @example
+ * const model: ChartModel = chartModel(chart);
+ * console.log(model.name, model.root.states.map((state) => state.key));
+ */
 export interface ChartModel {
   readonly name: string;
   readonly root: StateModel;
@@ -12,42 +19,71 @@ export interface ChartModel {
 
 export type StateType = 'atomic' | 'compound' | 'parallel' | 'final';
 
+/**
+ * One state of a chart, with its child states and outgoing transitions.
+ *
+ * @example
+ * const finals: StateModel[] = statesOf(model.root).filter((state) => state.type === 'final');
+ */
 export interface StateModel {
-  /** Dot-separated keys from the root, which is ''. */
+  /** The keys from the root to this state, joined by dots. The root's path is ''. */
   readonly path: string;
-  /** The last part of the path; the chart's name for the root. */
+  /** The last segment of the path. For the root, the chart's name. */
   readonly key: string;
   readonly type: StateType;
   readonly description: string;
-  /** The section of the paper that it comes from; '' where the chart names none. */
+  /** The section of the paper that the state implements, or '' if none is given. */
   readonly source: string;
-  /** Timers that run in this state → their delays, as the chart writes them. */
+  /** The timers that run in this state, each with a description of its delay. */
   readonly timers: Readonly<Record<string, string>>;
   readonly tags: readonly string[];
+  /** The names of the entry actions. */
   readonly entry: readonly string[];
+  /** The names of the exit actions. */
   readonly exit: readonly string[];
-  /** The key of the child that it begins in; undefined unless it is compound. */
+  /** The key of the initial child. Undefined unless the state is compound. */
   readonly initial: string | undefined;
   readonly states: readonly StateModel[];
   readonly transitions: readonly TransitionModel[];
 }
 
+/**
+ * One transition of a chart. Guards and actions are given by name.
+ *
+ * @example
+ * const all: TransitionModel[] = statesOf(model.root).flatMap((state) => state.transitions);
+ * for (const { event, target } of all) console.log(event, target);
+ */
 export interface TransitionModel {
-  /** The event's type; undefined: taken as soon as its guard holds (`always`). */
+  /** The event type. Undefined for an eventless (`always`) transition. */
   readonly event: string | undefined;
   readonly guard: string | undefined;
   readonly actions: readonly string[];
-  /** The path of the state that it leads to; undefined: it stays where it is. */
+  /** The path of the target state. Undefined for a targetless transition. */
   readonly target: string | undefined;
-  /** It leaves its own state and enters it again. */
+  /** True if the transition exits and re-enters its source state. */
   readonly reenter: boolean;
 }
 
+/**
+ * Extracts the model of a chart from its XState machine.
+ *
+ * @example
+ * import { chartModel, toMermaid } from 'conclave/charts';
+ * import { CHARTS } from 'conclave/machines';
+ *
+ * for (const chart of CHARTS) console.log(toMermaid(chartModel(chart)));
+ */
 export function chartModel({ name, machine }: Chart): ChartModel {
   return { name, root: stateModel(machine.root, name) };
 }
 
-/** All states of a chart, parents before their children. */
+/**
+ * Returns a state and all its descendants, parents before children.
+ *
+ * @example
+ * const paths = statesOf(model.root).map((state) => state.path);
+ */
 export function statesOf(state: StateModel): StateModel[] {
   return [state, ...state.states.flatMap(statesOf)];
 }
@@ -83,7 +119,7 @@ function transitionModel(
 ): TransitionModel {
   const [first] = target ?? [];
   if (first !== undefined && first.machine !== machine) {
-    throw new TypeError(`a transition of '${machine.id}' leaves its machine`);
+    throw new TypeError(`a transition of '${machine.id}' targets a state of another machine`);
   }
   return {
     event,
@@ -94,7 +130,7 @@ function transitionModel(
   };
 }
 
-/** Guards and actions are named in `setup()`: the name is all that a drawing shows. */
+/** Returns the name of a guard or action, which is all that a drawing shows of it. */
 function nameOf(it: unknown): string {
   if (typeof it === 'string') return it;
   if (typeof it === 'function') return it.name === '' ? 'unnamed' : it.name;

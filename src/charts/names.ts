@@ -1,14 +1,14 @@
 /**
- * Names for languages that take fewer characters than the key of a state may have. What differs
- * there stays different, also where it would be spelt the same.
+ * Creates identifiers for formats that allow fewer characters than state keys do. Different keys
+ * always get different identifiers, even if they are equal after sanitizing.
  */
 
-/** One name for each text, in their order. Texts that are equal get names of their own, too. */
+/** Returns a unique name for each text, in order. Duplicate texts also get distinct names. */
 export function distinctNames(
   texts: readonly string[],
   spell: (text: string) => string,
 ): readonly string[] {
-  // Who keeps their spelling comes first: no name that was made up may take it away.
+  // Reserve the texts that are already valid names, so that no generated name takes them.
   const kept = new Set(texts.filter((text) => spell(text) === text));
   const taken = new Set<string>();
   return texts.map((text) => {

@@ -1,15 +1,21 @@
 /**
- * A chart for a page that shows where a machine is: its states and the ways between them, without
- * what they do. Regions that run beside each other are drawings of their own.
+ * Lays out a simplified chart for the visualizer, with states and transitions but no actions or
+ * descriptions. Each parallel region becomes a separate drawing.
  */
 import type { Chart } from '../../machines/chart.js';
 import { type ChartLayout, layoutChart } from './layout.js';
 import { chartModel, type StateModel, statesOf, type TransitionModel } from './model.js';
 
-/** A page shows in a state who is in it: a blank line as wide as a few names. */
+/** A blank line that reserves space in each state for the visualizer's actor badges. */
 const ROOM = '\u00a0'.repeat(19);
 
-/** One layout for each region; paths of states are those of the whole chart. */
+/**
+ * Lays out a chart without its actions, timers and descriptions. Returns one layout per independent
+ * parallel region, or a single layout. State paths are those of the whole chart.
+ *
+ * @example
+ * const drawings = (await layoutOutline(chart)).map(toSvg);
+ */
 export async function layoutOutline(chart: Chart): Promise<readonly ChartLayout[]> {
   const { name, root } = chartModel(chart);
   const outline = outlineOf(root);
@@ -31,7 +37,7 @@ function outlineOf(state: StateModel): StateModel {
   };
 }
 
-/** One transition for each target, named after all that leads there. */
+/** Merges the transitions to each target into one, labelled with all their events. */
 function mergedWays({ transitions }: StateModel): TransitionModel[] {
   const targets = new Set(transitions.flatMap(({ target }) => target ?? []));
   return [...targets].map((target) => {

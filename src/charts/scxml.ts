@@ -1,9 +1,10 @@
 /**
- * A chart as SCXML (W3C recommendation of 2015). A guard becomes a condition that calls a function
- * of its name, which stands in the data model and says no: there its reader writes what holds. An
- * action becomes a log entry of its name: what it does is not SCXML's to say. So an interpreter can
- * run the chart, and comes to rest. Descriptions and timers stand in a namespace of their own,
- * which readers may pass over.
+ * Exports a chart as SCXML (W3C Recommendation, 2015).
+ *
+ * Each guard becomes a call to a stub function in the data model, which returns false until the
+ * user implements it. Each action becomes a `<log>` element with the action's name. An interpreter
+ * can therefore run the chart without looping forever. Descriptions and timers use a separate XML
+ * namespace, which other tools can ignore.
  */
 import { endlessTransitions } from './eventless.js';
 import { type ChartModel, type StateModel, statesOf, type TransitionModel } from './model.js';
@@ -12,17 +13,27 @@ import { escapeXml } from './xml.js';
 
 const NAMESPACE = 'https://conclave.invalid/scxml';
 
-/** An XML document, with a line end behind the last line. */
+/**
+ * Returns the chart as an SCXML document, ending with a newline.
+ *
+ * @example
+ * writeFileSync('raft.scxml', toScxml(model));
+ */
 export function toScxml(model: ChartModel): string {
   return new Document(model).text();
 }
 
-/** The identifiers of all states, as the document has them. */
+/**
+ * Returns the id of every state in the document that `toScxml` produces, parents first.
+ *
+ * @example
+ * for (const id of scxmlIds(model)) console.log(id);
+ */
 export function scxmlIds(model: ChartModel): string[] {
   return [...idsOf(model).values()];
 }
 
-/** Path → identifier. */
+/** Maps each state's path to its SCXML id. */
 function idsOf({ name, root }: ChartModel): ReadonlyMap<string, string> {
   const states = isState(root) ? statesOf(root) : statesOf(root).slice(1);
   const paths = states.map(({ path }) => path);
@@ -33,7 +44,7 @@ function idsOf({ name, root }: ChartModel): ReadonlyMap<string, string> {
   return new Map(paths.map((path, at) => [path, names[at] as string]));
 }
 
-/** `scxml` itself can be neither parallel nor have transitions: such a root becomes a state. */
+/** True if the root needs its own element: `<scxml>` cannot be parallel or have transitions. */
 function isState(root: StateModel): boolean {
   if (root.type === 'parallel' || root.transitions.length > 0) return true;
   return statesOf(root).some(({ transitions }) => transitions.some(({ target }) => target === ''));
@@ -44,7 +55,7 @@ const TAGS = { atomic: 'state', compound: 'state', parallel: 'parallel', final: 
 class Document {
   readonly #model: ChartModel;
   readonly #ids: ReadonlyMap<string, string>;
-  /** Guard → the name of its function. */
+  /** Maps each guard to the name of its stub function. */
   readonly #guards: ReadonlyMap<string, string>;
   readonly #endless: ReadonlySet<TransitionModel>;
   readonly #lines: string[] = [];
@@ -112,7 +123,7 @@ class Document {
 
   #transition(state: StateModel, transition: TransitionModel, indent: string): void {
     const { event, target, reenter, actions } = transition;
-    // SCXML leaves the state of a transition; XState stays in it unless told to enter again.
+    // By default SCXML exits the source state, but XState does so only with `reenter`.
     const isInside = target !== undefined && isWithin(target, state.path) && !reenter;
     const condition = this.#condition(transition);
     const attributes = [
@@ -142,13 +153,13 @@ function isWithin(path: string, ancestor: string): boolean {
   return ancestor === '' || path.startsWith(`${ancestor}.`);
 }
 
-/** As XML has identifiers: white space in one would make two of it. */
+/** Converts a path to a valid XML id. In particular, it must not contain whitespace. */
 function spelt(path: string): string {
   const name = path.replaceAll(/[^\p{L}\p{N}._-]/gu, '_');
   return /^[\p{L}_]/u.test(name) ? name : `_${name}`;
 }
 
-/** Words of the language that a guard can have as its name, and what SCXML itself defines. */
+/** ECMAScript's reserved words and SCXML's built-in `In`, which a stub function must not use. */
 const RESERVED = new Set(
   (
     'await break case catch class const continue debugger default delete do else enum export ' +

@@ -1,7 +1,7 @@
 /**
- * A chart as a drawing that stands alone: light and dark by the reader's preference, its labels
- * text. Groups carry the path of their state (`data-state`) and the ends of their edge
- * (`data-from`, `data-to`), so that a page can light up what is active.
+ * Renders a chart as a standalone SVG with selectable text and light and dark themes. Elements
+ * carry their state's path (`data-state`) or their edge's ends (`data-from`, `data-to`), so that
+ * the visualizer can highlight them.
  */
 import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
 import type { ChartLayout, PlacedEdge, PlacedState, Point, Size } from './layout.js';
@@ -10,10 +10,15 @@ import type { StateModel } from './model.js';
 import { escapeXml } from './xml.js';
 
 const RADIUS = 8;
-/** How far from its corners an edge begins to turn. */
+/** The radius of an edge's rounded corners. */
 const BEND = 7;
 
-/** An SVG document, with a line end behind the last line. */
+/**
+ * Draws a layout as an SVG document, ending with a newline.
+ *
+ * @example
+ * writeFileSync('raft.svg', toSvg(await layoutChart(model)));
+ */
 export function toSvg(layout: ChartLayout): string {
   const { name, width, height } = layout;
   const lines = [
@@ -63,7 +68,7 @@ function kindOf(state: StateModel): 'root' | 'group' | 'atomic' | 'final' {
   return state.type === 'final' ? 'final' : 'atomic';
 }
 
-/** On a plate, so that an edge on its way to a child passes behind the words. */
+/** Draws a state's text. A parent's text gets a background, so that edges pass behind it. */
 function drawWords({ state, box, x, y, width, wordsY }: PlacedState): string {
   const at = baselines(box);
   const isPlated = state.states.length > 0;
@@ -124,7 +129,7 @@ function drawLabel({ label, from, to }: PlacedEdge): string {
   ].join('');
 }
 
-/** Straight lines with rounded corners. */
+/** Returns the SVG path through the points, with rounded corners. */
 function curve(points: readonly Point[]): string {
   const [first, ...rest] = points;
   if (first === undefined) return '';
@@ -154,7 +159,7 @@ function n(value: number): string {
   return String(Math.round(value * 10) / 10);
 }
 
-/** Monospaced, as the boxes were measured. */
+/** These must be monospaced, because `boxes.ts` measures text by character count. */
 const FONTS =
   "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace";
 

@@ -1,4 +1,4 @@
-/** Text between tags and in attributes. */
+/** Escapes text for use in XML content and attribute values. */
 export function escapeXml(text: string): string {
   return text
     .replaceAll('&', '&amp;')

@@ -1,15 +1,15 @@
 /**
- * How long a check may take. The checker has no clock: it counts its steps, and looks now and then
- * at a clock that it is given. A limit in steps gives the same verdict on every machine.
+ * Limits how long a check may take. The checker counts its search steps and periodically reads a
+ * clock that the caller provides. A step limit gives the same verdict on every machine.
  */
 const STEPS_PER_LOOK = 256;
 
 export interface Limits {
-  /** By the clock below, in milliseconds; without a clock there is no such limit. */
+  /** The time limit in milliseconds, measured with `now`. Default: no limit. */
   readonly timeoutMs?: number;
-  /** Milliseconds from any origin. */
+  /** Returns the time in milliseconds. `checkLinearizable` defaults to `performance.now`. */
   readonly now?: () => number;
-  /** Linearization attempts over all parts of the history; no limit without it. */
+  /** The maximum number of search steps for the whole history. Default: no limit. */
   readonly steps?: number;
 }
 
@@ -31,7 +31,7 @@ export class Budget {
     return this.#isLate || this.#left <= 0;
   }
 
-  /** Counts a step; false when there was none left. */
+  /** Counts one step. Returns false if the budget was already exhausted. */
   spend(): boolean {
     if (this.isExhausted) return false;
     this.#left--;
@@ -40,19 +40,19 @@ export class Budget {
     return true;
   }
 
-  /** Looks at the clock: before work that does not count steps. */
+  /** Checks the clock and returns false if the budget is exhausted. For work without steps. */
   look(): boolean {
     if (this.#now !== undefined && this.#now() >= this.#deadlineMs) this.#isLate = true;
     return !this.isExhausted;
   }
 
-  /** A part of this budget: what is spent on it is spent here too. */
+  /** Returns a sub-budget of at most `steps`. Its steps also count against this budget. */
   share(steps: number): Share {
     return new Share(this, steps);
   }
 }
 
-/** So many steps of a budget, and not more than it has. */
+/** A limited number of steps taken from a parent budget. */
 export class Share {
   readonly #budget: Budget;
   #left: number;

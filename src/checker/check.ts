@@ -1,7 +1,7 @@
 /**
- * Is a history linearizable? Linearizability is local (Herlihy & Wing, §3.3): it is, if for each
- * key the operations on that key are. The keys are checked one by one; a key that takes long waits
- * until all others have had their turn, so that a violation is not hidden behind it.
+ * Splits a history by key and checks each part. Linearizability is local (Herlihy & Wing, §3.3): a
+ * history is linearizable if the operations on each key are. The keys take turns with growing step
+ * limits, so that one slow key cannot hide a violation on another.
  */
 import type { Budget } from './budget.js';
 import { GeneralSearch } from './general-search.js';
@@ -13,18 +13,18 @@ import type { Spans } from './timeline.js';
 import { areValues, valueOperations } from './value-operations.js';
 import { ValueSearch } from './value-search.js';
 
-/** Steps of a key's first turn; each further turn has four times as many. */
+/** The step limit for a key's first turn. It quadruples in each further round. */
 const FIRST_TURN_STEPS = 20_000;
 
-/** The operations of one part of a history that claim anything. */
+/** The operations on one key, without those that neither change nor observe the state. */
 export interface Part {
-  /** The key, or what the model makes parts by. */
+  /** The key, or the value that the model's `partition` returned. */
   readonly name: string;
   readonly operations: readonly Operation[];
   readonly spans: Spans;
 }
 
-/** The search of one part, which can be stopped and continued. */
+/** A part whose search is paused between turns. */
 interface Pending {
   readonly part: Part;
   readonly search: JitSearch;
@@ -33,11 +33,11 @@ interface Pending {
 export interface PartOutcome {
   readonly part: Part;
   readonly outcome: SearchOutcome;
-  /** Indices of `part.operations` in a legal order, where one was found. */
+  /** The linearization as indices into `part.operations`, or empty if none was found. */
   readonly order: readonly number[];
 }
 
-/** Splits a history; throws a `HistoryError` where it is malformed. */
+/** Splits a history into parts. Throws a `HistoryError` if an operation is malformed. */
 export function partsOf<State>(model: Model<State>, history: Iterable<Operation>): Part[] {
   const byName = new Map<string, Operation[]>();
   let place = 0;
@@ -64,7 +64,7 @@ export function partOf<State>(
   const end = new Float64Array(claims.length);
   for (const operation of claims) {
     const isOpen = outcomeIn(model, operation) === 'maybe';
-    // A read without an answer says nothing, and does nothing.
+    // A read without a result neither observes nor changes the state.
     if (isOpen && model.isReadOnly?.(operation) === true) continue;
     const at = operations.push(operation) - 1;
     call[at] = operation.call;
@@ -84,7 +84,7 @@ export function searchOf<State>(model: Model<State>, { operations, spans }: Part
     : new GeneralSearch(model, operations, { spans });
 }
 
-/** Decides each part, within the budget; in the order of the parts. */
+/** Checks each part within the budget. The outcomes are in the same order as the parts. */
 export function decideParts<State>(
   model: Model<State>,
   parts: readonly Part[],

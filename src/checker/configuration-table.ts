@@ -1,16 +1,16 @@
 /**
- * The configurations that a search has been in: how far the history has been followed, which
- * operations in flight have taken effect, and the state. What failed from there once fails again,
- * whatever order led there (Lowe: "Testing for linearizability", §5).
+ * A hash set of the configurations that a search has visited. A configuration is the position in
+ * the history, the set of in-flight operations already linearized, and the state. One that failed
+ * once fails again, however it was reached (Lowe, "Testing for linearizability", §5).
  */
 const INITIAL_ROWS = 64;
 
 export class ConfigurationTable {
-  /** Words of a row: position, state, and the bits of the slots. */
+  /** The number of 32-bit words per row: position, state, and the slot bitmask. */
   readonly #width: number;
   #rows: Int32Array;
   #count = 0;
-  /** Hash → row + 1; 0 is empty. A power of two, at most half full. */
+  /** An open-addressing index of row + 1 (0 is empty). Power-of-two size, at most half full. */
   #index: Int32Array;
 
   constructor(maskWords: number) {
@@ -23,7 +23,7 @@ export class ConfigurationTable {
     return this.#count;
   }
 
-  /** Adds the configuration; false when it had been there already. */
+  /** Adds a configuration. Returns false if it was already present. */
   add(position: number, state: number, mask: Int32Array): boolean {
     const size = this.#index.length - 1;
     let at = hashOf(position, state, mask) & size;

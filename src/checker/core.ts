@@ -1,7 +1,7 @@
 /**
- * The smallest part of a failing history that still fails. Only operations are left out whose
- * absence could not turn a linearizable history into another: reads, and in the model `kv` writes
- * that no remaining read can have seen. So what is left fails for a reason of the whole.
+ * Shrinks a failing history to a small subset that still fails, called its core. It removes only
+ * operations whose removal cannot create a violation: reads and, in the `kv` model, writes that no
+ * remaining read could have seen. The core therefore shows a real violation of the full history.
  */
 import type { Budget } from './budget.js';
 import { type Part, searchOf } from './check.js';
@@ -10,10 +10,10 @@ import { observedStates, UNOBSERVED } from './observed-states.js';
 import type { Operation } from './operation.js';
 import { areValues, valueOperations } from './value-operations.js';
 
-/** Steps that one attempt to leave operations out may take. */
+/** The step limit for checking one candidate subset. */
 const STEPS = 20_000;
 
-/** Indices of the operations that are left; `failing` is among them. Without end in time: more. */
+/** Returns the indices of the core, including `failing`. It is larger if the budget runs out. */
 export function failingCore<State>(
   model: Model<State>,
   part: Part,
@@ -31,14 +31,14 @@ export function failingCore<State>(
       const outcome = searchOf(model, subset(part, rest)).run(budget.share(STEPS));
       if (outcome === 'violation') kept = rest;
     }
-    // Once more with single operations, for as long as that helps.
+    // Repeat with single operations until nothing more can be removed.
     if (size === 1 && kept.length === before) break;
     size = size > 1 ? size >> 1 : 1;
   }
   return kept;
 }
 
-/** What may be left out of the chunk is. */
+/** Returns `kept` without those operations of the chunk that are safe to remove. */
 function without<State>(
   model: Model<State>,
   part: Part,
@@ -57,8 +57,8 @@ function without<State>(
 }
 
 /**
- * Which writes a read may have seen, going by the values alone: who reads the report wants to find
- * the write of a stale value in it, though its time had passed.
+ * Returns a predicate for the writes that a read may have seen, judging by values and ignoring
+ * time. This keeps the write of a stale value in the report, where the user expects to find it.
  */
 function seenWrites(
   operations: readonly Operation[],

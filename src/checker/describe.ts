@@ -1,9 +1,9 @@
-/** Operations as people write them down. */
+/** Formats operations for reports. */
 import type { Operation } from './operation.js';
 
 const CLIP = 60;
 
-/** `put "v"`, `get -> "v"`, `put-if "v" version 3 -> error version`. */
+/** Examples: `put "v"`, `get -> "v"`, `put-if "v" version 3 -> error version`. */
 export function describeOperation({ op, value, version, result }: Operation): string {
   const asked = [op];
   if (value !== undefined && value !== null) asked.push(clip(JSON.stringify(value)));
@@ -18,7 +18,7 @@ export function describeOperation({ op, value, version, result }: Operation): st
   return answer.length === 0 ? asked.join(' ') : `${asked.join(' ')} -> ${answer.join(' ')}`;
 }
 
-/** The end of a long value says most: appends are there. */
+/** Shortens a long value. It keeps mostly the end, because appends change the end. */
 export function clip(text: string): string {
   return text.length <= CLIP ? text : `${text.slice(0, 10)}…${text.slice(11 - CLIP)}`;
 }

@@ -1,7 +1,6 @@
 /**
- * Reads EDN, the notation in which Clojure writes its data, as far as histories need it: numbers,
- * booleans and symbols stay as they are written, sets are lists, and of a tagged value the tag is
- * dropped.
+ * Parses the subset of EDN (Clojure's data notation) that histories use. Numbers, booleans and
+ * symbols stay as strings, sets become arrays, and tags are dropped.
  */
 
 export type Edn = string | null | readonly Edn[] | EdnMap;
@@ -10,7 +9,7 @@ export type EdnMap = ReadonlyMap<Edn, Edn>;
 const CLOSING: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}', '#{': '}' };
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
 
-/** Commas are white space, too. */
+/** Matches whitespace and comments. EDN treats commas as whitespace. */
 const SPACE = /(?:[\s,]|;[^\n]*)+/y;
 const TOKEN = /"(?:[^"\\]|\\.)*"|#[{_]|[()[\]{}]|\\.[^\s,()[\]{}"]*|[^\s,()[\]{}";]+/sy;
 
@@ -24,7 +23,7 @@ export class EdnReader {
     this.#text = text;
   }
 
-  /** The line that is read next, counted from 1. */
+  /** The current line number, starting at 1. */
   get line(): number {
     for (; this.#counted < this.#at; this.#counted++) {
       if (this.#text[this.#counted] === '\n') this.#line++;
@@ -32,17 +31,19 @@ export class EdnReader {
     return this.#line;
   }
 
-  /** Passes over white space; false at the end. */
+  /** Skips whitespace. Returns false at the end of the input. */
   hasNext(): boolean {
     this.#take(SPACE);
     return this.#at < this.#text.length;
   }
 
-  /** The next value. Throws a `SyntaxError` where there is none. */
+  /** Reads the next value. Throws a `SyntaxError` if it is missing or malformed. */
   next(): Edn {
     const token = this.#token();
     if (token === undefined || /^[)\]}]$/.test(token)) {
-      throw new SyntaxError(token === undefined ? 'it ends too early' : `'${token}' is too much`);
+      throw new SyntaxError(
+        token === undefined ? 'unexpected end of input' : `unexpected '${token}'`,
+      );
     }
     const closing = CLOSING[token];
     if (closing !== undefined) {

@@ -1,4 +1,4 @@
-/** Why a history is not linearizable: where it fails first, and the least that fails. */
+/** Explains a violation by finding the first operation that fails and a small failing subset. */
 import type { Budget } from './budget.js';
 import type { Part } from './check.js';
 import { failingCore, subset } from './core.js';
@@ -7,42 +7,57 @@ import { describeState, type Model } from './model.js';
 import type { Operation } from './operation.js';
 import { type Beginning, longestPrefix } from './prefix.js';
 
-/** Steps for the linearizations that come as far as the failing return. */
+/** The step limit for finding the linearizations that lead up to the failing return. */
 const STEPS = 50_000;
 const LINEARIZATIONS_MAX = 16;
 
-/** One operation of a linearization, and the state after it. */
+/**
+ * One operation in a linearization, with a description of the state after it.
+ *
+ * @example
+ * const steps: readonly LinearizedStep[] = failure.longestPrefix;
+ * for (const { operation, state } of steps) console.log(operation.op, state);
+ */
 export interface LinearizedStep {
   readonly operation: Operation;
   readonly state: string;
 }
 
+/**
+ * Explains why the operations on one key are not linearizable.
+ *
+ * @example
+ * if (result.verdict === 'violation' && result.failure !== undefined) {
+ *   const { key, failing, core }: Failure = result.failure;
+ *   console.log(`${failing.op} on ${key} fails; see these operations:`, core);
+ * }
+ */
 export interface Failure {
-  /** The key, or the part of the model's partition. */
+  /** The key, or the value that the model's `partition` returned. */
   readonly key: string;
-  /** All operations on it that claim anything, by their calls. */
+  /** All operations on the key that may change or observe it, sorted by call time. */
   readonly operations: readonly Operation[];
-  /** No order explains its result; everything that returned before it is linearizable. */
+  /** The first operation whose result no order can explain. Earlier returns are linearizable. */
   readonly failing: Operation;
-  /** A linearization of all that had returned before; what was in flight may be missing. */
+  /** A linearization of everything that returned earlier. It may omit in-flight operations. */
   readonly longestPrefix: readonly LinearizedStep[];
-  /** The smallest part that fails, by calls; `failing` is in it. */
+  /** A small subset of the operations that still fails, sorted by call time. Includes `failing`. */
   readonly core: readonly Operation[];
-  /** Ways in which the core comes as far as the failing return, one for each state there. */
+  /** Linearizations of the core up to the failing return, one per resulting state (at most 16). */
   readonly corePrefixes: readonly (readonly LinearizedStep[])[];
 }
 
-/** The same by indices of the part's operations. */
+/** Like `Failure`, but with indices into the part's operations. */
 export interface Explanation {
   readonly failing: number;
   readonly longestPrefix: readonly number[];
-  /** The part up to the failing return, where what had not returned is open. */
+  /** The prefix that ends with the failing return. Operations that return later are open in it. */
   readonly beginning: Beginning;
   readonly core: readonly number[];
   readonly corePrefixes: readonly (readonly number[])[];
 }
 
-/** `part` must have no linearization. */
+/** Explains a part. The part must not be linearizable. */
 export function explain<State>(model: Model<State>, part: Part, budget: Budget): Explanation {
   const { failing, order, shortestFailing: beginning } = longestPrefix(model, part, budget);
   const last = beginning.indices.indexOf(failing);
@@ -59,7 +74,7 @@ export function explain<State>(model: Model<State>, part: Part, budget: Budget):
   };
 }
 
-/** The explanation in full. */
+/** Converts an explanation's indices to operations and states. */
 export function failureOf<State>(
   model: Model<State>,
   part: Part,
@@ -77,7 +92,7 @@ export function failureOf<State>(
   };
 }
 
-/** Runs a linearization through the model. */
+/** Applies a linearization to the model and returns the state after each operation. */
 export function replay<State>(
   model: Model<State>,
   part: Part,
@@ -91,7 +106,7 @@ export function replay<State>(
   });
 }
 
-/** Keeps the orders that a search had when it could not pass a return. */
+/** A search that records its order whenever it is stuck at the failing return. */
 class StuckSearch<State> extends GeneralSearch<State> {
   readonly orders = new Map<number, readonly number[]>();
   readonly #due: number;

@@ -1,13 +1,13 @@
 /**
- * The search for any model. States are numbers: a state is looked up by its key when a step first
- * leads to it, and what a step does is remembered.
+ * The search that works for any model. It numbers the states by their keys and memoizes the result
+ * of each model step.
  */
 import { JitSearch } from './jit-search.js';
 import { type Model, stateKey } from './model.js';
 import type { Operation } from './operation.js';
 import type { Spans } from './timeline.js';
 
-/** A step that the model refuses. */
+/** The result of a step that the model rejects. */
 const REFUSED = -1;
 
 export class GeneralSearch<State> extends JitSearch {
@@ -17,15 +17,15 @@ export class GeneralSearch<State> extends JitSearch {
   readonly #hasPhases: boolean;
   readonly #states: State[] = [];
   readonly #numbers = new Map<string | number, number>();
-  /** (state, operation) → state, or `REFUSED`. */
+  /** Memoized steps: maps (state, operation) to the next state or `REFUSED`. */
   readonly #steps = new Map<number, number>();
-  /** Phase → operations that must find the state in it, and have not taken effect yet. */
+  /** For each phase, the number of operations pinned to it that are not yet linearized. */
   readonly #pinned = new Map<number, number>();
   readonly #pins: readonly (number | undefined)[];
 
   /**
-   * `operations` and `spans` are of the same indices; none of them says `nothing`. With
-   * `isPatient` the model's phases cut nothing short, so that each attempt goes as far as it can.
+   * `operations` and `spans` share their indices, and no operation may have the outcome `nothing`.
+   * `isPatient` disables pruning by phase, so that each attempt goes as far as it can.
    */
   constructor(
     model: Model<State>,
@@ -78,7 +78,7 @@ export class GeneralSearch<State> extends JitSearch {
     this.#countPinned(this.#pins[op], 1);
   }
 
-  /** Whether a phase has been left in which something was still to happen. */
+  /** True if a step leaves a phase while operations pinned to it are still outstanding. */
   #isCutShort(before: State, after: State): boolean {
     const phase = this.#model.phase?.(before) as number;
     return phase !== this.#model.phase?.(after) && (this.#pinned.get(phase) ?? 0) > 0;

@@ -1,6 +1,6 @@
 /**
- * Reads a history file: JSON lines, one operation each, in any order; an array of the same; or what
- * Jepsen writes.
+ * Parses a history file: JSON lines with one operation each, a JSON array of operations, or a
+ * Jepsen history. The operations may be in any order.
  */
 import { isJepsen, parseJepsen } from './jepsen.js';
 import { HistoryError, malformation, type Operation, type RecordedOperation } from './operation.js';
@@ -9,9 +9,15 @@ import { sinceFirstCall } from './wall-clock.js';
 type Refuse = ((operation: Operation) => string | undefined) | undefined;
 
 /**
- * The operations of the text, in its order; lines of nothing but white space are passed over. Times
- * beyond 2^53 become times since the first call. Throws a `HistoryError` with the number of the
- * first line that is not an operation, or that `refuse` (a model's) has an objection to.
+ * Parses a history in JSON lines, as a JSON array, or in one of Jepsen's formats. Blank lines are
+ * skipped. If any time exceeds 2^53, all times are made relative to the first call.
+ *
+ * Throws a `HistoryError` for the first line that is malformed or that `refuse` rejects. Pass a
+ * model's `refuse` function to validate the operations against that model.
+ *
+ * @example
+ * const history = parseHistory(readFileSync('history.jsonl', 'utf8'), models.kv.refuse);
+ * console.log(checkLinearizable(history, models.kv).verdict);
  */
 export function parseHistory(text: string, refuse?: Refuse): Operation[] {
   if (isJepsen(text)) {
@@ -23,7 +29,7 @@ export function parseHistory(text: string, refuse?: Refuse): Operation[] {
 function parseLines(text: string, refuse: Refuse): RecordedOperation[] {
   const operations: RecordedOperation[] = [];
   let line = 1;
-  // Some editors begin a file with a mark of the byte order.
+  // Skip a byte order mark, which some editors add.
   for (let start = text.startsWith('\ufeff') ? 1 : 0; start < text.length; line++) {
     const first = text.slice(start, endOfLine(text, start));
     const content = first.length < 4 && first.trim() === '{' ? wholeObject(text, start) : first;
@@ -41,7 +47,7 @@ function endOfLine(text: string, start: number): number {
   return found < 0 ? text.length : found;
 }
 
-/** One that takes several lines, as it does where it was laid out for people. */
+/** Returns a pretty-printed object that spans several lines. */
 function wholeObject(text: string, start: number): string {
   const closing = text.indexOf('\n}', start);
   return text.slice(start, endOfLine(text, closing < 0 ? start : closing + 1));
@@ -62,16 +68,16 @@ function parseArray(text: string, refuse: Refuse): RecordedOperation[] {
     const json = text.trim();
     all = withExactTimes(JSON.parse(json), json);
   } catch (cause) {
-    const reason = `not JSON, as an array: ${(cause as Error).message}`;
+    const reason = `not JSON (read as an array): ${(cause as Error).message}`;
     throw new HistoryError(1, `${reason}${EXAMPLE}`, { cause });
   }
   return all.map((operation, at) => accepted(operation, refuse, at + 1, 'operation'));
 }
 
-/** What is no operation is told what one looks like. */
+/** Appended to error messages to show the expected format. */
 const EXAMPLE =
-  '; a line is such as {"client":"a","op":"get","key":"k","result":{"ok":true,"value":"v"},' +
-  '"call":0,"return":1}';
+  '; expected a line such as ' +
+  '{"client":"a","op":"get","key":"k","result":{"ok":true,"value":"v"},"call":0,"return":1}';
 
 function accepted<O extends RecordedOperation>(
   operation: O,
@@ -86,10 +92,10 @@ function accepted<O extends RecordedOperation>(
   throw new HistoryError(place, problem, unit && { unit });
 }
 
-/** A time that is a string of digits, which keeps them all. */
+/** Matches times of 16 digits or more, so that they can be quoted to keep every digit. */
 const LONG_TIMES = /("(?:call|return)"\s*:\s*)(\d{16,})(?=\s*[,}])/g;
 
-/** `JSON.parse` rounds whole numbers beyond 2^53: such times are read once more, as bigints. */
+/** `JSON.parse` rounds integers above 2^53, so this parses such times again as bigints. */
 function withExactTimes(parsed: RecordedOperation[], json: string): RecordedOperation[] {
   if (!parsed.some((it) => isRounded(it?.call) || isRounded(it?.return))) return parsed;
   const found: unknown = JSON.parse(json.replaceAll(LONG_TIMES, '$1"$2"'));

@@ -1,6 +1,7 @@
 /**
- * The linearizability checker, pure: it runs in Node, in the simulator and in a browser page. It
- * has no clock: pass `now` with `timeoutMs`, or count steps. `conclave/checker` passes it.
+ * The linearizability checker. It is pure, so it runs in Node.js, the simulator and the browser. It
+ * has no clock of its own: pass `now` along with `timeoutMs`, or set a step limit. The public
+ * `conclave/checker` entry point supplies `now`.
  */
 export type { Limits } from './budget.js';
 export type { Failure, LinearizedStep } from './explain.js';

@@ -1,16 +1,16 @@
 /**
- * Reads histories as Jepsen and Knossos write them, and porcupine's examples: an event for each
- * call and each answer, in the order in which they happened. Events are maps in EDN,
+ * Parses the histories of Jepsen and Knossos, and porcupine's examples. They list one event per
+ * call and one per reply, in time order. An event is either an EDN map,
  *
  *     {:process 0, :type :invoke, :f :write, :value 3}
  *
- * or lines of a log, `0 :invoke :write 3`. Their places in the history become the times. A value
- * `[key value]` throughout belongs to that key; `:key` names one, too.
+ * or a log line such as `0 :invoke :write 3`. An event's position serves as its time. The key comes
+ * from `:key`, or from the value if every call has a value of the form `[key value]`.
  */
 import { type Edn, type EdnMap, EdnReader } from './edn.js';
 import { HistoryError, type Operation, type OperationResult } from './operation.js';
 
-/** Jepsen's words for what the model `kv` knows. */
+/** Maps Jepsen's operation names to those of the `kv` model. */
 const OPERATIONS: Readonly<Record<string, string>> = {
   ...{ ':read': 'get', ':get': 'get', ':write': 'put', ':put': 'put', ':append': 'append' },
   ...{ ':cas': 'cas', ':delete': 'delete' },
@@ -26,16 +26,16 @@ interface Event {
   readonly value: Edn;
 }
 
-/** An operation, with the line of its call. */
+/** An operation and the line number of its call. */
 export type Placed = readonly [operation: Operation, line: number];
 
 const EDN = /^\s*(?:;[^\n]*\s+)*(?:[[(]\s*)?(?:#[\w./-]+\s*)?\{\s*:/;
 const LOGGED = /(?:^|\s)(\S+)\s+(:(?:invoke|ok|fail|info))\s+(:\S+)(?:[ \t]+(.*))?$/;
 
-/** So much of a log is looked at to see whether it tells a history. */
+/** How many characters of a log are examined to detect its format. */
 const LOG_START = 100_000;
 
-/** Whether a text is such a history, by how it begins. */
+/** Detects a Jepsen history from the start of the text. */
 export function isJepsen(text: string): boolean {
   if (/^\s*[[{("]/.test(text) || EDN.test(text)) return EDN.test(text);
   const lines = text.slice(0, LOG_START).split('\n');
@@ -44,7 +44,7 @@ export function isJepsen(text: string): boolean {
 
 export function parseJepsen(text: string): Placed[] {
   const events = EDN.test(text) ? mappedEvents(text) : loggedEvents(text);
-  // What is no client's (a nemesis, say) has a name instead of a number.
+  // Skip processes that are not clients, such as the nemesis. They have names, not numbers.
   const own = events.filter(({ process }) => /^\d+$/.test(process));
   const calls = own.filter(({ type }) => type === ':invoke');
   return paired(calls.every(isKeyed) ? own.map(withKey) : own);
@@ -82,7 +82,7 @@ function eventOf(map: Edn, line: number): Event {
   };
 }
 
-/** A log has other lines between those of the history. */
+/** Extracts the events from a log and ignores all other lines. */
 function loggedEvents(text: string): Event[] {
   return text.split('\n').flatMap((content, at): Event[] => {
     const [, process, type, f, value = ''] = LOGGED.exec(content.trimEnd()) ?? [];
@@ -93,7 +93,7 @@ function loggedEvents(text: string): Event[] {
   });
 }
 
-/** `[key value]`, and of a `cas` `[key [old new]]`. */
+/** Checks for a value of the form `[key value]`, or `[key [old new]]` for a `cas`. */
 function isKeyed({ f, key, value }: Event): boolean {
   if (key !== undefined || !Array.isArray(value) || value.length !== 2) return false;
   return f !== ':cas' || Array.isArray(value[1]);
@@ -107,14 +107,17 @@ function withKey(event: Event): Event {
 
 function paired(events: readonly Event[]): Placed[] {
   const operations: Placed[] = [];
-  /** Process → the place of what it has called. */
+  /** Maps each process to the index of its pending operation. */
   const calls = new Map<string, number>();
   for (const [at, event] of events.entries()) {
     const { line, process, type } = event;
     const called = calls.get(process);
     if (type === ':invoke') {
       if (called !== undefined) {
-        throw new HistoryError(line, `process ${process} calls before it has had its answer`);
+        throw new HistoryError(
+          line,
+          `process ${process} calls again before its previous call has returned`,
+        );
       }
       calls.set(process, operations.push([callOf(event, at), line]) - 1);
       continue;
@@ -123,9 +126,9 @@ function paired(events: readonly Event[]): Placed[] {
     const [operation, place] = operations[called ?? -1] ?? [];
     if (operation === undefined || place === undefined) {
       if (type === ':info') continue;
-      throw new HistoryError(line, `an answer to process ${process}, which has not called`);
+      throw new HistoryError(line, `process ${process} returns without a matching call`);
     }
-    // After `:info` nobody knows whether it took effect.
+    // `:info` means that the outcome is unknown, so the operation stays open.
     if (type === ':info') continue;
     const result = resultOf(event);
     operations[called as number] = [{ ...operation, result, return: at }, place];
@@ -137,7 +140,7 @@ function callOf({ line, process, f, key, value }: Event, at: number): Operation 
   const op = OPERATIONS[f];
   if (op === undefined) {
     const known = Object.keys(OPERATIONS).join(' ');
-    throw new HistoryError(line, `the operation ${f || 'without :f'} is none of ${known}`);
+    throw new HistoryError(line, `the operation ${f || 'without :f'} is not one of ${known}`);
   }
   const written = op === 'cas' && Array.isArray(value) ? value.map(textOf) : textOf(value);
   const asked = op === 'get' ? {} : { value: written };
@@ -150,7 +153,7 @@ function resultOf({ type, f, value }: Event): OperationResult {
   return OPERATIONS[f] === 'get' ? { ok: true, value: textOf(value) } : { ok: true };
 }
 
-/** Values are compared as texts. */
+/** Converts a value to a string, because values are compared as strings. */
 function textOf(value: Edn): string | null {
   if (value === null || typeof value === 'string') return value;
   return JSON.stringify(value, (_, it: unknown) => (it instanceof Map ? [...it] : it));

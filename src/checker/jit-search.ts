@@ -1,26 +1,28 @@
 /**
- * The search for a linearization of one part of a history, after Wing & Gong ("Testing and
- * verifying concurrent objects") with Lowe's improvements: an operation is linearized only when a
- * return demands it (just in time), and configurations that failed are remembered.
+ * Searches for a linearization of one part of a history. It uses the algorithm of Wing & Gong
+ * ("Testing and verifying concurrent objects") with Lowe's improvements: an operation is linearized
+ * only when a return requires it (just in time), and visited configurations are memoized.
  *
- * The history is followed event by event. A call puts its operation in flight. A return whose
- * operation has taken effect is passed; otherwise something in flight must take effect first: a
- * decision. A subclass knows the states: it takes what it can without loss (`settle`), proposes
- * the rest in order of promise (`propose`), and refuses what cannot come to a good end (`apply`).
- * A decision at the end of a quiet moment sees a state and nothing in flight, so the table keeps,
- * for each such cut of the history, the set of states that are possible there.
+ * The search walks through the calls and returns. A call puts its operation in flight. A return can
+ * be passed if its operation has been linearized. Otherwise the search must choose an in-flight
+ * operation to linearize next, and it backtracks to this decision if the choice fails.
+ *
+ * Subclasses model the state. `settle` linearizes operations that are always safe to take,
+ * `propose` orders the remaining candidates, and `apply` rejects dead ends. Just after a moment
+ * with no operation in flight, a configuration is determined by the state alone, so the table holds
+ * the set of possible states at each such point.
  */
 import { ConfigurationTable } from './configuration-table.js';
 import { type Spans, type Timeline, timelineOf } from './timeline.js';
 
-/** What a search may spend. */
+/** The source of a search's steps. `spend` returns false when there are none left. */
 export interface Allowance {
   spend(): boolean;
 }
 
 export type SearchOutcome = 'linearizable' | 'violation' | 'unknown';
 
-/** A decision that can be taken back. */
+/** A decision point that the search can backtrack to. */
 interface Frame {
   readonly position: number;
   readonly state: number;
@@ -31,17 +33,17 @@ interface Frame {
 }
 
 export abstract class JitSearch {
-  /** The state, as the subclass numbers states. */
+  /** The current state, as a number that the subclass assigns. */
   protected state: number;
   protected readonly end: Float64Array;
   protected readonly slotOf: Int32Array;
-  /** Slot → the operation in flight there, or -1. */
+  /** For each slot, the in-flight operation in it, or -1. */
   protected readonly inFlight: Int32Array;
   readonly #events: Int32Array;
-  /** The slots whose operation has taken effect. */
+  /** A bitmask of the slots whose operation has been linearized. */
   #mask: Int32Array;
   #position = 0;
-  /** The linearization so far, and the states before each of its operations. */
+  /** The linearization so far. `#before` holds the state before each of its operations. */
   readonly #order: number[] = [];
   readonly #before: number[] = [];
   readonly #frames: Frame[] = [];
@@ -60,12 +62,12 @@ export abstract class JitSearch {
     this.state = initialState;
   }
 
-  /** The linearization that was found, as operations in order. */
+  /** The linearization found, as operation indices. */
   get order(): readonly number[] {
     return this.#order;
   }
 
-  /** Goes on until there is a verdict or nothing left to spend. */
+  /** Searches until it has a verdict or the allowance runs out. A later call resumes the search. */
   run(allowance: Allowance): SearchOutcome {
     while (this.#outcome === 'unknown') {
       if (!this.#followEvents()) this.#outcome = 'linearizable';
@@ -75,23 +77,23 @@ export abstract class JitSearch {
     return this.#outcome;
   }
 
-  /** Takes operations that can be taken now without loss. `due` is the one that must return. */
+  /** Linearizes the operations that are always safe to take now. `due` must return next. */
   protected abstract settle(due: number): void;
 
-  /** What may take effect now, the most promising first; none of it has yet. */
+  /** Returns the operations that could be linearized next, most promising first. */
   protected abstract propose(due: number): number[];
 
   /**
-   * Changes the state; false when no linearization can come after it. `undo` then restores.
+   * Applies an operation to the state. Returns false at a dead end; the caller then calls `undo`.
    */
   protected abstract apply(op: number): boolean;
 
   protected abstract undo(op: number, before: number): void;
 
-  /** Called where a return cannot be passed; for whoever looks for the longest prefix. */
+  /** Called at each new decision point. `explain.ts` uses it to collect partial orders. */
   protected onStuck(_due: number): void {}
 
-  /** The operation that must return next, at a decision. */
+  /** The operation whose return the search is waiting to pass. */
   protected get due(): number {
     return ~(this.#events[this.#position] as number);
   }
@@ -101,7 +103,7 @@ export abstract class JitSearch {
     return ((this.#mask[slot >> 5] as number) & (1 << (slot & 31))) !== 0;
   }
 
-  /** Linearizes an operation in flight; false, with nothing changed, when that is a dead end. */
+  /** Linearizes an in-flight operation. At a dead end, returns false and changes nothing. */
   protected take(op: number): boolean {
     const { state } = this;
     if (!this.apply(op)) {
@@ -120,7 +122,7 @@ export abstract class JitSearch {
     return this.#order.length;
   }
 
-  /** Takes back what has been taken since, within one decision. */
+  /** Undoes operations until `count` remain. It must not go back past the current decision. */
   protected takeBack(count: number): void {
     while (this.#order.length > count) {
       const slot = this.slotOf[this.#unwind()] as number;
@@ -136,7 +138,7 @@ export abstract class JitSearch {
     return op;
   }
 
-  /** Passes events up to a return whose operation has not taken effect; false at the end. */
+  /** Advances to the next return whose operation is not linearized. Returns false at the end. */
   #followEvents(): boolean {
     const events = this.#events;
     for (; this.#position < events.length; this.#position++) {
@@ -155,7 +157,9 @@ export abstract class JitSearch {
     return false;
   }
 
-  /** Takes at least one operation, here or at an earlier decision; false when there is none. */
+  /**
+   * Linearizes at least one operation, backtracking if needed. Returns false if none is possible.
+   */
   #decide(): boolean {
     const { due } = this;
     this.settle(due);

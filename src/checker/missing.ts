@@ -1,9 +1,12 @@
-/** Stores that answer a read of a missing key with a text, such as the empty one. */
+/** Supports stores that return a string, such as '', when a missing key is read. */
 import { type Model, outcomeIn } from './model.js';
 import type { Operation } from './operation.js';
 
 /**
- * The model of a store whose `get` answers a missing key with `text`: `withMissing(models.kv, '')`.
+ * Adapts a model to a store whose `get` returns `text` instead of null for a missing key.
+ *
+ * @example
+ * const result = checkLinearizable(history, withMissing(models.kv, ''));
  */
 export function withMissing<State>(model: Model<State>, text: string): Model<State> {
   return {
@@ -13,7 +16,7 @@ export function withMissing<State>(model: Model<State>, text: string): Model<Sta
       const found = model.step(state, operation);
       const { op, result } = operation;
       if (found[0] || op !== 'get' || result === null) return found;
-      // A recorder may write null all the same: both say that the key is missing, or has the text.
+      // Treat null and `text` alike: either means that the key is missing or holds `text`.
       const { value = null } = result;
       if (value !== null && value !== text) return found;
       const other = value === null ? text : null;
@@ -23,7 +26,7 @@ export function withMissing<State>(model: Model<State>, text: string): Model<Sta
   };
 }
 
-/** Where a missing key reads as the empty text, nobody sees that this one was appended. */
+/** If a missing key reads as '', then appending '' has no observable effect. */
 function isNothing({ op, value }: Operation, missing: string): boolean {
   return missing === '' && op === 'append' && value === '';
 }

@@ -1,54 +1,72 @@
 /**
- * What a store should do, as a sequential specification: the state that it starts from, and what
- * an operation does to a state. A history is linearizable when its operations can be put in an
- * order that respects real time and that the specification accepts.
+ * A model is the sequential specification of a store: an initial state and the effect of each
+ * operation. A history is linearizable if the model accepts some order of its operations that
+ * respects real time.
  */
 import { type Operation, type Outcome, outcomeOf } from './operation.js';
 
+/**
+ * The sequential specification that a history is checked against. Only `name`, `init` and `step`
+ * are required.
+ *
+ * @example
+ * const counter: Model<number> = {
+ *   name: 'counter',
+ *   init: () => 0,
+ *   step: (state, { op, result }) => {
+ *     const next = op === 'add' ? state + 1 : state;
+ *     return [result === null || result.value === next, next];
+ *   },
+ * };
+ */
 export interface Model<State = unknown> {
   readonly name: string;
+  /** Returns the initial state of one key. */
   init(): State;
   /**
-   * Whether the operation could have this result in this state, and the state after it. An
-   * operation without an answer (`result` null, or error `maybe`) fits wherever it could take
-   * effect. Must not change `state`.
+   * Returns whether the operation could have produced its result in this state, and the next state.
+   * For an operation with an unknown outcome (`result` null, or error `maybe`), accept any state in
+   * which it could take effect. Must not modify `state`.
    */
   step(state: State, operation: Operation): readonly [ok: boolean, next: State];
-  /** States with equal keys are equal; by default their JSON. */
+  /** Identifies a state: states with equal keys are treated as equal. Default: the state's JSON. */
   key?(state: State): string | number;
-  /** Operations of different parts do not see each other; by default a part is a key. */
+  /**
+   * Assigns an operation to a part. Parts are checked independently. Default: the operation's key.
+   */
   partition?(operation: Operation): string;
-  /** What an operation says; by default `outcomeOf`. */
+  /** Classifies an operation's outcome. Default: `outcomeOf`. */
   outcome?(operation: Operation): Outcome;
-  /** True for an operation that never changes the state. Speeds the search up. */
+  /** Returns true if the operation never changes the state. This speeds up the search. */
   isReadOnly?(operation: Operation): boolean;
   /**
-   * A number that never falls along a run, such as a version; with `pinnedTo` it cuts short
-   * every attempt to pass an operation that can happen in one phase only.
+   * Returns a number that never decreases, such as a version. Together with `pinnedTo`, it lets the
+   * search abandon any order that leaves a phase before the operations pinned to it have happened.
    */
   phase?(state: State): number;
-  /** The phase in which this operation that happened must have found the state. */
+  /** Returns the phase in which this completed operation must have run, if that is known. */
   pinnedTo?(operation: Operation): number | undefined;
-  /** What is wrong with an operation for this model; undefined when nothing is. */
+  /**
+   * Validates an operation. Returns an error message, or undefined if it is valid for this model.
+   */
   refuse?(operation: Operation): string | undefined;
-  /** A state for people; by default its JSON. */
+  /** Formats a state for reports. Default: the state's JSON. */
   describe?(state: State): string;
   /**
-   * `values`: the state is one string or nothing, and the operations are `get`, `put`, `append`,
-   * `delete` and `cas`, with the meaning of the model `kv`. A faster search then decides where
-   * there is no `cas`.
+   * Set to `values` if the state is a string or null and the operations are those of the `kv` model
+   * (`get`, `put`, `append`, `delete`, `cas`). Keys without a `cas` then use a faster search.
    */
   readonly search?: 'values';
-  /** What a `get` of a missing key answers besides null; see `withMissing`. */
+  /** The value that a `get` of a missing key may return instead of null; see `withMissing`. */
   readonly missing?: string;
 }
 
-/** What the operation says in this model. */
+/** Returns the operation's outcome according to the model. */
 export function outcomeIn<State>(model: Model<State>, operation: Operation): Outcome {
   return model.outcome === undefined ? outcomeOf(operation) : model.outcome(operation);
 }
 
-/** Equality of states, where the model does not say. */
+/** Returns the key that identifies a state, using JSON if the model does not define one. */
 export function stateKey<State>(model: Model<State>, state: State): string | number {
   return model.key === undefined ? (JSON.stringify(state) ?? 'undefined') : model.key(state);
 }

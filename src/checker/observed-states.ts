@@ -1,25 +1,26 @@
 /**
- * Which states of a key anybody looked at. A read names the whole state, so a state that no read
- * returned, and from which no appends lead to one that a read returned, is as good as any other
- * such state: all of them are `UNOBSERVED`. What is left is small, and mostly says who wrote it:
+ * Finds the states of a key that reads observed. A read returns the whole value. So a state matters
+ * only if a read returned it, or if appends lead from it to one that a read returned. All other
+ * states are equivalent and are merged into `UNOBSERVED`. Two rules identify the remaining states
+ * and their possible writers:
  *
- * - a state stands at most from the call of the write that makes it until a write that came
- *   later must have happened, so the same string at another time is another state;
- * - a read's string without the value of an append that it ends in is a state that must have stood
- *   when that append happened.
+ * - A state can exist only from the call of its write until a later write must have happened. The
+ *   same string at a different time is a different state.
+ * - If a read's value ends with an appended string, the rest of the value is a state that may have
+ *   existed just before that append.
  *
- * With values that are written once every state has one writer, and the search that uses this
- * never goes back (it then decides as Gibbons & Korach do, "Testing shared memories", §4).
+ * If each value is written only once, every state has one writer and the search never backtracks.
+ * It is then equivalent to the algorithm of Gibbons & Korach ("Testing shared memories", §4).
  */
 import { BinaryHeap } from '../../actors/binary-heap.js';
 import { type Interval, overlapGroups } from './overlap-groups.js';
 import { byCall } from './timeline.js';
 import type { ValueOperations } from './value-operations.js';
 
-/** Every state that no read depends on. */
+/** Stands for every state that no read depends on. */
 export const UNOBSERVED = 0;
 
-/** The start, seen as a write that makes the key missing. */
+/** A pseudo-write for the initial state, in which the key is missing. */
 const THE_START = -1;
 
 export interface Transition {
@@ -29,30 +30,30 @@ export interface Transition {
 
 export interface ObservedStates {
   readonly initial: number;
-  /** States are 0 (`UNOBSERVED`) to `count` - 1. */
+  /** The number of states. They are numbered from 0 (`UNOBSERVED`) to `count` - 1. */
   readonly count: number;
-  /** For a read the state that it saw, for a put the state that it makes, for an append 0. */
+  /** For each operation: the state that a read saw or that a put creates; 0 for an append. */
   readonly target: Int32Array;
-  /** What an append does to states, but for leading to `UNOBSERVED`. */
+  /** For each append, its transitions, except those that lead to `UNOBSERVED`. */
   readonly transitions: readonly (readonly Transition[])[];
-  /** States in which the key is missing. */
+  /** For each state, whether the key is missing in it. */
   readonly isMissing: readonly boolean[];
-  /** State → the only append that can lead there, from one state only; or -1. */
+  /** For each state, the append that creates it if that is the only way to reach it; else -1. */
   readonly onlyWriter: Int32Array;
-  /** State → that one state, or `UNOBSERVED`. */
+  /** For each state with an `onlyWriter`, the state before that append; else `UNOBSERVED`. */
   readonly onlyParent: Int32Array;
-  /** State → whether every linearization goes through it. */
+  /** For each state, whether every linearization passes through it. */
   readonly isCertain: readonly boolean[];
-  /** A read of what nobody can have written in time; undefined when there is none. */
+  /** A read of a value that no write could have produced in time, if there is one. */
   readonly phantom: number | undefined;
 }
 
-/** A write that may make the state, and how long the state may then stand. */
+/** A write that may create a state, and the interval in which that state could exist. */
 interface Offer extends Interval {
   readonly op: number;
 }
 
-/** What needs the state: a read, or an append that leads on to the state `child`. */
+/** An operation that requires a state: a read, or an append that leads to the state `child`. */
 interface Demand extends Interval {
   readonly op: number;
   readonly child: number;
@@ -71,12 +72,12 @@ export function observedStates(operations: ValueOperations): ObservedStates {
 class Observer {
   readonly #operations: ValueOperations;
   readonly #writers: Writers;
-  /** Operation → when a state that it makes must have gone. */
+  /** For each write, the time by which its state must have been overwritten. */
   readonly #goneAt: Float64Array;
   readonly #startGoneAt: number;
   readonly #target: Int32Array;
   readonly #transitions: Transition[][];
-  /** By state: what it is, its reads, the puts that make it, and the transitions into it. */
+  /** Indexed by state, like the next three: its reads, its puts and its incoming transitions. */
   readonly #isMissing: boolean[] = [false];
   readonly #reads: number[][] = [[]];
   readonly #puts: number[][] = [[]];
@@ -95,7 +96,7 @@ class Observer {
 
   observe(): ObservedStates {
     const demands = this.#readsByValue();
-    // Longest first: an append's demand for a shorter string comes before that string's turn.
+    // Process longer values first, because their appends add demands for shorter values.
     const queue = new BinaryHeap<string | null>((a, b) => lengthOf(a) > lengthOf(b));
     for (const value of demands.keys()) queue.push(value);
     for (let value = queue.pop(); value !== undefined; value = queue.pop()) {
@@ -125,7 +126,7 @@ class Observer {
     return demands;
   }
 
-  /** Makes the states in which the key has this value; returns what they demand of shorter ones. */
+  /** Creates the states that have this value. Returns their appends' demands for shorter values. */
   #group(
     value: string | null,
     demands: Demand[],
@@ -193,18 +194,18 @@ class Observer {
       return offers;
     }
     for (const length of appendLengths) {
-      // The empty append makes the empty string of a missing key, and else changes nothing.
+      // An empty append turns a missing key into '' and otherwise changes nothing.
       if (length > value.length || (length === 0 && value !== '')) continue;
       for (const op of appends.get(value.slice(value.length - length)) ?? []) offer(op);
     }
     return offers;
   }
 
-  /** Shortest first: whether there is a way to each state at all, then what follows from that. */
+  /** Computes which states are reachable, shortest value first, and builds the result. */
   #conclude(): ObservedStates {
     const count = this.#reads.length;
     const isReachable = Array.from({ length: count }, () => false);
-    // States were made longest first, but for equal lengths, which do not lead to each other.
+    // States were created longest first, so in reverse order parents come before their children.
     for (let state = count - 1; state > UNOBSERVED; state--) {
       const into = (this.#into[state] as { op: number; from: number }[]).filter(
         ({ from }) => isReachable[from],
@@ -244,7 +245,7 @@ class Observer {
     return { onlyWriter, onlyParent };
   }
 
-  /** Longest first: a state is certain if a read saw it, or if a certain one comes only of it. */
+  /** A state is certain if a read saw it, or if it is the only parent of a certain state. */
   #certainStates(onlyParent: Int32Array): boolean[] {
     const isCertain = this.#reads.map((reads) => reads.length > 0);
     for (let state = 1; state < isCertain.length; state++) {
@@ -259,7 +260,7 @@ const NO_TRANSITIONS: Transition[] = [];
 
 const lengthOf = (value: string | null): number => (value === null ? -1 : value.length);
 
-/** What a key may have held before an append that left this value. */
+/** Returns the values that a key may have held before an append produced `value`. */
 function parentsOf(value: string, appended: string): readonly (string | null)[] {
   if (value.length > appended.length) return [value.slice(0, value.length - appended.length)];
   return value === '' ? [null] : ['', null];
@@ -281,15 +282,15 @@ function writersOf({ kinds, values }: ValueOperations): Writers {
 }
 
 /**
- * For each write, the first return of a write that was called after it had returned: then the
- * state that it made has gone. Returns when the start has gone.
+ * Fills `goneAt`. A write's state is gone by the earliest return of any write that was called after
+ * it returned. Returns the corresponding time for the initial state.
  */
 function findEnds(operations: ValueOperations, goneAt: Float64Array): number {
   const { kinds, values, call, end } = operations;
   const writes = byCall(operations).filter(
     (op) => kinds[op] === 'put' || (kinds[op] === 'append' && values[op] !== ''),
   );
-  /** Position in `writes` → the first return from there on. */
+  /** For each index in `writes`, the earliest return among the writes from that index on. */
   const firstReturn = new Float64Array(writes.length + 1).fill(Number.POSITIVE_INFINITY);
   for (let at = writes.length - 1; at >= 0; at--) {
     const own = end[writes[at] as number] as number;

@@ -1,42 +1,64 @@
 /**
- * One operation of a client as a history tells it: what was asked, when the call left, when the
- * answer came, and what it was. Times are whole nanoseconds since the start of the run; a precedes
- * b if and only if `a.return < b.call`.
+ * The operations of a history: what a client requested, when it called, when the reply came, and
+ * the result. Times are integer nanoseconds from any origin. Operation a precedes operation b if
+ * and only if `a.return < b.call`.
  */
 import { ConclaveError } from '../errors.js';
 
+/**
+ * The reply that a client received.
+ *
+ * @example
+ * const read: OperationResult = { ok: true, value: 'v' };
+ * const timedOut: OperationResult = { ok: false, error: 'maybe' };
+ */
 export interface OperationResult {
   readonly ok: boolean;
-  /** What a read returned; null when the key was missing. */
+  /** The value that a read returned, or null if the key was missing. */
   readonly value?: unknown;
-  /** What the store answered for a version or a fencing token. */
+  /** The version or fencing token that the store returned. */
   readonly version?: number | null;
-  /** Why it failed. `maybe`: it may have taken effect all the same. */
+  /** The reason for a failure. `maybe` means that the operation may still have taken effect. */
   readonly error?: string | null;
 }
 
+/**
+ * One operation of one client. `call` and `return` are integer nanoseconds from any origin.
+ *
+ * @example
+ * const put: Operation = {
+ *   client: 'a', op: 'put', key: 'k', value: 'v', result: { ok: true }, call: 0, return: 10,
+ * };
+ */
 export interface Operation {
   readonly client: string;
   /**
-   * `get`, `put`, `append`, `cas`, `put-if`, `delete`, `acquire`, `release`, or a word of your
-   * model.
+   * `get`, `put`, `append`, `cas`, `put-if`, `delete`, `acquire`, `release`, or an operation of
+   * your own model.
    */
   readonly op: string;
   readonly key: string;
-  /** What is written; of `cas` the expected value and the new one, `[old, new]`. */
+  /** The value to write. For `cas`, the expected and the new value as `[old, new]`. */
   readonly value?: unknown;
-  /** The version that `put-if` expects; the fencing token that `release` gives back. */
+  /** The version that `put-if` expects, or the fencing token that `release` presents. */
   readonly version?: number | null;
-  /** Null when no answer came. */
+  /** The reply, or null if none arrived. */
   readonly result: OperationResult | null;
+  /** When the client sent the request. */
   readonly call: number;
-  /** Null when no answer came: the operation may have taken effect at any time after its call. */
+  /** When the reply arrived. If null, the operation may take effect any time after its call. */
   readonly return: number | null;
 }
 
 /**
- * An operation as it was recorded: its times may be bigints, for clocks whose nanoseconds are
- * beyond 2^53, such as `process.hrtime.bigint()` or the time of day.
+ * An `Operation` whose times may be bigints, for clocks that can exceed 2^53 nanoseconds, such as
+ * `process.hrtime.bigint()` or the wall clock.
+ *
+ * @example
+ * const call = process.hrtime.bigint();
+ * const pending: RecordedOperation = {
+ *   client: 'a', op: 'get', key: 'k', result: null, call, return: null,
+ * };
  */
 export interface RecordedOperation extends Omit<Operation, 'call' | 'return'> {
   readonly call: number | bigint;
@@ -44,23 +66,41 @@ export interface RecordedOperation extends Omit<Operation, 'call' | 'return'> {
 }
 
 /**
- * What an operation says about the store:
- * - `happened`: it took effect between its call and its return, with this result;
- * - `maybe`: it took effect once at any time after its call, or never;
- * - `nothing`: it had no effect and makes no claim.
+ * What is known about an operation's effect:
+ * - `happened`: it took effect between its call and its return, with the recorded result.
+ * - `maybe`: it took effect once, at any time after its call, or never.
+ * - `nothing`: it had no effect and reveals nothing about the state.
+ *
+ * @example
+ * const outcome: Outcome = outcomeOf(operation);
  */
 export type Outcome = 'happened' | 'maybe' | 'nothing';
 
-/** The rule for most operations: without an answer maybe, after a definite failure nothing. */
+/**
+ * The default classification: `maybe` if there is no reply or the error is `maybe`, `nothing` after
+ * any other error, and `happened` after a success.
+ *
+ * @example
+ * outcomeOf({ client: 'a', op: 'get', key: 'k', result: null, call: 0, return: null }); // 'maybe'
+ */
 export function outcomeOf(operation: Operation): Outcome {
   const { result } = operation;
   if (result === null || operation.return === null || result.error === 'maybe') return 'maybe';
   return result.ok ? 'happened' : 'nothing';
 }
 
-/** A history that is not in the form of a history. */
+/**
+ * Thrown for a malformed history. Its `code` is `INPUT`.
+ *
+ * @example
+ * try {
+ *   parseHistory('not a history');
+ * } catch (error) {
+ *   if (error instanceof HistoryError) console.log(error.line); // 1
+ * }
+ */
 export class HistoryError extends ConclaveError {
-  /** Counted from 1: the line of a file, or the place in an array. */
+  /** The line in the file or the position in the array, starting at 1. */
   readonly line: number;
 
   constructor(
@@ -74,7 +114,7 @@ export class HistoryError extends ConclaveError {
   }
 }
 
-const TIME = 'a whole number of nanoseconds (beyond 2^53 a bigint)';
+const TIME = 'a whole number of nanoseconds (a bigint above 2^53)';
 
 const isTime = (value: unknown): boolean =>
   typeof value === 'bigint' ? value >= 0n : Number.isSafeInteger(value) && (value as number) >= 0;
@@ -82,7 +122,7 @@ const isTime = (value: unknown): boolean =>
 const isWholeOrNull = (value: unknown): boolean =>
   value === undefined || value === null || Number.isSafeInteger(value);
 
-/** What is wrong with the form of an operation, in any model; undefined when nothing is. */
+/** Validates an operation's shape for any model. Returns an error message, or undefined. */
 export function malformation(operation: RecordedOperation): string | undefined {
   if (typeof operation !== 'object' || operation === null || Array.isArray(operation)) {
     return 'not an operation (an object with client, op, key, call, return and result)';

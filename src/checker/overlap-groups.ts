@@ -1,6 +1,7 @@
 /**
- * Which offers can meet which demands: groups of both that are connected by overlaps in time. An
- * offer that meets no demand is in no group; a demand that no offer meets is a group of its own.
+ * Groups offers (intervals in which a write's state may exist) with the demands (intervals in which
+ * an operation needs that state) that they overlap, transitively. An offer that overlaps no demand
+ * is dropped. A demand that overlaps no offer forms its own group.
  */
 
 export interface Interval {
@@ -35,7 +36,7 @@ class OpenGroup<O extends Interval, D extends Interval> implements Group<O, D> {
   }
 }
 
-/** Intervals that touch overlap. */
+/** Returns the groups. Intervals that only touch count as overlapping. Sorts both arguments. */
 export function overlapGroups<O extends Interval, D extends Interval>(
   offers: O[],
   demands: D[],
@@ -44,7 +45,9 @@ export function overlapGroups<O extends Interval, D extends Interval>(
   let open: OpenGroup<O, D>[] = [];
   offers.sort(byStart);
   demands.sort(byStart);
-  /** Closes what ended before `start`, joins what `meets`, and returns where the item goes. */
+  /**
+   * Closes groups that ended before `start`, and returns the union of those that satisfy `meets`.
+   */
   const groupAt = (start: number, meets: (group: OpenGroup<O, D>) => boolean): OpenGroup<O, D> => {
     let joined: OpenGroup<O, D> | undefined;
     const apart: OpenGroup<O, D>[] = [];

@@ -1,7 +1,7 @@
 /**
- * Beginnings of a part of a history. A beginning is what an observer knows at an instant: what has
- * not returned by then is open, and a read without its answer says nothing. A beginning of a
- * linearizable history is linearizable, so the longest one is found by halving.
+ * Prefixes of a part of a history. A prefix is what an observer knows at one instant: operations
+ * that have not returned are open, and open reads are dropped. Every prefix of a linearizable
+ * history is linearizable, so binary search finds the longest linearizable one.
  */
 import type { Budget } from './budget.js';
 import { type Part, searchOf } from './check.js';
@@ -9,15 +9,15 @@ import type { Model } from './model.js';
 import type { Operation } from './operation.js';
 import { timelineOf } from './timeline.js';
 
-/** Steps that one question about a beginning may take. */
+/** The step limit for checking one prefix. */
 const STEPS = 200_000;
 
-/** A beginning, with the index in the whole part of each of its operations. */
+/** A prefix, with each operation's index in the whole part. */
 export interface Beginning extends Part {
   readonly indices: readonly number[];
 }
 
-/** What is known after the first `eventCount` calls and returns. */
+/** Returns the prefix that consists of the first `eventCount` calls and returns. */
 export function beginningOf<State>(
   model: Model<State>,
   part: Part,
@@ -40,17 +40,17 @@ export function beginningOf<State>(
 }
 
 export interface LongestPrefix {
-  /** The longest beginning that is linearizable. */
+  /** The longest linearizable prefix. */
   readonly longest: Beginning;
-  /** A linearization of it, as indices of the whole part. */
+  /** Its linearization, as indices into the whole part. */
   readonly order: readonly number[];
-  /** The operation whose return comes next, and cannot be explained. */
+  /** The operation whose return comes next and cannot be linearized. */
   readonly failing: number;
-  /** The beginning that includes that return. */
+  /** The prefix that includes that return. */
   readonly shortestFailing: Beginning;
 }
 
-/** `part` must have no linearization. What cannot be decided within the budget passes as one. */
+/** `part` must not be linearizable. A prefix undecided within the budget counts as linearizable. */
 export function longestPrefix<State>(
   model: Model<State>,
   part: Part,
@@ -58,7 +58,7 @@ export function longestPrefix<State>(
 ): LongestPrefix {
   const { events } = timelineOf(part.spans);
   const begin = (eventCount: number) => beginningOf(model, part, { events, eventCount });
-  // All events up to `low` are linearizable, all up to `high` are not.
+  // Invariant: the first `low` events are linearizable, and the first `high` events are not.
   let [low, high] = [0, events.length];
   while (high - low > 1) {
     const middle = (low + high) >> 1;

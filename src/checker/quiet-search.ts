@@ -1,19 +1,19 @@
 /**
- * Parts of a history in which operations hardly overlap, as on most keys of a store with many.
- * Between two quiet moments there are few operations then: from each state that is possible before
- * them, all their orders lead to the states that are possible after them. That is quicker than a
- * search that prepares itself, and as exact; where more is in flight it is left to the search.
+ * A fast path for keys whose operations rarely overlap, which is most keys of a large store. The
+ * history splits into small groups at the quiet moments when nothing is in flight. Trying every
+ * order of a group from every possible state gives the possible states after it. This is exact and
+ * avoids the setup cost of the full search, which handles all other keys.
  */
 import type { Part } from './check.js';
 import type { Allowance } from './jit-search.js';
 import { type Model, stateKey } from './model.js';
 import { byCall } from './timeline.js';
 
-/** Operations between two quiet moments, and states at one. */
+/** The limits of the fast path: operations per group, and possible states between groups. */
 const GROUP_MAX = 5;
 const STATES_MAX = 8;
 
-/** A state that is possible, and how: the operation before it, and so on. */
+/** A possible state, with a linked list of the operations that led to it. */
 interface Reached<State> {
   readonly state: State;
   readonly op: number;
@@ -21,8 +21,8 @@ interface Reached<State> {
 }
 
 /**
- * A linearization, as indices of the part's operations. Undefined where there is none, and where
- * too much is in flight, or an operation without an answer: then the search has to tell.
+ * Returns a linearization as indices into the part's operations. Returns undefined if there is
+ * none, a limit is exceeded or an operation has no result. The full search must then decide.
  */
 export function quietOrder<State>(
   model: Model<State>,
@@ -57,7 +57,7 @@ export function quietOrder<State>(
   return order;
 }
 
-/** The states after one operation, from those before it in which it can have had its result. */
+/** Applies one operation to each state and keeps the results that the model accepts. */
 function after<State>(
   model: Model<State>,
   operations: Part['operations'],
@@ -82,8 +82,8 @@ function distinct<State>(model: Model<State>, reached: Reached<State>[]): Reache
 }
 
 /**
- * The states after all operations of a group, in any order that respects time: by the set of those
- * that have taken effect, as bits, from the empty set to the full one.
+ * Returns the states after all operations of a group, in any order that respects real time. It uses
+ * dynamic programming over the subsets of the group, which are represented as bitmasks.
  */
 function afterAll<State>(
   model: Model<State>,
@@ -99,7 +99,7 @@ function afterAll<State>(
       const others = bySet[set & ~(1 << at)] as Reached<State>[];
       if ((set & (1 << at)) === 0 || others.length === 0) continue;
       const op = group[at] as number;
-      // Whoever has returned before this call has taken effect before it.
+      // Every operation that returned before this call must already be in the set.
       const isEarly = group.some((other, place) => {
         return (set & (1 << place)) === 0 && (end[other] as number) < (call[op] as number);
       });

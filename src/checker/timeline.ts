@@ -1,23 +1,23 @@
 /**
- * The operations of one part of a history as calls and returns in the order of time, and a slot for
- * each operation while it is in flight, so that a set of operations in flight is a few bits.
+ * Sorts the calls and returns of one part by time. Each operation gets a slot while it is in
+ * flight, so that a set of in-flight operations fits in a small bitmask.
  */
 
-/** Operations by their index: when they were called, and when they returned or `Infinity`. */
+/** The call and return times by operation index. `end` is `Infinity` for an open operation. */
 export interface Spans {
   readonly call: Float64Array;
   readonly end: Float64Array;
 }
 
 export interface Timeline {
-  /** `op` for a call, `~op` for a return; calls before returns of the same instant. */
+  /** `op` for a call and `~op` for a return. At equal times, calls come first. */
   readonly events: Int32Array;
-  /** Operation → the slot that is its own while it is in flight. */
+  /** For each operation, the slot that it occupies while in flight. */
   readonly slotOf: Int32Array;
   readonly slotCount: number;
 }
 
-/** Operations by their call; most histories have them in that order. */
+/** Returns the operation indices sorted by call time. Most histories are already sorted. */
 export function byCall({ call }: Spans): Int32Array {
   const ops = new Int32Array(call.length);
   let isSorted = true;
@@ -29,7 +29,7 @@ export function byCall({ call }: Spans): Int32Array {
   return ops.sort((a, b) => (call[a] as number) - (call[b] as number) || a - b);
 }
 
-/** Operations that `isIgnored` marks are left out; they have no slot. */
+/** Builds the timeline. Operations marked in `isIgnored` get no events and no slot. */
 export function timelineOf(spans: Spans, isIgnored?: Uint8Array): Timeline {
   const { call, end } = spans;
   const calls = byCall(spans).filter((op) => isIgnored?.[op] !== 1);

@@ -1,14 +1,14 @@
-/** Operations of the model `kv` on one key, as the search by values takes them. */
+/** Converts the `kv` operations on one key to the form that `ValueSearch` uses. */
 import type { Model } from './model.js';
 import type { Operation } from './operation.js';
 import type { Spans } from './timeline.js';
 
 export type ValueKind = 'read' | 'put' | 'append';
 
-/** Columns by operation. */
+/** Parallel arrays, indexed by operation. */
 export interface ValueOperations extends Spans {
   readonly kinds: readonly ValueKind[];
-  /** What was read or is written; null is a missing key. A delete is a put of null. */
+  /** The value read or written, where null means missing. A delete is a put of null. */
   readonly values: readonly (string | null)[];
 }
 
@@ -19,15 +19,15 @@ const KINDS: Readonly<Record<string, ValueKind>> = {
   append: 'append',
 };
 
-/** Whether the search by values can decide about these operations. */
+/** True if `ValueSearch` supports this model and these operations. */
 export function areValues<State>(model: Model<State>, operations: readonly Operation[]): boolean {
   if (model.search !== 'values') return false;
-  // What is appended to a missing key does not follow the text that a read of it answers.
+  // An append to a missing key starts from '', not from the text that reading that key returns.
   const isTold = model.missing !== undefined && model.missing !== '';
   return !operations.some(({ op }) => op === 'cas' || (isTold && op === 'append'));
 }
 
-/** A value that reads as a missing key does is none: `missing` is the model's. */
+/** Converts the operations. A value equal to the model's `missing` text becomes null. */
 export function valueOperations(
   operations: readonly Operation[],
   spans: Spans,

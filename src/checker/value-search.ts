@@ -1,13 +1,13 @@
 /**
- * The search for the model `kv` (and `register`), by which states were observed. It is the search
- * of `jit-search.ts` with five rules, each of which gives up no linearization:
+ * The fast search for the `kv` and `register` models, based on the states that reads observed. It
+ * extends `jit-search.ts` with five pruning rules, none of which loses a linearization:
  *
- * - a read in flight that fits the state is taken at once;
- * - a state that a read still needs is not left, unless some write can bring it back in time;
- * - no write is taken after which a read in flight could not find its state in time;
- * - of writes that do the same, the one that must return first goes first;
- * - when nothing depends on the present state, whatever leads to another such state is taken: a
- *   write that nobody saw, or a write with all its reads (and its appends with theirs) in flight.
+ * - An in-flight read that matches the current state is linearized immediately.
+ * - A state that a read still needs is not left, unless a write can restore it in time.
+ * - A write is rejected if an in-flight read could then not see its state in time.
+ * - Among equivalent writes, the one that must return first goes first.
+ * - If nothing depends on the current state, any step to another such state is taken: an
+ *   unobserved write, or a write whose reads and dependent appends are all in flight.
  */
 import { type Allowance, JitSearch, type SearchOutcome } from './jit-search.js';
 import {
@@ -26,27 +26,27 @@ const APPEND = 2;
 export class ValueSearch extends JitSearch {
   readonly #states: ObservedStates;
   readonly #kinds: Uint8Array;
-  /** Appends of the empty string change nothing but a key that is missing. */
+  /** Marks appends of '', which change the state only if the key is missing. */
   readonly #isEmpty: Uint8Array;
-  /** Writes that lead to `UNOBSERVED` from everywhere. */
+  /** Marks the writes that lead to `UNOBSERVED` from every state. */
   readonly #isSilent: Uint8Array;
-  /** Write → the states that it may make, and those that it makes them from. */
+  /** For each write, the states that it may create. `#takes` holds their source states. */
   readonly #makes: readonly (readonly number[])[];
   readonly #takes: readonly (readonly number[])[];
-  /** Write → a number that is the same for writes that do the same in every state. */
+  /** For each write, its equivalence class; see `writeKinds`. */
   readonly #kindOf: Int32Array;
-  /** State → reads that have not taken effect yet. */
+  /** For each state, the number of its reads that are not yet linearized. */
   readonly #reads: Int32Array;
-  /** State → those reads, and the states that must be reached from here and have not been. */
+  /** For each state, its outstanding reads plus the certain states still to be reached from it. */
   readonly #needs: Int32Array;
-  /** State → writes left that may make it. */
+  /** For each state, the number of remaining writes that may create it. */
   readonly #writers: Int32Array;
   readonly #operations: ValueOperations;
-  /** Made when it is asked for: with values that are written once it hardly ever is. */
+  /** Built lazily, because it is rarely needed when each value is written only once. */
   #users: StateUsers | undefined;
   /** The write that is being applied. */
   #taking = -1;
-  /** State → appends left that make an observed state from it. */
+  /** For each state, the number of remaining appends that lead from it to an observed state. */
   readonly #followers: Int32Array;
 
   constructor(operations: ValueOperations) {
@@ -83,7 +83,7 @@ export class ValueSearch extends JitSearch {
     }
   }
 
-  /** Nothing to search where a read saw what nobody can have written in time. */
+  /** Fails without searching if a read saw a value that no write could have produced in time. */
   override run(allowance: Allowance): SearchOutcome {
     return this.#states.phantom === undefined ? super.run(allowance) : 'violation';
   }
@@ -114,7 +114,7 @@ export class ValueSearch extends JitSearch {
       if (op === due) return -2;
       return goal !== UNOBSERVED && this.#next(op) === goal ? -1 : (this.end[op] as number);
     };
-    // Whoever leaves the state loses nothing by first taking a write that nobody saw.
+    // Before any write that abandons the state, it is always safe to take an unobserved write.
     const isProposed = (op: number): boolean => {
       if (!hasSilent || this.#isSilent[op] === 1) return true;
       const next = this.#next(op);
@@ -146,7 +146,7 @@ export class ValueSearch extends JitSearch {
     else this.#countWrite(op, 1);
   }
 
-  /** The state after a write. */
+  /** Returns the state after a write. */
   #next(op: number): number {
     const { state } = this;
     if (this.#kinds[op] === PUT) return this.#states.target[op] as number;
@@ -156,13 +156,13 @@ export class ValueSearch extends JitSearch {
     return this.#isEmpty[op] === 1 && !this.#states.isMissing[state] ? state : UNOBSERVED;
   }
 
-  /** Whether something needs the state and nothing can make it any more, or in time. */
+  /** True if the state is still needed but no remaining write can create it in time. */
   #isLost(state: number): boolean {
     if (this.#needs[state] === 0) return false;
     return this.#writers[state] === 0 || !this.#canRecur(state);
   }
 
-  /** Whether each read in flight can still find its state before it must return. */
+  /** True if every in-flight read can still see its state before it returns. */
   #canServeReads(): boolean {
     for (const op of this.inFlight) {
       if (op < 0 || this.#kinds[op] !== READ || this.isDone(op)) continue;
@@ -172,7 +172,7 @@ export class ValueSearch extends JitSearch {
     return true;
   }
 
-  /** Whether writes that are left may lead to the state until then; yes where that is not clear. */
+  /** True if the remaining writes may reach the state by `until`. When in doubt, returns true. */
   #canReach(state: number, until: number, depth: number): boolean {
     if (state === this.state || depth > 4) return true;
     for (const op of this.inFlight) {
@@ -205,7 +205,7 @@ export class ValueSearch extends JitSearch {
     return this.#users;
   }
 
-  /** Whether a write is left that can make the state before its next read must return. */
+  /** True if a remaining write can recreate the state before its next read must return. */
   #canRecur(state: number): boolean {
     const now = this.end[this.due] as number;
     const calls = this.#operations.call;
@@ -227,7 +227,7 @@ export class ValueSearch extends JitSearch {
     return writer !== undefined && (calls[writer] as number) <= until;
   }
 
-  /** Whether every linearization goes through the state, and only by this operation. */
+  /** True if every linearization passes through the state, and only `op` can create it. */
   #isCertainBy(state: number, op: number): boolean {
     return this.#states.onlyWriter[state] === op && this.#states.isCertain[state] === true;
   }
@@ -245,7 +245,7 @@ export class ValueSearch extends JitSearch {
     }
   }
 
-  /** The append that must come next, where the state has no other use left and will not recur. */
+  /** Takes the append that must come next, if the state has no other use and cannot recur. */
   #takeCertain(): boolean {
     const { state } = this;
     if (this.#reads[state] !== 0 || this.#needs[state] !== 1 || this.#writers[state] !== 0) {
@@ -260,7 +260,7 @@ export class ValueSearch extends JitSearch {
     return false;
   }
 
-  /** Nothing depends on the state: no read of it is left, and no append to it that was seen. */
+  /** True if nothing depends on the current state: it has no reads or observed appends left. */
   #isFree(): boolean {
     return this.#reads[this.state] === 0 && this.#followers[this.state] === 0;
   }
@@ -277,7 +277,10 @@ export class ValueSearch extends JitSearch {
     return false;
   }
 
-  /** A put with all that depends on it, if all of that is in flight; else nothing. */
+  /**
+   * Takes a put with everything that depends on it, if all of that is in flight. Else takes
+   * nothing.
+   */
   #takeBlock(put: number): boolean {
     const start = this.takenCount;
     let next: number | undefined = put;
@@ -290,7 +293,9 @@ export class ValueSearch extends JitSearch {
     return false;
   }
 
-  /** The append in flight that alone goes on from this state, and from no other. */
+  /**
+   * Returns the state's only remaining append, if it is in flight and applies to no other state.
+   */
   #onlyFollower(): number | undefined {
     const { state } = this;
     if (this.#reads[state] !== 0 || this.#followers[state] !== 1) return undefined;
@@ -302,7 +307,7 @@ export class ValueSearch extends JitSearch {
     return undefined;
   }
 
-  /** The state through which the way leads to what the due operation needs. */
+  /** Returns the next state on the path to the state that the due operation needs. */
   #goalOf(due: number): number {
     const takes = this.#takes[due] as readonly number[];
     let goal = this.#kinds[due] === READ ? this.#states.target[due] : takes[0];
@@ -332,7 +337,7 @@ export class ValueSearch extends JitSearch {
   }
 }
 
-/** The index of the first operation called after `now`; they are sorted by call. */
+/** Returns the index of the first operation called after `now`, in a list sorted by call time. */
 function indexAfter(operations: readonly number[], calls: Float64Array, now: number): number {
   let [low, high] = [0, operations.length];
   while (low < high) {
@@ -343,7 +348,7 @@ function indexAfter(operations: readonly number[], calls: Float64Array, now: num
   return low;
 }
 
-/** By state: its reads, and the writes that may make it, each by their calls. */
+/** For each state, its reads and the writes that may create it, sorted by call time. */
 interface StateUsers {
   readonly reads: readonly (readonly number[])[];
   readonly writers: readonly (readonly number[])[];
@@ -372,7 +377,7 @@ function distinct(
   return transitions.length === 0 ? NONE : [...new Set(transitions.map(stateOf))];
 }
 
-/** Writes whose result no read depends on, wherever they happen. */
+/** Marks the writes whose result no read depends on, wherever they are linearized. */
 function silentWrites(operations: ValueOperations, states: ObservedStates): Uint8Array {
   return Uint8Array.from(operations.kinds, (kind, op) => {
     if (kind === 'put') return states.target[op] === UNOBSERVED ? 1 : 0;
@@ -381,7 +386,7 @@ function silentWrites(operations: ValueOperations, states: ObservedStates): Uint
   });
 }
 
-/** A number that is the same for writes that do the same in every state. */
+/** Numbers the writes so that those with the same effect in every state get the same number. */
 function writeKinds(
   operations: ValueOperations,
   states: ObservedStates,

@@ -1,57 +1,91 @@
-/** The checker's front: a history and a model in, a verdict with its reasons out. */
+/**
+ * The checker's entry point: takes a history and a model, and returns a verdict and its reasons.
+ */
 import { Budget, type Limits } from './budget.js';
 import { decideParts, type PartOutcome, partsOf } from './check.js';
 import { type Explanation, explain, type Failure, failureOf } from './explain.js';
 import type { Model } from './model.js';
 import type { Operation } from './operation.js';
 
-/** The most that is spent on explaining a violation. */
+/** The limits for explaining a violation. */
 const EXPLAIN_STEPS = 2_000_000;
 const EXPLAIN_MS = 5_000;
 
+/**
+ * The limits of a check, and whether to explain a violation.
+ *
+ * @example
+ * const options: CheckOptions = { timeoutMs: 10_000, explain: false };
+ * const result = checkLinearizable(history, models.kv, options);
+ */
 export interface CheckOptions extends Limits {
-  /** False: a violation comes without its `failure`. Default true. */
+  /** Set to false to skip computing `failure` for a violation. Default true. */
   readonly explain?: boolean;
 }
 
 interface Checked {
-  /** Operations of the history, whatever they say. */
+  /** The number of operations in the history, including failed ones. */
   readonly operations: number;
-  /** Parts that were checked by themselves: keys. */
+  /** The number of keys (parts) that were checked. */
   readonly keys: number;
 }
 
+/**
+ * The result when every key is linearizable.
+ *
+ * @example
+ * if (result.verdict === 'linearizable') console.log(`${result.operations} operations checked`);
+ */
 export interface Linearizable extends Checked {
   readonly verdict: 'linearizable';
 }
 
+/**
+ * The result when at least one key is not linearizable.
+ *
+ * @example
+ * if (result.verdict === 'violation') console.log(result.failingKeys, result.failure?.failing);
+ */
 export interface Violation extends Checked {
   readonly verdict: 'violation';
-  /** Keys that have no linearization, the smallest first. */
+  /** The keys that are not linearizable, those with the fewest operations first. */
   readonly failingKeys: readonly string[];
-  /** Why the first of them failed; undefined when no explanation was wanted. */
+  /** The explanation for the first failing key. Undefined if `explain` was false. */
   readonly failure: Failure | undefined;
 }
 
+/**
+ * The result when the time or step limit was reached before any violation was found.
+ *
+ * @example
+ * if (result.verdict === 'unknown') console.log('raise timeoutMs for', result.undecidedKeys);
+ */
 export interface Unknown extends Checked {
   readonly verdict: 'unknown';
-  /** Keys that were not decided within the limits; the others are linearizable. */
+  /** The keys that were not decided within the limits. All other keys are linearizable. */
   readonly undecidedKeys: readonly string[];
 }
 
+/**
+ * The result of a check. `verdict` tells the three cases apart.
+ *
+ * @example
+ * const result: CheckResult = checkLinearizable(history, models.kv);
+ * if (result.verdict !== 'linearizable') process.exitCode = 1;
+ */
 export type CheckResult = Linearizable | Violation | Unknown;
 
-/** A verdict with what it rests on, by parts. */
+/** A result together with the outcome of each part, for the HTML report. */
 export interface Examination {
   readonly result: CheckResult;
   readonly outcomes: readonly PartOutcome[];
-  /** Explains the smallest failing part. */
+  /** The explanation for the smallest failing part. */
   readonly explanation: Explanation | undefined;
 }
 
 /**
- * Whether the history is linearizable for the model; `unknown` when the limits did not suffice.
- * Throws a `HistoryError` when an operation is malformed or not one of the model's.
+ * Checks whether the history is linearizable for the model. The verdict is `unknown` if a limit is
+ * reached first. Throws a `HistoryError` if an operation is malformed or the model rejects it.
  */
 export function verify<State>(
   history: Iterable<Operation>,
@@ -96,7 +130,7 @@ const bySize = (a: PartOutcome, b: PartOutcome): number =>
 const namesOf = (outcomes: readonly PartOutcome[]): string[] =>
   outcomes.map(({ part }) => part.name);
 
-/** A violation is certain by then: its reasons may take a while, but not for ever. */
+/** Returns a fresh, bounded budget for explaining a violation that has already been found. */
 export function explainBudget({ now, timeoutMs = EXPLAIN_MS }: Limits): Budget {
   const limits = { steps: EXPLAIN_STEPS, timeoutMs: Math.min(timeoutMs, EXPLAIN_MS) };
   return new Budget(now === undefined ? limits : { ...limits, now });

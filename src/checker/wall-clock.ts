@@ -1,10 +1,12 @@
 /**
- * Times of a wall clock in nanoseconds are beyond 2^53, where a number no longer tells neighbours
- * apart. They are kept exactly until they are counted from the first call.
+ * Wall-clock times in nanoseconds exceed 2^53, where a number loses precision. They are kept as
+ * bigints until they are made relative to the first call.
  */
 import { HistoryError, malformation, type Operation, type RecordedOperation } from './operation.js';
 
-/** The same history with numbers as times. Throws a `HistoryError` where one does not fit. */
+/**
+ * Converts bigint times to numbers relative to the first call. Throws a `HistoryError` on overflow.
+ */
 export function sinceFirstCall(history: Iterable<RecordedOperation>): Operation[] {
   const all = [...history];
   const isLong = all.some((it) => typeof it?.call === 'bigint' || typeof it?.return === 'bigint');
@@ -22,7 +24,9 @@ export function sinceFirstCall(history: Iterable<RecordedOperation>): Operation[
     if (Math.max(call, end ?? 0) <= Number.MAX_SAFE_INTEGER) {
       return { ...operation, call, return: end };
     }
-    const problem = 'its times are more than 104 days after those of the first call';
+    const problem =
+      'its times are more than 104 days after the first call; check that they are nanoseconds ' +
+      'from one clock';
     throw new HistoryError(at + 1, problem, { unit: 'operation' });
   });
 }

@@ -1,14 +1,15 @@
 /**
- * The only source of chance: xoshiro128** (Blackman and Vigna), 32-bit operations only, so that a
- * seed gives the same numbers on every machine. A stream is named: taking one away, or drawing
- * more from it, shifts no other stream, which is what makes a failing run reducible.
+ * The seeded random number generator: xoshiro128** (Blackman and Vigna). It uses only 32-bit
+ * operations, so a seed gives the same numbers on every machine. Each named stream is independent:
+ * removing one or sampling it more often does not affect the others, which allows a failing run to
+ * be shrunk.
  */
 import type { RandomPort } from '../../actors/ports.js';
 
-/** A 64-bit seed. A string is a whole number, decimal or `0x…`; negative ones wrap to 64 bits. */
+/** A 64-bit seed. A string must be an integer, decimal or `0x…`. Negative seeds wrap to 64 bits. */
 export type Seed = number | bigint | string;
 
-/** Told of each raw draw, for a trace hash. */
+/** Called with each generated 32-bit value, so that it can be added to a trace hash. */
 export type DrawTap = (value: number) => void;
 
 const TWO_32 = 2 ** 32;
@@ -17,14 +18,14 @@ const ONE_MILLION = 1_000_000;
 const LN_2 = 2_977_044_472;
 /**
  * `Q[k] = Σ (ln 2)^i / i!` for i = 1 … k+1, in units of 2^-32 (Knuth, TAOCP 3.4.1, Algorithm S).
- * Written out, because `Math.log` differs between machines.
+ * This algorithm avoids `Math.log`, whose results differ between machines.
  */
 const EXPONENTIAL_Q = [
   2_977_044_472, 4_008_809_463, 4_247_197_794, 4_288_507_344, 4_294_234_064, 4_294_895_641,
   4_294_961_151, 4_294_966_827, 4_294_967_264, 4_294_967_294,
 ];
 
-/** The seed as an unsigned 64-bit integer. Throws when it is not a whole number. */
+/** Converts a seed to an unsigned 64-bit integer. Throws a `RangeError` if it is not an integer. */
 export function parseSeed(seed: Seed): bigint {
   if (typeof seed === 'number' && !Number.isSafeInteger(seed)) {
     throw new RangeError(`a seed must be a whole number below 2^53, not ${seed}`);
@@ -35,7 +36,7 @@ export function parseSeed(seed: Seed): bigint {
   return BigInt.asUintN(64, BigInt(seed));
 }
 
-/** The stream of that name under that seed, from its start. */
+/** Returns a new generator for the named stream of this seed. */
 export function stream(seed: Seed, name: string, tap?: DrawTap): Prng {
   let state = parseSeed(seed) ^ hashName(name);
   const words: number[] = [];
@@ -54,7 +55,7 @@ export class Prng implements RandomPort {
   #d: number;
   readonly #tap: DrawTap | undefined;
 
-  /** `words` must not all be zero. Use `stream()` unless you have state of your own. */
+  /** `words` is the initial state and must not be all zero. Most callers should use `stream()`. */
   constructor(words: readonly [number, number, number, number], tap?: DrawTap) {
     this.#a = words[0] | 0;
     this.#b = words[1] | 0;
@@ -64,8 +65,8 @@ export class Prng implements RandomPort {
   }
 
   /**
-   * Starts over from a key and a counter: what is drawn next depends on these only. One generator
-   * so serves many streams with random access.
+   * Reseeds the generator from a key and a counter, which alone determine the following values.
+   * This lets one generator serve many streams with random access.
    */
   seek(key0: number, key1: number, counter: number): void {
     const low = counter >>> 0;
@@ -76,7 +77,7 @@ export class Prng implements RandomPort {
     this.#d = mix32(this.#c ^ key0) | 1;
   }
 
-  /** An unsigned 32-bit integer. */
+  /** Returns a random unsigned 32-bit integer. */
   uint32(): number {
     const product = Math.imul(this.#b, 5);
     const value = Math.imul((product << 7) | (product >>> 25), 9) >>> 0;
@@ -91,30 +92,30 @@ export class Prng implements RandomPort {
     return value;
   }
 
-  /** Uniform in 0 … n-1, without bias; n is 1 … 2^32. */
+  /** Returns a uniform integer in 0 … n-1, without modulo bias. `n` must be in 1 … 2^32. */
   below(n: number): number {
     if (!Number.isInteger(n) || n < 1 || n > TWO_32) {
-      throw new RangeError(`below(n): n must be a whole number of 1 … 2^32, not ${n}`);
+      throw new RangeError(`below(n): n must be a whole number from 1 to 2^32, not ${n}`);
     }
     const limit = TWO_32 - (TWO_32 % n);
     for (;;) {
       const value = this.uint32();
-      // Whole already, but V8 keeps the rest of a large number in a box, and all that comes of it.
+      // The remainder is already an integer. `Math.floor` keeps V8 from boxing it as a heap number.
       if (value < limit) return Math.floor(value % n);
     }
   }
 
-  /** True with probability numerator/denominator; the denominator is a million by default. */
+  /** Returns true with probability numerator/denominator. The default denominator is a million. */
   chance(numerator: number, denominator: number = ONE_MILLION): boolean {
     return this.below(denominator) < numerator;
   }
 
-  /** Uniform whole number in min … max, both included; at most 2^32 values. */
+  /** Returns a uniform integer in min … max inclusive. The range may have at most 2^32 values. */
   uniform(min: number, max: number): number {
     return min + this.below(max - min + 1);
   }
 
-  /** Exponentially distributed whole number, rounded down, with the given mean before rounding. */
+  /** Returns an exponentially distributed value with the given mean, rounded down. */
   exponential(mean: number): number {
     let halvings = 0;
     while (this.uint32() >= TWO_32 / 2) halvings++;
@@ -131,12 +132,12 @@ export class Prng implements RandomPort {
     return Math.floor((mean * (halvings * LN_2 + fraction)) / TWO_32);
   }
 
-  /** A random element. */
+  /** Returns a random element. */
   pick<T>(items: readonly T[]): T {
     return items[this.below(items.length)] as T;
   }
 
-  /** A shuffled copy (Fisher-Yates). */
+  /** Returns a shuffled copy (Fisher-Yates). */
   shuffle<T>(items: readonly T[]): T[] {
     const result = [...items];
     for (let last = result.length - 1; last > 0; last--) {
@@ -154,7 +155,7 @@ function splitmix(state: bigint): bigint {
   return z ^ (z >> 31n);
 }
 
-/** FNV-1a, 64 bits, over the UTF-16 units, then mixed: similar names give unrelated streams. */
+/** Hashes a name with 64-bit FNV-1a and mixes it, so that similar names give unrelated streams. */
 function hashName(name: string): bigint {
   let hash = 0xcbf29ce484222325n;
   for (let i = 0; i < name.length; i++) {
@@ -163,7 +164,7 @@ function hashName(name: string): bigint {
   return splitmix(hash);
 }
 
-/** MurmurHash3's finaliser: every input bit changes every output bit with probability one half. */
+/** MurmurHash3's finaliser: each input bit flips each output bit with probability about 1/2. */
 function mix32(value: number): number {
   let h = value | 0;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);

@@ -1,8 +1,10 @@
 /**
- * An actor's life as its ordered input: boot, then every batch with its time, and every random
- * draw. That is all an actor depends on, so a recording made on worker threads replays anywhere.
- * Both hosts record by wrapping the `ActorHost` (`recordActor`); `replay` drives a fresh `Actor`
- * and compares all that it sends, writes and becomes, batch by batch.
+ * Records and replays one incarnation of an actor. A recording holds the boot data, every input
+ * batch with its time, and every random number. An actor depends on nothing else, so a recording
+ * made on worker threads can be replayed anywhere.
+ *
+ * Both hosts record by wrapping the `ActorHost` with `recordActor`. `replay` feeds the inputs to a
+ * fresh `Actor`, and compares its outputs after each batch and its state at the end.
  */
 import { Actor, type ActorHost } from '../../actors/actor.js';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
@@ -14,47 +16,56 @@ import { hashOf, TraceHash } from './hash.js';
 
 export const RECORDING_VERSION = 1;
 
-/** One batch that entered the actor, and what the actor had done when the next one entered. */
+/** One batch of inputs, and the time at which the actor received it. */
 export interface RecordedBatch {
   readonly now: Micros;
   readonly inputs: readonly Input[];
 }
 
+/**
+ * Everything that one incarnation of an actor received, and hashes of what it produced.
+ *
+ * @example
+ * const recording: ActorRecording = decodeRecording(readFileSync('actor.rec'));
+ * console.log(recording.name, recording.batches.length);
+ */
 export interface ActorRecording {
   readonly version: typeof RECORDING_VERSION;
   readonly name: Address;
   readonly incarnation: number;
   readonly bootedAt: Micros;
-  /** The spawn data; must be encodable (`Encodable`). */
+  /** The input that the actor was spawned with. It must be `Encodable`. */
   readonly input: unknown;
+  /** The records that the actor recovered from storage at boot. */
   readonly records: readonly Uint8Array[];
   readonly batches: readonly RecordedBatch[];
+  /** Every random number that the actor received, in order. */
   readonly draws: readonly number[];
-  /** What the methods of the actor's own ports returned, where that was not undefined. */
+  /** One `[hasValue, value]` pair for each call to one of the actor's custom ports. */
   readonly returns: readonly unknown[];
-  /** The names of the actor's own ports. */
+  /** The names of the actor's custom ports. */
   readonly portNames: readonly string[];
-  /** The hash of all outputs before batch i; the last one, after all. */
+  /** Item i is the hash of all outputs before batch i. The last item covers all outputs. */
   readonly outputs: readonly string[];
-  /** The hash of the state value and context at the end. */
+  /** The hash of the final state value and context. */
   readonly state: string;
-  /** What the actor died of, when it threw; else null. */
+  /** The message of the error that the actor threw, or null. */
   readonly error: string | null;
 }
 
 export interface ActorRecorder {
-  /** Give this one to the `Actor`. */
+  /** The wrapped host to pass to the `Actor`. */
   readonly host: ActorHost<ActorPorts>;
-  /** Notes the boot; call it with what `Actor.start` gets. The records are kept. */
+  /** Records the boot data. Call it with the argument of `Actor.start`. */
   booted(boot: Omit<Boot<unknown>, 'now' | 'draw'>): void;
-  /** The recording so far; `state` is the actor's snapshot, `error` what it threw, if it did. */
+  /** Returns the recording so far. `state` is the actor's snapshot; `error` is what it threw. */
   finish(state: unknown, error?: unknown): ActorRecording;
 }
 
 type AnyPorts = Record<string, unknown>;
 const OWN_PORTS = new Set(['router', 'storage', 'timers', 'logger']);
 
-/** Wraps a host so that the actor on it is recorded. */
+/** Wraps a host so that its actor is recorded. */
 export function recordActor(host: ActorHost<ActorPorts>): ActorRecorder {
   const outputs = new TraceHash();
   const batches: RecordedBatch[] = [];
@@ -77,7 +88,7 @@ export function recordActor(host: ActorHost<ActorPorts>): ActorRecorder {
       clock: {
         now: () => {
           const now = host.clock.now();
-          // The boot is the first thing that asks for the time, and the clock does not stand still.
+          // The first clock read is the boot time. A later read would give a different value.
           bootedAt ??= now;
           return now;
         },
@@ -113,15 +124,26 @@ export function recordActor(host: ActorHost<ActorPorts>): ActorRecorder {
   };
 }
 
+/**
+ * Whether a replay matched its recording and, if not, where it first differed.
+ *
+ * @example
+ * const result: ReplayResult = replay(recording, definition);
+ * if (result.type === 'differs') console.log(`batch ${result.batch}: ${result.what}`);
+ */
 export type ReplayResult =
   | { readonly type: 'same'; readonly batches: number }
-  /**
-   * `batch`: the index of the first batch after which the replay differs; `batches.length`: at
-   * the end.
-   */
+  /** `batch` is the number of batches replayed before the difference was found. */
   | { readonly type: 'differs'; readonly batch: number; readonly what: string };
 
-/** Lives that recorded life again, and reports where the actor behaves differently, if it does. */
+/**
+ * Feeds a recording to a fresh actor and reports the first difference in its behaviour. Use the
+ * definition of the recorded actor, or a changed one to check that it still behaves the same.
+ *
+ * @example
+ * const recording = decodeRecording(readFileSync('actor.rec'));
+ * console.log(replay(recording, definition).type); // 'same' or 'differs'
+ */
 export function replay(recording: ActorRecording, definition: AnyActorDefinition): ReplayResult {
   return new Replay(recording, definition).run();
 }
@@ -131,11 +153,11 @@ class Replay {
   readonly #actor: Actor<never, ActorPorts, unknown>;
   readonly #outputs = new TraceHash();
   #now: Micros;
-  /** As the batch has it that enters. */
+  /** The disk sync time recorded with the current batch. */
   #syncMicros: Micros | undefined;
   #drawn = 0;
   #returned = 0;
-  /** How many of the recorded batches have entered, by the actor's own account. */
+  /** The number of batches that the actor has reported receiving. */
   #entered = 0;
   #difference: ReplayResult | undefined;
 
@@ -150,13 +172,14 @@ class Replay {
     const died = this.#live();
     if (this.#difference !== undefined) return this.#difference;
     this.#compareOutputs();
-    if (died !== error) this.#differs(`the actor ${died === null ? 'lives' : `threw: ${died}`}`);
+    if (died !== error)
+      this.#differs(`the actor ${died === null ? 'did not throw' : `threw: ${died}`}`);
     if (this.#drawn !== draws.length) this.#differs('fewer random numbers were drawn');
     if (hashState(this.#actor.state) !== this.#recording.state) this.#differs('the final state');
     return this.#difference ?? { type: 'same', batches: batches.length };
   }
 
-  /** What the actor died of, or null. */
+  /** Runs all batches. Returns the message of the error that the actor threw, or null. */
   #live(): string | null {
     const { name, incarnation, input, records, batches } = this.#recording;
     try {
@@ -172,7 +195,7 @@ class Replay {
     }
   }
 
-  /** The actor's own timers enter by themselves, as they did then. */
+  /** Delivers a batch. Timer inputs are omitted, because the actor fires its own timers. */
   #enter({ now, inputs }: RecordedBatch): void {
     this.#now = now;
     const [first] = inputs;
@@ -191,8 +214,9 @@ class Replay {
       },
       clock: { now: () => this.#now },
       random: { uint32: () => this.#draw() },
-      // A host that waits for its disk and one that does not ask for the same effects in the same
-      // order, so the replay's disk is always slow, and the recording says when it is done.
+      // An actor requests the same effects in the same order whether or not its host syncs
+      // immediately. So the replay always defers the sync, and the recording says when it
+      // completes.
       commit: () => false,
       syncMicros: () => this.#syncMicros as Micros,
       wakeAt: ignore,
@@ -207,7 +231,7 @@ class Replay {
     return { ...base, ports };
   }
 
-  /** Answers what the recorded port answered. */
+  /** Returns a fake port that replays the recorded return values. */
   #ownPort(port: string): unknown {
     const call = (method: string, args: readonly unknown[]): unknown => {
       foldCall(this.#outputs, port, method, args);
@@ -230,14 +254,14 @@ class Replay {
     this.#compareOutputs();
     const expected = this.#recording.batches[this.#entered];
     if (expected === undefined || expected.now !== now || !areEqual(expected.inputs, inputs)) {
-      this.#differs('another batch entered: its timers differ');
+      this.#differs('a different batch arrived: its timers differ');
     }
     this.#entered++;
   }
 
   #compareOutputs(): void {
     if (this.#outputs.digest() !== this.#recording.outputs[this.#entered]) {
-      this.#differs('what was sent, written or asked of a port before this batch');
+      this.#differs('the messages, writes or port calls before this batch');
     }
   }
 
@@ -246,7 +270,7 @@ class Replay {
   }
 }
 
-/** The router and storage ports, with all that passes folded into a hash. */
+/** Wraps the router and storage ports so that all messages and writes are added to a hash. */
 function watchOutputs(
   host: ActorHost<ActorPorts>,
   outputs: TraceHash,
@@ -310,7 +334,7 @@ function foldCall(outputs: TraceHash, port: string, method: string, args: unknow
   outputs.foldValue(args);
 }
 
-/** The parts of a host that stay as they are; it may be a class, whose methods a spread loses. */
+/** Forwards the other host methods explicitly, because a spread would lose a class's methods. */
 function forward(
   host: ActorHost<ActorPorts>,
 ): Omit<ActorHost<ActorPorts>, 'ports' | 'random' | 'clock'> {
@@ -319,13 +343,13 @@ function forward(
     ...(syncMicros && { syncMicros: () => syncMicros.call(host) }),
     commit: (upTo) => host.commit(upTo),
     wakeAt: (deadline) => host.wakeAt(deadline),
-    // Asked each time: observers come and go.
+    // Look up `observe` on each call, because observers can attach and detach at any time.
     observe: (observation) => host.observe?.(observation),
     ...(watchTimer && { watchTimer: (timer, deadline) => watchTimer.call(host, timer, deadline) }),
   };
 }
 
-/** Payloads may be views of buffers that are used again. */
+/** Copies a message's payload, which may be a view of a reused buffer. */
 function copyInput(input: Input): Input {
   if (input.type !== 'message') return input;
   const { envelope } = input;

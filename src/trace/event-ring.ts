@@ -1,8 +1,10 @@
 /**
- * The events of one thread between two shipments: what it observes costs it a few stores into a
- * buffer of fixed size, and nothing once that is full. Then events are counted, and the shipment
- * ends with a `gap`. What there may be any number of is numbers, and words that stand once in a
- * batch; rarer events go beside them.
+ * Buffers the trace events of one thread until they are sent as a batch. Recording an event costs a
+ * few stores into a fixed-size buffer. When the buffer is full, events are only counted, and the
+ * batch ends with a `gap` event.
+ *
+ * Frequent events are stored as rows of numbers, with their strings interned per batch. Rare events
+ * are kept as objects in a separate list.
  */
 import { codeOfKind, kindOfCode, type MessageKind } from '../../actors/message-kinds.js';
 import type { Address, Micros, Rpc } from '../../actors/ports.js';
@@ -10,10 +12,10 @@ import { copyPayload } from '../router/payload.js';
 import { wholeAddresses } from '../router/server-address.js';
 import type { DropReason, Recorder, StateValue, TraceBody } from './record.js';
 
-/** An event before it has its place in a trace. */
+/** An event that has no sequence number yet. */
 export type UnplacedEvent = TraceBody & { readonly at: Micros; readonly actor: Address };
 
-/** What the router knows of a message. Ids are the router's. */
+/** The router's view of a message. `from` and `to` are router ids. */
 export interface ObservedMessage {
   readonly message: number;
   readonly from: number;
@@ -21,49 +23,52 @@ export interface ObservedMessage {
   readonly kind: MessageKind;
   readonly rpc: Rpc;
   readonly correlation: number;
-  /** The name of the one who lives on another server, of which only the server has an id. */
+  /**
+   * The name of the sender or receiver on another server. The router id identifies only the server.
+   */
   readonly elsewhere?: Address;
 }
 
-/** What an observer wants of each thread. */
+/** How much an observer wants to receive from each thread. */
 export interface Interest {
   /**
-   * Messages, steps, timers and writes of each `SLOT_MICROS` of a flood; a thread that is not
-   * flooded may have `CALM` times as many. Rarer events always come.
+   * The number of frequent events (messages, transitions, timers, writes) kept per `SLOT_MICROS`
+   * under heavy load. Otherwise a thread keeps `CALM` times as many. Rare events are exempt.
    */
   readonly perSlot: number;
-  /** How many bytes of messages are kept between two shipments. */
+  /** The maximum number of payload bytes per batch. */
   readonly payloadBytes: number;
 }
 
-/** All events, but no payloads. */
+/** Keeps all events but no payloads. */
 export const ALL_EVENTS: Interest = { perSlot: Number.POSITIVE_INFINITY, payloadBytes: 0 };
 
-/** Plain data, for a port. */
+/** A batch of events as plain data, which can be posted to another thread. */
 export interface EventBatch {
-  /** `ROW` numbers an event. */
+  /** `ROW` numbers per event. */
   readonly rows: Float64Array<ArrayBuffer>;
-  /** Names and states, which rows have by their place here. */
+  /** The interned names and state values. Rows refer to them by index. */
   readonly words: readonly StateValue[];
-  /** Rarer events, as they are; a row says where each belongs. */
+  /** The rare events as objects. An `OTHER` row marks the position of each. */
   readonly others: readonly UnplacedEvent[];
-  /** What the messages say, one after the other. */
+  /** The message payloads, concatenated. */
   readonly payloads: Uint8Array<ArrayBuffer>;
 }
 
 /**
- * What it is, and when; then of a message its number, from, to, kind and rpc, correlation, size,
- * where its payload is, and who is elsewhere; of the others what `record` says.
+ * The numbers per row. A row starts with its type code and time. A message row continues with the
+ * message number, from, to, kind and rpc, correlation, size, payload offset and `elsewhere`. See
+ * `record` for the other rows.
  */
 const ROW = 10;
 const SLOT_MICROS = 100_000;
-/** More than so many times what is kept of a flood are one. */
+/** A slot with more than `CALM * perSlot` events counts as heavy load. */
 const CALM = 8;
-/** Larger payloads are not shown. */
+/** Larger payloads are not recorded. */
 const PAYLOAD_BYTES_MAX = 1_024;
 const RPCS: readonly Rpc[] = ['none', 'request', 'reply'];
 const REASONS: readonly DropReason[] = ['loss', 'cut', 'gone', 'overflow', 'stray'];
-/** Besides messages, what there may be any number of. */
+/** The frequent event types, apart from messages. */
 const OFTEN: ReadonlySet<TraceBody['type']> = new Set([
   'transition',
   'timerSet',
@@ -72,10 +77,10 @@ const OFTEN: ReadonlySet<TraceBody['type']> = new Set([
   'write',
   'persisted',
 ]);
-/** For a word or a payload that there is not. */
+/** Marks an absent word or payload. */
 const NONE = -1;
 
-/** What a row is: one of `others`, … */
+/** The row type codes. `OTHER` refers to the next item in `others`. */
 const OTHER = 0;
 const TRANSITION = 1;
 const TIMER_SET = 2;
@@ -83,7 +88,7 @@ const TIMER_CANCELLED = 3;
 const TIMER_FIRED = 4;
 const WRITE = 5;
 const PERSISTED = 6;
-/** … or a message: a send, a delivery, or a drop where it was sent or received. */
+/** The codes for messages. Drops have one code per reason, at the sender and at the receiver. */
 const SEND = 7;
 const DELIVER = 8;
 const DROP_SENT = 9;
@@ -101,13 +106,13 @@ export class EventRing implements Recorder {
   #lostCount = 0;
   #lastAt: Micros = 0;
   #slot = -1;
-  /** Events of this slot that there were, and that it still takes. */
+  /** The events seen in this slot. `#left` is how many more frequent events it can keep. */
   #seen = 0;
   #left = 0;
 
   /**
-   * Slots begin at the same time on all threads, so that what is kept of a flood belongs together:
-   * sendings and their deliveries.
+   * Slots start at the same time on all threads, so that under load the threads keep events from
+   * the same interval, and sends can be matched with their deliveries.
    */
   constructor(capacity: number, { perSlot, payloadBytes }: Interest = ALL_EVENTS) {
     this.#capacity = capacity;
@@ -169,7 +174,7 @@ export class EventRing implements Recorder {
     if (this.#claim(at)) this.#message(DELIVER, at, message, sizeBytes);
   }
 
-  /** `isSender`: it was lost where it was sent. */
+  /** Records a drop. `isSender` is true if the message was dropped at the sender. */
   dropped(
     at: Micros,
     message: ObservedMessage,
@@ -181,7 +186,7 @@ export class EventRing implements Recorder {
     if (this.#claim(at)) this.#message(code, at, message, sizeBytes);
   }
 
-  /** What has gathered, as a batch of its own; the ring is empty again. */
+  /** Returns the buffered events as a batch and empties the buffer. */
   take(nameOf: (id: number) => Address | undefined): EventBatch {
     const rows = this.#rows.slice(0, this.#count * ROW);
     for (let at = 0; at < rows.length; at += ROW) {
@@ -237,7 +242,7 @@ export class EventRing implements Recorder {
     rows[row + 9] = message.elsewhere ? this.#word(message.elsewhere) : NONE;
   }
 
-  /** Its place among the words. Steady machines keep the very same state value. */
+  /** Interns a word and returns its index. An unchanged state value keeps its identity. */
   #word(word: StateValue): number {
     let place = this.#words.get(word);
     if (place === undefined) {
@@ -247,7 +252,7 @@ export class EventRing implements Recorder {
     return place;
   }
 
-  /** Whether there is room; else the event is only counted. */
+  /** Returns true if the event can be stored. Otherwise counts it as dropped. */
   #claim(at: Micros, isRare = false): boolean {
     this.#lastAt = at;
     const slot = Math.floor(at / SLOT_MICROS);
@@ -267,30 +272,30 @@ export class EventRing implements Recorder {
   }
 }
 
-/** How many events a batch has or stands for. */
+/** Returns the number of events in a batch, including those that were dropped. */
 export function countEvents({ rows, others }: EventBatch): number {
   const last = others.at(-1);
   return rows.length / ROW + (last?.type === 'gap' ? last.events : 0);
 }
 
-/** Stands for events that were left out. */
+/** Returns a batch that reports only dropped events. */
 export function gapBatch(at: Micros, events: number): EventBatch {
   const others: UnplacedEvent[] = [{ at, actor: '', type: 'gap', events }];
   return { rows: new Float64Array(0), words: [], others, payloads: new Uint8Array(0) };
 }
 
-/** Events that have been unpacked, as a batch again: each row is `OTHER`. */
+/** Packs event objects into a batch in which every row is `OTHER`. */
 export function batchOf(others: readonly UnplacedEvent[]): EventBatch {
   const rows = new Float64Array(others.length * ROW);
   return { rows, words: [], others, payloads: new Uint8Array(0) };
 }
 
-/** Where the message numbers begin of the n-th of systems that are shown together; below 2^53. */
+/** Returns the message number offset for one of several systems shown together. Below 2^53. */
 export function firstMessageOf(system: number): number {
   return (system % 31) * 2 ** 48;
 }
 
-/** Gives its messages other numbers, where those of two systems meet. */
+/** Adds an offset to the message numbers, so that those of two systems do not collide. */
 export function renumberMessages({ rows }: EventBatch, by: number): void {
   for (let row = 0; row < rows.length; row += ROW) {
     if ((rows[row] as number) < SEND || rows[row + 2] === 0) continue;
@@ -298,7 +303,7 @@ export function renumberMessages({ rows }: EventBatch, by: number): void {
   }
 }
 
-/** The events of a batch, in the order in which they were recorded. */
+/** Returns the events of a batch in the order in which they were recorded. */
 export function unpackEvents(batch: EventBatch): UnplacedEvent[] {
   const { rows, others } = batch;
   const events: UnplacedEvent[] = [];
@@ -308,7 +313,7 @@ export function unpackEvents(batch: EventBatch): UnplacedEvent[] {
     if (code === OTHER) events.push(others[next++] as UnplacedEvent);
     else events.push(code < SEND ? eventAt(batch, row) : messageAt(batch, row));
   }
-  // The gap has no row.
+  // The final `gap` event has no row.
   for (; next < others.length; next++) events.push(others[next] as UnplacedEvent);
   return events;
 }

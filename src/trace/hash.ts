@@ -1,21 +1,22 @@
 /**
- * A running 64-bit hash from 32-bit operations: what identifies a run. Two lanes, mixed with
- * multiplications and rotations; not cryptographic. Equal input gives an equal hash on any machine.
+ * An incremental 64-bit hash that identifies a run. It uses two 32-bit lanes mixed with
+ * multiplications and rotations, and gives the same result on every machine. It is not
+ * cryptographic.
  */
 export class TraceHash {
   #a = 0x243f6a88;
   #b = 0x85a308d3 | 0;
 
-  /** Folds the low 32 bits of a number. */
+  /** Adds the low 32 bits of a number to the hash. */
   fold(value: number): void {
     const a = Math.imul(this.#a ^ value, 0x85ebca6b);
     const b = Math.imul(this.#b + value, 0xc2b2ae35);
-    // Brought back to 32 bits, which V8 keeps without a box.
+    // Truncate to 32 bits, so that V8 does not box the value.
     this.#a = (((a << 13) | (a >>> 19)) + b) | 0;
     this.#b = ((b << 17) | (b >>> 15)) ^ a;
   }
 
-  /** Folds an integer of up to 53 bits. */
+  /** Adds an integer of up to 53 bits. */
   foldInteger(value: number): void {
     this.fold(value | 0);
     this.fold(Math.floor(value / 2 ** 32));
@@ -30,7 +31,7 @@ export class TraceHash {
     const { length } = bytes;
     this.fold(length);
     const whole = length & ~3;
-    // As `fold` does, with both lanes in registers.
+    // This inlines `fold`, so that both lanes stay in registers.
     let laneA = this.#a;
     let laneB = this.#b;
     for (let i = 0; i < whole; i += 4) {
@@ -50,8 +51,8 @@ export class TraceHash {
   }
 
   /**
-   * Folds any plain data (what survives `structuredClone`, without cycles). The keys of objects are
-   * sorted; the order of maps and sets counts. Functions are all alike.
+   * Adds any acyclic plain data (anything that `structuredClone` accepts). Object keys are sorted,
+   * but the order of maps and sets matters. All functions hash alike.
    */
   foldValue(value: unknown): void {
     switch (typeof value) {
@@ -80,7 +81,7 @@ export class TraceHash {
     }
   }
 
-  /** 16 hexadecimal digits. Folding may go on. */
+  /** Returns the hash as 16 hexadecimal digits. More data can be added afterwards. */
   digest(): string {
     const final = new TraceHash();
     final.fold(this.#a);
@@ -115,7 +116,7 @@ export class TraceHash {
   }
 }
 
-/** Mostly there are two or three: `sort` takes longer to begin than these to be inserted. */
+/** Most objects have two or three keys, for which insertion sort is faster than `sort`. */
 function sortedKeys(value: object): readonly string[] {
   const keys = Object.keys(value);
   if (keys.length > 4) return keys.sort();
@@ -128,7 +129,7 @@ function sortedKeys(value: object): readonly string[] {
   return keys;
 }
 
-/** The digest of one value. */
+/** Returns the digest of a single value. */
 export function hashOf(value: unknown): string {
   const hash = new TraceHash();
   hash.foldValue(value);

@@ -1,4 +1,4 @@
-/** The nesting of JSON, brackets within strings not counted: looked at before it is parsed. */
+/** Measures the nesting depth of JSON text without parsing it. Brackets in strings do not count. */
 export function depthOf(line: string): number {
   let depth = 0;
   let deepest = 0;

@@ -1,14 +1,14 @@
 /**
- * A copy of an actor's state that observers may keep, send on and write down: plain data of bounded
- * size. Bytes are their number, long texts are cut.
+ * Copies an actor's state into plain data of bounded size, which observers can keep, send and write
+ * to a trace. Byte arrays are replaced by their length, and long strings are truncated.
  */
 
 const VALUES_MAX = 6_000;
-/** With the event around it, less than a trace file may nest. */
+/** Leaves space for the enclosing event within the depth limit of trace files. */
 const DEPTH_MAX = 12;
 const TEXT_CHARS = 120;
 
-/** Undefined when the value is larger than an observer would want. */
+/** Returns the copy, or undefined if the value has `VALUES_MAX` items or more. */
 export function plainCopy(value: unknown): unknown {
   const room = { left: VALUES_MAX };
   const copied = copy(value, room, DEPTH_MAX);

@@ -1,36 +1,43 @@
 /**
- * The event record: what happened in a system, one line an event. The simulator, worker threads,
- * trace files and the visualiser share it. Version 1; a reader refuses what it does not know.
+ * The trace format, shared by the simulator, worker threads, trace files and the visualizer. This
+ * is version 1; readers reject anything that they do not know.
  *
- * A trace file is JSON lines: a header, and then events in the order of `seq`. Payloads are not in
- * it, but for some that the live page was shown: `actor-recording.ts` records actors' inputs.
+ * A trace file is JSON lines: a header, then one event per line in `seq` order. It has no payloads,
+ * except for some that were sent to the live visualizer. To record an actor's inputs, see
+ * `actor-recording.ts`.
  */
 import type { MessageKind } from '../../actors/message-kinds.js';
 import type { Address, LogLevel, Micros, Rpc } from '../../actors/ports.js';
 
 export const TRACE_VERSION = 1;
 
-/** A statechart's state value: a name, or names by region. */
+/**
+ * The active states of a statechart: a state's name, or an object of child states by parent.
+ *
+ * @example
+ * const simple: StateValue = 'idle';
+ * const nested: StateValue = { role: { leader: 'serving' } };
+ */
 export type StateValue = string | { readonly [region: string]: StateValue };
 
-/** Why a message never reached a mailbox. */
+/** The reason why a message did not reach its mailbox. */
 export type DropReason =
-  /** The network lost it by chance. */
+  /** Random packet loss. */
   | 'loss'
-  /** The link was down when it was sent, or when it should have been delivered. */
+  /** The link was down when the message was sent or was due to be delivered. */
   | 'cut'
-  /** Nobody has that name now. */
+  /** No running actor has the receiver's name. */
   | 'gone'
   /** The mailbox was full. */
   | 'overflow'
-  /** A reply that nobody waits for. */
+  /** The message was a reply, and no caller was waiting for it. */
   | 'stray';
 
 export type ExitReason = 'stopped' | 'killed' | 'failed';
 
 /**
- * A message in an event. `message` pairs a sending with its deliveries; unique in a trace, but 0 on
- * what was sent before somebody observed.
+ * The fields of a message event. `message` is a number that links a send to its deliveries. It is
+ * unique within a trace, except that it is 0 for messages sent before observation began.
  */
 interface MessageFields {
   readonly message: number;
@@ -42,7 +49,12 @@ interface MessageFields {
   readonly sizeBytes: number;
 }
 
-/** What an event says besides `at`, `seq` and `actor`. */
+/**
+ * The type-specific part of a trace event: everything but `at`, `seq` and `actor`.
+ *
+ * @example
+ * const body: TraceBody = { type: 'mark', text: 'the partition starts here' };
+ */
 export type TraceBody =
   | { readonly type: 'spawn'; readonly incarnation: number }
   | { readonly type: 'restart'; readonly incarnation: number }
@@ -54,16 +66,16 @@ export type TraceBody =
     }
   | { readonly type: 'pause' }
   | { readonly type: 'resume' }
-  /** `actor` is the sender; `payload` is what the message says, in base64, where it was kept. */
+  /** `actor` is the sender. `payload` is the message's content in base64, if it was recorded. */
   | ({ readonly type: 'send'; readonly payload?: string } & MessageFields)
   /** `actor` is the receiver. */
   | ({ readonly type: 'deliver' } & MessageFields)
-  /** `actor` is the sender when it was lost at sending, else the receiver. */
+  /** `actor` is the sender if the message was dropped when sent, and otherwise the receiver. */
   | ({ readonly type: 'drop'; readonly reason: DropReason } & MessageFields)
   | { readonly type: 'timerSet'; readonly timer: string; readonly deadline: Micros }
   | { readonly type: 'timerCancelled'; readonly timer: string }
   | { readonly type: 'timerFired'; readonly timer: string }
-  /** A step of the machine. `from` is null at boot. */
+  /** A transition of the actor's machine. `from` is null at boot. */
   | {
       readonly type: 'transition';
       readonly event: string;
@@ -71,8 +83,8 @@ export type TraceBody =
       readonly to: StateValue;
     }
   /**
-   * What the actor is now, as plain data of bounded size: sampled now and then, on threads only.
-   * `machine` names its chart, `shown` is what its ports have to show, such as a group's shards.
+   * A periodic sample of the actor's state as bounded plain data, on threads only. `machine` names
+   * its chart. `shown` is extra data from its ports, such as a group's shards.
    */
   | {
       readonly type: 'state';
@@ -81,14 +93,14 @@ export type TraceBody =
       readonly value: StateValue;
       readonly context: unknown;
       readonly shown?: unknown;
-      /** On another server: what the times in its state are ahead of those of the trace. */
+      /** For an actor on another server, how far its clock is ahead of the trace's clock. */
       readonly clockAheadMicros?: Micros;
     }
-  /** `actor` is a server, `@b`: who lives there, and whether the observer's server reaches it. */
+  /** `actor` is a server, such as `@b`. Lists its actors and whether the observer can reach it. */
   | { readonly type: 'server'; readonly isReached: boolean; readonly actors: readonly Address[] }
   | { readonly type: 'write'; readonly token: number; readonly sizeBytes: number }
   | { readonly type: 'persisted'; readonly upTo: number }
-  /** A fault was injected or ended; without `actor` when it concerns the system. */
+  /** A fault was injected or removed. `actor` is '' if it affects the whole system. */
   | { readonly type: 'fault'; readonly fault: string; readonly detail?: unknown }
   | {
       readonly type: 'log';
@@ -96,18 +108,26 @@ export type TraceBody =
       readonly message: string;
       readonly fields?: Readonly<Record<string, unknown>>;
     }
-  /** So many events of this thread (`actor` is '') were let go of: its ring was full. */
+  /** A thread dropped this many events because its buffer was full. `actor` is ''. */
   | { readonly type: 'gap'; readonly events: number }
-  /** A remark of the user or of a scenario, to find the place again. */
+  /** A bookmark set by the user or by a scenario. */
   | { readonly type: 'mark'; readonly text: string }
   | { readonly type: 'violation'; readonly invariant: string; readonly detail: string };
 
+/**
+ * One event in a trace, such as a message, a transition, a disk write or a fault.
+ *
+ * @example
+ * function logDrops(event: TraceEvent): void {
+ *   if (event.type === 'drop') console.log(event.at, event.from, event.to, event.reason);
+ * }
+ */
 export type TraceEvent = TraceBody & {
-  /** When, in the time of the system. */
+  /** The time in microseconds on the system's clock. */
   readonly at: Micros;
-  /** Position in the trace, from 0: total order, also within a microsecond. */
+  /** The position in the trace, from 0. It also orders events with the same time. */
   readonly seq: number;
-  /** Whom it concerns; '' is the system. */
+  /** The actor that the event concerns, or '' for the whole system. */
   readonly actor: Address;
 };
 
@@ -115,24 +135,24 @@ export type TraceEvent = TraceBody & {
 export interface TraceHeader {
   readonly trace: 'conclave';
   readonly version: typeof TRACE_VERSION;
-  /** Where it happened. */
+  /** The host that produced the trace. */
   readonly host: 'sim' | 'threads';
-  /** Decimal; null on threads without a seed. */
+  /** The seed in decimal, or null for a run on threads without a seed. */
   readonly seed: string | null;
   readonly scenario: string | null;
-  /** What else is needed to run it again, such as nodes and duration. */
+  /** The other options needed to reproduce the run, such as node count and duration. */
   readonly options: Readonly<Record<string, unknown>>;
 }
 
 /**
- * Takes events. A host that is not observed has no recorder at all (`recorder?.record(…)`), so that
- * the event object is not even made.
+ * Receives trace events. An unobserved host has no recorder and calls `recorder?.record(…)`, so it
+ * does not even allocate the event.
  */
 export interface Recorder {
   record(at: Micros, actor: Address, body: TraceBody): void;
 }
 
-/** Keeps the last `limit` events in memory; observing never blocks, so older ones are let go. */
+/** Keeps the last `limit` events in memory and drops older ones, so recording never blocks. */
 export class MemoryRecorder implements Recorder {
   readonly #limit: number;
   #events: TraceEvent[] = [];
@@ -144,11 +164,11 @@ export class MemoryRecorder implements Recorder {
 
   record(at: Micros, actor: Address, body: TraceBody): void {
     this.#events.push({ at, seq: this.#seq++, actor, ...body });
-    // Halving keeps the cost of letting go constant per event.
+    // Dropping half at a time keeps the amortized cost per event constant.
     if (this.#events.length >= 2 * this.#limit) this.#events = this.#events.slice(-this.#limit);
   }
 
-  /** How many events were let go of. */
+  /** The number of events dropped. */
   get lostCount(): number {
     return this.#seq - Math.min(this.#events.length, this.#limit);
   }
@@ -158,13 +178,13 @@ export class MemoryRecorder implements Recorder {
   }
 }
 
-/** Whether two events say the same, in whatever order their keys stand. */
+/** Compares two events, ignoring the order of their keys. */
 export function isSameEvent(a: TraceEvent | undefined, b: TraceEvent | undefined): boolean {
-  // Other tools that write the file anew may order its keys in another way.
+  // Another tool may have reordered the keys when it rewrote the file.
   return JSON.stringify(a) === JSON.stringify(b) || inOrder(a) === inOrder(b);
 }
 
-/** JSON in which the keys of each object are sorted. */
+/** Serializes an event with the keys of every object sorted. */
 function inOrder(event: TraceEvent | undefined): string | undefined {
   return JSON.stringify(event, (_, value: unknown) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;

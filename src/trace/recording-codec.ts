@@ -1,11 +1,16 @@
-/** The bytes of an actor's recording: one positional msgpack array. */
+/** Encodes an actor recording as one positional msgpack array. */
 import { decode, type Encodable, encode } from '../../actors/codec/positional.js';
 import { codeOfKind, kindOfCode } from '../../actors/message-kinds.js';
 import type { Envelope, Input, Micros } from '../../actors/ports.js';
 import { ConclaveError } from '../errors.js';
 import { type ActorRecording, RECORDING_VERSION } from './actor-recording.js';
 
-/** The recording as bytes, for a file or a worker's message. */
+/**
+ * Encodes a recording as bytes, to write to a file or send to another thread.
+ *
+ * @example
+ * writeFileSync('actor.rec', encodeRecording(recording));
+ */
 export function encodeRecording(recording: ActorRecording): Uint8Array {
   const { version, name, incarnation, bootedAt, input, records, draws, returns } = recording;
   const batches = recording.batches.map(({ now, inputs }) => [now, inputs.map(encodeInput)]);
@@ -26,10 +31,16 @@ export function encodeRecording(recording: ActorRecording): Uint8Array {
   ]);
 }
 
-/** Where `encodeRecording` puts records, batches, draws, returns, port names and outputs. */
+/** The indices of the list fields: records, batches, draws, returns, port names and outputs. */
 const LISTS = [5, 6, 7, 8, 9, 10] as const;
 
-/** Reads what `encodeRecording` made. Throws a `ConclaveError` INPUT on anything else. */
+/**
+ * Decodes the output of `encodeRecording`. Throws a `ConclaveError` with the code `INPUT` if the
+ * bytes are not a recording.
+ *
+ * @example
+ * const recording = decodeRecording(readFileSync('actor.rec'));
+ */
 export function decodeRecording(bytes: Uint8Array): ActorRecording {
   try {
     const fields = decode(bytes) as [number, ...unknown[]];
@@ -38,7 +49,7 @@ export function decodeRecording(bytes: Uint8Array): ActorRecording {
     }
     const [, name, incarnation, bootedAt, input, records, batches, draws, returns] = fields;
     for (const at of LISTS) {
-      if (!Array.isArray(fields[at])) throw new Error(`field ${at} is no list`);
+      if (!Array.isArray(fields[at])) throw new Error(`field ${at} is not a list`);
     }
     if (typeof name !== 'string') throw new Error('its actor has no name');
     return {

@@ -1,6 +1,6 @@
 /**
- * Trace files: writes and strictly reads the event record (`record.ts`). What is read may come from
- * anywhere: sizes are capped, unknown fields and types are refused, and every error names its line.
+ * Writes and strictly parses trace files (see `record.ts`). The input is untrusted: sizes are
+ * capped, unknown fields and types are rejected, and every error includes its line number.
  */
 import { MESSAGE_KINDS } from '../../actors/message-kinds.js';
 import { ConclaveError, messageOf } from '../errors.js';
@@ -10,7 +10,7 @@ import { TRACE_VERSION, type TraceBody, type TraceEvent, type TraceHeader } from
 export interface TraceLimits {
   readonly lineChars: number;
   readonly events: number;
-  /** Nesting of objects and arrays within a line. */
+  /** The maximum nesting of objects and arrays within a line. */
   readonly depth: number;
 }
 
@@ -34,7 +34,7 @@ const isOneOf = (...options: readonly unknown[]): Check => {
 };
 const isStateValue: Check = (value) =>
   isString(value) || (isRecord(value) && Object.values(value as object).every(isStateValue));
-/** The field may be absent. */
+/** The fields that may be absent, as `type.field`. */
 const OPTIONAL = new Set([
   'exit.error',
   'fault.detail',
@@ -111,15 +111,15 @@ const HEADER: Fields = {
   options: isRecord,
 };
 
-/** The lines of a trace file, each with its line feed. */
+/** Yields the lines of a trace file, each ending with a line feed. */
 export function* formatTrace(header: TraceHeader, events: Iterable<TraceEvent>): Generator<string> {
   yield `${JSON.stringify(header)}\n`;
   for (const event of events) yield `${JSON.stringify(event)}\n`;
 }
 
 /**
- * Reads a trace from its lines (without their line feeds; a last empty one is skipped). Throws a
- * `ConclaveError` INPUT that names the first bad line.
+ * Parses a trace from lines without their line feeds. Trailing empty lines are skipped. Throws a
+ * `ConclaveError` with the code `INPUT` for the first invalid line.
  */
 export function readTrace(lines: Iterable<string>, limits: TraceLimits = TRACE_LIMITS): Trace {
   let header: TraceHeader | undefined;
@@ -146,7 +146,7 @@ export function readTrace(lines: Iterable<string>, limits: TraceLimits = TRACE_L
   return { header, events };
 }
 
-/** Some editors begin a file with a mark of the byte order, or end lines with CR LF. */
+/** Strips a byte order mark and a trailing CR, which some editors add. */
 function bareLine(line: string, lineNumber: number): string {
   const start = lineNumber === 1 && line.startsWith('\ufeff') ? 1 : 0;
   return line.slice(start, line.endsWith('\r') ? -1 : undefined);
@@ -195,7 +195,7 @@ function checkFields(value: object, fields: Fields, type: string, lineNumber: nu
     if (!Object.hasOwn(value, name)) {
       if (!OPTIONAL.has(`${type}.${name}`)) refuse(lineNumber, `lacks '${name}' (${type})`);
     } else if (!check((value as Record<string, unknown>)[name])) {
-      refuse(lineNumber, `has a wrong '${name}' (${type})`);
+      refuse(lineNumber, `has an invalid '${name}' (${type})`);
     }
   }
   for (const name of Object.keys(value)) {

@@ -30,7 +30,9 @@ test('histories: an array is read as lines are, however they are laid out', (t) 
   });
   const wrong = [stale[0], { ...stale[1], call: 'soon' }];
   t.throws(() => read(JSON.stringify(wrong)), { line: 2, message: /^operation 2: "call" must be/ });
-  t.throws(() => read('[{"client":'), { message: /^line 1: not JSON, as an array: .*"op":"get"/ });
+  t.throws(() => read('[{"client":'), {
+    message: /^line 1: not JSON \(read as an array\): .*"op":"get"/,
+  });
   t.end();
 });
 
@@ -71,7 +73,8 @@ test('histories: what is none is told what a line looks like, and that line is r
       read(text);
       t.fail(text);
     } catch (error) {
-      const [, line = ''] = /; a line is such as (\{.*\})$/.exec((error as Error).message) ?? [];
+      const [, line = ''] =
+        /; expected a line such as (\{.*\})$/.exec((error as Error).message) ?? [];
       t.equal(read(line).length, 1, text);
     }
   }
@@ -173,8 +176,8 @@ test('histories: keys of Jepsen stand in :key, or before each value', (t) => {
 test('histories: what Jepsen cannot have written is named with its line', (t) => {
   const call = event(0, 'invoke', 'write', '1');
   const cases = {
-    [`${call}\n${call}`]: /^line 2: .*0 .*answer/,
-    [`${call}\n${event(1, 'ok', 'write', '1')}`]: /^line 2: .*1, which has not called/,
+    [`${call}\n${call}`]: /^line 2: .*0 calls again/,
+    [`${call}\n${event(1, 'ok', 'write', '1')}`]: /^line 2: .*1 returns without a matching call/,
     [`${call}\n\n${event(1, 'invoke', 'txn', '[[:r 1 nil]]')}`]: /^line 3: the operation :txn/,
     [`${call}\n{:process 1, :type`]: /^line 2: not EDN/,
     [`${call}\n{:type :ok}`]: /^line 2: an event needs :process/,

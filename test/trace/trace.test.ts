@@ -147,7 +147,7 @@ test('recording: a changed actor, input, draw or answer shows as a difference', 
   const { recording } = live();
   t.match(replay(recording, makeDefinition(2)), {
     type: 'differs',
-    what: /sent, written or asked/,
+    what: /messages, writes or port calls/,
   });
   const draws = recording.draws.map((draw) => draw + 1);
   t.match(replay({ ...recording, draws }, makeDefinition()), { type: 'differs' });

@@ -1,8 +1,8 @@
 /**
- * `kv`: one string or nothing under each key; `get`, `put`, `append`, `delete`, `cas`. `append` to
- * a missing key creates it. `cas` puts the second of its two values if it finds the first, null for
- * a missing key; one that failed claims nothing. `register` is the part without `append` and
- * `delete`.
+ * The `kv` model: each key holds a string or is missing. The operations are `get`, `put`, `append`,
+ * `delete` and `cas`. `append` creates a missing key. `cas` takes `[old, new]`, where a null `old`
+ * matches a missing key; a failed `cas` is ignored. The `register` model is the same without
+ * `append` and `delete`.
  */
 import type { Model } from '../model.js';
 import type { Operation } from '../operation.js';

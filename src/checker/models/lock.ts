@@ -1,22 +1,22 @@
 /**
- * `lock`: a lock is free or held by one client. `acquire` needs it free and answers a fencing
- * token, greater than every earlier one; `release` needs the client to hold it, with that token.
- * Tokens are optional: without them only the exclusion is checked.
+ * The `lock` model: a lock is free or held by one client. `acquire` requires a free lock and
+ * returns a fencing token greater than all earlier ones. `release` requires that the client holds
+ * the lock with that token. Tokens are optional; without them, only mutual exclusion is checked.
  */
 import type { Model } from '../model.js';
 import type { Operation } from '../operation.js';
 import { refuseOthers } from './refusals.js';
 
 export interface Lock {
-  /** Undefined: free. */
+  /** The client that holds the lock, or undefined if it is free. */
   readonly holder: string | undefined;
-  /** The holder's; undefined when the answer to its `acquire` is not known. */
+  /** The holder's token, or undefined if the result of its `acquire` is unknown. */
   readonly token: number | undefined;
-  /** The highest token that has been answered so far. */
+  /** The highest token returned so far. */
   readonly highest: number;
 }
 
-/** An `acquire` has its token in the answer; some recorders put it beside the operation. */
+/** An `acquire` normally has its token in `result.version`, but `version` is accepted too. */
 const tokenOf = ({ op, version, result }: Operation): number | undefined =>
   (op === 'acquire' ? (result?.version ?? version) : version) ?? undefined;
 
@@ -27,7 +27,7 @@ function step(state: Lock, operation: Operation): readonly [boolean, Lock] {
     if (!isFree || (token !== undefined && token <= state.highest)) return [false, state];
     return [true, { holder: operation.client, token, highest: token ?? state.highest }];
   }
-  // What was given back, and what the answer says was given back.
+  // Check both the token in the request and the token that the result reports.
   const tokens = [token, operation.result?.version ?? undefined];
   const isOurs = tokens.every(
     (it) => it === undefined || state.token === undefined || it === state.token,

@@ -1,10 +1,10 @@
-/** What the built-in models say to operations that are not theirs. */
+/** Validation helpers for the built-in models. */
 import type { Operation } from '../operation.js';
 
 export const isStringOrNull = (value: unknown): boolean =>
   typeof value === 'string' || value === null;
 
-/** Refuses every operation that is not one of these. */
+/** Returns a `refuse` function that rejects every operation not in the list. */
 export function refuseOthers(
   model: string,
   operations: readonly string[],

@@ -1,8 +1,10 @@
 /**
- * `versioned-kv`: a value with a version, which starts at 1 and rises by 1 with each write. Writes
- * are conditional: `put-if` names the version that it expects, 0 for a key that is missing. An
- * error of `put-if` is a claim too: `version`, the key was there with another version, which the
- * result may name; `nokey`, it was missing and the expected version was not 0.
+ * The `versioned-kv` model: a value with a version that starts at 1 and increases by 1 with each
+ * write. `put-if` writes only if the key has the expected version, where 0 means missing.
+ *
+ * Two errors of `put-if` reveal the state and are checked too. `version` means that the key existed
+ * with a different version, which the result may include. `nokey` means that the key was missing
+ * and the expected version was not 0.
  */
 import type { Model } from '../model.js';
 import { type Operation, type Outcome, outcomeOf } from '../operation.js';
@@ -10,17 +12,17 @@ import { isStringOrNull, refuseOthers } from './refusals.js';
 
 export interface Versioned {
   readonly value: string | null;
-  /** 0: the key is missing. */
+  /** 0 if the key is missing. */
   readonly version: number;
 }
 
-/** Whether it is a `put-if` that was refused for what it found. */
+/** True for a `put-if` that failed with `version` or `nokey`, and so observed the state. */
 function isClaim({ op, result }: Operation): boolean {
   const isRefused = op === 'put-if' && result?.ok === false;
   return isRefused && (result.error === 'version' || result.error === 'nokey');
 }
 
-/** The version that the key had, where a refusal names it. */
+/** Returns the key's actual version, if a `version` error reports it. */
 function toldVersion({ result }: Operation): number | undefined {
   const isTold = result?.ok === false && result.error === 'version';
   return isTold ? (result.version ?? undefined) : undefined;
@@ -54,7 +56,7 @@ function step(state: Versioned, operation: Operation): readonly [boolean, Versio
   return [(result.value ?? null) === state.value && isRightVersion, state];
 }
 
-/** Versions never fall, so what names one happened while it stood. */
+/** Versions never decrease, so an operation that saw a version ran while it was current. */
 function pinnedTo(operation: Operation): number | undefined {
   const { op, version, result } = operation;
   if (op === 'get') return result?.version ?? undefined;

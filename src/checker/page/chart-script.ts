@@ -1,9 +1,9 @@
-/** The drawing part of the page's script: what is in view, and nothing else, becomes elements. */
+/** The drawing code of the HTML report's script. It creates elements only for what is in view. */
 
 export const CHART_SCRIPT = `
 const ROW = 26;
 const AXIS = 26;
-/** More operations in view are drawn as shapes without words or focus. */
+/** With more operations in view, bars have no labels and cannot be focused. */
 const DETAILED_MAX = 1200;
 const LABELS = () => (window.innerWidth < 700 ? 56 : 96);
 const SVG = 'http://www.w3.org/2000/svg';
@@ -24,7 +24,7 @@ function draw() {
   drawOverview(width);
 }
 
-/** Round steps: 1, 2 or 5 times a power of ten. */
+/** Returns axis ticks at a step of 1, 2 or 5 times a power of ten. */
 function ticks(count) {
   const rough = (view.to - view.from) / count;
   const power = 10 ** Math.floor(Math.log10(rough));
@@ -37,7 +37,7 @@ function ticks(count) {
 function drawAxis(width, x) {
   const parts = ticks(Math.max(2, Math.floor((width - LABELS()) / 110))).flatMap((at) => [
     make('path', { d: 'M' + x(at) + ' ' + (AXIS - 6) + 'v6' }),
-    // The last one may stand at the edge.
+    // Keep the last label inside the right edge.
     make('text', { x: Math.min(x(at), width - 4 * time(at).text.length), y: AXIS - 10,
       'text-anchor': 'middle' }, time(at).text),
   ]);
@@ -110,7 +110,7 @@ function bar(op, x) {
   return group;
 }
 
-/** Thousands of operations as one path a kind. */
+/** Draws many operations cheaply, as one path per kind. */
 function shapes(shown, x) {
   const paths = { read: '', write: '', remove: '' };
   for (const op of shown) {
@@ -123,7 +123,7 @@ function shapes(shown, x) {
     make('path', { d, style: 'fill:var(--' + kind + ');stroke:var(--' + kind + '-edge)' }));
 }
 
-/** Where each operation in view takes effect in the order that is shown. */
+/** Draws the linearization point of each visible operation in the selected order. */
 function points(shown, x) {
   if (!order) return [];
   const at = shown.map((op) => places.get(op)).filter((place) => place !== undefined);
@@ -148,7 +148,7 @@ function points(shown, x) {
   return [make('path', { class: 'order', d: path, transform: 'translate(0 7)' }), ...dots];
 }
 
-/** The return that cannot be passed. */
+/** Draws a line at the return of the failing operation. */
 function failingInstant(height, x) {
   const at = key.operations[key.failing][END];
   if (at === null || at < view.from || at > view.to) return [];

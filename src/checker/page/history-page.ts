@@ -1,7 +1,7 @@
 /**
- * One self-contained page of a checked history: a row a client, time across, the operation that no
- * order explains marked, and for each operation the states around it in a linearization of as much
- * as has one. It makes no request and works from a file.
+ * Renders a checked history as a self-contained HTML report, with a row per client and time running
+ * to the right. It highlights the failing operation and shows the state before and after each
+ * operation of the longest linearizable prefix. The report needs no network access.
  */
 import { type PageData, type PageSource, pageData } from './page-data.js';
 import { PAGE_SCRIPT } from './page-script.js';
@@ -36,7 +36,7 @@ ${data.keys.length === 0 ? '<main><p>The history is empty.</p></main>' : body(da
 const escapeText = (text: string): string =>
   text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;');
 
-/** Nothing in it can end the element. */
+/** Escapes `<`, so that the data cannot close its `<script>` element. */
 const escapeJson = (data: PageData): string =>
   JSON.stringify(data)
     .replace(/</g, '\\u003c')
@@ -78,11 +78,11 @@ function body({ keys }: PageData): string {
 <div class="chart" id="chart">
 <svg id="axis" class="axis" aria-hidden="true"></svg>
 <div class="scroll"><svg id="plot" class="plot" role="group"
-  aria-label="operations, a row a client; arrow keys move between them"></svg></div>
+  aria-label="operations, one row per client; arrow keys move between them"></svg></div>
 <svg id="overview" class="overview" aria-hidden="true"></svg>
 </div>
 <div class="legend"><span class="read">reads</span><span class="write">writes</span>
-<span class="remove">deletes, releases</span><span class="open">no answer came</span>
+<span class="remove">deletes, releases</span><span class="open">no reply</span>
 <span class="failing"${unlessFailing}>no order explains it</span>
 <span class="point">takes effect</span></div>
 <div class="columns">

@@ -1,4 +1,4 @@
-/** What the page of a history shows, as the plain data that its script reads. */
+/** Builds the JSON data that the script of the HTML report reads. */
 import type { Budget } from '../budget.js';
 import type { PartOutcome } from '../check.js';
 import { clip, describeOperation } from '../describe.js';
@@ -8,12 +8,12 @@ import { describeState, type Model, outcomeIn } from '../model.js';
 import type { Operation } from '../operation.js';
 import type { Examination } from '../verify.js';
 
-/** Pages with more operations open slowly; failing keys come first. */
+/** Limits the operations in a report so that it opens quickly. Failing keys are included first. */
 const OPERATIONS_MAX = 60_000;
-/** Failing keys beyond these are shown without the reasons. */
+/** At most this many failing keys get an explanation. */
 const EXPLAINED_MAX = 12;
 
-/** An operation: client, call, return or null, words, kind, whether it is in the core. */
+/** An operation in compact form. `client` is an index into `PageKey.clients`. */
 export type PageOperation = readonly [
   client: number,
   call: number,
@@ -23,10 +23,10 @@ export type PageOperation = readonly [
   isInCore: 0 | 1,
 ];
 
-/** A linearization, of all operations or of as many as there is one for. */
+/** A linearization of all operations, or of a prefix if the key fails. */
 export interface PageOrder {
   readonly name: string;
-  /** Operation and the state after it. */
+  /** Each operation's index and the state after it. */
   readonly steps: readonly (readonly [op: number, state: string])[];
 }
 
@@ -37,7 +37,7 @@ export interface PageKey {
   readonly operations: readonly PageOperation[];
   readonly orders: readonly PageOrder[];
   readonly initial: string;
-  /** The operation that no order explains. */
+  /** The index of the operation that cannot be linearized, if any. */
   readonly failing: number | null;
 }
 
@@ -48,7 +48,7 @@ export interface PageData {
   readonly keyCount: number;
   readonly failingCount: number;
   readonly undecidedCount: number;
-  /** Failing first, then undecided; the largest first among the others. */
+  /** Failing keys first (smallest first), then undecided and linearizable keys (largest first). */
   readonly keys: readonly PageKey[];
 }
 
@@ -56,7 +56,7 @@ export interface PageSource<State> {
   readonly title: string;
   readonly model: Model<State>;
   readonly examination: Examination;
-  /** What explaining further failing keys may take. */
+  /** The budget for explaining further failing keys. */
   readonly budget: Budget;
 }
 
@@ -97,7 +97,7 @@ function keyOf<State>(
 ): PageKey {
   const { model, examination, budget } = source;
   const isExplained = outcome === 'violation' && position < EXPLAINED_MAX;
-  // Failing keys are sorted as they were there: the first is the one that has been explained.
+  // `examine` sorts failing keys the same way and has already explained the first.
   const known = position === 0 ? examination.explanation : undefined;
   const reasons = isExplained ? (known ?? explain(model, part, budget)) : undefined;
   const sorted = part.operations.map((_, op) => op);
@@ -123,7 +123,7 @@ function keyOf<State>(
       ...(outcome === 'linearizable' ? [named('a linearization', order)] : []),
       ...(reasons ? [named('the longest linearizable prefix', reasons.longestPrefix)] : []),
       ...(reasons?.corePrefixes ?? []).map((prefix, n) =>
-        named(`smallest part, way ${n + 1}`, prefix),
+        named(`smallest part, order ${n + 1}`, prefix),
       ),
     ],
     initial: clip(describeState(model, model.init())),
@@ -148,7 +148,7 @@ function operationOf<State>(
   ];
 }
 
-/** `c2` before `c10`. */
+/** Compares names with numeric suffixes, so that `c2` sorts before `c10`. */
 function byName(a: string, b: string): number {
   const numberOf = (name: string) => Number(/\d+$/.exec(name)?.[0] ?? -1);
   const stemOf = (name: string) => name.replace(/\d+$/, '');

@@ -1,7 +1,7 @@
 /**
- * What the page of a history does: it draws the operations of a key, a row a client, and tells
- * about the one under the pointer or the focus. Plain JavaScript for the browser, kept as text so
- * that the page needs no other file.
+ * The script of the HTML report. It draws the operations on one key and shows details for the
+ * hovered or focused operation. It is browser JavaScript kept in a string, so that the report is a
+ * single file.
  */
 import { CHART_SCRIPT } from './chart-script.js';
 
@@ -11,7 +11,7 @@ const byId = (id) => document.getElementById(id);
 const [CLIENT, CALL, END, WORDS, KIND, CORE] = [0, 1, 2, 3, 4, 5];
   let key, order, places, instants, lanes, rowOf, view, chosen = -1, hovered = -1, coreOnly = false;
 
-/** Row a lane: a client has more than one where its operations overlap. */
+/** Assigns operations to rows. A client gets extra rows if its operations overlap. */
 function layOut() {
   const ends = key.clients.map(() => []);
   const nextCall = new Map();
@@ -65,7 +65,7 @@ function chooseKey(index) {
   tell();
 }
 
-/** When each step of the order may have happened: as early as the order and its call allow. */
+/** Selects an order, and places each step at the earliest time that the order allows. */
 function chooseOrder(index) {
   order = key.orders[index];
   places = new Map();
@@ -118,14 +118,14 @@ function choose(op, isFocused) {
   tell();
 }
 
-/** Nanoseconds for people, as long as the run is. */
+/** Formats nanoseconds in a unit that suits the length of the history. */
 function time(nanos) {
   const [unit, size] = [['s', 1e9], ['ms', 1e6], ['µs', 1e3], ['ns', 1]]
     .find(([, size]) => key.to - key.from >= 4 * size) ?? ['ns', 1];
   return { unit, size, text: trim(nanos / size, size) + ' ' + unit };
 }
 
-/** Exact to the nanosecond, without idle zeros. */
+/** Formats with nanosecond precision and no trailing zeros. */
 function trim(value, size) {
   const digits = value.toFixed(Math.round(Math.log10(size)));
   return digits.includes('.') ? digits.replace(/[.]?0+$/, '') : digits;
@@ -145,7 +145,7 @@ function row(list, name, value, className) {
 
 const stateBefore = (place) => (place === 0 ? key.initial : order.steps[place - 1][1]);
 
-/** The details of the operation under the pointer or the focus, and the order around it. */
+/** Shows the details of the hovered or focused operation, and the order around it. */
 function tell() {
   const op = hovered >= 0 ? hovered : chosen;
   const list = document.createElement('dl');
@@ -175,7 +175,7 @@ function tellPlace(list, op) {
     row(list, 'place', 'not in ' + order.name);
   }
   if (op !== key.failing) return;
-  row(list, 'why', 'No order explains this result. What returned before it is linearizable.');
+  row(list, 'why', 'No order explains this result. All earlier returns are linearizable.');
   row(list, 'state then', (order.steps.at(-1)?.[1] ?? key.initial) + ', after ' + order.name,
     'words');
 }
@@ -237,7 +237,7 @@ function neighbour(op, name) {
   return op;
 }
 
-/** The operation before or after in the order that is shown. */
+/** Returns the previous or next operation in the selected order. */
 function inOrder(op, step) {
   const place = places.get(op) ?? (step < 0 ? order?.steps.length : -1);
   return order?.steps[place + step]?.[0] ?? op;

@@ -1,4 +1,4 @@
-/** How the page of a history looks, light and dark. */
+/** The style sheet of the HTML report, with light and dark themes. */
 
 export const PAGE_STYLE = `
 :root { color-scheme: light dark; --page: #ffffff; --panel: #f6f7f9; --ink: #1b2230;
