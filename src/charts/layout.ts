@@ -84,7 +84,7 @@ const NARROW_VARIANTS: readonly Variant[] = (['DEPTH_FIRST', 'GREEDY'] as const)
  * console.log(layout.width, layout.height);
  */
 export async function layoutChart({ name, root }: ChartModel): Promise<ChartLayout> {
-  const placed = areApart(root) ? await placeRegions(root) : await placeBest(root);
+  const placed = hasIndependentRegions(root) ? await placeRegions(root) : await placeBest(root);
   const framed = moved(placed, { x: MARGIN, y: MARGIN });
   const width = placed.width + 2 * MARGIN;
   return { name, ...framed, width, height: placed.height + 2 * MARGIN };
@@ -104,7 +104,7 @@ async function placeCheapest(root: StateModel, variants: readonly Variant[]): Pr
 
 /** Scores a layout; lower is better. It penalizes excess width, size and low initial states. */
 function costOf({ width, height, states }: Placed): number {
-  const late = states.filter(({ state }) => beginsLate(state, states));
+  const late = states.filter(({ state }) => hasInitialBelowSibling(state, states));
   const lateCost = late.reduce((sum, { state }) => {
     return sum + (state === states[0]?.state ? LATE_FIRST_COST : LATE_COST);
   }, 0);
@@ -112,7 +112,10 @@ function costOf({ width, height, states }: Placed): number {
 }
 
 /** True if the initial state is drawn below one of its siblings. Readers expect it at the top. */
-function beginsLate({ initial, states }: StateModel, all: readonly PlacedState[]): boolean {
+function hasInitialBelowSibling(
+  { initial, states }: StateModel,
+  all: readonly PlacedState[],
+): boolean {
   const places = all.filter(({ state }) => states.includes(state));
   const first = places.find(({ state }) => state.key === initial);
   if (first === undefined) return false;
@@ -120,7 +123,7 @@ function beginsLate({ initial, states }: StateModel, all: readonly PlacedState[]
 }
 
 /** True if the root is parallel and no edge leaves a region, so each can be laid out separately. */
-function areApart({ type, states, transitions }: StateModel): boolean {
+function hasIndependentRegions({ type, states, transitions }: StateModel): boolean {
   if (type !== 'parallel' || transitions.some(({ target }) => target !== undefined)) return false;
   return states.every((region) =>
     statesOf(region).every((state) =>

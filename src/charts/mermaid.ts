@@ -26,7 +26,7 @@ class Diagram {
     const paths = statesOf(root).map(({ path }) => path);
     const names = distinctNames(
       paths.map((path) => (path === '' ? 'root' : path)),
-      spelt,
+      toIdentifier,
     );
     this.#ids = new Map(paths.map((path, at) => [path, names[at] as string]));
   }
@@ -112,7 +112,7 @@ function isInside(path: string, state: string): boolean {
  * Converts a path to letters, digits and underscores. The trailing underscore avoids clashes with
  * Mermaid's keywords (`end`, `note`, `root`) and generated names (`x_start`).
  */
-function spelt(path: string): string {
+function toIdentifier(path: string): string {
   return `${path.replaceAll(/[^\p{L}\p{M}\p{N}]/gu, '_')}_`;
 }
 

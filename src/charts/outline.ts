@@ -7,7 +7,7 @@ import { type ChartLayout, layoutChart } from './layout.js';
 import { chartModel, type StateModel, statesOf, type TransitionModel } from './model.js';
 
 /** A blank line that reserves space in each state for the visualizer's actor badges. */
-const ROOM = '\u00a0'.repeat(19);
+const BADGE_SPACE = '\u00a0'.repeat(19);
 
 /**
  * Lays out a chart without its actions, timers and descriptions. Returns one layout per independent
@@ -27,18 +27,18 @@ export async function layoutOutline(chart: Chart): Promise<readonly ChartLayout[
 function outlineOf(state: StateModel): StateModel {
   return {
     ...state,
-    description: state.states.length === 0 ? ROOM : '',
+    description: state.states.length === 0 ? BADGE_SPACE : '',
     timers: {},
     tags: [],
     entry: [],
     exit: [],
     states: state.states.map(outlineOf),
-    transitions: mergedWays(state),
+    transitions: mergedTransitions(state),
   };
 }
 
 /** Merges the transitions to each target into one, labelled with all their events. */
-function mergedWays({ transitions }: StateModel): TransitionModel[] {
+function mergedTransitions({ transitions }: StateModel): TransitionModel[] {
   const targets = new Set(transitions.flatMap(({ target }) => target ?? []));
   return [...targets].map((target) => {
     const ways = transitions.filter((it) => it.target === target);

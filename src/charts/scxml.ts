@@ -39,7 +39,7 @@ function idsOf({ name, root }: ChartModel): ReadonlyMap<string, string> {
   const paths = states.map(({ path }) => path);
   const names = distinctNames(
     paths.map((path) => (path === '' ? name : path)),
-    spelt,
+    toIdentifier,
   );
   return new Map(paths.map((path, at) => [path, names[at] as string]));
 }
@@ -154,7 +154,7 @@ function isWithin(path: string, ancestor: string): boolean {
 }
 
 /** Converts a path to a valid XML id. In particular, it must not contain whitespace. */
-function spelt(path: string): string {
+function toIdentifier(path: string): string {
   const name = path.replaceAll(/[^\p{L}\p{N}._-]/gu, '_');
   return /^[\p{L}_]/u.test(name) ? name : `_${name}`;
 }

@@ -5,8 +5,8 @@
  */
 import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
 import type { ChartLayout, PlacedEdge, PlacedState, Point, Size } from './layout.js';
-import { DARK_STYLE, look } from './looks.js';
 import type { StateModel } from './model.js';
+import { DARK_STYLE, look } from './styles.js';
 import { escapeXml } from './xml.js';
 
 const RADIUS = 8;

@@ -2,7 +2,7 @@
  * Limits how long a check may take. The checker counts its search steps and periodically reads a
  * clock that the caller provides. A step limit gives the same verdict on every machine.
  */
-const STEPS_PER_LOOK = 256;
+const STEPS_PER_CLOCK_CHECK = 256;
 
 export interface Limits {
   /** The time limit in milliseconds, measured with `now`. Default: no limit. */
@@ -36,12 +36,12 @@ export class Budget {
     if (this.isExhausted) return false;
     this.#left--;
     this.#spent++;
-    if (this.#spent % STEPS_PER_LOOK === 0) this.look();
+    if (this.#spent % STEPS_PER_CLOCK_CHECK === 0) this.checkClock();
     return true;
   }
 
   /** Checks the clock and returns false if the budget is exhausted. For work without steps. */
-  look(): boolean {
+  checkClock(): boolean {
     if (this.#now !== undefined && this.#now() >= this.#deadlineMs) this.#isLate = true;
     return !this.isExhausted;
   }

@@ -17,7 +17,7 @@ import { ValueSearch } from './value-search.js';
 const FIRST_TURN_STEPS = 20_000;
 
 /** The operations on one key, without those that neither change nor observe the state. */
-export interface Part {
+export interface HistoryPart {
   /** The key, or the value that the model's `partition` returned. */
   readonly name: string;
   readonly operations: readonly Operation[];
@@ -26,19 +26,19 @@ export interface Part {
 
 /** A part whose search is paused between turns. */
 interface Pending {
-  readonly part: Part;
+  readonly part: HistoryPart;
   readonly search: JitSearch;
 }
 
 export interface PartOutcome {
-  readonly part: Part;
+  readonly part: HistoryPart;
   readonly outcome: SearchOutcome;
   /** The linearization as indices into `part.operations`, or empty if none was found. */
   readonly order: readonly number[];
 }
 
 /** Splits a history into parts. Throws a `HistoryError` if an operation is malformed. */
-export function partsOf<State>(model: Model<State>, history: Iterable<Operation>): Part[] {
+export function partsOf<State>(model: Model<State>, history: Iterable<Operation>): HistoryPart[] {
   const byName = new Map<string, Operation[]>();
   let place = 0;
   for (const operation of history) {
@@ -58,7 +58,7 @@ export function partOf<State>(
   model: Model<State>,
   name: string,
   claims: readonly Operation[],
-): Part {
+): HistoryPart {
   const operations: Operation[] = [];
   const call = new Float64Array(claims.length);
   const end = new Float64Array(claims.length);
@@ -78,7 +78,10 @@ export function partOf<State>(
   };
 }
 
-export function searchOf<State>(model: Model<State>, { operations, spans }: Part): JitSearch {
+export function searchOf<State>(
+  model: Model<State>,
+  { operations, spans }: HistoryPart,
+): JitSearch {
   return areValues(model, operations)
     ? new ValueSearch(valueOperations(operations, spans, model.missing))
     : new GeneralSearch(model, operations, { spans });
@@ -87,11 +90,11 @@ export function searchOf<State>(model: Model<State>, { operations, spans }: Part
 /** Checks each part within the budget. The outcomes are in the same order as the parts. */
 export function decideParts<State>(
   model: Model<State>,
-  parts: readonly Part[],
+  parts: readonly HistoryPart[],
   budget: Budget,
 ): PartOutcome[] {
-  const outcomes = new Map<Part, PartOutcome>();
-  const crowded: Part[] = [];
+  const outcomes = new Map<HistoryPart, PartOutcome>();
+  const crowded: HistoryPart[] = [];
   for (const part of parts) {
     const order = quietOrder(model, part, budget);
     if (order === undefined) crowded.push(part);
@@ -112,6 +115,6 @@ export function decideParts<State>(
   return parts.map((part) => outcomes.get(part) as PartOutcome);
 }
 
-function* searches<State>(model: Model<State>, parts: readonly Part[]): Iterable<Pending> {
+function* searches<State>(model: Model<State>, parts: readonly HistoryPart[]): Iterable<Pending> {
   for (const part of parts) yield { part, search: searchOf(model, part) };
 }

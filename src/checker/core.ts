@@ -4,7 +4,7 @@
  * remaining read could have seen. The core therefore shows a real violation of the full history.
  */
 import type { Budget } from './budget.js';
-import { type Part, searchOf } from './check.js';
+import { type HistoryPart, searchOf } from './check.js';
 import type { Model } from './model.js';
 import { observedStates, UNOBSERVED } from './observed-states.js';
 import type { Operation } from './operation.js';
@@ -16,15 +16,15 @@ const STEPS = 20_000;
 /** Returns the indices of the core, including `failing`. It is larger if the budget runs out. */
 export function failingCore<State>(
   model: Model<State>,
-  part: Part,
+  part: HistoryPart,
   options: { readonly failing: number; readonly budget: Budget },
 ): number[] {
   const { failing, budget } = options;
   let kept = part.operations.map((_, op) => op);
   let size = kept.length;
-  while (size >= 1 && budget.look()) {
+  while (size >= 1 && budget.checkClock()) {
     const before = kept.length;
-    for (let end = kept.length; end > 0 && budget.look(); end -= size) {
+    for (let end = kept.length; end > 0 && budget.checkClock(); end -= size) {
       const chunk = new Set(kept.slice(Math.max(0, end - size), end));
       const rest = without(model, part, { kept, chunk, failing });
       if (rest.length === kept.length) continue;
@@ -41,7 +41,7 @@ export function failingCore<State>(
 /** Returns `kept` without those operations of the chunk that are safe to remove. */
 function without<State>(
   model: Model<State>,
-  part: Part,
+  part: HistoryPart,
   options: {
     readonly kept: readonly number[];
     readonly chunk: ReadonlySet<number>;
@@ -72,7 +72,7 @@ function seenWrites(
   return (index) => target[index] !== UNOBSERVED || (transitions[index]?.length ?? 0) > 0;
 }
 
-export function subset(part: Part, indices: readonly number[]): Part {
+export function subset(part: HistoryPart, indices: readonly number[]): HistoryPart {
   return {
     name: part.name,
     operations: indices.map((op) => part.operations[op] as Operation),

@@ -1,11 +1,11 @@
 /** Explains a violation by finding the first operation that fails and a small failing subset. */
 import type { Budget } from './budget.js';
-import type { Part } from './check.js';
+import type { HistoryPart } from './check.js';
 import { failingCore, subset } from './core.js';
 import { GeneralSearch } from './general-search.js';
 import { describeState, type Model } from './model.js';
 import type { Operation } from './operation.js';
-import { type Beginning, longestPrefix } from './prefix.js';
+import { longestPrefix, type Prefix } from './prefix.js';
 
 /** The step limit for finding the linearizations that lead up to the failing return. */
 const STEPS = 50_000;
@@ -52,23 +52,27 @@ export interface Explanation {
   readonly failing: number;
   readonly longestPrefix: readonly number[];
   /** The prefix that ends with the failing return. Operations that return later are open in it. */
-  readonly beginning: Beginning;
+  readonly prefix: Prefix;
   readonly core: readonly number[];
   readonly corePrefixes: readonly (readonly number[])[];
 }
 
 /** Explains a part. The part must not be linearizable. */
-export function explain<State>(model: Model<State>, part: Part, budget: Budget): Explanation {
-  const { failing, order, shortestFailing: beginning } = longestPrefix(model, part, budget);
-  const last = beginning.indices.indexOf(failing);
-  const kept = failingCore(model, beginning, { failing: last, budget });
+export function explain<State>(
+  model: Model<State>,
+  part: HistoryPart,
+  budget: Budget,
+): Explanation {
+  const { failing, order, shortestFailing: prefix } = longestPrefix(model, part, budget);
+  const last = prefix.indices.indexOf(failing);
+  const kept = failingCore(model, prefix, { failing: last, budget });
   const due = kept.indexOf(last);
-  const orders = stuckOrders(model, subset(beginning, kept), { due, budget });
-  const whole = (op: number) => beginning.indices[op] as number;
+  const orders = stuckOrders(model, subset(prefix, kept), { due, budget });
+  const whole = (op: number) => prefix.indices[op] as number;
   return {
     failing,
     longestPrefix: order,
-    beginning,
+    prefix,
     core: kept.map(whole),
     corePrefixes: orders.map((found) => found.map((op) => whole(kept[op] as number))),
   };
@@ -77,11 +81,11 @@ export function explain<State>(model: Model<State>, part: Part, budget: Budget):
 /** Converts an explanation's indices to operations and states. */
 export function failureOf<State>(
   model: Model<State>,
-  part: Part,
-  { failing, longestPrefix, beginning, core, corePrefixes }: Explanation,
+  part: HistoryPart,
+  { failing, longestPrefix, prefix, core, corePrefixes }: Explanation,
 ): Failure {
   const byCall = (a: Operation, b: Operation) => a.call - b.call;
-  const known = core.map((op) => beginning.operations[beginning.indices.indexOf(op)] as Operation);
+  const known = core.map((op) => prefix.operations[prefix.indices.indexOf(op)] as Operation);
   return {
     key: part.name,
     operations: [...part.operations].sort(byCall),
@@ -95,7 +99,7 @@ export function failureOf<State>(
 /** Applies a linearization to the model and returns the state after each operation. */
 export function replay<State>(
   model: Model<State>,
-  part: Part,
+  part: HistoryPart,
   order: readonly number[],
 ): LinearizedStep[] {
   let state = model.init();
@@ -111,8 +115,8 @@ class StuckSearch<State> extends GeneralSearch<State> {
   readonly orders = new Map<number, readonly number[]>();
   readonly #due: number;
 
-  constructor(model: Model<State>, part: Part, due: number) {
-    super(model, part.operations, { spans: part.spans, isPatient: true });
+  constructor(model: Model<State>, part: HistoryPart, due: number) {
+    super(model, part.operations, { spans: part.spans, isPruningOff: true });
     this.#due = due;
   }
 
@@ -124,7 +128,7 @@ class StuckSearch<State> extends GeneralSearch<State> {
 
 function stuckOrders<State>(
   model: Model<State>,
-  core: Part,
+  core: HistoryPart,
   options: { readonly due: number; readonly budget: Budget },
 ): (readonly number[])[] {
   const search = new StuckSearch(model, core, options.due);

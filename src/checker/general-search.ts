@@ -25,12 +25,12 @@ export class GeneralSearch<State> extends JitSearch {
 
   /**
    * `operations` and `spans` share their indices, and no operation may have the outcome `nothing`.
-   * `isPatient` disables pruning by phase, so that each attempt goes as far as it can.
+   * `isPruningOff` disables pruning by phase, so that each attempt goes as far as it can.
    */
   constructor(
     model: Model<State>,
     operations: readonly Operation[],
-    { spans, isPatient = false }: { readonly spans: Spans; readonly isPatient?: boolean },
+    { spans, isPruningOff = false }: { readonly spans: Spans; readonly isPruningOff?: boolean },
   ) {
     super(spans, 0);
     this.#model = model;
@@ -38,7 +38,7 @@ export class GeneralSearch<State> extends JitSearch {
     this.#isReadOnly = Uint8Array.from(operations, (operation) =>
       model.isReadOnly?.(operation) === true ? 1 : 0,
     );
-    this.#hasPhases = !isPatient && model.phase !== undefined && model.pinnedTo !== undefined;
+    this.#hasPhases = !isPruningOff && model.phase !== undefined && model.pinnedTo !== undefined;
     this.#pins = operations.map((operation, op) =>
       this.#hasPhases && this.end[op] !== Number.POSITIVE_INFINITY
         ? model.pinnedTo?.(operation)

@@ -21,7 +21,7 @@ import type { ValueOperations } from './value-operations.js';
 export const UNOBSERVED = 0;
 
 /** A pseudo-write for the initial state, in which the key is missing. */
-const THE_START = -1;
+const INITIAL_WRITE = -1;
 
 export interface Transition {
   readonly from: number;
@@ -140,7 +140,7 @@ class Observer {
         else this.#addTransition(op, { from: state, to: child });
       }
       for (const { op } of group.offers) {
-        if (op === THE_START) this.#initial = state;
+        if (op === INITIAL_WRITE) this.#initial = state;
         else if (this.#operations.kinds[op] === 'put') this.#addPut(state, op);
         else {
           const demand = { start: call[op] as number, end: end[op] as number, op, child: state };
@@ -190,7 +190,7 @@ class Observer {
       });
     for (const op of puts.get(value) ?? []) offer(op);
     if (value === null) {
-      offers.push({ start: Number.NEGATIVE_INFINITY, end: this.#startGoneAt, op: THE_START });
+      offers.push({ start: Number.NEGATIVE_INFINITY, end: this.#startGoneAt, op: INITIAL_WRITE });
       return offers;
     }
     for (const length of appendLengths) {

@@ -4,7 +4,7 @@
  * history is linearizable, so binary search finds the longest linearizable one.
  */
 import type { Budget } from './budget.js';
-import { type Part, searchOf } from './check.js';
+import { type HistoryPart, searchOf } from './check.js';
 import type { Model } from './model.js';
 import type { Operation } from './operation.js';
 import { timelineOf } from './timeline.js';
@@ -13,16 +13,16 @@ import { timelineOf } from './timeline.js';
 const STEPS = 200_000;
 
 /** A prefix, with each operation's index in the whole part. */
-export interface Beginning extends Part {
+export interface Prefix extends HistoryPart {
   readonly indices: readonly number[];
 }
 
 /** Returns the prefix that consists of the first `eventCount` calls and returns. */
-export function beginningOf<State>(
+export function prefixOf<State>(
   model: Model<State>,
-  part: Part,
+  part: HistoryPart,
   options: { readonly events: Int32Array; readonly eventCount: number },
-): Beginning {
+): Prefix {
   const known = options.events.subarray(0, options.eventCount);
   const returned = new Set(known.filter((event) => event < 0).map((event) => ~event));
   const indices = [...known.filter((event) => event >= 0)].filter(
@@ -41,23 +41,23 @@ export function beginningOf<State>(
 
 export interface LongestPrefix {
   /** The longest linearizable prefix. */
-  readonly longest: Beginning;
+  readonly longest: Prefix;
   /** Its linearization, as indices into the whole part. */
   readonly order: readonly number[];
   /** The operation whose return comes next and cannot be linearized. */
   readonly failing: number;
   /** The prefix that includes that return. */
-  readonly shortestFailing: Beginning;
+  readonly shortestFailing: Prefix;
 }
 
 /** `part` must not be linearizable. A prefix undecided within the budget counts as linearizable. */
 export function longestPrefix<State>(
   model: Model<State>,
-  part: Part,
+  part: HistoryPart,
   budget: Budget,
 ): LongestPrefix {
   const { events } = timelineOf(part.spans);
-  const begin = (eventCount: number) => beginningOf(model, part, { events, eventCount });
+  const begin = (eventCount: number) => prefixOf(model, part, { events, eventCount });
   // Invariant: the first `low` events are linearizable, and the first `high` events are not.
   let [low, high] = [0, events.length];
   while (high - low > 1) {

@@ -4,7 +4,7 @@
  * order of a group from every possible state gives the possible states after it. This is exact and
  * avoids the setup cost of the full search, which handles all other keys.
  */
-import type { Part } from './check.js';
+import type { HistoryPart } from './check.js';
 import type { Allowance } from './jit-search.js';
 import { type Model, stateKey } from './model.js';
 import { byCall } from './timeline.js';
@@ -26,7 +26,7 @@ interface Reached<State> {
  */
 export function quietOrder<State>(
   model: Model<State>,
-  { operations, spans }: Part,
+  { operations, spans }: HistoryPart,
   allowance: Allowance,
 ): readonly number[] | undefined {
   const { call, end } = spans;
@@ -60,13 +60,13 @@ export function quietOrder<State>(
 /** Applies one operation to each state and keeps the results that the model accepts. */
 function after<State>(
   model: Model<State>,
-  operations: Part['operations'],
+  operations: HistoryPart['operations'],
   reached: readonly Reached<State>[],
   op: number,
 ): Reached<State>[] {
   const next: Reached<State>[] = [];
   for (const before of reached) {
-    const [isOk, state] = model.step(before.state, operations[op] as Part['operations'][0]);
+    const [isOk, state] = model.step(before.state, operations[op] as HistoryPart['operations'][0]);
     if (isOk) next.push({ state, op, before });
   }
   return next.length < 2 ? next : distinct(model, next);
@@ -87,7 +87,7 @@ function distinct<State>(model: Model<State>, reached: Reached<State>[]): Reache
  */
 function afterAll<State>(
   model: Model<State>,
-  { operations, spans: { call, end } }: Pick<Part, 'operations' | 'spans'>,
+  { operations, spans: { call, end } }: Pick<HistoryPart, 'operations' | 'spans'>,
   reached: readonly Reached<State>[],
   group: Int32Array,
 ): readonly Reached<State>[] {

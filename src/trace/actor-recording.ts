@@ -169,7 +169,7 @@ class Replay {
 
   run(): ReplayResult {
     const { batches, draws, error } = this.#recording;
-    const died = this.#live();
+    const died = this.#runBatches();
     if (this.#difference !== undefined) return this.#difference;
     this.#compareOutputs();
     if (died !== error)
@@ -180,7 +180,7 @@ class Replay {
   }
 
   /** Runs all batches. Returns the message of the error that the actor threw, or null. */
-  #live(): string | null {
+  #runBatches(): string | null {
     const { name, incarnation, input, records, batches } = this.#recording;
     try {
       this.#actor.start({ name, incarnation, input, records });

@@ -33,7 +33,7 @@ export interface ObservedMessage {
 export interface Interest {
   /**
    * The number of frequent events (messages, transitions, timers, writes) kept per `SLOT_MICROS`
-   * under heavy load. Otherwise a thread keeps `CALM` times as many. Rare events are exempt.
+   * under heavy load. Otherwise a thread keeps `LIGHT_LOAD_FACTOR` times as many. Rare events are exempt.
    */
   readonly perSlot: number;
   /** The maximum number of payload bytes per batch. */
@@ -63,13 +63,13 @@ export interface EventBatch {
 const ROW = 10;
 const SLOT_MICROS = 100_000;
 /** A slot with more than `CALM * perSlot` events counts as heavy load. */
-const CALM = 8;
+const LIGHT_LOAD_FACTOR = 8;
 /** Larger payloads are not recorded. */
 const PAYLOAD_BYTES_MAX = 1_024;
 const RPCS: readonly Rpc[] = ['none', 'request', 'reply'];
 const REASONS: readonly DropReason[] = ['loss', 'cut', 'gone', 'overflow', 'stray'];
 /** The frequent event types, apart from messages. */
-const OFTEN: ReadonlySet<TraceBody['type']> = new Set([
+const FREQUENT: ReadonlySet<TraceBody['type']> = new Set([
   'transition',
   'timerSet',
   'timerCancelled',
@@ -126,7 +126,7 @@ export class EventRing implements Recorder {
   }
 
   record(at: Micros, actor: Address, body: TraceBody): void {
-    if (!this.#claim(at, !OFTEN.has(body.type))) return;
+    if (!this.#claim(at, !FREQUENT.has(body.type))) return;
     switch (body.type) {
       case 'transition': {
         const from = body.from === null ? NONE : this.#word(body.from);
@@ -257,8 +257,8 @@ export class EventRing implements Recorder {
     this.#lastAt = at;
     const slot = Math.floor(at / SLOT_MICROS);
     if (slot !== this.#slot) {
-      const isFlooded = slot === this.#slot + 1 && this.#seen > CALM * this.#perSlot;
-      this.#left = isFlooded ? this.#perSlot : CALM * this.#perSlot;
+      const isFlooded = slot === this.#slot + 1 && this.#seen > LIGHT_LOAD_FACTOR * this.#perSlot;
+      this.#left = isFlooded ? this.#perSlot : LIGHT_LOAD_FACTOR * this.#perSlot;
       this.#slot = slot;
       this.#seen = 0;
     }

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { test } from 'tap';
 import { type HistoryShape, linearizableHistory } from '../../bench/histories.js';
 import { Budget } from '../../src/checker/budget.js';
-import { type Part, partsOf, searchOf } from '../../src/checker/check.js';
+import { type HistoryPart, partsOf, searchOf } from '../../src/checker/check.js';
 import { quietOrder } from '../../src/checker/quiet-search.js';
 import {
   checkLinearizable,
@@ -102,7 +102,11 @@ function isFound(history: readonly Operation[], model: Model): boolean {
 }
 
 /** Whether the operations fit in this order, each once, and none after one that it came before. */
-function isLinearization(model: Model, { operations, spans }: Part, order: readonly number[]) {
+function isLinearization(
+  model: Model,
+  { operations, spans }: HistoryPart,
+  order: readonly number[],
+) {
   let [state, latestCall] = [model.init(), 0];
   for (const op of order) {
     const [isOk, next] = model.step(state, operations[op] as Operation);

@@ -6,7 +6,7 @@
  */
 import type { Model } from '../model.js';
 import type { Operation } from '../operation.js';
-import { isStringOrNull, refuseOthers } from './refusals.js';
+import { isStringOrNull, refuseOthers } from './validation.js';
 
 export type Value = string | null;
 

@@ -5,7 +5,7 @@
  */
 import type { Model } from '../model.js';
 import type { Operation } from '../operation.js';
-import { refuseOthers } from './refusals.js';
+import { refuseOthers } from './validation.js';
 
 export interface Lock {
   /** The client that holds the lock, or undefined if it is free. */

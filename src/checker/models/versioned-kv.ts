@@ -8,7 +8,7 @@
  */
 import type { Model } from '../model.js';
 import { type Operation, type Outcome, outcomeOf } from '../operation.js';
-import { isStringOrNull, refuseOthers } from './refusals.js';
+import { isStringOrNull, refuseOthers } from './validation.js';
 
 export interface Versioned {
   readonly value: string | null;
@@ -23,7 +23,7 @@ function isClaim({ op, result }: Operation): boolean {
 }
 
 /** Returns the key's actual version, if a `version` error reports it. */
-function toldVersion({ result }: Operation): number | undefined {
+function reportedVersion({ result }: Operation): number | undefined {
   const isTold = result?.ok === false && result.error === 'version';
   return isTold ? (result.version ?? undefined) : undefined;
 }
@@ -39,7 +39,7 @@ function putIf(state: Versioned, operation: Operation): readonly [boolean, Versi
   if (isKept) {
     const isMissing = state.version === 0;
     const fits = result.error === 'nokey' ? isMissing : !isMissing;
-    const isRight = (toldVersion(operation) ?? state.version) === state.version;
+    const isRight = (reportedVersion(operation) ?? state.version) === state.version;
     return [fits && isRight && state.version !== expected, state];
   }
   const version = expected + 1;
@@ -60,7 +60,7 @@ function step(state: Versioned, operation: Operation): readonly [boolean, Versio
 function pinnedTo(operation: Operation): number | undefined {
   const { op, version, result } = operation;
   if (op === 'get') return result?.version ?? undefined;
-  return result?.ok === true ? (version ?? undefined) : toldVersion(operation);
+  return result?.ok === true ? (version ?? undefined) : reportedVersion(operation);
 }
 
 const refuse = refuseOthers('versioned-kv', ['get', 'put-if']);

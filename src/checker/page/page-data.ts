@@ -71,10 +71,10 @@ export function pageData<State>(source: PageSource<State>): PageData {
       (a.outcome === 'violation' ? 1 : -1) * (a.part.operations.length - b.part.operations.length),
   );
   const keys: PageKey[] = [];
-  let room = OPERATIONS_MAX;
+  let remaining = OPERATIONS_MAX;
   for (const outcome of sorted) {
-    room -= outcome.part.operations.length;
-    if (room < 0 && keys.length > 0) break;
+    remaining -= outcome.part.operations.length;
+    if (remaining < 0 && keys.length > 0) break;
     keys.push(keyOf(source, outcome, keys.length));
   }
   const count = (wanted: SearchOutcome) =>
