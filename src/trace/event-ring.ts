@@ -33,7 +33,8 @@ export interface ObservedMessage {
 export interface Interest {
   /**
    * The number of frequent events (messages, transitions, timers, writes) kept per `SLOT_MICROS`
-   * under heavy load. Otherwise a thread keeps `LIGHT_LOAD_FACTOR` times as many. Rare events are exempt.
+   * under heavy load. Otherwise a thread keeps `LIGHT_LOAD_FACTOR` times as many. Rare events are
+   * exempt.
    */
   readonly perSlot: number;
   /** The maximum number of payload bytes per batch. */

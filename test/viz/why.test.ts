@@ -94,7 +94,7 @@ test('why: an entry of an earlier term is not counted (Raft §5.4.2)', (t) => {
   t.match(entryOf(player, 'n1', 2), /on n1, n2 and n3, a majority, but is not committed/);
   t.match(
     entryOf(player, 'n1', 2),
-    /of term 2, .* of term 4 counts replicas only .* own term \(Raft §5\.4\.2\)/,
+    /from term 2, .* of term 4 counts replicas only .* own term \(Raft §5\.4\.2\)/,
   );
   t.end();
 });
