@@ -1,6 +1,6 @@
 /**
- * All servers of a store as one system that can be observed: while somebody looks, each is asked
- * for its events (`server-feed.ts`), which are put into the time of this one.
+ * Presents all servers of a store as one observable system. While a browser is connected, it polls
+ * each server for events (`server-feed.ts`) and converts their times to this server's clock.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -23,18 +23,18 @@ import {
 } from './feed-protocol.js';
 
 const ASK_MS = 50;
-/** What asking, and the way, add to the age of an event. */
+/** The extra delay that polling and the network add to an event. */
 export const LATE_MICROS = 150_000;
 const ANSWER_MS = { events: 2_000, do: 30_000 } as const;
-/** An estimate of a clock gets so much worse between two answers: clocks drift. */
+/** Added to the best round-trip time after each reply, so that clock estimates follow drift. */
 const AGEING_MICROS = 5;
 
-/** What is heard of a server without a break. */
+/** An uninterrupted stream of events from one server. */
 interface Stream {
   readonly session: string;
   readonly firstMessage: number;
   isAsked: boolean;
-  /** Its clock, by the answer that came fastest. */
+  /** The offset of the server's clock, estimated from the fastest round trip (`tripMicros`). */
   aheadMicros: Micros;
   tripMicros: Micros;
 }
@@ -43,7 +43,7 @@ interface Watch {
   readonly listener: BatchListener;
   readonly interest: Interest;
   readonly streams: Map<string, Stream>;
-  /** By server, what the listener was told last. */
+  /** For each server, the status last reported to the listener. */
   readonly told: Map<string, string>;
 }
 
@@ -59,7 +59,7 @@ export class AllServers {
     this.#endpoint = system.endpoint('page');
   }
 
-  /** As `ActorSystem.tap`, for one listener at a time. */
+  /** Like `ActorSystem.tap`, but supports only one listener at a time. */
   tap(listener: BatchListener, interest: Interest): () => Promise<void> {
     const watch: Watch = { listener, interest, streams: new Map(), told: new Map() };
     const timer = setInterval(() => this.#look(watch), ASK_MS).unref();
@@ -69,12 +69,12 @@ export class AllServers {
     };
   }
 
-  /** Has the server of a replica do that to it. Rejects with why not. */
+  /** Forwards an action to the server that hosts the replica. Rejects if that fails. */
   async do(action: SimAction): Promise<void> {
     if (!('actor' in action)) throw new RangeError(REAL_LINKS);
     const home = this.#fleet.report().find(({ replicas }) => replicas.includes(action.actor));
     if (home === undefined) throw new RangeError(`there is no actor '${action.actor}'`);
-    if (!home.isConnected) throw new RangeError(`Server ${home.server} is out of reach.`);
+    if (!home.isConnected) throw new RangeError(`Server ${home.server} is unreachable.`);
     await this.#ask(home.server, { type: 'do', action });
   }
 
@@ -113,7 +113,7 @@ export class AllServers {
     const answer = await this.#ask(server, { type: 'events', session }).catch(() => undefined);
     if (streams.get(server) !== stream) return;
     if (answer === undefined) {
-      // Events may be lost: the next stream begins with what the actors are.
+      // Events may have been lost. Start a new stream, which begins with every actor's state.
       streams.delete(server);
       return;
     }
@@ -147,7 +147,7 @@ export class AllServers {
   }
 }
 
-/** In the time of this server, and with no more than its page may show. */
+/** Converts an event to this server's clock, and strips the payload if it may not be shown. */
 function asHere(event: UnplacedEvent, stream: Stream, interest: Interest): UnplacedEvent {
   const { aheadMicros, firstMessage } = stream;
   const at = event.at - aheadMicros;

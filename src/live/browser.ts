@@ -1,7 +1,7 @@
 /**
- * One browser that looks at a running system. It has to give the token before it hears anything,
- * and soon; it may ask for so much in a second. When it does not read as fast as things happen,
- * events are left out and counted: nobody waits for it, and it holds little memory.
+ * The connection to one browser. The browser must send the token promptly, receives nothing before
+ * that, and is rate-limited. If it reads too slowly, events are dropped and counted, so it never
+ * applies backpressure and its buffer stays bounded.
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto';
@@ -14,12 +14,14 @@ import { type Deed, readFromPage, type ToPage } from '../viz/live/protocol.js';
 const TOKEN_MS = 5_000;
 const PING_MS = 15_000;
 const MISSED_PINGS_MAX = 2;
-/** Above this, events are left out until it has read. */
+/** Events are dropped while the socket has more than this many bytes buffered. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
-/** Who asks on and on and reads no answer is not heard any more. */
+/**
+ * A browser that keeps sending requests without reading the replies is disconnected at this size.
+ */
 const UNREAD_ANSWERS_BYTES_MAX = 16 * UNREAD_BYTES_MAX;
 const DEEDS_PER_SECOND_MAX = 50;
-/** Codes of our own in the range that is for applications. */
+/** WebSocket close codes, from the range reserved for applications. */
 export const CLOSED_FOR = { token: 4401, nonsense: 4400, late: 4408 } as const;
 
 export interface BrowserOptions {
@@ -39,7 +41,7 @@ export class Browser {
   #missedPings = 0;
   #second = 0;
   #deeds = 0;
-  /** Events that were left out since the last that was sent. */
+  /** The number of events dropped since the last one sent. */
   #omitted = 0;
 
   constructor(options: BrowserOptions) {
@@ -54,7 +56,7 @@ export class Browser {
     socket.on('pong', () => {
       this.#missedPings = 0;
     });
-    // What went wrong closes it, too.
+    // Close the connection on any error.
     socket.on('error', () => socket.terminate());
     socket.on('close', () => {
       clearTimeout(this.#late);
@@ -63,18 +65,18 @@ export class Browser {
     });
   }
 
-  /** It is told what is there already; from now on it hears what happens. */
+  /** Sends the current state and starts forwarding new events. */
   welcome(...known: readonly ToPage[]): void {
     this.#isWelcome = true;
     for (const message of known) this.send(message);
   }
 
-  /** Clients of the page's own have done something. None is left out: it would look like a loss. */
+  /** Sends test client operations. These are never dropped, which could cause a false violation. */
   operations(operations: readonly HistoryOperation[]): void {
     if (this.#isWelcome) this.send({ type: 'operations', operations });
   }
 
-  /** `text` is the message with all of these events. */
+  /** Sends a batch of events. `text` is the batch already serialized as a message. */
   events(now: number, events: readonly TraceEvent[], text: string): void {
     const { socket } = this.#options;
     if (!this.#isWelcome || socket.readyState !== WebSocket.OPEN) return;
@@ -98,7 +100,7 @@ export class Browser {
 
   #tellOmitted(now: number, next: TraceEvent | undefined): void {
     if (next === undefined) return;
-    // The place of the last one that was left out is free.
+    // Reuse the sequence number of the last dropped event.
     const { at, seq } = next;
     const gap: TraceEvent = { at, seq: seq - 1, actor: '', type: 'gap', events: this.#omitted };
     this.#omitted = 0;
@@ -109,7 +111,7 @@ export class Browser {
     const { socket, token, onJoined, onDeed } = this.#options;
     const message = readFromPage(text);
     if (message === undefined) {
-      socket.close(CLOSED_FOR.nonsense, 'no message of the page');
+      socket.close(CLOSED_FOR.nonsense, 'invalid message');
     } else if (!this.#hasToken) {
       const isRight = message.type === 'token' && isSame(message.token, token);
       if (!isRight) {
@@ -122,7 +124,7 @@ export class Browser {
     } else if (message.type === 'do') {
       const { id, deed } = message;
       if (this.#isTooMuch()) {
-        const text = `more than ${DEEDS_PER_SECOND_MAX} in a second are not done`;
+        const text = `rate limit exceeded: at most ${DEEDS_PER_SECOND_MAX} requests per second`;
         this.send({ type: 'answer', id, isError: true, text });
       } else onDeed(id, deed);
     }
@@ -144,7 +146,7 @@ export class Browser {
   }
 }
 
-/** Takes as long for any wrong one. */
+/** Compares tokens in constant time. */
 function isSame(given: string, token: string): boolean {
   const digest = (text: string) => createHash('sha256').update(text).digest();
   return timingSafeEqual(digest(given), digest(token));

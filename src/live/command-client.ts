@@ -1,6 +1,6 @@
 /**
- * A client of the store's own port, as any other: what the page asks for goes the way of all
- * commands. Replies come as `redis-cli` shows them.
+ * The Redis client through which the visualizer sends commands to the store, like any other client.
+ * Replies are formatted in the style of `redis-cli`.
  */
 
 import { connect, type Socket } from 'node:net';
@@ -29,11 +29,11 @@ export class CommandClient {
     this.#port = port;
   }
 
-  /** A line as somebody types it, quotes included. Rejects with what the server refuses. */
+  /** Sends a command line as typed, including quotes. Rejects if the server returns an error. */
   line(line: string): Promise<string> {
-    // One line is one command; an empty one is none, and is not answered.
+    // Send exactly one command. Reject an empty line, because the server would never reply to it.
     const command = line.replaceAll(/[\r\n]+/g, ' ').trim();
-    if (command === '') return Promise.reject(new ConclaveError('INPUT', 'there is no command'));
+    if (command === '') return Promise.reject(new ConclaveError('INPUT', 'the command is empty'));
     return this.#ask(`${command}${CR_LF}`);
   }
 
@@ -49,7 +49,8 @@ export class CommandClient {
   #ask(bytes: string): Promise<string> {
     const socket = this.#connected();
     return new Promise((resolve, reject) => {
-      const late = () => socket.destroy(new ConclaveError('TIMEOUT', 'the store does not answer'));
+      const late = () =>
+        socket.destroy(new ConclaveError('TIMEOUT', 'the store did not reply in time'));
       const timer = setTimeout(late, REPLY_MS_MAX);
       this.#asked.push({ resolve, reject, timer });
       socket.write(bytes);
@@ -107,7 +108,7 @@ function readReply(bytes: Buffer): Reply {
   return { text: shown(bytes, 0).text, isError: '-!'.includes(String.fromCharCode(bytes[0] ?? 0)) };
 }
 
-/** An item of a whole reply, as `redis-cli` shows it, and where it ends. */
+/** Formats one item of a complete reply, and returns the offset at which it ends. */
 function shown(bytes: Buffer, start: number): { readonly text: string; readonly end: number } {
   const lineEnd = bytes.indexOf(CR_LF, start);
   const line = bytes.toString('utf8', start + 1, lineEnd);
@@ -144,7 +145,7 @@ function shownList(bytes: Buffer, start: number, count: number) {
   const texts: string[] = [];
   let end = start;
   let chars = 0;
-  // The rest of a list that is too long to be shown is not read.
+  // Stop reading a list once it is too long to show.
   for (let at = 1; at <= count && chars <= SHOWN_CHARS; at++) {
     const item = shown(bytes, end);
     texts.push(`${at}) ${item.text}`);

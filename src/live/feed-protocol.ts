@@ -1,18 +1,18 @@
-/** What the server with a page asks of each server, and is answered: JSON. */
+/** The JSON messages with which the visualizer's server polls the other servers. */
 import type { Micros } from '../../actors/ports.js';
 import type { SimAction } from '../sim/actions.js';
 import type { UnplacedEvent } from '../trace/event-ring.js';
 
-/** The endpoint that answers has this name on each server. */
+/** The name of the endpoint that answers on each server. */
 export const FEED = 'page-feed';
 
 export type FeedRequest =
-  /** What has happened since the last request; a new session is first told what the actors are. */
+  /** Asks for the events since the last request. A new session first gets every actor's state. */
   | { readonly type: 'events'; readonly session: string }
   | { readonly type: 'do'; readonly action: SimAction };
 
 export interface FeedAnswer {
-  /** By the clock of who answers, as the events are. */
+  /** The current time on the replying server's clock, which the events also use. */
   readonly now: Micros;
   readonly events: readonly UnplacedEvent[];
   readonly error?: string;

@@ -1,4 +1,4 @@
-/** How much a server tells a page. */
+/** Decides how much event data a server sends to the visualizer. */
 import type { Interest } from '../trace/event-ring.js';
 
 export interface Openness {
@@ -6,10 +6,10 @@ export interface Openness {
   readonly allowFaults?: boolean;
 }
 
-/** What is shown of a flood, in which nobody follows every message. */
+/** A small sample is enough under heavy load, when single messages cannot be followed anyway. */
 const INTEREST: Interest = { perSlot: 8, payloadBytes: 4_096 };
 
-/** Behind a password, what messages say is for those who may send commands. */
+/** With a password set, payloads are shown only if the visualizer may also send commands. */
 export function interestIn({ password, allowFaults = false }: Openness): Interest {
   return password === undefined || allowFaults ? INTEREST : { ...INTEREST, payloadBytes: 0 };
 }

@@ -1,4 +1,4 @@
-/** What the thread of the live page begins with; CommonJS for the reason in `thread-entry.cts`. */
+/** The entry point of the visualizer's thread. See `thread-entry.cts` for why it is CommonJS. */
 import type { LiveBoot } from './live-protocol.js' with { 'resolution-mode': 'import' };
 
 const { parentPort, workerData } = require('node:worker_threads');

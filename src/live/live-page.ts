@@ -1,7 +1,7 @@
 /**
- * The live page of a system on threads, as its owner holds it. A thread of its own serves it; while
- * somebody looks, the system is observed and its events go there, a few at a time. The thread may
- * stand still or die: then events are left out, or it is started again.
+ * The owner's handle to the live visualizer, which a separate thread serves. While a browser is
+ * connected, the system is observed and its events are forwarded to that thread in batches. If the
+ * thread stalls, events are dropped. If it dies, it is restarted.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -30,32 +30,32 @@ import { LOOPBACK } from './page-server.js';
 import { doTo, faultsOf, type Lives } from './system-faults.js';
 
 export interface LivePageOptions {
-  /** 0: any that is free. */
+  /** The HTTP port. 0 picks a free one. */
   readonly port: number;
-  /** The file of a Unix socket, in the place of the port. */
+  /** The path of a Unix socket to listen on instead of the port. */
   readonly socket?: string | undefined;
-  /** Whether those who look may break things. */
+  /** Whether browsers may inject faults and send commands. */
   readonly allowFaults?: boolean;
-  /** The thread has failed and is started again. */
+  /** Called when the thread has failed, before it is restarted. */
   readonly onFailure?: (error: Error) => void;
 }
 
-/** A system on threads, and who may be killed there. */
+/** A system on threads, and the actors in it that may be killed. */
 export interface ShownSystem {
   readonly system: ActorSystem;
   readonly lives: Lives;
-  /** Where it is one of several servers: all are observed, and acted on, through this. */
+  /** In a multi-server cluster, all observation and actions go through this. */
   readonly servers?: AllServers | undefined;
 }
 
 export interface Shown extends ShownSystem {
   readonly title: string;
   readonly commands?: CommandPort;
-  /** Runs a MapReduce job, to be looked at; resolves with a line about it. */
+  /** Runs a demo MapReduce job. Resolves with a one-line summary. */
   readonly runJob?: () => Promise<string>;
 }
 
-/** One that is shown, and how to stop observing it, while somebody looks. */
+/** A system being shown. `stop` ends the observation and is set while a browser is connected. */
 interface Watched extends ShownSystem {
   readonly firstMessage: number;
   stop: (() => Promise<void>) | undefined;
@@ -63,13 +63,13 @@ interface Watched extends ShownSystem {
 
 export const DEFAULT_HTTP_PORT = 8080;
 const ENTRY = new URL('./live-entry.cjs', import.meta.url);
-/** What the system's threads ship goes on together, so that fewer threads wake. */
+/** Events are forwarded at this interval, to reduce thread wake-ups. */
 const PASS_MS = 50;
 const HEAP_MB_MAX = 192;
 const AGAIN_MS = 500;
 const CLOSE_MS_MAX = 1_000;
 
-/** Rejects with `LISTEN` when the page could not be opened there now. */
+/** Rejects with `LISTEN` if the visualizer could not listen on this port right now. */
 export async function assertPortFree(port: number): Promise<void> {
   try {
     for (const server of await listenAt(LOOPBACK, port, createServer)) {
@@ -86,7 +86,7 @@ export class LivePage {
   #port: number;
   #worker!: Worker;
   #shown: Shown | undefined;
-  /** Browsers that came before there was anything to see. */
+  /** Browsers that connected before `show` was called. */
   #early: number[] = [];
   readonly #systems = new Set<Watched>();
   #systemCount = 0;
@@ -95,10 +95,10 @@ export class LivePage {
   #passing: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
-  /** Rejects with `LISTEN` when the port cannot be opened. */
+  /** Starts the visualizer. Rejects with `LISTEN` if the port cannot be opened. */
   static async listen(options: LivePageOptions): Promise<LivePage> {
     if (options.socket !== undefined && !HAS_SOCKET_FILES) {
-      throw usage('this system has no sockets that are files: use --http-port instead');
+      throw usage('this operating system has no Unix sockets: use --http-port instead');
     }
     const page = new LivePage(options);
     await page.#start();
@@ -110,14 +110,14 @@ export class LivePage {
     this.#port = options.port;
   }
 
-  /** With the token, which makes whoever has it an operator. */
+  /** The URL, including the token. Anyone who has the token can act as an operator. */
   get address(): string {
     const { socket } = this.#options;
     const place = socket === undefined ? `http://${LOOPBACK}:${this.#port}/` : `unix:${socket}`;
     return `${place}#t=${this.#token}`;
   }
 
-  /** From now on there is something to see. */
+  /** Sets the main system to show. */
   show(shown: Shown): void {
     this.#shown = shown;
     this.#exhibit(shown);
@@ -125,7 +125,7 @@ export class LivePage {
     for (const browser of this.#early.splice(0)) this.#joined(browser);
   }
 
-  /** Another system of the same time is shown, too, until what this returns is called. */
+  /** Also shows a second system that has the same clock. Returns a function that removes it. */
   beside({ system, lives, servers }: ShownSystem): () => void {
     const firstMessage = firstMessageOf(this.#systemCount++);
     const watched: Watched = { system, lives, servers, firstMessage, stop: undefined };
@@ -137,12 +137,12 @@ export class LivePage {
     };
   }
 
-  /** Ends its thread at any instant; a new one begins with the same address. */
+  /** Kills the visualizer's thread. It is restarted with the same address. */
   async kill(): Promise<void> {
     await this.#worker.terminate();
   }
 
-  /** The system may go on without it. */
+  /** Stops the visualizer. The system keeps running. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -166,7 +166,7 @@ export class LivePage {
       const entry = new URL(bundle('live') ?? ENTRY);
       worker = new Worker(entry, { workerData, name: 'live-page', resourceLimits });
     } catch (error) {
-      // The system has no thread to give; later it may.
+      // The OS could not start a thread. A later attempt may succeed.
       const notStarted = startError(error);
       this.#ended(notStarted);
       return Promise.reject(notStarted);
@@ -189,7 +189,7 @@ export class LivePage {
         this.#hear(message);
       });
       worker.on('exit', () => {
-        const error = failure ?? new Error('the thread of the page has ended');
+        const error = failure ?? new Error("the visualizer's thread exited");
         reject(startError(error));
         this.#ended(error);
       });
@@ -199,7 +199,7 @@ export class LivePage {
   #ended(error: Error): void {
     if (this.#closing !== undefined || this.#shown === undefined) return;
     void this.#desert();
-    // What it had not taken went with it.
+    // The batches in flight were lost with the thread, so reset the flow control.
     this.#outbox = new Outbox();
     this.#options.onFailure?.(error);
     setTimeout(() => {
@@ -294,7 +294,7 @@ export class LivePage {
   }
 
   async #do({ browser, id, action }: Extract<FromLive, { type: 'do' }>): Promise<void> {
-    // The browsers of a thread that begins meanwhile have the same numbers.
+    // Reply to the thread that asked: a restarted thread would reuse the browser numbers.
     const asker = this.#worker;
     let error: string | undefined;
     let text = 'done';
@@ -310,11 +310,11 @@ export class LivePage {
 
   async #runJob(): Promise<string> {
     const run = this.#shown?.runJob;
-    if (run === undefined) throw new RangeError('nobody has a job here');
+    if (run === undefined) throw new RangeError('this system has no MapReduce job to run');
     return run();
   }
 
-  /** The system that has the actor or the link; all, where all links are meant. */
+  /** Returns the system that owns the action's actor or link, or all systems for all links. */
   #meant(action: SimAction): readonly ShownSystem[] {
     const systems = [...this.#systems];
     const isAll = action.type === 'heal' || ('from' in action && action.from === action.to);
@@ -333,13 +333,13 @@ export class LivePage {
 }
 
 function startError(cause: unknown): ConclaveError {
-  const message = `${startFailure("the page's thread", cause)}; --no-http does without the page`;
+  const message = `${startFailure("the visualizer's thread", cause)}; --no-http turns it off`;
   return new ConclaveError('LISTEN', message, { cause });
 }
 
 const WHY: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another program uses it',
-  EACCES: 'this user may not open it',
+  EACCES: 'permission denied',
 };
 
 function listenError(
@@ -348,9 +348,9 @@ function listenError(
 ): ConclaveError {
   const why = WHY[code] ?? message;
   const what = typeof place === 'number' ? 'port' : 'socket';
-  const how = `choose another with --http-${what}, or none with --no-http`;
+  const how = `choose another with --http-${what}, or turn it off with --no-http`;
   return new ConclaveError(
     'LISTEN',
-    `the page's ${what} ${place} cannot be opened: ${why}; ${how}`,
+    `the visualizer's ${what} ${place} cannot be opened: ${why}; ${how}`,
   );
 }

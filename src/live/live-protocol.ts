@@ -1,45 +1,45 @@
-/** What the thread of the live page and the system's owner say to each other. Plain data. */
+/** The plain-data messages between the visualizer's thread and the owner of the system. */
 import type { Address, Micros } from '../../actors/ports.js';
 import type { SimAction } from '../sim/actions.js';
 import type { EventBatch } from '../trace/event-ring.js';
 import type { TraceBody, TraceHeader } from '../trace/record.js';
 
-/** Where the store takes commands. */
+/** The address and password of the store's Redis server. */
 export interface CommandPort {
   readonly host: string;
   readonly port: number;
   readonly password: string | undefined;
-  /** How many shards it has. */
+  /** The number of shards in the store. */
   readonly shards: number;
 }
 
-/** What the thread is started with. */
+/** The data that the visualizer's thread starts with. */
 export interface LiveBoot {
   readonly port: number;
-  /** As of `PageServer`. */
+  /** See `PageServerOptions.socket`. */
   readonly socket: string | undefined;
   readonly token: string;
   readonly allowFaults: boolean;
 }
 
-/** What is on show. */
+/** Describes the system being shown. */
 export interface Exhibit {
   readonly title: string;
   readonly header: TraceHeader;
-  /** When the system's clock was 0, in Unix time. */
+  /** The Unix time at which the system's clock was 0. */
   readonly epochMicros: Micros;
-  /** How much later than those of threads here its events come. */
+  /** How much later events arrive than those of local threads. Non-zero in a cluster. */
   readonly lateMicros: Micros;
   readonly commands: CommandPort | undefined;
-  /** A MapReduce job can be run, to be looked at. */
+  /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
 }
 
 export type ToLive =
   | { readonly type: 'exhibit'; readonly exhibit: Exhibit }
-  /** What threads have shipped, and the events of the main thread. */
+  /** Events from the worker threads and the main thread. */
   | { readonly type: 'events'; readonly batches: readonly EventBatch[] }
-  /** To that browser, which is new: whom there is to see, and what is wrong with the links. */
+  /** The initial data for a new browser: the actors and the current link faults. */
   | {
       readonly type: 'welcome';
       readonly browser: number;
@@ -50,9 +50,9 @@ export type ToLive =
       readonly type: 'done';
       readonly browser: number;
       readonly id: number;
-      /** What went wrong; undefined: nothing. */
+      /** The error message, or undefined on success. */
       readonly error: string | undefined;
-      /** What has come of it. */
+      /** The result to show to the user. */
       readonly text: string;
     }
   | { readonly type: 'close' };
@@ -60,11 +60,11 @@ export type ToLive =
 export type FromLive =
   | { readonly type: 'listening'; readonly port: number }
   | { readonly type: 'refused'; readonly code: string; readonly message: string }
-  /** A browser that may see the system has come. */
+  /** A browser has authenticated. */
   | { readonly type: 'joined'; readonly browser: number }
-  /** Nobody looks any more. */
+  /** The last browser has disconnected. */
   | { readonly type: 'deserted' }
-  /** The last `events` have been taken. */
+  /** Acknowledges one `events` message. */
   | { readonly type: 'taken' }
   | {
       readonly type: 'do';

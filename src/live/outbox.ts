@@ -1,13 +1,16 @@
 /**
- * Events on their way to the page's thread, which may stand still: only so many messages are under
- * way at a time, what comes then waits, and of that the oldest is left out and counted.
+ * Flow control for the events sent to the visualizer's thread, which may stall. Only a few messages
+ * are in flight at a time. Further batches are queued, and when the queue is full the oldest are
+ * dropped and counted.
  */
 import type { Micros } from '../../actors/ports.js';
 import { countEvents, type EventBatch, gapBatch } from '../trace/event-ring.js';
 
-/** Messages that the thread has not taken; what comes then waits for it. */
+/** The maximum number of unacknowledged messages. */
 export const UNTAKEN_MAX = 4;
-/** So many batches. Older ones are left out: nothing may come after the last word of an actor. */
+/**
+ * The maximum number of queued batches. The oldest go first, so an actor's latest state is kept.
+ */
 export const WAITING_MAX = 64;
 
 export class Outbox {
@@ -15,7 +18,7 @@ export class Outbox {
   #omitted = 0;
   #untaken = 0;
 
-  /** Whether there is anything to be sent. */
+  /** True if any batches are queued. */
   get isWaiting(): boolean {
     return this.#waiting.length > 0;
   }
@@ -26,7 +29,7 @@ export class Outbox {
     this.#omitted += countEvents(this.#waiting.shift() as EventBatch);
   }
 
-  /** The next message; undefined while there is nothing to say, or too much is under way. */
+  /** Returns the next message, or undefined if the queue is empty or too many are in flight. */
   next(now: Micros): readonly EventBatch[] | undefined {
     if (!this.isWaiting || this.#untaken >= UNTAKEN_MAX) return undefined;
     const batches = this.#waiting;
@@ -37,12 +40,12 @@ export class Outbox {
     return batches;
   }
 
-  /** The thread has taken a message. */
+  /** Records the acknowledgement of one message. */
   taken(): void {
     this.#untaken--;
   }
 
-  /** Nobody looks any more. What is under way will be taken all the same. */
+  /** Empties the queue. Messages in flight will still be acknowledged. */
   clear(): void {
     this.#waiting = [];
     this.#omitted = 0;

@@ -1,4 +1,4 @@
-/** What the live page shows of a server: its threads, and how it takes commands. */
+/** Describes a Redis server to the live visualizer: its actors and its command port. */
 import type { RedisServer } from '../redis/serve-redis.js';
 import { countText } from '../viz/model/words.js';
 import { AllServers } from './all-servers.js';
@@ -6,7 +6,7 @@ import type { Shown } from './live-page.js';
 
 export function exhibitOf(server: RedisServer, password: string | undefined): Shown {
   const { host, port, system, shards } = server;
-  // What listens everywhere is reached here.
+  // Reach a server that listens on all interfaces through loopback.
   const own = ['0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host;
   const { fleet } = server.store;
   const servers = fleet && new AllServers(system, fleet);

@@ -1,6 +1,6 @@
 /**
- * What a simulated run is asked for by its scenario's clients (`ask`), as commands for the store:
- * the page's buttons mean the same wherever the system runs.
+ * Translates the `ask` requests of simulated runs into Redis commands, so that the visualizer's
+ * buttons work the same way on a live store.
  */
 import { SLOTS, slotOf } from '../../actors/redis/slots.js';
 import type { ScenarioRequest } from '../sim/scenario.js';
@@ -8,10 +8,10 @@ import type { ScenarioRequest } from '../sim/scenario.js';
 type Words = readonly (string | number)[];
 
 const KEY = 'x';
-/** Some key of these is in each shard, as good as surely. */
+/** Enough candidate keys to find one in every shard, with near certainty. */
 const KEYS_TRIED_MAX = 100_000;
 
-/** Undefined when the store has no such command. */
+/** Returns the command for a request, or undefined if the store has no equivalent. */
 export function commandFor(request: ScenarioRequest, shards: number): Words | undefined {
   const { type, command, shard, gids, gid, target } = request;
   switch (type) {
@@ -49,7 +49,7 @@ function listOf(value: unknown): number[] {
   return Array.isArray(value) ? value.map(Number) : [];
 }
 
-/** A replica's group, by its name. */
+/** Derives a replica's group id from its name. The controller is group 0. */
 function groupOf(node: string): number {
   return Number(/^g(\d+)n/.exec(node)?.[1] ?? (node.startsWith('c') ? 0 : 1));
 }

@@ -1,4 +1,4 @@
-/** What the actors of a system were when they were last heard of: for browsers that come later. */
+/** Keeps the latest known state of each actor, for browsers that connect later. */
 import type { Address, Micros } from '../../actors/ports.js';
 import type { TraceBody, TraceEvent } from '../trace/record.js';
 
@@ -17,7 +17,7 @@ export class Roster {
     for (const event of events) {
       if (event.type === 'restart' || event.type === 'spawn') this.#last.delete(event.actor);
       if (event.type === 'server' && !event.isReached) {
-        // All that is known of them is in this event.
+        // This event says all that is known about the actors of an unreachable server.
         for (const actor of event.actors) this.#last.set(actor, new Map());
       }
       if (KEPT.has(event.type)) this.#keep(event);
@@ -32,7 +32,7 @@ export class Roster {
     this.#last.clear();
   }
 
-  /** As if all of it happened at that time. */
+  /** Returns the kept events, all with the timestamp `at`. */
   events(at: Micros): readonly TraceEvent[] {
     const all = [...this.#last.values()].flatMap((events) => [...events.values()]);
     return all.sort((a, b) => a.seq - b.seq).map((event) => ({ ...event, at }));

@@ -1,6 +1,7 @@
 /**
- * What a server gives to the pages of all servers, its own included: its events, for as long as a
- * page comes for them. Its own password and `--allow-faults` decide what any page sees and does.
+ * Serves this server's events to the visualizer of any server in the cluster, including its own,
+ * for as long as that visualizer keeps polling. This server's password and `--allow-faults` setting
+ * decide what a visualizer can see and do here.
  */
 
 import type { Address, Micros } from '../../actors/ports.js';
@@ -23,7 +24,7 @@ import { Outbox } from './outbox.js';
 import { sharedEvents } from './shared-events.js';
 import { doTo } from './system-faults.js';
 
-/** A page that has not come for so long has gone, or its server has. */
+/** A visualizer that has not polled for this long is considered gone. */
 const LEASE_MS = 3_000;
 
 interface Reader {
@@ -33,7 +34,7 @@ interface Reader {
   readonly stop: () => Promise<void>;
 }
 
-/** Until the store closes. A store on one server needs none. */
+/** Serves the feed until the store closes. Does nothing for a single-server store. */
 export function feedPages(store: ShardedSystem, openness: Openness): void {
   if (store.fleet === undefined) return;
   const feed = new ServerFeed(store, openness);
@@ -58,7 +59,7 @@ class ServerFeed {
     this.#openness = openness;
   }
 
-  /** Rejects never. */
+  /** Never rejects. Errors are returned in the answer. */
   async answer(from: Address, bytes: Uint8Array): Promise<FeedAnswer> {
     const now = this.#store.system.now();
     try {

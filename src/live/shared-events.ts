@@ -1,10 +1,10 @@
 /**
- * The events of one server as a page of the whole cluster has them: of replicas and Redis ports,
- * by names that are the same everywhere. Pure.
+ * Converts one server's events for the cluster-wide view. It keeps only those of replicas and Redis
+ * servers, and gives them names that are the same on every server. The functions are pure.
  *
- * A message between servers is two messages, one to the sender's gateway and one from the
- * receiver's. The second is kept: what is shown to arrive has arrived. The first is kept, as lost,
- * only while the receiver's server is out of reach.
+ * A message between servers appears twice: going to the sender's gateway, and coming from the
+ * receiver's. The second is kept, so that only real deliveries are shown. The first is kept, as a
+ * lost message, only while the receiver's server is unreachable.
  */
 import type { Address } from '../../actors/ports.js';
 import { splitAddress } from '../router/server-address.js';
@@ -12,12 +12,14 @@ import type { UnplacedEvent } from '../trace/event-ring.js';
 import { isReplicaOfStore } from '../viz/model/groups.js';
 
 export interface Viewpoint {
-  /** This server, `@a`, and those that it does not reach. */
+  /** This server's address, such as `@a`. `away` lists the servers that it cannot reach. */
   readonly own: Address;
   readonly away: readonly Address[];
-  /** All replicas, as the layout has them: without a server where the store began on one. */
+  /**
+   * All replica names in the layout. They have no server suffix if the store began on one server.
+   */
   readonly nodes: readonly Address[];
-  /** The name of the Redis port on each server. */
+  /** The name of the Redis endpoint on each server. */
   readonly port: Address;
 }
 
@@ -36,7 +38,7 @@ export function sharedEvents(event: UnplacedEvent, view: Viewpoint): readonly Un
   return [named, { ...fields, type: 'drop', reason: 'gone' }];
 }
 
-/** Undefined: it keeps house, and is not shown. */
+/** Returns the cluster-wide name, or undefined for an internal actor that is not shown. */
 function sharedName(address: Address, { own, nodes, port }: Viewpoint): Address | undefined {
   const { name, server } = splitAddress(address) ?? { name: address, server: own };
   if (nodes.includes(name)) return name;

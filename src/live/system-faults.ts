@@ -1,4 +1,4 @@
-/** Does to a running system what the page asks for. It reaches the system's own actors only. */
+/** Applies the visualizer's faults to a running system. Only that system's actors are affected. */
 import type { Address } from '../../actors/ports.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import { type LinkSettings, PLAIN_LINK } from '../router/link-settings.js';
@@ -6,14 +6,14 @@ import type { Network } from '../router/network.js';
 import { EVERYBODY, type SimAction } from '../sim/actions.js';
 import type { TraceBody } from '../trace/record.js';
 
-/** The actors that may be killed, and who knows whether they may live again. */
+/** The actors that may be killed, and the operations that kill and restart them. */
 export interface Lives {
   readonly nodes: readonly Address[];
   kill(node: Address): Promise<void>;
   restart(node: Address): Promise<void>;
 }
 
-/** Rejects when there is no such actor, or it cannot be done to it. */
+/** Applies an action. Rejects if the actor does not exist or the action is not possible. */
 export async function doTo(system: ActorSystem, lives: Lives, action: SimAction): Promise<void> {
   const { network } = system;
   if ('actor' in action && !lives.nodes.includes(action.actor)) {
@@ -47,7 +47,7 @@ export async function doTo(system: ActorSystem, lives: Lives, action: SimAction)
       return network.setAll(PLAIN_LINK);
     case 'jump':
     case 'ask':
-      throw new RangeError(`'${action.type}' is for simulated runs`);
+      throw new RangeError(`'${action.type}' works only in simulated runs`);
   }
 }
 
@@ -74,11 +74,11 @@ function forLinks(
 }
 
 function known(network: Network, name: Address): Address {
-  if (!network.names.includes(name)) throw new RangeError(`nobody has the name '${name}'`);
+  if (!network.names.includes(name)) throw new RangeError(`there is no actor or client '${name}'`);
   return name;
 }
 
-/** What is wrong with the links now, as the faults that would make it so. */
+/** Returns fault events that reproduce the current state of the links. */
 export function faultsOf(network: Network): readonly TraceBody[] {
   const faults: TraceBody[] = [];
   for (const from of network.names) {

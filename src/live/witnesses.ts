@@ -1,7 +1,7 @@
 /**
- * Clients of the page's own, which use the store while somebody wants to see whether it keeps its
- * word: they put and get a few keys, and what they asked and were told is shown and checked. Who
- * gets no answer asks again; a put has a number, under which the store executes it once.
+ * Test clients that the user can start from the visualizer. They put and get a few keys, and their
+ * operations are drawn and checked for linearizability. They retry until they get a reply. Each put
+ * carries a session sequence number, so the store applies it only once.
  */
 
 import type { Micros } from '../../actors/ports.js';
@@ -12,13 +12,13 @@ import type { CommandPort } from './live-protocol.js';
 
 export const WITNESSES = 3;
 /**
- * What the keys of a time end with. Names that differ in this bit are half of all slots apart:
- * where two groups have the shards, each has one key, and whoever kills a leader sees clients wait.
+ * The key suffixes. They hash to slots half the slot range apart, so with two groups each owns one
+ * key, and killing either leader visibly delays the clients.
  */
 const KEYS = ['a', 'c'];
-/** After so many operations come keys that nobody has used: the history of a key is a whole one. */
+/** Switch to fresh keys after this many operations, so that each key's history stays complete. */
 const OPERATIONS_OF_KEYS = 500;
-/** Between two operations of a client, so that the store hardly notices them. */
+/** The pause between a client's operations, which keeps the load on the store negligible. */
 const THINK_MS = 60;
 const AGAIN_MS = 100;
 const NANOS = 1_000;
@@ -26,7 +26,7 @@ const NANOS = 1_000;
 export interface WitnessesOptions {
   readonly port: CommandPort;
   readonly now: () => Micros;
-  /** Called when an operation has begun, and again when it has its answer. */
+  /** Called when an operation starts, and again when its reply arrives. */
   readonly onOperation: (operation: HistoryOperation) => void;
 }
 
@@ -35,7 +35,7 @@ type Asked = Pick<HistoryOperation, 'client' | 'op' | 'key' | 'value'>;
 export class Witnesses {
   readonly #options: WitnessesOptions;
   readonly #clients: readonly CommandClient[];
-  /** No key or session of another time begins so. */
+  /** A prefix that makes this run's keys and sessions unique. */
   readonly #run = `page:${unixMs().toString(36)}`;
   #count = 0;
   #isOver = false;
@@ -46,7 +46,7 @@ export class Witnesses {
     for (const [at, client] of this.#clients.entries()) void this.#use(client, `client-${at + 1}`);
   }
 
-  /** What is under way gets no answer any more. */
+  /** Stops the clients. Operations in flight stay without a result. */
   stop(): void {
     this.#isOver = true;
     for (const client of this.#clients) client.close();
@@ -80,7 +80,7 @@ export class Witnesses {
     onOperation({ ...asked, result: { ok: true, ...read }, call, return: now() * NANOS });
   }
 
-  /** Asks until there is an answer; undefined when nobody waits for it any more. */
+  /** Retries until there is a reply. Returns undefined if the clients were stopped first. */
   async #answer(
     client: CommandClient,
     words: readonly (string | number)[],

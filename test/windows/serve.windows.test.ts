@@ -51,6 +51,9 @@ test('serve: Ctrl-C, Ctrl-Break and the closed window stop it cleanly', async (t
 test('serve: --http-socket says that there is none, before anything is made', async (t) => {
   const cwd = t.testdir();
   const ended = await conclave(['serve', ...WORDS, '--http-socket', 'page'], { cwd });
-  t.match(ended, { code: 2, stderr: /^error: this system has no sockets .*--http-port/ });
+  t.match(ended, {
+    code: 2,
+    stderr: /^error: this operating system has no Unix sockets.*--http-port/,
+  });
   t.same(readdirSync(cwd), []);
 });
