@@ -1,16 +1,27 @@
-/** What stands beside a machine: how the system, its tests and its drawings know it. */
+/** The metadata that registers a statechart for testing and drawing. */
 import type { AnyStateMachine } from 'xstate';
 
 /**
- * State path (`working.mapping`; of a parallel state, the path in its region) → event type → why
- * the state may leave that event unheard. The pairs that are neither here nor handled are
- * mistakes: `test/machines/matrix.test.ts` walks every chart for them. Never an empty transition
- * instead: it would block the parent's handler.
+ * The events that a chart ignores on purpose: state path → event type → reason. A state path looks
+ * like `working.mapping`; in a parallel chart it starts with the region.
+ *
+ * `test/machines/matrix.test.ts` fails if a state neither handles an event nor lists it here. Do
+ * not use an empty transition to ignore an event, because it would hide the parent state's handler.
+ *
+ * @example
+ * const ignored: Ignored = { follower: { heartbeat: 'A follower has no heartbeat timer.' } };
  */
 export type Ignored = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
+/**
+ * An XState machine with its name and the events that it ignores on purpose.
+ *
+ * @example
+ * const machine = createMachine({ initial: 'idle', states: { idle: {} } });
+ * const chart: Chart = { name: 'example', machine, ignored: {} };
+ */
 export interface Chart {
-  /** As `conclave charts` names it. */
+  /** The name that `conclave charts` uses. */
   readonly name: string;
   readonly machine: AnyStateMachine;
   readonly ignored: Ignored;

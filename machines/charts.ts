@@ -1,4 +1,4 @@
-/** Every statechart of the system: a chart that is not listed here is neither tested nor drawn. */
+/** The chart registry. A chart that is not listed here is neither tested nor drawn. */
 import type { Chart } from './chart.js';
 import { ignoredByJob, ignoredByMrWorker, ignoredByTask } from './mapreduce/ignored.js';
 import { jobMachine } from './mapreduce/job.js';
@@ -14,6 +14,13 @@ import { singleMachine } from './rsm/single.js';
 import { ignoredByShard } from './shards/ignored.js';
 import { shardMachine } from './shards/shard.js';
 
+/**
+ * Every statechart in Conclave.
+ *
+ * @example
+ * const raft = CHARTS.find(({ name }) => name === 'raft');
+ * console.log(raft?.machine.root.description);
+ */
 export const CHARTS: readonly Chart[] = [
   { name: 'job', machine: jobMachine, ignored: ignoredByJob },
   { name: 'task', machine: taskMachine, ignored: ignoredByTask },

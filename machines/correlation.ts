@@ -1,6 +1,7 @@
 /**
- * Where the numbers of a life's requests start: an answer to an earlier life's request, which comes
- * late, then matches none of this life. A sender counts up from here, at most 2^32 times.
+ * Returns the first request id (correlation number) of an actor's incarnation. Each incarnation has
+ * its own range of 2^32 ids, so a late reply to a request from before a restart cannot match a new
+ * request.
  */
 export function firstCorrelation(incarnation: number): number {
   return incarnation * 2 ** 32;

@@ -1,6 +1,6 @@
 /**
- * `conclave/machines`: the statecharts of the system, and how a chart is driven without XState's
- * interpreter. Everything here runs in a browser page, unchanged.
+ * `conclave/machines`: Conclave's statecharts, and helpers that run a statechart as a pure function
+ * instead of through an XState actor. This module also runs in a browser.
  */
 
 export type { Chart, Ignored } from './chart.js';

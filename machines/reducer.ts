@@ -1,20 +1,35 @@
 /**
- * Lifts reducers into statechart actions. The chart says which role and when; a reducer says what
- * changes: `(context, event) → [context, effects]`, a plain function without XState that a test
- * can call directly.
+ * Turns reducers into statechart actions. The chart decides which events a state handles. A reducer
+ * computes the result, `(context, event) → [context, effects]`, and is a plain function that tests
+ * can call without XState.
  *
- * With `step.ts` and `steady-step.ts` all that knows XState's insides; one test watches them.
+ * Only this file, `step.ts` and `steady-step.ts` use XState internals to run a machine.
+ * `test/machines/step.test.ts` checks them against XState's public API.
  */
 import type { ActionFunction, EventObject, MachineContext } from 'xstate';
 
-/** What a reducer returns: the next context, and the effects to perform, in order. */
+/**
+ * The result of a reducer: the next context, and the effects to perform in order.
+ *
+ * @example
+ * const result: Reduced<{ count: number }, { type: 'save' }> = [{ count: 1 }, [{ type: 'save' }]];
+ */
 export type Reduced<C, F> = readonly [context: C, effects: readonly F[]];
 
+/**
+ * A pure function from a context `C` and an event `E` to the next context and effects `F`.
+ *
+ * @example
+ * const add: Reducer<{ sum: number }, { type: 'add'; n: number }, never> = ({ sum }, { n }) => [
+ *   { sum: sum + n },
+ *   [],
+ * ];
+ */
 export type Reducer<C, E, F> = (context: C, event: E) => Reduced<C, F>;
 
 /**
- * The lifted form. The `never`s are XState's registries of actors, actions, guards and delays,
- * which actions that only assign and emit do not use.
+ * A reducer as an XState action. The four `never`s are XState's registries of actors, actions,
+ * guards and delays, which a reducer does not use.
  */
 type Lifted<
   C extends MachineContext,
@@ -23,9 +38,19 @@ type Lifted<
 > = ActionFunction<C, E, E, undefined, never, never, never, never, F>;
 
 /**
- * `reducerFor<Context, Event, Effect>()` returns `on(type, reducer)`, which makes an action that
- * runs `reducer` when the event that caused it has (one of) the given type(s), assigns the context
- * and emits the effects. An event of another type is a mistake in the chart and throws.
+ * Returns a function `on(types, reducer)` that wraps a reducer as an XState action. The action
+ * assigns the reducer's context and emits its effects. It throws if the triggering event is not one
+ * of `types`, because that is a bug in the chart. Pass `'*'` to accept any event.
+ *
+ * @example
+ * type Context = { sum: number };
+ * type Add = { type: 'add'; n: number };
+ * type Save = { type: 'save' };
+ * const on = reducerFor<Context, Add, Save>();
+ * const machine = setup({
+ *   types: {} as { context: Context; events: Add; emitted: Save },
+ *   actions: { add: on('add', ({ sum }, { n }) => [{ sum: sum + n }, [{ type: 'save' }]]) },
+ * }).createMachine({ context: { sum: 0 }, on: { add: { actions: 'add' } } });
  */
 export function reducerFor<
   C extends MachineContext,
@@ -46,17 +71,18 @@ export function reducerFor<
   };
 }
 
-/** The type of the actions made here, as XState reports them; `params` is the list of effects. */
+/** The action type that XState reports for a reducer. The action's `params` are its effects. */
 export const REDUCE = 'conclave.reduce';
 
 /**
- * An action in the form of XState's own `assign` and `emit`: `resolve` gives the next snapshot and
- * what to execute, `execute` does it under `createActor()`. Written with `enqueueActions`, an event
- * with three effects costs four more snapshots and twice the time (`bench step`).
+ * Builds an action with the same shape as XState's built-in `assign` and `emit`. `resolve` returns
+ * the next snapshot and the effects. `execute` emits the effects when the machine runs under
+ * `createActor()`. With `enqueueActions` instead, an event with three effects would create four
+ * more snapshots and take twice as long (`bench step`).
  */
 function reduceAction<C, E, F>(reduce: Reducer<C, E, F>): unknown {
   const action = (): never => {
-    throw new Error('a reducer is run by its machine, not called');
+    throw new Error('a reducer action cannot be called directly; use it in a machine');
   };
   action.type = REDUCE;
   action.reduce = reduce;
@@ -70,22 +96,28 @@ function reduceAction<C, E, F>(reduce: Reducer<C, E, F>): unknown {
   return action;
 }
 
-/** The reducer in an action that was made here; undefined for any other action. */
+/** Returns the reducer inside an action made by `reducerFor`, or undefined for other actions. */
 export function reducerOf(action: unknown): Reducer<unknown, EventObject, unknown> | undefined {
   const { type, reduce } = (action ?? {}) as { readonly type?: string; readonly reduce?: unknown };
   return type === REDUCE ? (reduce as Reducer<unknown, EventObject, unknown>) : undefined;
 }
 
-/** The part of XState's actor scope that emits. */
+/** The methods of XState's actor scope that are needed to emit events. */
 interface EmittingScope<F> {
   defer(run: () => void): void;
   emit(event: F): void;
 }
 
-/** The usual result of a reducer that changes nothing. */
+/**
+ * Returns a reducer result with the same context and no effects.
+ *
+ * @example
+ * const reset: Reducer<{ sum: number }, { type: 'reset' }, never> = (context) =>
+ *   context.sum === 0 ? unchanged(context) : [{ sum: 0 }, []];
+ */
 export function unchanged<C, F>(context: C): Reduced<C, F> {
   return [context, []];
 }
 
-/** A chart's `options`: eventless transitions that never end throw, instead of filling the heap. */
+/** Chart `options` that make an endless loop of `always` transitions throw, not exhaust memory. */
 export const BOUNDED = { maxIterations: 1000 } as const;

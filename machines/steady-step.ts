@@ -1,12 +1,13 @@
 /**
- * The usual step, without XState's interpreter: an event that leaves every state active, so that
- * only reducers run. In a Raft node that is nearly every message; the interpreter spends ten times
- * what the reducers need on sets of states to leave and to enter that are empty (`bench step`).
+ * A fast path for events that only run reducers and leave the active states unchanged. Nearly every
+ * Raft message is such an event. For these, XState spends ten times as long computing empty exit
+ * and entry sets as the reducers take (`bench step`).
  *
- * For a configuration (the active states) and a type of event it works out once which transitions
- * may be taken, and in what order XState would try them. Whatever is not plainly such a step (a
- * target, an `always` that would fire, an action that is no reducer, a wildcard) is left to XState.
- * With `step.ts` and `reducer.ts` all that knows XState's insides; the same test watches it.
+ * For each configuration (set of active states) and event type, this file caches the candidate
+ * transitions in XState's order. It falls back to XState for anything else: a transition with a
+ * target, an enabled `always` transition, an action that is not a reducer, or a wildcard event.
+ *
+ * This file depends on XState internals. `test/machines/step.test.ts` checks it against XState.
  */
 import type {
   AnyMachineSnapshot,
@@ -31,22 +32,22 @@ export interface SteadyState {
 
 interface Candidate {
   readonly guard: Guard | undefined;
-  /** Undefined: this transition is XState's to take. */
+  /** Undefined if this transition needs the XState interpreter. */
   readonly reducers: readonly AnyReducer[] | undefined;
 }
 
-/** The transitions of a state for one type of event: those of its active children go first. */
+/** A state's transitions for one event type. Those of its active children have priority. */
 interface Choice {
   readonly inner: readonly Choice[];
   readonly own: readonly Candidate[];
 }
 
-/** What is known of a configuration. */
+/** Cached data for one set of active states. */
 interface Configuration {
   readonly value: StateValue;
-  /** Guards of all `always` transitions; null: one has none, or one that only XState evaluates. */
+  /** The guards of all `always` transitions. Null disables the fast path for these states. */
   readonly always: readonly Guard[] | null;
-  /** By type of event; null: only XState can tell. */
+  /** The candidates for each event type. Null means that the event needs the interpreter. */
   readonly choices: Map<string, Choice | null>;
 }
 
@@ -54,9 +55,9 @@ const NOTHING: readonly AnyReducer[] = [];
 
 export class SteadySteps {
   readonly #machine: AnyStateMachine;
-  /** By the active states in XState's order; a list is shared by all snapshots that stay in it. */
+  /** Configurations, keyed by the `order` numbers of their active states. */
   readonly #known = new Map<string, Configuration>();
-  /** A list of nodes belongs to one state, or to several that follow one another. */
+  /** A faster lookup by the identity of `_nodes`, which consecutive snapshots often share. */
   readonly #byNodes = new WeakMap<readonly AnyStateNode[], Configuration>();
   #nodes: readonly AnyStateNode[] | undefined;
   #configuration: Configuration | undefined;
@@ -65,7 +66,7 @@ export class SteadySteps {
     this.#machine = machine;
   }
 
-  /** The step, or undefined: then it is XState's, and nothing has happened. */
+  /** Takes the step on the fast path. Returns undefined, with no side effects, if it cannot. */
   take<S extends SteadyState>(
     state: S,
     event: AnyEvent,
@@ -151,12 +152,12 @@ export class SteadySteps {
       if (transition.guard !== undefined && guard === undefined) return null;
       own.push({ guard, reducers: this.#reducers(transition) });
     }
-    // What has one child that listens tries its transitions after that one's: they are one list.
+    // If only one child handles the event, flatten: its transitions come first, then this state's.
     const only = inner.length === 1 ? inner[0] : undefined;
     return only === undefined ? { inner, own } : { inner: only.inner, own: [...only.own, ...own] };
   }
 
-  /** Undefined when there is none, or when it is one of XState's own kinds. */
+  /** Resolves a guard to a plain function. Undefined for no guard or a built-in such as `and()`. */
   #guard(guard: unknown): Guard | undefined {
     const found = typeof guard === 'string' ? this.#machine.implementations.guards[guard] : guard;
     return typeof found === 'function' && !('check' in found) ? (found as Guard) : undefined;
@@ -177,8 +178,9 @@ export class SteadySteps {
 }
 
 /**
- * The snapshot with another context. Field by field: `{ ...state }` takes ten times as long, and
- * gives each copy of a copy a shape of its own, which slows down all that reads it (V8 11.3).
+ * Copies a snapshot with a new context. It lists each field because, in V8 11.3, `{ ...state }`
+ * takes ten times as long and gives every copy of a copy a new hidden class, which slows down all
+ * code that reads it.
  */
 export function withContext<S extends SteadyState>(state: S, context: unknown): S {
   const snapshot = state as unknown as AnyMachineSnapshot;
@@ -201,7 +203,7 @@ export function withContext<S extends SteadyState>(state: S, context: unknown): 
   } as unknown as S;
 }
 
-/** What the taken transitions run, in order; undefined when one of them is XState's to take. */
+/** Returns the reducers of the enabled transitions in order, or undefined if one needs XState. */
 function chosen(choice: Choice, args: Parameters<Guard>[0]): readonly AnyReducer[] | undefined {
   const { inner, own } = choice;
   let found: readonly AnyReducer[] | null = null;

@@ -1,14 +1,16 @@
 /**
- * `step(state, event) → [state, effects]`: how every host drives a statechart.
+ * Runs a statechart as a pure function, `step(state, event) → [state, effects]`. Worker threads and
+ * the simulator both drive machines this way.
  *
- * This file, `steady-step.ts` and `reducer.ts` are all that touches XState's interpreter. XState's
- * own `transition()` builds an actor and a system for each call (13–27 µs); a stepper builds one
- * inert scope and reuses it (3–6 µs), and a step that stays in its states needs no interpreter at
- * all (under 1 µs). `createActor().send()` turns an exception into status `error` and goes mute;
- * `step()` lets it through, so that a broken invariant stops the actor where it happened.
+ * XState's `transition()` builds an actor and a system on every call (13–27 µs). A stepper reuses
+ * one inert actor scope (3–6 µs), and skips the interpreter when the active states do not change
+ * (under 1 µs; see `steady-step.ts`).
  *
- * The scope's shape is semi-internal to XState: for each version that is admitted
- * `test/machines/step.test.ts` proves that this file and `transition()` agree.
+ * `createActor().send()` catches exceptions and sets the status to `error`. `step()` lets them
+ * propagate, so that a failed assertion stops the actor at the point of failure.
+ *
+ * The actor scope is semi-internal to XState. `test/machines/step.test.ts` checks that this file
+ * agrees with `transition()`.
  */
 import {
   type AnyStateMachine,
@@ -22,18 +24,32 @@ import {
 import { REDUCE } from './reducer.js';
 import { type SteadyState, SteadySteps, withContext } from './steady-step.js';
 
-/** The state after an event and the effects that the machine asks for, in the order it asked. */
+/**
+ * The state after an event, and the effects that the machine emitted, in order.
+ *
+ * @example
+ * const machine = createMachine({ initial: 'idle', states: { idle: {} } });
+ * const [state, effects]: Stepped<typeof machine> = createStepper(machine).initial(undefined);
+ */
 export type Stepped<M extends AnyStateMachine> = readonly [
   state: SnapshotFrom<M>,
   effects: EmittedFrom<M>[],
 ];
 
+/**
+ * Runs a machine as a pure function. The caller keeps the state and performs the effects.
+ *
+ * @example
+ * const machine = createMachine({ initial: 'idle', states: { idle: {} } });
+ * const stepper: Stepper<typeof machine> = createStepper(machine);
+ */
 export interface Stepper<M extends AnyStateMachine> {
   readonly machine: M;
-  /** The initial state and the effects of entering it. Throws what the machine throws. */
+  /** Returns the initial state and its entry effects. Exceptions from the machine propagate. */
   initial(input: InputFrom<M>): Stepped<M>;
   /**
-   * One macrostep. Pure: the same arguments give the same result. Throws what the machine throws.
+   * Handles one event, including any `always` transitions that follow. The same arguments always
+   * give the same result. Exceptions from the machine propagate.
    */
   step(state: SnapshotFrom<M>, event: EventFromLogic<M>): Stepped<M>;
 }
@@ -42,9 +58,19 @@ type Scope = Parameters<AnyStateMachine['transition']>[2];
 type ExecutableAction = Parameters<Scope['actionExecutor']>[0];
 
 /**
- * Builds the stepper of a machine. The machine may only reduce, `assign` and `emit`: any other
- * action (a delayed `raise`, `sendTo`, `spawn`, an implementation with side effects) throws,
- * because no host would perform it and the simulator could not see it.
+ * Creates a stepper for a machine. The machine may use only reducers, `assign` and `emit`. Other
+ * actions, such as a delayed `raise`, `sendTo`, `spawn` or a function with side effects, throw: no
+ * host would perform them, and the simulator could not observe them.
+ *
+ * @example
+ * const machine = createMachine({
+ *   initial: 'off',
+ *   states: { off: { on: { toggle: 'on' } }, on: { entry: emit({ type: 'beep' }) } },
+ * });
+ * const stepper = createStepper(machine);
+ * const [off] = stepper.initial(undefined);
+ * const [state, effects] = stepper.step(off, { type: 'toggle' });
+ * console.log(state.value, effects); // on [ { type: 'beep' } ]
  */
 export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M> {
   const steadySteps = new SteadySteps(machine);
@@ -83,7 +109,7 @@ export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M>
   const run = (advance: (scope: Scope) => unknown): Stepped<M> => {
     effects = [];
     const state = advance(scope as Scope) as SnapshotFrom<M>;
-    // They may hold payloads, and the next step of the interpreter may be far.
+    // Drop our reference to the effects, so that their payloads can be garbage-collected.
     const emitted = effects;
     effects = [];
     return [state, emitted];
@@ -94,8 +120,8 @@ export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M>
     initial: (input) => {
       scope ??= scopeFor(input);
       const stepped = run((inert) => machine.getInitialSnapshot(inert, input as never));
-      // XState catches what the context factory and entry actions throw; only `transition` does
-      // not.
+      // `getInitialSnapshot` catches exceptions from the context factory and entry actions.
+      // Rethrow.
       const { status, error } = stepped[0] as { status: string; error?: unknown };
       if (status === 'error') throw error;
       return stepped;
@@ -110,8 +136,8 @@ export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M>
 }
 
 /**
- * For a chart that is kept as plain data: the snapshot of a state's name and a context. XState
- * looks for the states of each name once.
+ * Returns a function that builds a snapshot from a state name and a context, for charts whose state
+ * is stored as plain data. It caches XState's state lookup for each name.
  */
 export function createResolver<M extends AnyStateMachine>(machine: M) {
   const known = new Map<string, SteadyState>();

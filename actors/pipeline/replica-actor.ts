@@ -1,6 +1,6 @@
 /**
- * A replica of the pipeline: its machine, the log cache that holds the payloads, and the service
- * that applies what is committed and answers the clients.
+ * The actor of a pipeline replica. It connects the machine to the log cache, which holds the
+ * payloads, and to the state machine, which applies committed entries and produces the replies.
  */
 import type { EventFromLogic } from 'xstate';
 import { pipelineMachine } from '../../machines/pipeline/machine.js';
@@ -10,26 +10,26 @@ import { defineActor } from '../define-actor.js';
 import { type LogCache, packEntries } from '../log-cache.js';
 import type { ActorPorts, Address, Envelope, Input } from '../ports.js';
 
-/** Whom to answer when an entry is applied. */
+/** The client to reply to when an entry is applied. */
 export interface Waiter {
   readonly client: Address;
   readonly correlation: number;
 }
 
-/** What the log replicates: any state machine. */
+/** The state machine that the log replicates. */
 export interface StateMachinePort {
-  /** Applies one committed entry; the result is the answer to its client. */
+  /** Applies one committed entry and returns the reply for its client. */
   apply(index: Index, entry: Uint8Array): Uint8Array;
 }
 
 export interface ReplicaPorts extends ActorPorts {
   readonly log: LogCache;
-  /** By the index of the entry. Only the leader has any. */
+  /** The waiting clients by log index. Empty on followers. */
   readonly waiters: Map<Index, Waiter>;
   readonly stateMachine: StateMachinePort;
 }
 
-/** What is given at spawn. */
+/** The input passed at spawn. The other fields are recovered from disk. */
 export type ReplicaInput = Omit<PipelineInput, 'lastIndex' | 'bases'>;
 
 type Event = EventFromLogic<typeof pipelineMachine>;
@@ -83,7 +83,8 @@ export const replicaActor = defineActor<typeof pipelineMachine, ReplicaPorts, Re
 );
 
 /**
- * The inputs of a turn as few events: one for all proposals, one for each follower that answered.
+ * Batches a turn's inputs: all proposals become one event, and only the latest acknowledgement of
+ * each follower is kept.
  */
 function gather(inputs: readonly Input[]) {
   const proposals: Envelope[] = [];
@@ -131,12 +132,12 @@ function decodeAppend({ from, payload }: Envelope): Event {
   return { type: 'append', from, epoch, cut, prevIndex, count, commitIndex, entries };
 }
 
-/** Epoch, the cut's epoch and index, the index before the first entry, their count, the commit. */
+/** The header of an `append`: epoch, cut epoch, cut index, prevIndex, count, commitIndex. */
 type AppendFields = readonly [number, number, Index, Index, number, Index];
 
 const NO_CUT = -1;
 
-/** Writes what a record says into the log, and its epoch into `bases` if it is a new one. */
+/** Replays one record into the log, and adds its epoch to `bases` if the epoch is new. */
 function restore(log: LogCache, bases: EpochBase[], record: Uint8Array): void {
   const { epoch, first, count, entries } = decodeReplicaRecord(record);
   log.cutAfter(first - 1);
@@ -144,14 +145,14 @@ function restore(log: LogCache, bases: EpochBase[], record: Uint8Array): void {
   if (epoch > (bases.at(-1)?.[0] ?? 0)) bases.push([epoch, first - 1]);
 }
 
-/** A record of a replica's disk: `count` packed entries that follow entry `first - 1`. */
+/** Decodes a disk record, which holds `count` packed entries starting at index `first`. */
 export function decodeReplicaRecord(record: Uint8Array) {
   const { fields, entries } = splitHeader(record);
   const [epoch, first, count] = fields as [number, Index, number];
   return { epoch, first, count, entries };
 }
 
-/** Records and `append` messages: the header's length in a byte, the header, packed entries. */
+/** Encodes the header of a record or an `append` message: a length byte, then the fields. */
 function headerOf(fields: readonly number[]): Uint8Array {
   const encoded = encode(fields);
   const header = new Uint8Array(1 + encoded.byteLength);

@@ -1,4 +1,4 @@
-/** The chart of one replica of the pipeline: roles are given, not won. */
+/** The statechart of a pipeline replica. Roles are configured; there are no elections. */
 import { setup } from 'xstate';
 import { BOUNDED, reducerFor } from '../reducer.js';
 import type { PipelineContext, PipelineEffect, PipelineEvent, PipelineInput } from './messages.js';
@@ -33,17 +33,17 @@ export const pipelineMachine = setup({
   },
 }).createMachine({
   id: 'pipeline',
-  description: 'One replica of a log that a fixed leader replicates.',
+  description: 'One replica of a replicated log with a fixed leader.',
   options: BOUNDED,
   context: ({ input }) => initialContext(input),
   initial: 'starting',
   states: {
     starting: {
-      description: 'Takes the role that its configuration names.',
+      description: 'Takes its role from the configuration.',
       always: [{ guard: 'isLeader', target: 'beginning' }, { target: 'follower' }],
     },
     beginning: {
-      description: 'Writes down its new epoch before anybody hears of it.',
+      description: 'Persists a new epoch before sending any message.',
       meta: { source: 'Raft §5.1: a term is used once' },
       entry: 'beginEpoch',
       on: { persisted: { target: 'leader', actions: 'countOwnDisk' } },
@@ -61,7 +61,7 @@ export const pipelineMachine = setup({
       },
     },
     follower: {
-      description: 'Appends what follows its log and acknowledges what is on its disk.',
+      description: 'Appends entries that continue its log, and acknowledges them once durable.',
       meta: { source: 'Raft §5.3' },
       on: {
         append: { actions: 'append' },

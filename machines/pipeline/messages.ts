@@ -1,21 +1,21 @@
 /**
- * The thin slice under Raft: a log replicated from a fixed leader, without elections and without
- * snapshots. It exists to measure the host where it matters (`bench pipeline`) and to keep showing
- * what the protocol itself costs on top.
+ * The events, effects and context of the pipeline: a replicated log with a fixed leader, no
+ * elections and no snapshots. It is a baseline for Raft. `bench pipeline` measures the cost of the
+ * actor runtime with it, so the difference from Raft is the cost of the protocol.
  */
 
 /** The name of a replica. */
 export type ReplicaId = string;
 
-/** Log positions start at 1; 0 is before the first entry. */
+/** A log index. The first entry has index 1, and 0 is the position before it. */
 export type Index = number;
 
-/** Counts the leader's lives, from 1; 0 is a follower that has heard of none. */
+/** Starts at 1 and grows with each leader restart. A new follower has epoch 0. */
 export type Epoch = number;
 
 /**
- * Tells a follower that lives in epoch `since`, an earlier one, how to come along: what is behind
- * `index` in its log may differ from the leader's, and goes.
+ * Tells a follower that is still in the older epoch `since` to truncate its log after `index`.
+ * Later entries may differ from the leader's.
  */
 export interface Cut {
   readonly since: Epoch;
@@ -23,7 +23,7 @@ export interface Cut {
 }
 
 export type PipelineEvent =
-  /** All that clients proposed in one turn. `waiters` says whom to answer, one for each entry. */
+  /** All client proposals of one turn. `waiters` has the client to reply to for each entry. */
   | {
       readonly type: 'propose';
       readonly count: number;
@@ -41,23 +41,23 @@ export type PipelineEvent =
       readonly entries: Uint8Array;
       readonly commitIndex: Index;
     }
-  /** The last index that the follower has on disk, and its epoch; the last of its answers. */
+  /** A follower's latest acknowledgement: its epoch and its last durable index. */
   | {
       readonly type: 'appendResult';
       readonly from: ReplicaId;
       readonly epoch: Epoch;
       readonly matchIndex: Index;
     }
-  /** Own writes are on disk, up to that token (see `persist`). */
+  /** This replica's writes are durable up to the token `upTo` (see `persist`). */
   | { readonly type: 'persisted'; readonly upTo: number }
-  /** Time to repeat what no follower has answered. */
+  /** The heartbeat timer fired, so the leader resends unacknowledged entries. */
   | { readonly type: 'heartbeat' };
 
 export type PipelineEffect =
   /**
-   * Entries enter the log behind `first - 1`, in the place of all that was there: into the cache
-   * and onto the disk, with the epoch. `entries` is packed, opaque. The leader's token is one more
-   * than the index of the last entry, a follower's just counts.
+   * Truncates the log after `first - 1` and appends the entries, both in the cache and on disk,
+   * along with the epoch. `entries` is packed and opaque to the machine. On the leader, `token` is
+   * the last index plus one. On a follower it is a write counter.
    */
   | {
       readonly type: 'persist';
@@ -67,7 +67,7 @@ export type PipelineEffect =
       readonly entries: Uint8Array;
       readonly token: number;
     }
-  /** Notes whom to answer when these entries are applied. */
+  /** Records the clients to reply to when these entries are applied. */
   | { readonly type: 'admit'; readonly first: Index; readonly waiters: readonly unknown[] }
   /** Sends the log's entries `first … last` (none when last < first) to a follower. */
   | {
@@ -79,7 +79,7 @@ export type PipelineEffect =
       readonly last: Index;
       readonly commitIndex: Index;
     }
-  /** Tells the leader what is on disk; leaves only once it is. */
+  /** Acknowledges entries to the leader. The host sends it only after they are durable. */
   | {
       readonly type: 'acknowledge';
       readonly to: ReplicaId;
@@ -90,28 +90,28 @@ export type PipelineEffect =
   | { readonly type: 'apply'; readonly first: Index; readonly last: Index }
   | { readonly type: 'setTimer'; readonly timer: 'heartbeat'; readonly micros: number };
 
-/** What the leader knows of a follower. */
+/** The leader's replication state for one follower. */
 export interface Progress {
-  /** On the follower's disk, in the leader's epoch. */
+  /** The last index that the follower has acknowledged as durable in the leader's epoch. */
   readonly matchIndex: Index;
   /** Next entry to send; `matchIndex < nextIndex`. */
   readonly nextIndex: Index;
-  /** Goes with every message, until the follower answers from the leader's epoch. */
+  /** Sent with every message until the follower replies from the leader's epoch. */
   readonly cut: Cut | null;
 }
 
-/** Log metadata only: payloads are in the host's log cache. */
+/** A replica's state. It holds only log metadata; the payloads are in the host's log cache. */
 export interface PipelineContext {
   readonly id: ReplicaId;
-  /** A leader's is that of its life; a follower's is the last that it has heard of. */
+  /** The leader's current epoch. On a follower, the latest epoch that it has joined. */
   readonly epoch: Epoch;
-  /** For each epoch up to this one, the leader's last index when it began; never decreasing. */
+  /** For each epoch so far, the leader's last index when that epoch began. Never decreases. */
   readonly bases: readonly EpochBase[];
   readonly heartbeatMicros: number;
   readonly lastIndex: Index;
-  /** How many writes a follower has made in this life. */
+  /** The number of writes that this follower has issued since it started. */
   readonly writeCount: number;
-  /** Own disk; `durableIndex ≤ lastIndex`. */
+  /** The last index on the leader's own disk; `durableIndex ≤ lastIndex`. */
   readonly durableIndex: Index;
   readonly commitIndex: Index;
   /** Followers, in the order of the configuration; empty on a follower. */
@@ -125,8 +125,8 @@ export interface PipelineInput {
   readonly leader: ReplicaId;
   readonly replicas: readonly ReplicaId[];
   readonly heartbeatMicros: number;
-  /** The last entry that the disk has. */
+  /** The index of the last entry on disk. */
   readonly lastIndex: Index;
-  /** The epochs that the disk knows, oldest first. */
+  /** The epochs recorded on disk, oldest first. */
   readonly bases: readonly EpochBase[];
 }

@@ -1,6 +1,4 @@
-/**
- * The reducers of the pipeline: what changes when entries are proposed, stored and acknowledged.
- */
+/** The pipeline's reducers, which propose, append, acknowledge and commit entries. */
 import type { Reduced } from '../reducer.js';
 import type {
   Epoch,
@@ -15,12 +13,12 @@ import type {
 type Event<T extends PipelineEvent['type']> = Extract<PipelineEvent, { type: T }>;
 type Result = Reduced<PipelineContext, PipelineEffect>;
 
-/** A follower may lag this many entries behind what was sent before sending pauses. */
+/** The maximum number of unacknowledged entries per follower. Sending pauses at this limit. */
 const WINDOW_ENTRIES = 16_384;
 
 /**
- * A new life of the leader. What an earlier one sent and did not get to its disk may be in the logs
- * of followers: the epoch tells those entries apart.
+ * Starts a new epoch when the leader starts. Followers may hold entries that the leader sent before
+ * a crash but never persisted. The epoch distinguishes those from new entries.
  */
 export function beginEpoch(context: PipelineContext): Result {
   const { lastIndex } = context;
@@ -53,8 +51,9 @@ export function propose(context: PipelineContext, event: Event<'propose'>): Resu
 }
 
 /**
- * A follower appends what follows its log; anything else it answers with what it has. From another
- * epoch it takes nothing before it has cut off what may differ from the leader's log.
+ * Handles entries from the leader. The follower appends them if they continue its log, and replies
+ * with its last index. Before it accepts entries of a newer epoch, it truncates the part of its log
+ * that may conflict.
  */
 export function append(context: PipelineContext, event: Event<'append'>): Result {
   if (event.epoch < context.epoch) return [context, []];
@@ -73,19 +72,19 @@ export function append(context: PipelineContext, event: Event<'append'>): Result
     effects.push({ type: 'persist', epoch, first, count, entries, token: writeCount });
   }
   effects.push(acknowledgement(next, event.from));
-  // Never beyond what this message has verified (Raft §5.3, receiver rule 5).
+  // Commit only entries that this message has verified (Raft Figure 2, AppendEntries rule 5).
   const verified = Math.min(event.commitIndex, prevIndex + event.count, next.lastIndex);
   const [applied, applies] = commitTo(next, verified);
   return [applied, [...effects, ...applies]];
 }
 
-/** Comes along to the message's epoch, if the message says how. Whether it did. */
+/** Joins the message's epoch if the message has a matching cut. Also returns whether it did. */
 function follow(context: PipelineContext, event: Event<'append'>): [PipelineContext, boolean] {
   const { epoch, cut } = event;
   if (epoch === context.epoch || cut?.since !== context.epoch) return [context, false];
   const lastIndex = Math.min(context.lastIndex, cut.index);
   if (lastIndex < context.commitIndex) {
-    throw new Error(`a cut behind ${lastIndex} would undo commit ${context.commitIndex}`);
+    throw new Error(`truncating after index ${lastIndex} would undo commit ${context.commitIndex}`);
   }
   return [{ ...context, epoch, lastIndex }, true];
 }
@@ -94,7 +93,7 @@ function acknowledgement({ epoch, lastIndex }: PipelineContext, to: ReplicaId): 
   return { type: 'acknowledge', to, epoch, matchIndex: lastIndex };
 }
 
-/** The leader learns what a follower has on disk. */
+/** Records a follower's acknowledgement, advances the commit index and sends more entries. */
 export function countAcknowledgement(
   context: PipelineContext,
   { from, epoch, matchIndex }: Event<'appendResult'>,
@@ -114,9 +113,9 @@ export function countAcknowledgement(
 }
 
 /**
- * A follower of an earlier epoch has a prefix of that epoch's log. The leader began the next epoch
- * with what its disk had of it: up to there both are the same. How far the follower says it is
- * does not limit the cut: it may have got more of the earlier epoch meanwhile, and committed it.
+ * Computes the cut for a follower in an older epoch. Its log matches the leader's up to the index
+ * at which the leader began the next epoch. The follower's reported index must not lower the cut,
+ * because the follower may since have received and committed more entries of the older epoch.
  */
 function outdated(
   { bases }: PipelineContext,
@@ -124,20 +123,20 @@ function outdated(
   since: Epoch,
   lastIndex: Index,
 ): Progress {
-  // A late answer, from before the follower came along.
+  // Ignore a stale reply from before the follower joined this epoch.
   if (progress.matchIndex > 0) return progress;
   const next = bases.find(([epoch]) => epoch > since);
   const index = next?.[1] ?? 0;
   return { matchIndex: 0, nextIndex: Math.min(lastIndex, index) + 1, cut: { since, index } };
 }
 
-/** The leader counts itself only now. */
+/** Counts the leader's own entries towards the majority, now that they are durable. */
 export function countOwnDisk(context: PipelineContext, { upTo }: Event<'persisted'>): Result {
   const durable = { ...context, durableIndex: upTo - 1 };
   return commitTo(durable, majorityIndex);
 }
 
-/** Repeats all that is unacknowledged, and tells the commit index to followers that lag. */
+/** Resends all unacknowledged entries, and sends the commit index to every follower. */
 export function beat(context: PipelineContext): Result {
   const followers = context.followers.map(([id, { matchIndex, cut }]) => {
     const nextIndex = Math.max(matchIndex, cut?.index ?? 0) + 1;
@@ -151,7 +150,7 @@ export function armHeartbeat({ heartbeatMicros }: PipelineContext): PipelineEffe
   return { type: 'setTimer', timer: 'heartbeat', micros: heartbeatMicros };
 }
 
-/** Sends each follower what it was not sent, within the window; `even` if that is nothing. */
+/** Sends each follower its unsent entries, within the window. `even` also sends empty messages. */
 function replicate(context: PipelineContext, { even = false } = {}): Result {
   const { epoch, lastIndex, commitIndex } = context;
   const effects: PipelineEffect[] = [];
@@ -177,9 +176,9 @@ function commitTo(
 }
 
 /**
- * The highest index that a majority of the replicas has on disk, the leader always among them.
- * Differs from Raft, where a majority without the leader will do: here no other replica can ever
- * lead, so what is committed must come back with the leader's own log.
+ * Returns the highest index that is durable on a majority that includes the leader. Raft would
+ * accept a majority without the leader. Here no other replica can take over, so every committed
+ * entry must be recoverable from the leader's own log.
  */
 function majorityIndex({ durableIndex, followers }: PipelineContext): Index {
   const stored = [durableIndex, ...followers.map(([, { matchIndex }]) => matchIndex)];

@@ -1,8 +1,9 @@
 /**
- * The chart of a client of a replicated state machine: whom it asks, and whether it has a session.
- * What it asks stays with its host; here batches of requests are numbers. Every batch is sent again
- * until it is answered or its host gives it up: the replicas see to it that a command of a session
- * is executed once (thesis §6.3).
+ * The statechart of a replicated state machine client. It tracks which node to send to and whether
+ * the client has a session. The host keeps the requests; the chart sees only batch ids.
+ *
+ * The client retries each batch until it gets a reply or the host abandons it. Retries are safe
+ * because the replicas deduplicate the commands of a session (Raft thesis §6.3).
  */
 import { setup } from 'xstate';
 import { type Reduced, reducerFor, unchanged } from '../reducer.js';
@@ -19,52 +20,52 @@ import {
 } from './route.js';
 
 type NodeId = string;
-/** The number of a batch, by its host. */
+/** A batch id, assigned by the host. */
 type Batch = number;
 
 export interface RsmClientOptions extends Pauses {
-  /** Whom to ask; at least one. */
+  /** The replicas of the group. There must be at least one. */
   readonly nodes: readonly NodeId[];
 }
 
 export interface RsmClientContext extends RsmClientOptions, Route {
-  /** Batches that are out, each with the node that it was sent to. */
+  /** The batches in flight, each with the node that it was sent to. */
   readonly out: readonly (readonly [batch: Batch, node: NodeId])[];
-  /** Batches that wait for the pause to end. */
+  /** The batches that wait for the backoff to end. */
   readonly backlog: readonly Batch[];
 }
 
 export type RsmClientEvent =
-  /** A batch is to be executed. */
+  /** The host has a new batch to send. */
   | { readonly type: 'submitted'; readonly batch: Batch }
-  /** A node did what was asked. */
+  /** A node executed the batch. */
   | { readonly type: 'answered'; readonly batch: Batch; readonly from: NodeId }
-  /** A node did not; `leader` is whom it takes for the one who would. */
+  /** A node rejected the batch. `leader` is its hint about the current leader. */
   | {
       readonly type: 'refused';
       readonly batch: Batch;
       readonly from: NodeId;
       readonly leader: NodeId | null;
     }
-  /** Others are to be asked from now on. */
+  /** The group's list of replicas has changed. */
   | { readonly type: 'moved'; readonly nodes: readonly NodeId[] }
-  /** Nothing came back: lost, or the node is gone, or it takes long. */
+  /** The request got no reply: a message was lost, or the node is down or slow. */
   | { readonly type: 'noReply'; readonly batch: Batch }
-  /** The host does not wait for it any more. */
+  /** The host has abandoned the batch. */
   | { readonly type: 'givenUp'; readonly batch: Batch }
-  /** Nothing came back from that node of a batch that had been given up. */
+  /** A request for an abandoned batch got no reply from node `from`. */
   | { readonly type: 'unheard'; readonly from: NodeId }
   | { readonly type: 'pauseTimer' }
   /** There are commands that need a session. */
   | { readonly type: 'sessionWanted' }
   | { readonly type: 'sessionOpened' }
-  /** It has been forgotten, or will be before long. */
+  /** The session has expired or is about to. */
   | { readonly type: 'sessionLost' };
 
 export type RsmClientEffect =
   | { readonly type: 'send'; readonly batch: Batch; readonly to: NodeId }
   | { readonly type: 'openSession' }
-  /** Commands may leave now. */
+  /** The session is open, so the host can send commands. */
   | { readonly type: 'useSession' }
   | { readonly type: 'setTimer'; readonly timer: 'pause'; readonly delayMicros: number };
 
@@ -73,7 +74,7 @@ type EventOf<T extends RsmClientEvent['type']> = Extract<RsmClientEvent, { type:
 
 const on = reducerFor<RsmClientContext, RsmClientEvent, RsmClientEffect>();
 
-/** Names every field, as `changeContext` of `raft/state.ts` does, and for its reason. */
+/** Copies the context with changes. Listing each field is faster in V8 than an object spread. */
 function change(context: RsmClientContext, changes: Partial<RsmClientContext>): RsmClientContext {
   const copy: RsmClientContext = {
     nodes: context.nodes,
@@ -113,7 +114,7 @@ function giveUp(context: RsmClientContext, { batch }: EventOf<'givenUp'>): Resul
   return [change(context, { out, backlog: context.backlog.filter((it) => it !== batch) }), []];
 }
 
-/** It is sent again, to another node if the one that failed is the one that is asked. */
+/** Resends a failed batch. If the current target failed it, switches to another node first. */
 function resend(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>): Result {
   const { batch } = event;
   const sent = context.out.find(([it]) => it === batch);
@@ -121,7 +122,7 @@ function resend(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>
   return dispatch(moveOn(context, event, sent[1]), batch);
 }
 
-/** The same, but it waits until the pause is over. */
+/** Like `resend`, but queues the batch until the backoff ends. */
 function hold(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>): Result {
   const { batch } = event;
   const sent = context.out.find(([it]) => it === batch);
@@ -132,14 +133,14 @@ function hold(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>):
 }
 
 /**
- * Whoever gives up before a node is known to be silent must not leave it to the next one to find
- * out: with little patience nobody ever would.
+ * Moves on from an unresponsive node even though its batch was abandoned. Otherwise a client whose
+ * callers all use short timeouts would keep sending to a dead node.
  */
 function skip(context: RsmClientContext, event: EventOf<'unheard'>): Result {
   return [moveOn(context, event, event.from), []];
 }
 
-/** What is out there already comes back from there. */
+/** Updates the list of replicas. Batches in flight are not resent. */
 function move(context: RsmClientContext, { nodes }: EventOf<'moved'>): Result {
   const route = afterMove(context, nodes);
   return route === context ? unchanged(context) : [change(context, route), []];
@@ -156,7 +157,7 @@ function moveOn(context: RsmClientContext, event: Missed, asked: NodeId): RsmCli
   return change(context, afterMiss(context, missOf(event, asked)));
 }
 
-/** Everybody has been asked, and is asked again after a while that grows. */
+/** Starts the exponential backoff after a round in which every attempt failed. */
 function pause(context: RsmClientContext): Result {
   const delayMicros = pauseMicros(context, context);
   return [context, [{ type: 'setTimer', timer: 'pause', delayMicros }]];
@@ -216,12 +217,12 @@ export const rsmClientMachine = setup({
   },
 }).createMachine({
   id: 'rsm-client',
-  description: 'A client that finds the leader and asks until it is answered.',
+  description: 'A client that finds the leader and retries until it gets a reply.',
   type: 'parallel',
   context: ({ input }) => ({ ...input, ...firstRoute(input.nodes), out: [], backlog: [] }),
   states: {
     route: {
-      description: 'Whom it asks.',
+      description: 'Chooses the node that receives requests.',
       initial: 'asking',
       on: {
         givenUp: { actions: 'giveUp' },
@@ -229,7 +230,7 @@ export const rsmClientMachine = setup({
       },
       states: {
         asking: {
-          description: 'Sends everything to one node, and to another when that one fails.',
+          description: 'Sends all requests to one node, and switches node on a failure.',
           meta: { source: 'Raft §8' },
           on: {
             submitted: { actions: 'submit' },
@@ -243,7 +244,7 @@ export const rsmClientMachine = setup({
           },
         },
         pausing: {
-          description: 'Nobody did what was asked: waits before another round.',
+          description: 'A whole round of attempts failed. Backs off before the next round.',
           meta: { source: 'Raft §8', timers: { pause: 'P..max' } },
           entry: 'pause',
           exit: 'release',
@@ -259,22 +260,22 @@ export const rsmClientMachine = setup({
       },
     },
     session: {
-      description: 'Whether its commands are told apart from copies of them.',
+      description: 'The session that lets replicas deduplicate retried commands.',
       initial: 'none',
       states: {
         none: {
-          description: 'It has sent no command, or was forgotten.',
+          description: 'No command has needed a session yet, or the session expired.',
           meta: { source: 'thesis §6.3' },
           on: { sessionWanted: 'opening' },
         },
         opening: {
-          description: 'Has asked for a session; commands wait.',
+          description: 'Has requested a session. Commands wait.',
           meta: { source: 'thesis §6.3' },
           entry: 'open',
           on: { sessionOpened: { target: 'open', actions: 'use' } },
         },
         open: {
-          description: 'Its commands are numbered, and each is executed once.',
+          description: 'Commands carry sequence numbers and execute exactly once.',
           meta: { source: 'thesis §6.3' },
           on: { sessionLost: 'none' },
         },

@@ -1,20 +1,20 @@
-/** The pairs of state and event of the client's chart that are left unheard on purpose. */
+/** The events that each state of the client chart ignores on purpose, with the reason. */
 import type { Ignored } from '../chart.js';
 
-const isOver = 'The pause was ended by an answer.';
+const isOver = 'A reply already ended the backoff.';
 
 export const ignoredByRsmClient: Ignored = {
   'route.asking': { pauseTimer: isOver },
   'session.none': {
-    sessionOpened: 'A session that nobody waits for any more: it will be forgotten.',
-    sessionLost: 'There is none.',
+    sessionOpened: 'The client no longer needs this session, so it will expire.',
+    sessionLost: 'There is no session to lose.',
   },
   'session.opening': {
-    sessionWanted: 'It is on its way.',
-    sessionLost: 'An answer to a command of the session before.',
+    sessionWanted: 'A session has already been requested.',
+    sessionLost: 'This is a late reply to a command of the previous session.',
   },
   'session.open': {
-    sessionWanted: 'There is one.',
-    sessionOpened: 'There is one; this one will be forgotten.',
+    sessionWanted: 'A session is already open.',
+    sessionOpened: 'A session is already open. The extra one will expire.',
   },
 };

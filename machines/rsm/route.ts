@@ -1,28 +1,28 @@
-/** Which replica of a group a client asks, and which one next when that one fails (Raft §8). */
+/** Leader discovery: which replica a client sends to, and which it tries next (Raft §8). */
 
 type NodeId = string;
 
 export interface Route {
-  /** Whom to ask; at least one. */
+  /** The replicas of the group. There must be at least one. */
   readonly nodes: readonly NodeId[];
-  /** The node that is asked: the one that answered last, if any did. */
+  /** The node that currently receives requests. */
   readonly target: NodeId;
-  /** The latest of `nodes` whose turn it was; the one after it is next, unless one is named. */
+  /** The round-robin position in `nodes`. Without a leader hint, the next node is tried. */
   readonly turn: NodeId;
-  /** How often in a row somebody did not do what was asked. */
+  /** The number of consecutive failed attempts. */
   readonly misses: number;
 }
 
-/** A node did not do what it was asked. */
+/** A failed attempt: the node `asked` rejected the request or did not reply. */
 export interface Miss {
   readonly asked: NodeId;
-  /** It has said so. False: nothing came back. */
+  /** True if the node rejected the request, false if it did not reply. */
   readonly isRefusal: boolean;
-  /** Whom it takes for the one who would. */
+  /** The node's hint about the current leader. */
   readonly leader: NodeId | null;
 }
 
-/** How long a client waits when it has asked everybody in vain: doubled up to the longest. */
+/** The bounds of the backoff. It doubles after each round in which every attempt failed. */
 export interface Pauses {
   readonly pauseMicrosMin: number;
   readonly pauseMicrosMax: number;
@@ -32,13 +32,13 @@ export function firstRoute(nodes: readonly NodeId[]): Route {
   return { nodes, target: nodes[0] as NodeId, turn: nodes[0] as NodeId, misses: 0 };
 }
 
-/** Who answers leads, or did a moment ago. */
+/** Targets the node that replied, because it is the leader or was a moment ago. */
 export function afterAnswer({ nodes, target, turn }: Route, from: NodeId): Route {
   if (!nodes.includes(from)) return { nodes, target, turn, misses: 0 };
   return { nodes, target: from, turn: from, misses: 0 };
 }
 
-/** The group has other replicas, perhaps. */
+/** Applies a new list of replicas. Keeps the target if it is still a member. */
 export function afterMove(route: Route, nodes: readonly NodeId[]): Route {
   if (nodes.join() === route.nodes.join()) return route;
   const next = nodes.includes(route.target) ? route.target : (nodes[0] as NodeId);
@@ -46,8 +46,8 @@ export function afterMove(route: Route, nodes: readonly NodeId[]): Route {
 }
 
 /**
- * Whom to ask next: the node that was named, or the one after, in turn. One that is not on the list
- * has joined since.
+ * Picks the next target after a failure: the hinted leader, or else the next node in round-robin
+ * order. A hinted node that is not in `nodes` is accepted, because it may have joined recently.
  */
 export function afterMiss(route: Route, miss: Miss): Route {
   const { nodes, target, turn } = route;
@@ -61,19 +61,19 @@ export function afterMiss(route: Route, miss: Miss): Route {
   return { nodes, target: next, turn: next, misses };
 }
 
-/** With this miss as many have been asked in vain as there are. */
+/** Whether this failure completes a round, which has one failed attempt per node. */
 export function endsRound(route: Route, miss: Miss): boolean {
   if (miss.asked !== route.target || !isCounted(route, miss)) return false;
   return (route.misses + 1) % route.nodes.length === 0;
 }
 
-/** The pause after a round. */
+/** Returns the backoff after the current round. */
 export function pauseMicros({ misses, nodes }: Route, pauses: Pauses): number {
   const rounds = Math.max(0, Math.floor(misses / nodes.length) - 1);
   return Math.min(pauses.pauseMicrosMax, pauses.pauseMicrosMin * 2 ** Math.min(rounds, 20));
 }
 
-/** A node that was named and is gone does not take the place of one of the list in a round. */
+/** A timeout from a hinted node outside `nodes` does not count, so a round tries all members. */
 function isCounted({ nodes }: Route, { asked, isRefusal }: Miss): boolean {
   return isRefusal || nodes.includes(asked);
 }

@@ -1,23 +1,23 @@
-/** The chart of a server that has no replicas: it executes what it is asked, at once. */
+/** The statechart of an unreplicated server, which executes each request immediately. */
 import { setup } from 'xstate';
 import { type Reduced, reducerFor } from '../reducer.js';
 
-/** Whom to answer; opaque here. */
+/** Identifies the client to reply to. Opaque to the machine. */
 type Caller = unknown;
 
 interface SingleContext {
-  /** How many entries it has executed. */
+  /** The number of entries executed so far. */
   readonly lastApplied: number;
 }
 
 export interface Asked {
   readonly caller: Caller;
-  /** A batch of commands, as an entry of a log, or of queries. */
+  /** Commands are encoded like a log entry and may change state. Queries only read. */
   readonly kind: 'commands' | 'queries';
   readonly bytes: Uint8Array;
 }
 
-/** All that a turn brought, in its order. */
+/** All requests received in one turn, in order. */
 export type SingleEvent = {
   readonly type: 'asked';
   readonly timeMicros: number;
@@ -62,12 +62,12 @@ export const singleMachine = setup({
   actions: { serve: on('asked', serve) },
 }).createMachine({
   id: 'single',
-  description: 'A server without replicas: the only one that decides.',
+  description: 'A single server without replication.',
   context: { lastApplied: 0 },
   initial: 'serving',
   states: {
     serving: {
-      description: 'Executes commands in the order in which they come.',
+      description: 'Executes commands in arrival order.',
       tags: 'leads',
       on: { asked: { actions: 'serve' } },
     },

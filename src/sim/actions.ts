@@ -1,49 +1,74 @@
 /**
- * What somebody who drives a run may do to it: plain data, so that a link or a trace can hold it.
- * An action happens at its place in the run, exactly, whenever the run is made again.
+ * Manual actions on a simulation, such as killing an actor from the visualizer. Actions are plain
+ * data, so that a link or a trace can store them and a replay can repeat them at the same point.
  */
 import type { Address, Micros } from '../../actors/ports.js';
 import { ConclaveError } from '../errors.js';
 import type { ScenarioRequest, ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
 
+/**
+ * A fault or a client request that you apply to a running simulation.
+ *
+ * @example
+ * const action: SimAction = { type: 'kill', actor: 'n1' };
+ * new SimulationSession({ scenario: 'raft-lab', seed: 1 }).act(action);
+ */
 export type SimAction =
-  /** At once; without `crash` the power fails, and what was not synced may be lost. */
+  /** Kills the actor now. The default, `power`, may lose writes that were not synced. */
   | { readonly type: 'kill'; readonly actor: Address; readonly crash?: 'power' | 'process' }
   | { readonly type: 'restart'; readonly actor: Address }
   | { readonly type: 'pause'; readonly actor: Address }
   | { readonly type: 'resume'; readonly actor: Address }
-  /** Its clock jumps forward: what it waits for comes at once. */
+  /** Moves the actor's clock forward, so its timers fire early. */
   | { readonly type: 'jump'; readonly actor: Address; readonly micros: Micros }
-  /** One direction of a link, or all links where both are `*`. */
+  /** Cuts one direction of a link. `*` as `from` or `to` means every name. */
   | { readonly type: 'cut'; readonly from: Address; readonly to: Address }
   | { readonly type: 'mend'; readonly from: Address; readonly to: Address }
   | { readonly type: 'slow'; readonly from: Address; readonly to: Address; readonly micros: Micros }
   | { readonly type: 'lose'; readonly from: Address; readonly to: Address; readonly ppm: number }
-  /** Cuts all links between different groups, and mends those within one. */
+  /** Cuts all links between different groups, and restores the links within each group. */
   | { readonly type: 'partition'; readonly groups: readonly (readonly Address[])[] }
-  /** All links are up and as fast as at the beginning. */
+  /** Restores all links to their initial, fault-free settings. */
   | { readonly type: 'heal' }
-  /** What the scenario's own client asks the system for. */
+  /** Sends a request through the scenario's own client. */
   | { readonly type: 'ask'; readonly request: ScenarioRequest };
 
-/** An action with its place: when so many events had been handled, at that time. */
+/**
+ * An action and its position in the run: after `step` events, at virtual time `at`.
+ *
+ * @example
+ * const placed: PlacedAction = { step: 0, at: 0, action: { type: 'pause', actor: 'n1' } };
+ */
 export interface PlacedAction {
   readonly step: number;
   readonly at: Micros;
   readonly action: SimAction;
 }
 
-/** All that was done to a run, and where it was left. */
+/**
+ * The actions applied to a run, and the position at which the run stopped.
+ *
+ * @example
+ * const session = new SimulationSession({ scenario: 'raft-lab', seed: 1 });
+ * session.runUntil(1_000_000);
+ * const driven: DrivenRun = session.driven;
+ * simulate({ scenario: 'raft-lab', seed: 1, driven }); // replays the first second
+ */
 export interface DrivenRun {
   readonly actions: readonly PlacedAction[];
   readonly end: { readonly step: number; readonly at: Micros };
 }
 
-/** In the place of a name: all of them. */
+/**
+ * A wildcard for `from` or `to` in a link action. It matches every actor and endpoint.
+ *
+ * @example
+ * const mute: SimAction = { type: 'cut', from: 'n1', to: EVERYBODY };
+ */
 export const EVERYBODY = '*';
 
-/** Does it, now. Throws a RangeError on a name that is not there. */
+/** Applies an action now. Throws a RangeError if the action names an unknown actor. */
 export function perform(sim: Simulation, run: ScenarioRun, action: SimAction): void {
   check(sim, action);
   note(sim, action);
@@ -91,7 +116,7 @@ const PERFORM: Rows = {
   },
 };
 
-/** What cannot be done leaves no mark on the run: it would not be there the next time. */
+/** Validates first, so that a rejected action does not change the run and break its replay. */
 function check(sim: Simulation, action: SimAction): void {
   if ('actor' in action) sim.actor(action.actor);
   if ('from' in action) linksOf(sim, action);
@@ -99,8 +124,9 @@ function check(sim: Simulation, action: SimAction): void {
   const names = action.groups.flat();
   const all = sim.names();
   const stranger = names.find((name) => !all.includes(name));
-  if (stranger !== undefined) throw new RangeError(`nobody has the name '${stranger}'`);
-  if (new Set(names).size < names.length) throw new RangeError('a name is in two groups');
+  if (stranger !== undefined) throw new RangeError(`no actor or endpoint is named '${stranger}'`);
+  if (new Set(names).size < names.length)
+    throw new RangeError('a name appears twice in the groups of the partition');
 }
 
 type LinkAction = Extract<SimAction, { readonly from: Address }>;
@@ -117,7 +143,7 @@ function linksOf(sim: Simulation, { from, to }: LinkAction): readonly [Address, 
   const all = sim.names();
   const known = (name: Address): readonly Address[] => {
     if (name === EVERYBODY) return all;
-    if (!all.includes(name)) throw new RangeError(`nobody has the name '${name}'`);
+    if (!all.includes(name)) throw new RangeError(`no actor or endpoint is named '${name}'`);
     return [name];
   };
   const tos = known(to);
@@ -126,7 +152,7 @@ function linksOf(sim: Simulation, { from, to }: LinkAction): readonly [Address, 
   );
 }
 
-/** In the trace as a fault; a request is its client's own affair. */
+/** Records the action in the trace as a fault. Client requests are not faults. */
 function note(sim: Simulation, action: SimAction): void {
   if (action.type === 'ask') return;
   const { type, ...detail } = action;
@@ -159,33 +185,41 @@ const FIELDS: Readonly<Record<SimAction['type'], Readonly<Record<string, Check>>
 };
 
 /**
- * The actions of a link or a trace, which may come from anywhere. Throws a `ConclaveError` INPUT on
- * what is none, or out of order.
+ * Validates an untrusted list of actions, such as one from a link or a trace. Throws a
+ * `ConclaveError` with code `INPUT` if an action is malformed or out of order.
+ *
+ * @example
+ * const actions = readActions(JSON.parse('[{"step":0,"at":0,"action":{"type":"heal"}}]'));
  */
 export function readActions(value: unknown): readonly PlacedAction[] {
-  if (!Array.isArray(value)) throw new ConclaveError('INPUT', 'the actions are no list');
+  if (!Array.isArray(value)) throw new ConclaveError('INPUT', 'the actions must be an array');
   let last = { step: 0, at: 0 };
   return value.map((item, position) => {
     const placed = item as PlacedAction;
     const isPlaced = isObject(item) && isCount(placed.step) && isCount(placed.at);
     if (!isPlaced || placed.step < last.step || placed.at < last.at || !isAction(placed.action)) {
-      throw new ConclaveError('INPUT', `action ${position} is none, or out of order`);
+      throw new ConclaveError('INPUT', `action ${position} is malformed or out of order`);
     }
     last = placed;
     return { step: placed.step, at: placed.at, action: placed.action };
   });
 }
 
-/** As `readActions`, with the end. */
+/**
+ * Validates an untrusted `DrivenRun`. Throws a `ConclaveError` with code `INPUT` if malformed.
+ *
+ * @example
+ * const driven = readDriven(JSON.parse('{"actions":[],"end":{"step":10,"at":0}}'));
+ */
 export function readDriven(value: unknown): DrivenRun {
   const { actions, end } = isObject(value) ? (value as DrivenRun) : { actions: [], end: null };
   if (!isObject(end) || !isCount(end.step) || !isCount(end.at)) {
-    throw new ConclaveError('INPUT', 'the run has no end');
+    throw new ConclaveError('INPUT', 'the run has no valid end position');
   }
   return { actions: readActions(actions), end: { step: end.step, at: end.at } };
 }
 
-/** Whether a value from anywhere is an action, with its fields and no others. */
+/** Whether an untrusted value is a valid action with no extra fields. */
 export function isAction(value: unknown): value is SimAction {
   if (!isObject(value)) return false;
   const { type } = value as { type?: unknown };

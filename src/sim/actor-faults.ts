@@ -1,4 +1,4 @@
-/** The classes of faults that chaos brings to actors: their lives, clocks, mailboxes and disks. */
+/** The fault classes that affect actors: crashes, pauses, clocks, timers, mailboxes and disks. */
 import type { Address } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
 import type { Crash } from '../storage/simulated-disk.js';
@@ -7,7 +7,7 @@ import type { FaultTools } from './chaos.js';
 const MILLI = 1000;
 const SECOND = 1_000_000;
 
-/** Who dies together, and how. */
+/** A crash: the actors that it kills, and whether it is a process crash or a power failure. */
 interface Death {
   readonly name: string;
   readonly victims: readonly Address[];
@@ -15,8 +15,9 @@ interface Death {
 }
 
 /**
- * Actors die alone, with their process, or several at once when the power fails; in half of the
- * cases in the middle of a turn, between two effects. They come back after a while.
+ * Crashes a single actor, a whole process, or several servers at once (a power failure). Half of
+ * the crashes happen in the middle of a turn, between two effects. The actors restart after a
+ * random delay.
  */
 export function crashActors(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;
@@ -29,7 +30,7 @@ export function crashActors(tools: FaultTools, random: Prng): void {
       const actor = sim.actor(name);
       const wasAlive = actor.isAlive;
       if (isLate && wasAlive) actor.killAfterEffects(random.below(6), crash);
-      // Power fails for the dead too: their last writes may still be in the cache.
+      // A power failure also affects dead actors, whose last writes may still be in the cache.
       else actor.kill(crash);
       if (!wasAlive) continue;
       tools.fault(fault, name);
@@ -51,7 +52,7 @@ function drawDeath({ targets, processes }: FaultTools, random: Prng): Death {
   return { name: 'crash', victims: [random.pick(actors)], crash };
 }
 
-/** All actors of a process stop for a while, as at a collection of garbage or a SIGSTOP. */
+/** Pauses all actors of a process for a while, like a long garbage collection or SIGSTOP. */
 export function pauseActors(tools: FaultTools, random: Prng): void {
   const { sim, processes } = tools;
   const meanMicros = Math.ceil(random.uniform(5 * SECOND, 30 * SECOND) / processes.length);
@@ -70,7 +71,7 @@ export function pauseActors(tools: FaultTools, random: Prng): void {
   });
 }
 
-/** Clocks run up to 5 % fast or slow, and start up to an hour apart. */
+/** Makes clocks run up to 5% fast or slow, and start up to an hour apart. */
 export function driftClocks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;
   for (const name of targets.actors) {
@@ -85,14 +86,14 @@ export function driftClocks(tools: FaultTools, random: Prng): void {
   });
 }
 
-/** Timers fire late. */
+/** Makes timers fire up to 50 ms late. */
 export function delayTimers({ sim, targets }: FaultTools, random: Prng): void {
   for (const name of targets.actors) {
     sim.actor(name).setLimits({ latenessMicrosMax: random.uniform(0, 50 * MILLI) });
   }
 }
 
-/** Mailboxes that overflow, and turns of one or few inputs. */
+/** Shrinks mailboxes so that they overflow, and limits the number of inputs per turn. */
 export function shrinkMailboxes({ sim, targets }: FaultTools, random: Prng): void {
   for (const name of targets.actors) {
     const mailboxCapacity = random.chance(1, 2) ? random.uniform(4, 256) : 65_536;
@@ -101,7 +102,7 @@ export function shrinkMailboxes({ sim, targets }: FaultTools, random: Prng): voi
   }
 }
 
-/** Slow, stalling, failing, full and hung disks. */
+/** Makes disks slow, stall, fail, fill up and hang. */
 export function spoilDisks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;
   for (const name of targets.actors) {
@@ -130,15 +131,15 @@ export function spoilDisks(tools: FaultTools, random: Prng): void {
       sim.disk(name).setFaults({ isHung: false });
     });
   });
-  // What a bad disk killed comes back, as under any supervisor.
+  // Restart actors that a disk error killed, as a supervisor would.
   tools.repeat(random, SECOND, () => {
     for (const name of targets.actors) if (!sim.actor(name).isAlive) tools.revive(name);
   });
 }
 
 /**
- * Bits rot in what was synced long ago, on so few disks that the system survives (the fault atlas):
- * whoever reads such a disk must refuse it, for ever.
+ * Flips bits in data that was synced earlier, on no more disks than the scenario tolerates.
+ * Recovery must detect the corruption and refuse to start from such a disk.
  */
 export function rotDisks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;

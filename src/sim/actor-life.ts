@@ -1,6 +1,7 @@
 /**
- * One life of a simulated actor: all that dies with it. It hosts the same `Actor` as a worker
- * thread does, and turns what the actor asks for into events: turns, alarms, time-outs, syncs.
+ * One incarnation of a simulated actor: the state that is lost when it crashes. It hosts the same
+ * `Actor` class as a worker thread, and schedules its turns, timers, request timeouts and disk
+ * syncs as simulator events.
  */
 import { Actor, type ActorHost, type Observation } from '../../actors/actor.js';
 import type { ActorPorts, Address, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
@@ -21,25 +22,25 @@ import type { SimPortContext, SimPorts } from './sim-ports.js';
 import type { Wire } from './wire.js';
 
 export interface LifeOptions {
-  /** Plain data for the machine; the same in every life. */
+  /** Plain data for the machine. Every incarnation gets the same input. */
   readonly input?: unknown;
-  /** In the place of the binding's ports. */
+  /** Replaces the binding's ports. */
   readonly ports?: SimPorts;
-  /** The mailbox drops what comes beyond. Default 65 536. */
+  /** The mailbox drops messages beyond this many. Default 65,536. */
   readonly mailboxCapacity?: number;
-  /** At most so many inputs a turn. Default 1024. */
+  /** The maximum number of inputs per turn. Default 1,024. */
   readonly turnInputsMax?: number;
-  /** Sees every step of the machine, of which a turn may take several. */
+  /** Called for every step of the machine. One turn can have several steps. */
   readonly observe?: (observation: Observation) => void;
-  /** Comes between the log and its disk: how a bug of the storage is switched on. */
+  /** Wraps the log's file operations. Scenarios use it to inject storage bugs. */
   readonly files?: (right: LogFiles) => LogFiles;
-  /** Keep each life's input for `replay()`. */
+  /** Records each incarnation's inputs for `replay()`. */
   readonly isRecorded?: boolean;
-  /** What its work costs. Default: work takes no time. */
+  /** The virtual CPU time that work takes. By default, work takes no time. */
   readonly costs?: WorkCosts;
 }
 
-/** What chaos may change while the actor lives. */
+/** Limits that fault injection can change while the actor runs. */
 export interface LifeLimits {
   mailboxCapacity: number;
   turnInputsMax: number;
@@ -47,7 +48,7 @@ export interface LifeLimits {
   latenessMicrosMax: Micros;
 }
 
-/** Where a life is lived. */
+/** The environment of one incarnation. */
 export interface LifeContext {
   readonly name: Address;
   readonly incarnation: number;
@@ -57,17 +58,17 @@ export interface LifeContext {
   readonly disk: SimDisk;
   readonly binding: ActorBinding;
   readonly options: LifeOptions;
-  /** What the disk has. */
+  /** The records recovered from disk. */
   readonly records: readonly Uint8Array[];
   readonly limits: Readonly<LifeLimits>;
-  /** How late timers are. */
+  /** The random stream for timer delays. */
   readonly lateness: Prng;
-  /** The actor threw (`error`), or the fuse has burnt (undefined). */
+  /** Called when the actor throws `error`, or with undefined when its failpoint triggers. */
   died(error: unknown): void;
 }
 
-/** Thrown through an actor to end it between two effects. */
-const FUSE = { message: 'the fuse' };
+/** Thrown through the actor's code to crash it between two effects. */
+const FUSE = { message: 'failpoint' };
 
 export class ActorLife {
   readonly #context: LifeContext;
@@ -78,15 +79,15 @@ export class ActorLife {
   readonly #cleanups: (() => void)[] = [];
   #writes: Uint8Array[] = [];
   readonly #tokens = new TokenSequences();
-  /** Its position is the number of the next record, of all that this disk was ever given. */
+  /** Its `position` is the sequence number of the next record, counted across restarts. */
   readonly #archive: LifeArchive;
   #turn: ScheduledEvent | undefined;
   #alarm: ScheduledEvent | undefined;
   #deadline: Micros | undefined;
   #timeout: ScheduledEvent | undefined;
-  /** Synced, and not yet told to the actor because it was paused. */
+  /** A completed sync that is not yet reported because the actor is paused or busy. */
   #syncedUpTo: number | undefined;
-  /** How many more effects it lives to perform. */
+  /** The number of sends and writes left before the failpoint crashes the actor. */
   #fuse = Number.POSITIVE_INFINITY;
   readonly #processor: Processor;
   #isPaused = false;
@@ -112,7 +113,7 @@ export class ActorLife {
     return this.#actor.heldCount;
   }
 
-  /** The life as its inputs, so far. `thrown` is what ended it. */
+  /** Returns this incarnation's inputs so far. `thrown` is the error that ended it, if any. */
   recording(thrown?: unknown): ActorRecording | undefined {
     return this.#recorder?.finish(this.#actor.state, thrown);
   }
@@ -124,7 +125,7 @@ export class ActorLife {
     this.#run(() => this.#actor.start({ ...boot, records: this.#archive.given(records) }));
   }
 
-  /** Nothing of this life happens any more. */
+  /** Ends the incarnation and cancels its scheduled events. */
   end(): void {
     this.#hasEnded = true;
     for (const event of [this.#turn, this.#alarm, this.#timeout]) {
@@ -132,7 +133,7 @@ export class ActorLife {
     }
   }
 
-  /** What a clean stop does before the end. */
+  /** Runs the ports' cleanup callbacks. Only a clean stop calls this. */
   cleanUp(): void {
     for (const cleanup of this.#cleanups) cleanup();
   }
@@ -150,12 +151,12 @@ export class ActorLife {
     this.#goOn();
   }
 
-  /** It begins nothing now. No getter: a private one is a call into V8's runtime. */
+  /** Whether the actor cannot run now. A method, because private getters are slow in V8. */
   #isHeld(): boolean {
     return this.#isPaused || this.#processor.isBusy || this.#hasEnded;
   }
 
-  /** What waited happens now: syncs, then the mailbox and all timers that are overdue. */
+  /** Delivers what was held back: completed syncs, queued messages and overdue timers. */
   #goOn(): void {
     if (this.#isHeld()) return;
     if (this.#syncedUpTo !== undefined) {
@@ -165,7 +166,7 @@ export class ActorLife {
     this.rearm();
   }
 
-  /** The clock has changed, or the actor may act again: sets the alarm anew. */
+  /** Reschedules the next timer after the clock changed or the actor resumed. */
   rearm(): void {
     this.#setAlarm(this.#deadline);
   }
@@ -205,7 +206,7 @@ export class ActorLife {
     this.#wake();
   }
 
-  /** A turn follows, as an event of its own: what arrives at the same instant may come with it. */
+  /** Schedules a turn as a separate event, so that simultaneous inputs can share that turn. */
   #wake(): void {
     if (this.#turn !== undefined || this.#isHeld() || this.#mailbox.length === 0) return;
     this.#turn = this.#context.kernel.after(0, () => {
@@ -224,13 +225,13 @@ export class ActorLife {
     this.#wake();
   }
 
-  /** Runs a part of the actor; what it throws ends the life. */
+  /** Runs actor code. An exception ends the incarnation. */
   #run(part: () => void): void {
     try {
       part();
     } catch (error) {
       if (error !== FUSE && !(error instanceof Error)) {
-        throw new Error(`an actor threw what is no error: ${messageOf(error)}`);
+        throw new Error(`an actor threw a value that is not an Error: ${messageOf(error)}`);
       }
       this.#context.died(error === FUSE ? undefined : error);
     }
@@ -380,7 +381,7 @@ export class ActorLife {
     });
   }
 
-  /** What enters the actor enters the trace hash; messages did when they arrived. */
+  /** Adds a turn's inputs to the trace hash. Messages were already added on arrival. */
   #note(inputs: readonly Input[]): void {
     const { kernel, wire, name } = this.#context;
     const { hash } = kernel;

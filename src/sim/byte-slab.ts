@@ -1,13 +1,13 @@
 /**
- * Copies of payloads and records, many in one buffer: the engine allocates and collects a buffer of
- * more than 64 bytes outside its heap, which costs more than all else that a message needs. A
- * smaller one moves there too, as soon as somebody takes a view of it.
+ * A slab allocator for copies of payloads and records. V8 allocates a buffer outside its heap if it
+ * is larger than 64 bytes, or as soon as a view of it is created. One such allocation costs more
+ * than the rest of a simulated message, so many copies share one buffer.
  */
 import { payloadBytes, payloadCopy } from '../router/payload.js';
 
-/** Small, because one copy that is kept keeps the whole of it. */
+/** Kept small, because a single live copy keeps its whole slab alive. */
 const SLAB_BYTES = 16 * 1024;
-/** What is larger gets a buffer of its own. */
+/** Larger payloads get their own buffer. */
 const COPY_BYTES_MAX = 2 * 1024;
 
 export class ByteSlab {
@@ -15,7 +15,7 @@ export class ByteSlab {
   #bytes = new Uint8Array(this.#buffer);
   #used = 0;
 
-  /** The payload in one piece of its own, as `payloadCopy` makes it. */
+  /** Returns a contiguous copy of the payload, like `payloadCopy`. */
   copy(payload: Uint8Array | readonly Uint8Array[]): Uint8Array {
     const length = payloadBytes(payload);
     if (length > COPY_BYTES_MAX) return payloadCopy(payload);

@@ -1,8 +1,7 @@
 /**
- * Chaos: injects faults into a running simulation, and stops. Each seed draws which classes of
- * faults are on (half of them, on average) and how bad they are. Every class draws from a stream of
- * its own. What the classes do, and in which ranges, is in `network-faults.ts` and
- * `actor-faults.ts`.
+ * Random fault injection. The seed decides which fault classes are enabled (half of them on
+ * average) and how severe they are. Each class has its own random stream. The classes are
+ * implemented in `network-faults.ts` and `actor-faults.ts`.
  */
 import type { Address, Micros } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
@@ -21,22 +20,22 @@ import { FAULT_CLASSES, type FaultClass, type FaultTargets } from './scenario.js
 import type { Simulation } from './simulation.js';
 
 const SECOND = 1_000_000;
-/** A quiet second in seven: some bugs need that nothing happens. */
+/** No recurring fault starts in one second out of seven. Some bugs need a quiet period. */
 const QUIET_PERIOD = 7;
 
-/** What a class of faults has at hand. */
+/** The helpers available to a fault class. */
 export interface FaultTools {
   readonly sim: Simulation;
   readonly targets: FaultTargets;
-  /** Actors that share a process: they pause together, and die together when it dies. */
+  /** Groups of actors that share a process. They pause together and crash together. */
   readonly processes: readonly (readonly Address[])[];
-  /** Calls `strike` again and again, at random times with that mean between them. */
+  /** Calls `strike` repeatedly, at random intervals with the given mean. */
   repeat(random: Prng, meanMicros: Micros, strike: () => void): void;
-  /** Runs once after that time, unless the faults have stopped. */
+  /** Calls `run` once after the delay, unless fault injection has stopped by then. */
   later(delayMicros: Micros, run: () => void): void;
-  /** Notes a fault in the trace, and counts it. */
+  /** Records a fault in the trace and counts it. */
   fault(fault: string, actor?: Address): void;
-  /** Begins a new life, or spares an actor whose fuse has not burnt. */
+  /** Restarts a dead actor, or disarms the failpoint of one that is still alive. */
   revive(name: Address): void;
 }
 
@@ -53,6 +52,19 @@ const BEGIN: Readonly<Record<FaultClass, (tools: FaultTools, random: Prng) => vo
   rot: rotDisks,
 };
 
+/**
+ * Injects random faults into a simulation. `simulate()` uses it automatically; create one yourself
+ * only for a `Simulation` that you build by hand.
+ *
+ * @example
+ * const sim = new Simulation({ seed: 7 });
+ * sim.spawn('a', binding);
+ * sim.spawn('b', binding);
+ * const chaos = new Chaos(sim, { actors: ['a', 'b'], network: ['a', 'b'] });
+ * chaos.start();
+ * sim.runFor(10_000_000);
+ * chaos.stop();
+ */
 export class Chaos {
   readonly #sim: Simulation;
   readonly #targets: FaultTargets;
@@ -67,10 +79,10 @@ export class Chaos {
     this.#quietPhase = this.#plan.below(QUIET_PERIOD);
   }
 
-  /** Draws the plan and begins. Returns the classes that are on. */
+  /** Chooses the fault classes and starts them. Returns the enabled classes. */
   start(): readonly FaultClass[] {
     const allowed = this.#targets.classes ?? FAULT_CLASSES;
-    // Drawn for every class, so that forbidding one shifts no other.
+    // Sample for every class, so that disallowing one does not change the choice of the others.
     const isOn = FAULT_CLASSES.map(() => this.#plan.chance(1, 2));
     const canRot = this.#targets.rot !== undefined;
     const classes = FAULT_CLASSES.filter(
@@ -86,9 +98,9 @@ export class Chaos {
   }
 
   /**
-   * The faults stop, and all is healed but for some of the expendable actors: those stay dead,
-   * frozen, deaf or mute for ever. Healing everything would hide what one bad peer can block.
-   * Returns those, and those whose disk is damaged.
+   * Stops the faults and repairs the system, except that some expendable actors stay dead, paused,
+   * or unable to send or receive. A full repair would hide bugs in which one bad peer blocks
+   * progress. Returns all permanently lost actors, including those with a corrupt disk.
    */
   stop(): readonly Address[] {
     this.#isOver = true;
@@ -115,7 +127,7 @@ export class Chaos {
     return [...lost, ...gone];
   }
 
-  /** At random, but in half of the seeds begins with the one that matters most. */
+  /** Shuffles the actors. In half of the seeds, `favourite` is then moved to the front. */
   #lossOrder(names: readonly Address[]): readonly Address[] {
     const order = this.#plan.shuffle(names);
     const first = this.#targets.favourite?.();
@@ -154,7 +166,7 @@ export class Chaos {
     };
   }
 
-  /** Without servers, each actor has a process of its own in half of the seeds. */
+  /** Groups actors into processes: by `servers` if given, else one each or at random. */
   #drawProcesses(): readonly (readonly Address[])[] {
     const { actors, servers } = this.#targets;
     if (servers !== undefined) return servers;

@@ -1,6 +1,6 @@
 /**
- * One actor's clock: virtual time, at a rate of its own and from a start of its own. Monotonic, as
- * actors are promised; it may run fast or slow and jump forward.
+ * An actor's simulated clock, which has its own offset and rate relative to virtual time. It can
+ * run fast or slow and jump forward, but it is always monotonic.
  */
 import type { ClockPort, Micros } from '../../actors/ports.js';
 
@@ -21,7 +21,7 @@ export class SimClock implements ClockPort {
     return this.#localAt(this.#simNow());
   }
 
-  /** From now on it gains that many microseconds a second; at least -999 999. */
+  /** Sets the drift, in microseconds gained per second. The minimum is -999,999. */
   setRate(ratePpm: number): void {
     if (!Number.isInteger(ratePpm) || ratePpm <= -ONE_MILLION) {
       throw new RangeError(`a clock's rate must be a whole number above -1000000, not ${ratePpm}`);

@@ -1,34 +1,34 @@
 /**
- * What no simulated run can reach, and why: these are not missing scenarios. A way of a chart or a
- * piece of code that has neither a seed nor a reason is one.
+ * Explains the transitions and code that no simulated run can reach. Anything that is uncovered and
+ * has no reason here points to a missing scenario.
  */
 import { WAYS, type Way } from './coverage.js';
 
-/** What never happened: it was taken, its guard refused it, or anybody came to ask. */
+/** The uncovered outcome: the transition was never taken, never refused, or never evaluated. */
 export type Side = 'taken' | 'refused' | 'reached';
 
 const SECOND_LEADER = 'a term would have two leaders (S1)';
 
-/** `chart state event [guard] side` → the reason. */
+/** Reasons keyed by `chart state event [guard] side`. */
 const WAY_REASONS: Readonly<Record<string, string>> = {
   'raft role.leader appendEntries taken': SECOND_LEADER,
   'raft role.leader appendEntries [isNewerTerm] refused': SECOND_LEADER,
   'raft role.leader installSnapshot taken': SECOND_LEADER,
   'raft role.leader installSnapshot [isNewerTerm] refused': SECOND_LEADER,
   'shard pulling chunkCame [isLastChunk] taken':
-    'a copy begins with content, and ends with entries',
+    'a shard copy starts with content and ends with log entries',
 };
 
 interface Piece {
-  /** From the root of the project. */
+  /** The path relative to the project root. */
   readonly file: string;
-  /** How it begins. */
+  /** The first line of the block. */
   readonly text: string;
-  /** The line that it is a part of, if it does not have it for itself. */
+  /** The whole source line, if the block is only a part of it. */
   readonly within: string | null;
 }
 
-/** Files that say what the arguments of a command of Redis mean. */
+/** The files that parse the arguments of Redis commands. */
 const REDIS_ARGUMENTS = new RegExp(
   '^actors/redis/(call|commands|counters|errors|expire-time|expiring|glob|integers|keys|' +
     'long-double|ranges|reply|scanning|set-options|slots|strings)\\.ts$',
@@ -36,20 +36,20 @@ const REDIS_ARGUMENTS = new RegExp(
 const CONSTANT = /^(0|-1|1|''|\[\]|undefined|null|new Uint8Array\(\d?\))$/;
 
 const CODE_REASONS: readonly (readonly [reason: string, isOne: (piece: Piece) => boolean])[] = [
-  ['they say what is wrong, and nothing is', ({ file }) => file.endsWith('/invariants.ts')],
+  ['they run only when an invariant is violated', ({ file }) => file.endsWith('/invariants.ts')],
   [
-    'only a mistake of ours leads there',
+    'they run only if Conclave has a bug',
     ({ text }) => text.startsWith('throw ') || /^function failOnSecondLeader\b/.test(text),
   ],
   [
-    'they are for charts of another shape',
+    'they support statechart features that our charts do not use',
     ({ file }) => /^machines\/(step|steady-step|reducer)\.ts$/.test(file),
   ],
   [
-    'they stand in for a value that is always there',
+    'they are defaults for values that are never missing',
     ({ text, within }) => CONSTANT.test(text) && within?.includes(`?? ${text}`) === true,
   ],
-  ['only hosts ask for them', ({ text }) => /^(get \w+|memoryUse)\(/.test(text)],
+  ['only the worker thread host calls them', ({ text }) => /^(get \w+|memoryUse)\(/.test(text)],
   ['a differential test compares them with Redis itself', ({ file }) => REDIS_ARGUMENTS.test(file)],
 ];
 
@@ -61,7 +61,7 @@ export function reasonOfCode(piece: Piece): string | null {
   return CODE_REASONS.find(([, isOne]) => isOne(piece))?.[0] ?? null;
 }
 
-/** Reasons for ways that do not exist. */
+/** Returns the reasons that refer to transitions that no longer exist. */
 export function staleReasons(): readonly string[] {
   const sides = ['taken', 'refused', 'reached'] as const;
   const keys = new Set(WAYS.flatMap((way) => sides.map((side) => keyOf(way, side))));

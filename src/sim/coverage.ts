@@ -1,28 +1,27 @@
 /**
- * Which ways of the statecharts a run goes: each transition taken, and each guard that said no. The
- * counting is put into the machines themselves, as a guard around the guard, so that the machines
- * of a run that is not covered know nothing of it and cost nothing.
+ * Statechart coverage: records which transitions a run takes and which guards evaluate to false.
  *
- * A machine that has already run may have its guards in a cache: begin before the first run.
+ * It works by wrapping each guard in place, so runs without coverage pay nothing. A stepper caches
+ * guards, so start coverage before the machine's first run.
  */
 import type { AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import type { Chart } from '../../machines/chart.js';
 import { CHARTS } from '../../machines/charts.js';
 
-/** A transition of a chart. Its number is its place in `WAYS`. */
+/** A transition of a chart, identified by its index in `WAYS`. */
 export interface Way {
   readonly chart: string;
-  /** Dot-separated keys from the root, which is ''. */
+  /** The dot-separated state path. The root state is ''. */
   readonly state: string;
-  /** Null: taken as soon as its guard holds (`always`). */
+  /** Null for an eventless (`always`) transition. */
   readonly event: string | null;
   readonly guard: string | null;
-  /** Null: it stays where it is. */
+  /** Null for a transition that does not change state. */
   readonly target: string | null;
   readonly actions: readonly string[];
 }
 
-/** Marks of a seed: two bytes a way, whether it was taken and whether its guard refused it. */
+/** A seed's coverage, with two bytes per transition: taken, and refused by its guard. */
 export type Marks = Uint8Array;
 
 type Guard = (args: { readonly context: unknown; readonly event: unknown }) => boolean;
@@ -31,7 +30,7 @@ export const WAYS: readonly Way[] = CHARTS.flatMap(waysOf);
 
 export class ChartCoverage {
   readonly #marks: Marks = new Uint8Array(2 * WAYS.length);
-  /** By the chart's own machine, and by all that `provide()` has made of it. */
+  /** The index of each chart's first transition, keyed by the config that `provide()` keeps. */
   readonly #firstWays = new Map<unknown, number>();
   readonly #watched = new WeakSet<AnyStateMachine>();
 
@@ -44,7 +43,7 @@ export class ChartCoverage {
     }
   }
 
-  /** Also a machine with other reducers than its chart; one without a chart is left alone. */
+  /** Instruments a registered chart or a `provide()` variant of one. Ignores other machines. */
   watch(machine: AnyStateMachine): void {
     const first = this.#firstWays.get(machine.config);
     if (first === undefined || this.#watched.has(machine)) return;
@@ -61,7 +60,7 @@ export class ChartCoverage {
     }
   }
 
-  /** What was marked since the last call. */
+  /** Returns the marks set since the previous call, and clears them. */
   take(): Marks {
     const marks = this.#marks.slice();
     this.#marks.fill(0);
@@ -75,7 +74,7 @@ interface Placed {
   readonly transition: AnyTransitionDefinition;
 }
 
-/** Parents before their children; the same order for all machines of a chart. */
+/** Lists transitions, parents before children. All variants of a chart give the same order. */
 function transitionsOf(node: AnyStateNode): readonly Placed[] {
   const always = (node.always ?? []).map((transition) => ({ node, event: null, transition }));
   const onEvents = [...node.transitions].flatMap(([event, all]) => {
@@ -96,7 +95,7 @@ function waysOf({ name, machine }: Chart): readonly Way[] {
   }));
 }
 
-/** Guards are named in `setup()`. */
+/** Resolves a transition's guard, which must be named in `setup()`. */
 function guardOf(
   { id, implementations }: AnyStateMachine,
   { guard }: AnyTransitionDefinition,

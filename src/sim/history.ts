@@ -1,8 +1,13 @@
-/**
- * Histories of a run's clients, one operation each: what `conclave check` reads. Times are whole
- * nanoseconds of virtual time since the start of the run.
- */
+/** Client histories of a simulated run, in the format that `conclave check` reads. */
 
+/**
+ * One client operation. `call` and `return` are nanoseconds of virtual time since the run began.
+ *
+ * @example
+ * const put: HistoryOperation = {
+ *   client: 'c1', op: 'put', key: 'k', value: 'v', result: { ok: true }, call: 0, return: 2000,
+ * };
+ */
 export interface HistoryOperation {
   readonly client: string;
   readonly op: string;
@@ -16,9 +21,15 @@ export interface HistoryOperation {
     readonly error?: string;
   } | null;
   readonly call: number;
-  /** Null: the outcome is not known. */
+  /** Null if the outcome is unknown. */
   readonly return: number | null;
 }
 
-/** By the name of the model that judges them. */
+/**
+ * The histories of a run, keyed by the name of the model that checks them.
+ *
+ * @example
+ * const histories: Histories = simulate({ scenario: 'kv', seed: 1 }).histories ?? {};
+ * console.log(histories['kv']?.length);
+ */
 export type Histories = Readonly<Record<string, readonly HistoryOperation[]>>;

@@ -1,12 +1,12 @@
 /**
- * `conclave/sim`: the deterministic simulator. Runs in Node and in a browser page.
+ * `conclave/sim`: the deterministic simulator. It runs in Node.js and in browsers.
  *
- * - `simulate({ scenario, seed })` runs one seed of a scenario; `SCENARIOS` lists them.
- * - `Simulation` is the system under it, for tests of your own.
- * - A `Scenario` is what you write to have a system of your own put under faults.
- * - `SimulationSession` is a run that you drive: an event at a time, with actions of your own.
- * - `replay(recording, definition)` lives an actor's recorded life again, also one recorded on
- *   worker threads (`ActorSystem.recordingOf`).
+ * - `simulate({ scenario, seed })` runs one seed of a scenario. `SCENARIOS` lists them.
+ * - `Simulation` is the simulated network, disks and clock, for use in your own tests.
+ * - `Scenario` describes your own system, so that `simulate()` can run it under faults.
+ * - `SimulationSession` runs one event at a time and lets you inject faults by hand.
+ * - `replay(recording, definition)` replays one actor's recorded inputs, including a recording
+ *   made on worker threads (`ActorSystem.recordingOf`).
  */
 export { type ActorRecording, type ReplayResult, replay } from '../trace/actor-recording.js';
 export { decodeRecording, encodeRecording } from '../trace/recording-codec.js';

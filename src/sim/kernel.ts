@@ -1,9 +1,9 @@
 /**
- * The heart of a simulation: virtual time, events in order, the seeded streams, the trace hash.
- * Everything that happens is an event here; nothing runs outside `step()`.
+ * The simulator's event loop: virtual time, the event queue, seeded random streams and the trace
+ * hash.
  *
- * Events of one instant come in random order (the tie key, from the schedule stream), so that a
- * seed explores an interleaving; with `order: 'fifo'` they come in the order they were made.
+ * Events at the same instant run in an order that the seed determines, so that different seeds
+ * explore different interleavings. With `order: 'fifo'` they run in the order of scheduling.
  */
 
 import { BinaryHeap } from '../../actors/binary-heap.js';
@@ -12,11 +12,19 @@ import { type Prng, type Seed, stream } from '../random/prng.js';
 import { TraceHash } from '../trace/hash.js';
 import type { Recorder, TraceBody } from '../trace/record.js';
 
-/** What bounds a run; reaching one is a violation of the invariant of that name. */
+/**
+ * Limits that stop a runaway simulation. Reaching one is a violation named `watchdog.<field>`.
+ *
+ * @example
+ * const watchdogs: Partial<Watchdogs> = { events: 100 };
+ * simulate({ scenario: 'raft', seed: 1, watchdogs }).violations[0]?.invariant; // 'watchdog.events'
+ */
 export interface Watchdogs {
+  /** The maximum number of events in a run. */
   readonly events: number;
+  /** The maximum virtual time of a run. */
   readonly simMicros: Micros;
-  /** Events at one instant: time that does not pass. */
+  /** The maximum number of events at one instant. It detects loops that never advance time. */
   readonly eventsAtOnce: number;
 }
 
@@ -30,17 +38,24 @@ const SOON_MICROS = 2000;
 
 export interface KernelOptions {
   readonly seed: Seed;
-  /** Default `random`. */
+  /** The order of events at the same instant. Default `random`. */
   readonly order?: 'random' | 'fifo';
   readonly recorder?: Recorder | undefined;
   readonly watchdogs?: Partial<Watchdogs>;
 }
 
-/** A fact that should not be. The run that found it stops. */
+/**
+ * A failed invariant. A run stops after the event that caused the first violation.
+ *
+ * @example
+ * const { violations } = simulate({ scenario: 'exactly-once', seed: 7, bug: 'answers-early' });
+ * const first: Violation | undefined = violations[0];
+ * console.log(first?.invariant); // ledger.acknowledged
+ */
 export interface Violation {
   readonly invariant: string;
   readonly detail: string;
-  /** How many events had been handled, the one that showed it included. */
+  /** The number of events handled, including the one that caused the violation. */
   readonly step: number;
   readonly atMicros: Micros;
 }
@@ -53,7 +68,14 @@ export interface ScheduledEvent {
   run: (() => void) | undefined;
 }
 
-/** Returns what is wrong, or undefined. */
+/**
+ * A check that runs after every event. It returns a description of the violation, or undefined.
+ *
+ * @example
+ * const sim = new Simulation({ seed: 1 });
+ * const isEarly: Invariant = () => (sim.now < 5_000_000 ? undefined : 'took too long');
+ * sim.invariant('deadline', isEarly);
+ */
 export type Invariant = () => string | undefined;
 
 export class Kernel {
@@ -61,7 +83,7 @@ export class Kernel {
   readonly hash = new TraceHash();
   readonly recorder: Recorder | undefined;
   readonly violations: Violation[] = [];
-  /** Most events come soon; they need not find their place among all the time-outs. */
+  /** Near-term events have their own small heap, apart from the many long timeouts. */
   readonly #soon = new BinaryHeap<ScheduledEvent>(isBefore);
   readonly #later = new BinaryHeap<ScheduledEvent>(isBefore);
   readonly #schedule: Prng | undefined;
@@ -86,42 +108,42 @@ export class Kernel {
     return this.#now;
   }
 
-  /** Events handled. */
+  /** The number of events handled. */
   get steps(): number {
     return this.#steps;
   }
 
-  /** The named stream from its start; every draw of it enters the trace hash. Ask once a name. */
+  /** Creates the named random stream, whose values enter the trace hash. Each name works once. */
   stream(name: string): Prng {
     if (this.#streams.has(name)) throw new Error(`the stream '${name}' is in use`);
     this.#streams.add(name);
     return stream(this.seed, name, this.tap(name));
   }
 
-  /** What folds the draws of a stream into the trace hash. */
+  /** Returns a callback that adds a stream's random values to the trace hash. */
   tap(name: string): (value: number) => void {
     const { hash } = this;
     const id = nameId(name);
     return (value) => hash.fold(id ^ value);
   }
 
-  /** A tie key for an event: a later one of the same instant and tie comes later. */
+  /** Returns a key that orders simultaneous events. Equal keys keep the scheduling order. */
   drawTie(): number {
-    // Moved into the range that V8 keeps without a box; the order stays.
+    // Shift to signed 32 bits, which V8 stores unboxed. This preserves the order.
     return (this.#schedule?.uint32() ?? 0) ^ 0x80000000;
   }
 
-  /** Runs `run` at a time, which is now or later. */
+  /** Schedules `run` at virtual time `at`, which must not be in the past. */
   at(at: Micros, run: () => void, tie = this.drawTie()): ScheduledEvent {
     if (!Number.isSafeInteger(at) || at < this.#now) {
-      throw new RangeError(`an event at ${at}, in the past of ${this.#now} or no whole number`);
+      throw new RangeError(`an event time must be an integer of at least ${this.#now}, not ${at}`);
     }
     const event: ScheduledEvent = { at, tie, sequence: this.#sequence++, run };
     (at - this.#now <= SOON_MICROS ? this.#soon : this.#later).push(event);
     return event;
   }
 
-  /** Runs `run` that much later. */
+  /** Schedules `run` after a delay. */
   after(delayMicros: Micros, run: () => void): ScheduledEvent {
     return this.at(this.#now + delayMicros, run);
   }
@@ -130,7 +152,7 @@ export class Kernel {
     this.recorder?.record(this.#now, actor, body);
   }
 
-  /** Checked after every event. The name is what a failure line shows. */
+  /** Registers a check that runs after every event. Failures are reported under `name`. */
   invariant(name: string, check: Invariant): void {
     this.#invariants.push({ name, check });
   }
@@ -140,7 +162,7 @@ export class Kernel {
     this.record('', { type: 'violation', invariant, detail });
   }
 
-  /** Counts a state that should be reached sometimes in a batch of seeds. */
+  /** Counts an occurrence of a rare state that a large batch of seeds should reach. */
   sometimes(what: string, count = 1): void {
     this.#sometimes.set(what, (this.#sometimes.get(what) ?? 0) + count);
   }
@@ -150,12 +172,12 @@ export class Kernel {
     return this.#sometimes;
   }
 
-  /** When the next event is due; undefined when nothing will ever happen. */
+  /** Returns the time of the next event, or undefined if the queue is empty. */
   nextAt(): Micros | undefined {
     return this.#nextHeap().peek()?.at;
   }
 
-  /** The one that has the next event, if there is any. */
+  /** Returns the heap that holds the next event. */
   #nextHeap(): BinaryHeap<ScheduledEvent> {
     const soon = firstOf(this.#soon);
     const later = firstOf(this.#later);
@@ -164,7 +186,8 @@ export class Kernel {
   }
 
   /**
-   * Handles one event, and checks the invariants. False when there is none, or after a violation.
+   * Handles one event and checks the invariants. Returns false if the queue is empty or an
+   * invariant has failed.
    */
   step(): boolean {
     const event = this.violations.length > 0 ? undefined : this.#nextHeap().pop();
@@ -182,7 +205,7 @@ export class Kernel {
     return this.violations.length === 0;
   }
 
-  /** Handles events until that time, which it then is. False after a violation. */
+  /** Handles all events up to `until` and advances the clock to it. False after a violation. */
   runUntil(until: Micros): boolean {
     for (;;) {
       const at = this.nextAt();
@@ -193,7 +216,7 @@ export class Kernel {
     return this.violations.length === 0;
   }
 
-  /** Nothing happens until that time, which it then is; no event may be due before it. */
+  /** Advances the clock to `at` without handling events. Throws if an event is due earlier. */
   passTo(at: Micros): void {
     const next = this.nextAt();
     if (next !== undefined && next < at) throw new RangeError(`an event is due before ${at}`);
@@ -212,7 +235,7 @@ export class Kernel {
   }
 }
 
-/** Those that were cancelled go. */
+/** Discards cancelled events at the top of the heap, and returns the first live one. */
 function firstOf(heap: BinaryHeap<ScheduledEvent>): ScheduledEvent | undefined {
   while (heap.size > 0 && heap.peek()?.run === undefined) heap.pop();
   return heap.peek();
@@ -223,7 +246,7 @@ function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   return a.tie !== b.tie ? a.tie < b.tie : a.sequence < b.sequence;
 }
 
-/** FNV-1a, 32 bits: enough to tell the streams of a run apart in its hash. */
+/** Hashes a stream name with 32-bit FNV-1a, to distinguish streams in the trace hash. */
 function nameId(name: string): number {
   let id = 0x811c9dc5;
   for (let i = 0; i < name.length; i++) id = Math.imul(id ^ name.charCodeAt(i), 0x01000193);

@@ -1,4 +1,4 @@
-/** What a life can read again of its actor's own records: on its disk, as on threads. */
+/** Lets an incarnation reread its own log records from the simulated disk, as it can on threads. */
 import type { RecordArchive } from '../../actors/ports.js';
 import type { SimDisk } from './disk.js';
 
@@ -11,7 +11,7 @@ export class LifeArchive implements RecordArchive {
     this.position = disk.nextSequence;
   }
 
-  /** The records of earlier lives, as the actor is given them. */
+  /** Yields the recovered records, setting `position` to the sequence number of each. */
   *given(records: readonly Uint8Array[]): Generator<Uint8Array> {
     const next = this.position;
     for (const [at, record] of records.entries()) {

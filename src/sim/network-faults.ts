@@ -1,4 +1,4 @@
-/** The classes of faults that chaos brings to the network: bad links, cuts, and clogs. */
+/** The fault classes that affect the network: unreliable links, partitions and clogs. */
 import type { Address } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
 import { type LinkSettings, PLAIN_LINK } from '../router/link-settings.js';
@@ -9,7 +9,7 @@ import type { Simulation } from './simulation.js';
 const MILLI = 1000;
 const SECOND = 1_000_000;
 
-/** Loss, duplication, delay, disorder and little bandwidth, for the whole time. */
+/** Adds loss, duplication, delay, reordering and bandwidth limits for the whole fault phase. */
 export function spoilLinks({ sim, targets }: FaultTools, random: Prng): void {
   if (random.chance(1, 5)) {
     const preset = random.pick(['labs-unreliable', 'labs-long-reordering', 'labs-chaos'] as const);
@@ -38,7 +38,7 @@ export function spoilLinks({ sim, targets }: FaultTools, random: Prng): void {
   }
 }
 
-/** Partitions of many shapes, one at a time or over one another, each healed after a while. */
+/** Creates partitions of various shapes, which may overlap. Each heals after a random time. */
 export function cutLinks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;
   const meanMicros = random.uniform(2 * SECOND, 15 * SECOND);
@@ -68,7 +68,7 @@ const CUT: Readonly<Record<(typeof SHAPES)[number], Cut>> = {
   'one-way': ({ network }, [first = '', ...others]) => {
     for (const to of others) network.cut(first, to);
   },
-  /** The first can talk to all; the others form two sides that cannot. */
+  /** The first node can reach all others, which form two groups that cannot reach each other. */
   bridge: ({ network }, [, ...others]) => {
     const half = Math.ceil(others.length / 2);
     network.partition([others.slice(0, half), others.slice(half)]);
@@ -79,7 +79,7 @@ const CUT: Readonly<Record<(typeof SHAPES)[number], Cut>> = {
   link: ({ network }, [first = '', second = first]) => network.cut(first, second),
 };
 
-/** Cuts all links but those whose ends are as far apart in the row as `isKept` says. */
+/** Cuts every link, unless `isKept` accepts the distance between its two ends in `names`. */
 function cutBut(
   network: Simulation['network'],
   names: readonly Address[],
@@ -91,8 +91,8 @@ function cutBut(
 }
 
 /**
- * Clogs hold messages back, and lose none. A swizzle (FoundationDB) clogs some actors one by one,
- * and frees them in another order.
+ * Clogs links, which delays their messages without losing any. A swizzle, as in FoundationDB, clogs
+ * several actors one by one and then unclogs them in a different order.
  */
 export function clogLinks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;

@@ -1,6 +1,6 @@
 /**
- * A seed of a scenario with its system set up, before its first event: what `simulate()` runs to
- * its verdict, and what a session drives an event at a time.
+ * Sets up a scenario for one seed, up to its first event. `simulate()` then runs it to the end, and
+ * `SimulationSession` runs it one event at a time.
  */
 import type { Micros } from '../../actors/ports.js';
 import { parseSeed, type Seed, stream } from '../random/prng.js';
@@ -16,35 +16,35 @@ import { Simulation } from './simulation.js';
 export const DEFAULT_DURATION_MICROS = 30_000_000;
 
 export interface RunOptions {
-  /** A scenario or its name; default `swarm`, which lets the seed choose one. */
+  /** A scenario or its name; default `swarm`, which picks one by the seed. */
   readonly scenario?: string | Scenario;
   /** The same seed and options give the same run. */
   readonly seed: Seed;
-  /** How many nodes the system has; default: the scenario's number, or what the seed draws. */
+  /** The number of nodes; default: chosen by the scenario. */
   readonly nodes?: number | undefined;
   /** How long the faults last. Default 30 s. */
   readonly durationMicros?: Micros;
-  /** A bug of the scenario's zoo, to see it caught. */
+  /** The name of one of the scenario's bugs to inject. */
   readonly bug?: string | undefined;
-  /** The order of events at one instant; default: drawn by the seed, random in four of five. */
+  /** The order of simultaneous events; default: `random` in 80% of the seeds. */
   readonly order?: 'random' | 'fifo';
-  /** No faults at all; default false. */
+  /** Disables random fault injection; default false. */
   readonly isCalm?: boolean;
-  /** Settings of the scenario, in the place of its usual ones. */
+  /** Overrides for the scenario's settings. */
   readonly settings?: Readonly<Record<string, Setting>> | undefined;
-  /** What somebody who drove the run did to it, and where it was left. */
+  /** Manual actions to replay, and the position at which to stop. */
   readonly driven?: DrivenRun | undefined;
-  /** How much a run may take before it counts as one that never ends. */
+  /** Limits on events and virtual time that stop a runaway simulation. */
   readonly watchdogs?: Partial<Watchdogs>;
-  /** The checksum of the logs, where the host has a faster one; must give the same numbers. */
+  /** A faster CRC-32 for the logs. It must return the same values as the built-in one. */
   readonly crc?: Crc32;
 }
 
-/** A run without phases does not end: it is calm, and whoever drives it stops when it pleases. */
+/** Internal options. With `isOpen`, the run has no end and continues until the caller stops. */
 export interface PrepareOptions extends RunOptions {
   readonly recorder: Recorder | undefined;
   readonly isOpen: boolean;
-  /** Called before the scenario begins. */
+  /** Called before the scenario starts. */
   readonly watch?: ((sim: Simulation) => void) | undefined;
 }
 
@@ -58,7 +58,7 @@ export class PreparedRun {
   readonly phases: RunPhases;
   readonly #options: PrepareOptions;
 
-  /** Throws a RangeError on options that make no sense. */
+  /** Throws a RangeError on invalid options. */
   constructor(options: PrepareOptions) {
     const seed = parseSeed(options.seed);
     const scenario = chooseScenario(options.scenario ?? 'swarm', seed);
@@ -88,24 +88,24 @@ export class PreparedRun {
     });
   }
 
-  /** Does an action at its place, which must be the next one in the run. */
+  /** Runs up to the action's position, which must not be in the past, and applies the action. */
   place({ step, at, action }: PlacedAction): void {
     this.goTo(step, at);
     perform(this.sim, this.run, action);
   }
 
-  /** Handles events until there were so many, and lets time pass until then. */
+  /** Runs until `step` events have been handled, then advances the clock to `at`. */
   goTo(step: number, at: Micros): void {
     const { kernel } = this.sim;
     while (kernel.steps < step) {
       if (!this.phases.advance()) throw new RangeError(`the run ends before event ${step}`);
     }
-    // What is due before then can only be the next phase.
+    // Only a phase change can still be due before `at`.
     while ((this.phases.nextAt() ?? at) < at && kernel.steps === step) this.phases.advance();
     kernel.passTo(Math.max(at, kernel.now));
   }
 
-  /** The first line of its trace. */
+  /** Returns the header line of this run's trace. */
   header(driven: DrivenRun | undefined): TraceHeader {
     return {
       trace: 'conclave',
@@ -117,7 +117,7 @@ export class PreparedRun {
     };
   }
 
-  /** What a replay needs besides seed and scenario. */
+  /** Returns the options that a replay needs in addition to the seed and the scenario. */
   #traceOptions(driven: DrivenRun | undefined): Readonly<Record<string, unknown>> {
     const { bug, order, isCalm, settings } = this.#options;
     return {
@@ -167,7 +167,7 @@ function checkOptions(
   { bug, settings = {} }: RunOptions,
 ): void {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > 64) {
-    throw new RangeError(`nodes must be a whole number of 1 … 64, not ${nodes}`);
+    throw new RangeError(`nodes must be a whole number from 1 to 64, not ${nodes}`);
   }
   if (!Number.isSafeInteger(durationMicros) || durationMicros < 0) {
     throw new RangeError(`the duration must be whole microseconds, not ${durationMicros}`);

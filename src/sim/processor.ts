@@ -1,18 +1,18 @@
 /**
- * The processor that one actor has for itself, for measurements in virtual time: work takes time
- * there, and what arrives meanwhile waits. Without costs, the usual case, work takes no time.
+ * A simulated CPU for one actor, used by benchmarks in virtual time. While the CPU is busy, new
+ * inputs wait. Most runs configure no costs, and then work takes no time.
  */
 import type { Micros } from '../../actors/ports.js';
 import { payloadBytes } from '../router/payload.js';
 import type { Kernel } from './kernel.js';
 
-/** May be fractions. What an actor sends leaves at the beginning of the turn that sends it. */
+/** CPU costs, which may be fractional. A turn's messages are sent at the start of the turn. */
 export interface WorkCosts {
-  /** To be woken: by messages, a timer, or the end of a sync. */
+  /** The cost of one wake-up by messages, a timer or a completed sync. */
   readonly turnMicros: Micros;
-  /** To send or to take a message. */
+  /** The cost of sending or receiving one message. */
   readonly messageMicros: Micros;
-  /** For each 1024 bytes that are sent, taken or written. */
+  /** The cost of each KiB that is sent, received or written. */
   readonly kibibyteMicros: Micros;
 }
 
@@ -20,11 +20,11 @@ export class Processor {
   readonly #kernel: Kernel;
   readonly #costs: WorkCosts | undefined;
   readonly #free: () => void;
-  /** Work that no time has passed for yet. */
+  /** Accumulated cost for which no virtual time has passed yet. */
   #owedMicros = 0;
   isBusy = false;
 
-  /** `free` is called when there is time again. */
+  /** `free` is called whenever the CPU becomes idle. */
   constructor(kernel: Kernel, costs: WorkCosts | undefined, free: () => void) {
     this.#kernel = kernel;
     this.#costs = costs;
@@ -42,7 +42,7 @@ export class Processor {
     this.#owedMicros += (payloadBytes(bytes) / 1024) * this.#costs.kibibyteMicros;
   }
 
-  /** A turn has been taken: the processor is busy with it from now on. */
+  /** Charges a finished turn, and keeps the CPU busy for the accumulated cost. */
   turnTaken(): void {
     if (this.#costs === undefined) return;
     this.#owedMicros += this.#costs.turnMicros;

@@ -1,28 +1,41 @@
-/** Runs the seed of a recorded trace again, and compares the two event by event. */
+/** Reruns the seed of a recorded trace, and compares the two runs event by event. */
 import { ConclaveError } from '../errors.js';
 import { isSameEvent, type TraceEvent } from '../trace/record.js';
 import type { Trace } from '../trace/trace-file.js';
 import { type SimulationResult, simulate } from './simulate.js';
 
+/**
+ * The result of `replayTrace`: the runs were identical, or they differ at `position`.
+ *
+ * @example
+ * const { trace } = simulate({ scenario: 'exactly-once', seed: 7, isTraced: true });
+ * const replayed: TraceReplay = replayTrace(trace!);
+ * if (replayed.type === 'differs') console.log(replayed.recorded, replayed.replayed);
+ */
 export type TraceReplay =
   | { readonly type: 'same'; readonly result: SimulationResult }
   | {
       readonly type: 'differs';
       readonly result: SimulationResult;
-      /** Position in the trace, from 0, of the first event that differs. */
+      /** The zero-based index of the first event that differs. */
       readonly position: number;
       readonly recorded: TraceEvent | undefined;
       readonly replayed: TraceEvent | undefined;
     };
 
 /**
- * Throws a `ConclaveError` INPUT for a trace of worker threads, whose schedule no seed fixes
- * (their actors' recordings replay, see `actor-recording.ts`), and for options of another version.
+ * Reruns a simulator trace and compares the events. Throws a `ConclaveError` with code `INPUT` if
+ * the trace's options are invalid in this version, or if it was recorded on worker threads. Threads
+ * are not deterministic; use `replay()` on a single actor's recording instead.
+ *
+ * @example
+ * const { trace } = simulate({ scenario: 'exactly-once', seed: 7, isTraced: true });
+ * console.log(replayTrace(trace!).type); // same
  */
 export function replayTrace({ header, events }: Trace): TraceReplay {
   const { host, seed, scenario } = header;
   if (host !== 'sim' || seed === null || scenario === null) {
-    throw new ConclaveError('INPUT', 'only a trace of the simulator can be run again');
+    throw new ConclaveError('INPUT', 'only traces recorded by the simulator can be replayed');
   }
   const result = rerun(seed, scenario, header.options);
   const replayed = result.trace?.events ?? [];

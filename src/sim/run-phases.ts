@@ -1,7 +1,7 @@
 /**
- * One seed's way from start to verdict, an event at a time: first faults while the invariants are
- * checked after every event (safety); then the faults stop, and what the scenario promises must
- * come true in its time (liveness).
+ * The phases of a run. In the fault phase, faults are injected and safety invariants are checked
+ * after every event. In the recovery phase, faults stop and the scenario must also reach its
+ * liveness goal within its time limit.
  */
 import type { Micros } from '../../actors/ports.js';
 import { Chaos } from './chaos.js';
@@ -12,9 +12,9 @@ export type Phase = 'faults' | 'recovery' | 'over';
 
 export interface PhaseOptions {
   readonly durationMicros: Micros;
-  /** No faults but those that somebody asks for. */
+  /** Disables random faults. Manual actions still apply. */
   readonly isCalm: boolean;
-  /** The first phase has no end: somebody drives the run, and stops when it pleases. */
+  /** The fault phase never ends, and the caller decides when to stop. */
   readonly isOpen: boolean;
 }
 
@@ -25,7 +25,7 @@ export class RunPhases {
   readonly #options: PhaseOptions;
   readonly #chaos: Chaos | undefined;
   #phase: Phase = 'faults';
-  /** When this phase ends, if it does. */
+  /** The virtual time at which the current phase ends. */
   #endsAt: Micros;
 
   constructor(sim: Simulation, run: ScenarioRun, options: PhaseOptions) {
@@ -37,14 +37,14 @@ export class RunPhases {
     this.faults = this.#chaos?.start() ?? [];
   }
 
-  /** Whether the scenario said so after the last event. */
+  /** The result of the scenario's `isDone()` after the last event. */
   #isDone = false;
 
   get phase(): Phase {
     return this.#phase;
   }
 
-  /** Handles one event, or goes on to the next phase. False when the run is over. */
+  /** Handles one event or moves to the next phase. Returns false when the run is over. */
   advance(): boolean {
     if (this.#phase === 'faults') this.#advanceFaults();
     else if (this.#phase === 'recovery') this.#advanceRecovery();
@@ -52,7 +52,7 @@ export class RunPhases {
     return this.#phase !== 'over';
   }
 
-  /** When the next event, or the next phase, is due; undefined when neither ever is. */
+  /** Returns the time of the next event or phase change, or undefined if there is none. */
   nextAt(): Micros | undefined {
     if (this.#phase === 'over') return undefined;
     const at = this.#sim.kernel.nextAt();
@@ -73,7 +73,7 @@ export class RunPhases {
       return;
     }
     kernel.passTo(this.#endsAt);
-    // Not as an argument of the optional call: a scenario without `heal` would never be healed.
+    // Do not inline this into `heal?.()`: it must run even if the scenario has no `heal`.
     const lost = this.#chaos?.stop() ?? [];
     this.#run.heal?.(lost);
     this.#endsAt = this.#sim.now + this.#run.livenessMicros;
@@ -92,19 +92,19 @@ export class RunPhases {
     const at = kernel.nextAt();
     if (at !== undefined && at <= this.#endsAt) {
       kernel.step();
-      // Asked at once: a session may let time pass before the next event.
+      // Evaluate this now, because a session may advance the clock before the next event.
       if (this.#sim.violations.length === 0) this.#isDone = this.#run.isDone();
       return;
     }
     this.#phase = 'over';
-    const what = this.#run.describe?.() ?? 'it is not done';
+    const what = this.#run.describe?.() ?? 'the scenario has not finished';
     const { livenessMicros } = this.#run;
     const detail = `${livenessMicros} µs after the faults stopped: ${what}`;
     this.#sim.violate(nameOf('liveness', what), detail);
   }
 }
 
-/** With the invariant that the text begins with: `final.S14`. */
+/** Appends the invariant id that `what` starts with, if any, to the phase: `final.S14`. */
 function nameOf(phase: 'final' | 'liveness', what: string): string {
   const [, id] = /^([SL]\d+b?): /.exec(what) ?? [];
   return id === undefined ? phase : `${phase}.${id}`;

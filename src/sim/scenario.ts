@@ -1,10 +1,9 @@
 /**
- * What a scenario is: a system, the load on it, what chaos may do to it, what must always hold, and
- * what must come true once the faults stop. `simulate()` runs it.
+ * The scenario interface. A scenario defines a system, its workload, the faults that it must
+ * tolerate, its safety invariants and its liveness goal. `simulate()` runs it.
  *
- * To add one: write `src/sim/scenarios/<name>.ts` that exports a `Scenario`, and add it to
- * `scenarios/index.ts`. In `start(world)`: spawn actors (`world.sim.spawn`), register invariants
- * (`world.sim.invariant`), count rare states (`world.sim.sometimes`), and return a `ScenarioRun`.
+ * To add a built-in scenario, export a `Scenario` from a file in `src/sim/scenarios/` and list it
+ * in `scenarios/index.ts`.
  */
 import type { Address, Micros } from '../../actors/ports.js';
 import type { ShardsOverview } from '../../machines/shards/overview.js';
@@ -13,23 +12,31 @@ import type { LinkSettings } from '../router/link-settings.js';
 import type { Histories } from './history.js';
 import type { Simulation } from './simulation.js';
 
+/**
+ * The simulation and the run's options, as passed to `Scenario.start`.
+ *
+ * @example
+ * function spawnNodes({ sim, nodes }: World): void {
+ *   for (let i = 1; i <= nodes; i++) sim.spawn(`n${i}`, binding);
+ * }
+ */
 export interface World {
-  /** The run has no faults. */
+  /** True if random fault injection is disabled. */
   readonly isCalm?: boolean;
   readonly sim: Simulation;
-  /** How large the system is to be; at least 1. */
+  /** The number of nodes to start; at least 1. */
   readonly nodes: number;
   /** How long the faults will last. */
   readonly durationMicros: Micros;
-  /** The scenario's own stream. */
+  /** A random stream for the scenario's own use. */
   readonly random: Prng;
-  /** What the run was given for a setting of the scenario's, or that setting's usual value. */
+  /** Returns the run's value for one of the scenario's settings, or that setting's default. */
   setting<T extends Setting>(name: string): T;
-  /** Whether that bug of the scenario's zoo is switched on. */
+  /** Whether this run injects the named bug, which must be declared in `Scenario.bugs`. */
   hasBug(name: string): boolean;
 }
 
-/** Which faults chaos may choose from; all by default. Each is on in half of the seeds. */
+/** All fault classes. Each allowed class is enabled in half of the seeds. */
 export const FAULT_CLASSES = [
   'network',
   'partition',
@@ -40,90 +47,146 @@ export const FAULT_CLASSES = [
   'clog',
   'timers',
   'mailbox',
-  /** Only where `FaultTargets.rot` says that the system survives it. */
+  /** Enabled only if the scenario sets `FaultTargets.rot`. */
   'rot',
 ] as const;
 
+/**
+ * A group of related faults that is enabled or disabled as a whole for each seed.
+ *
+ * @example
+ * const classes: FaultClass[] = ['network', 'partition', 'crash'];
+ */
 export type FaultClass = (typeof FAULT_CLASSES)[number];
 
+/**
+ * The actors and links that fault injection may affect, and the losses that the system tolerates.
+ *
+ * @example
+ * const nodes = ['n1', 'n2', 'n3'];
+ * const faults: FaultTargets = { actors: nodes, network: nodes, expendable: nodes, lossMax: 1 };
+ */
 export interface FaultTargets {
-  /** Actors that may crash, pause, drift and have bad disks. Chaos restarts what it kills. */
+  /** Actors that may crash, pause, and have clock or disk faults. Crashed actors are restarted. */
   readonly actors: readonly Address[];
-  /** Actors that share a machine: they pause, die and lose their power together. Default: drawn. */
+  /** Actors that share a machine, and so pause and crash together. Default: random groups. */
   readonly servers?: readonly (readonly Address[])[];
-  /** Names between which links may fail; the actors and endpoints of the system. */
+  /** The actors and endpoints whose links may fail. */
   readonly network: readonly Address[];
-  /** Actors that the system can do without: some stay dead, frozen, deaf or mute for ever. */
+  /** Actors that the system can do without. Some stay down or cut off after the faults stop. */
   readonly expendable?: readonly Address[];
-  /** At most so many of them are lost, those with damaged disks included. Default: all. */
+  /** The maximum number of permanently lost actors, including corrupt disks. Default: all. */
   readonly lossMax?: number;
-  /** Damage to at most `limit` of these disks is no reason to lose data, or to stop. */
+  /** Allows bit rot on at most `limit` of these actors' disks. */
   readonly rot?: { readonly actors: readonly Address[]; readonly limit: number };
+  /** The allowed fault classes. Default: all. */
   readonly classes?: readonly FaultClass[];
-  /** Those that the scenario itself has lost for ever; they count among `lossMax`. */
+  /** Returns the actors that the scenario itself has removed. They count towards `lossMax`. */
   readonly doomed?: () => readonly Address[];
-  /** Whom it would hurt most to lose: chaos takes it first in half of the seeds. */
+  /** Returns the actor whose loss would hurt most. In half of the seeds it is lost first. */
   readonly favourite?: () => Address | undefined;
   /**
-   * In the place of `actor.start()` after a crash: for actors that another part of the system
-   * starts again, or that come back with other data.
+   * Called instead of `actor.start()` after a crash. Use it for actors that another component
+   * restarts, or that restart with different data.
    */
   readonly restart?: (name: Address) => void;
 }
 
+/**
+ * The value of a scenario setting: a boolean or a non-negative integer.
+ *
+ * @example
+ * const settings: Record<string, Setting> = { ...findScenario('raft-lab').settings };
+ * simulate({ scenario: 'raft-lab', seed: 1, settings });
+ */
 export type Setting = number | boolean;
 
-/** What a scenario can be asked for while it runs; each scenario reads its own, strictly. */
+/**
+ * A client request for a running scenario. Each scenario defines and validates its own types.
+ *
+ * @example
+ * function ask(request: ScenarioRequest): void {
+ *   if (request.type !== 'ping') throw new RangeError(`unknown request '${request.type}'`);
+ * }
+ */
 export interface ScenarioRequest {
   readonly type: string;
   readonly [field: string]: unknown;
 }
 
+/**
+ * A started scenario: its fault targets, its liveness goal and its final checks.
+ *
+ * @example
+ * let replies = 0;
+ * const run: ScenarioRun = {
+ *   faults: { actors: ['server'], network: ['server', 'client'] },
+ *   isDone: () => replies >= 100,
+ *   livenessMicros: 10_000_000,
+ * };
+ */
 export interface ScenarioRun {
   readonly faults: FaultTargets;
   /**
-   * Called when the faults have stopped; `lost` are the actors that never come back: some of the
-   * expendable ones, and those with damaged disks.
+   * Called when the faults stop. `lost` lists the actors that will never recover: some expendable
+   * actors, and those with corrupt disks.
    */
   heal?(lost: readonly Address[]): void;
-  /** What must come true after the faults have stopped. */
+  /** The liveness goal. It must become true after the faults stop. */
   isDone(): boolean;
-  /** Within this time. */
+  /** The time limit for `isDone`, counted from when the faults stop. */
   readonly livenessMicros: Micros;
-  /** Says what is not done, for the failure line. */
+  /** Describes the unfinished work, for the message of a liveness failure. */
   describe?(): string;
-  /** A last check when it is done: what is wrong, or undefined. */
+  /** A final check after `isDone`. Returns a description of the violation, or undefined. */
   check?(): string | undefined;
-  /** What its clients were told, for a checker. */
+  /** Returns the client histories, for the linearizability checker. */
   histories?(): Histories;
   /**
-   * Somebody who drives the run asks the system for something, as a client. Throws a RangeError on
-   * a request that it does not know.
+   * Submits a client request from a manual `ask` action. Throws a RangeError on an unknown request.
    */
   ask?(request: ScenarioRequest): void;
-  /** Where the shards of a sharded store are; a new object when something has changed. */
+  /** Returns the shard placement of a sharded store. The object is new after each change. */
   shards?(): ShardsOverview;
-  /** Figures of the run, such as operations done. */
+  /** Returns statistics of the run, such as the number of completed operations. */
   counters?(): Readonly<Record<string, number>>;
 }
 
+/**
+ * A system to test in the simulator. `start` spawns the actors, registers invariants and returns
+ * the fault targets and the liveness goal.
+ *
+ * @example
+ * const scenario: Scenario = {
+ *   name: 'restarts',
+ *   description: 'One actor that must be running after the faults stop.',
+ *   defaultNodes: 1,
+ *   bugs: {},
+ *   start: ({ sim }) => {
+ *     const actor = sim.spawn('a', binding);
+ *     const faults = { actors: ['a'], network: ['a'] };
+ *     return { faults, isDone: () => actor.isAlive, livenessMicros: 1_000_000 };
+ *   },
+ * };
+ * simulate({ scenario, seed: 1 });
+ */
 export interface Scenario {
   readonly name: string;
-  /** One line. */
+  /** A one-line description. */
   readonly description: string;
-  /** When the caller does not say. */
+  /** The number of nodes if the caller does not specify one. */
   readonly defaultNodes: number;
-  /** In the place of the default, where the seed is to say. */
+  /** Picks the number of nodes at random. Takes precedence over `defaultNodes`. */
   readonly drawNodes?: (random: Prng) => number;
-  /** Bugs that can be switched on to prove that the checks see them: name → what it does. */
+  /** Bugs that can be injected to test the checkers: name → description. */
   readonly bugs: Readonly<Record<string, string>>;
-  /** The invariants that must see each bug, where they are known by name. */
+  /** For each bug, the ids of the invariants that are expected to catch it. */
   readonly caughtBy?: Readonly<Record<string, readonly string[]>>;
-  /** Names of counters that a thousand seeds must move; the summary names those that stand. */
+  /** Counters that should be non-zero after 1,000 seeds. `conclave sim` lists any that are not. */
   readonly rareStates?: readonly string[];
-  /** What a run can set, with the usual values. */
+  /** The settings that a run can override, with their defaults. */
   readonly settings?: Readonly<Record<string, Setting>>;
-  /** How the network is when nothing is wrong with it. Default: 1 ms a message. */
+  /** The network's behaviour without faults. Default: 1 ms per message. */
   readonly network?: { readonly hopMicros: Micros; readonly link: LinkSettings };
   start(world: World): ScenarioRun;
 }

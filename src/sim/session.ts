@@ -1,16 +1,4 @@
-/**
- * A run that somebody drives: an event at a time or until a time, with actions in between.
- * Scenario, seed and actions are the whole run: the same ones give the same events, anywhere.
- *
- *     const session = new SimulationSession({ scenario: 'raft-lab', seed: 1, isCalm: true });
- *     session.runUntil(2_000_000);
- *     session.act({ type: 'kill', actor: 'n1' });
- *     while (session.step()) …
- *     session.driven; // put it into a link, and run it again with `simulate({ …, driven })`
- *
- * A calm session has no end. One with the seed's own faults goes the way that `simulate()` goes,
- * event by event, and ends with its verdict.
- */
+/** Interactive simulation: runs a scenario step by step, with manual actions in between. */
 import type { Micros } from '../../actors/ports.js';
 import type { Recorder, TraceHeader } from '../trace/record.js';
 import { type DrivenRun, type PlacedAction, perform, type SimAction } from './actions.js';
@@ -20,17 +8,39 @@ import type { Phase } from './run-phases.js';
 import type { ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
 
+/**
+ * The options of a `SimulationSession`.
+ *
+ * @example
+ * const options: SessionOptions = { scenario: 'raft-lab', seed: 1, isCalm: true };
+ * const session = new SimulationSession(options);
+ */
 export interface SessionOptions extends RunOptions {
   readonly recorder?: Recorder | undefined;
-  /** Called before the scenario begins: it sees everything. */
+  /** Called before the scenario starts, so that it can register observers. */
   readonly watch?: (sim: Simulation) => void;
 }
 
+/**
+ * A run that you advance yourself, one event at a time or up to a given time. The same options and
+ * actions always reproduce the same events.
+ *
+ * With `isCalm`, the session has no time limit. Otherwise it goes through the same faults and
+ * phases as `simulate()`.
+ *
+ * @example
+ * const options = { scenario: 'raft-lab', seed: 1, isCalm: true };
+ * const session = new SimulationSession(options);
+ * session.runUntil(2_000_000);
+ * session.act({ type: 'kill', actor: 'n1' });
+ * session.runUntil(4_000_000);
+ * simulate({ ...options, driven: session.driven }); // replays the session
+ */
 export class SimulationSession {
   readonly #prepared: PreparedRun;
   readonly #actions: PlacedAction[] = [];
 
-  /** With `driven`, the run stands where it was left. */
+  /** With `driven`, replays those actions and stops at the recorded end position. */
   constructor(options: SessionOptions) {
     const { recorder, watch, driven } = options;
     const isOpen = options.isCalm === true;
@@ -63,7 +73,7 @@ export class SimulationSession {
     return this.sim.now;
   }
 
-  /** Events handled. */
+  /** The number of events handled. */
   get steps(): number {
     return this.sim.kernel.steps;
   }
@@ -76,27 +86,27 @@ export class SimulationSession {
     return this.sim.violations;
   }
 
-  /** What was done to the run, in order. */
+  /** The actions applied so far, in order. */
   get actions(): readonly PlacedAction[] {
     return this.#actions;
   }
 
-  /** The actions and where the run stands: all that it takes to come here again. */
+  /** The actions and the current position. Pass it as the `driven` option to replay the session. */
   get driven(): DrivenRun {
     return { actions: [...this.#actions], end: { step: this.steps, at: this.now } };
   }
 
-  /** The first line of the trace of this run so far. */
+  /** The trace header for the run so far. */
   get header(): TraceHeader {
     return this.#prepared.header(this.driven);
   }
 
-  /** When the next event is due; undefined when nothing will ever happen, or the run is over. */
+  /** Returns the time of the next event, or undefined if there is none or the run is over. */
   nextAt(): Micros | undefined {
     return this.#prepared.phases.nextAt();
   }
 
-  /** Handles one event. False when the run is over: a violation, or the end of its way. */
+  /** Handles one event. Returns false if the run has finished or violated an invariant. */
   step(): boolean {
     const before = this.steps;
     while (this.#prepared.phases.advance()) if (this.steps > before) return true;
@@ -104,8 +114,8 @@ export class SimulationSession {
   }
 
   /**
-   * Handles all events that are due until that time, which it then is, but at most so many. False
-   * when the run is over, or there were more.
+   * Handles all events up to `at` and advances the clock to it. Returns false if the run is over,
+   * or if it stopped early after `eventsMax` events.
    */
   runUntil(at: Micros, eventsMax = Number.POSITIVE_INFINITY): boolean {
     const last = this.steps + eventsMax;
@@ -119,12 +129,12 @@ export class SimulationSession {
     return true;
   }
 
-  /** Handles events until there were so many, and lets time pass until then. */
+  /** Runs until `step` events have been handled, then advances the clock to `at`. */
   goTo(step: number, at: Micros): void {
     this.#prepared.goTo(step, at);
   }
 
-  /** Does it at this place of the run. Throws a RangeError on what cannot be done. */
+  /** Applies an action at the current position. Throws a RangeError if the action is invalid. */
   act(action: SimAction): void {
     perform(this.sim, this.run, action);
     this.#actions.push({ step: this.steps, at: this.now, action });

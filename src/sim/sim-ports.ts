@@ -1,23 +1,39 @@
-/** What the simulator gives to an actor's own ports. */
+/** The simulator services available to an actor's custom ports. */
 import type { Micros, RecordArchive } from '../../actors/ports.js';
 import type { PortContext } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
 import type { StoredSnapshots } from '../storage/snapshot-files.js';
 import type { Kernel } from './kernel.js';
 
-/** What an actor's own ports may use of the simulator, beyond what any host gives. */
+/**
+ * The context passed to `SimPorts`. It adds virtual time, randomness and disk access to the
+ * `PortContext` that every host provides.
+ *
+ * @example
+ * function slowPort(context: SimPortContext) {
+ *   return { start: () => context.after(1000, () => context.complete('slow', { type: 'done' })) };
+ * }
+ */
 export interface SimPortContext extends PortContext {
   readonly kernel: Kernel;
-  /** A stream of this port's own; a name can be asked for once per life. */
+  /** Creates a random stream for this port. Each name works once per incarnation. */
   stream(name: string): Prng;
-  /** What the actor has written. */
+  /** The log records that the actor has written. */
   readonly archive: RecordArchive;
-  /** The actor's large snapshots, on its disk. */
+  /** Opens the snapshot files on the actor's disk. */
   openSnapshots(blockBytes: number): StoredSnapshots;
   /**
-   * Runs later, unless this life has ended, which it does when that throws. Returns how to cancel.
+   * Schedules `run`, unless the incarnation ends first. If `run` throws, the actor fails. Returns a
+   * function that cancels the call.
    */
   after(delayMicros: Micros, run: () => void): () => void;
 }
 
+/**
+ * Creates an actor's custom ports in the simulator. Pass it as `SpawnOptions.ports`.
+ *
+ * @example
+ * const ports: SimPorts = (context) => ({ dice: context.stream('dice') });
+ * new Simulation({ seed: 1 }).spawn('a', binding, { ports });
+ */
 export type SimPorts = (context: SimPortContext) => Readonly<Record<string, unknown>>;

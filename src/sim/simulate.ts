@@ -1,7 +1,4 @@
-/**
- * `simulate()`: one seed of one scenario, from start to verdict, synchronously. Also one that
- * somebody has driven, with all that was done to it, up to where it was left.
- */
+/** `simulate()`: runs one seed of one scenario synchronously, or replays an interactive session. */
 import type { Micros } from '../../actors/ports.js';
 import { parseSeed, type Seed } from '../random/prng.js';
 import { MemoryRecorder } from '../trace/record.js';
@@ -13,39 +10,61 @@ import { chooseScenario, PreparedRun, type RunOptions } from './prepared-run.js'
 import type { FaultClass, ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
 
-/** How large a system is when nobody says and its scenario does not let the seed draw it. */
+/** The CLI's default number of nodes, for scenarios that do not pick it at random. */
 export const DEFAULT_NODES = 5;
 
+/**
+ * The options of `simulate()`.
+ *
+ * @example
+ * const options: SimulateOptions = { scenario: 'raft', seed: 7, durationMicros: 5_000_000 };
+ * simulate(options);
+ */
 export interface SimulateOptions extends RunOptions {
-  /** Records the run, which costs time and memory: the result has a `trace`; default false. */
+  /** Adds a `trace` of all events to the result, which costs time and memory; default false. */
   readonly isTraced?: boolean;
-  /** Called before the scenario begins: it sees everything. */
+  /** Called before the scenario starts, so that it can register observers. */
   readonly watch?: ((sim: Simulation) => void) | undefined;
 }
 
+/**
+ * The result of `simulate()`. The run passed if `violations` is empty.
+ *
+ * @example
+ * const result: SimulationResult = simulate({ scenario: 'exactly-once', seed: 7 });
+ * console.log(result.violations, result.counters['messages.sent']);
+ */
 export interface SimulationResult {
   readonly scenario: string;
-  /** Decimal. */
+  /** The seed as a decimal string. */
   readonly seed: string;
   readonly nodes: number;
   readonly durationMicros: Micros;
-  /** Empty when all went well; the run ends at the first. */
+  /** Empty if the run passed. A run stops after the event that caused the first violation. */
   readonly violations: readonly Violation[];
-  /** 16 hexadecimal digits; the same seed and options give the same on any machine. */
+  /** 16 hexadecimal digits. The same seed and options give the same hash on any machine. */
   readonly traceHash: string;
-  /** Virtual time that passed. */
+  /** The virtual time that elapsed. */
   readonly simMicros: Micros;
-  /** Events handled. */
+  /** The number of events handled. */
   readonly steps: number;
   readonly faults: readonly FaultClass[];
-  /** Messages, figures of the scenario, and how often each rare state was reached; sorted. */
+  /** Message counts, the scenario's statistics and rare-state counts, sorted by name. */
   readonly counters: Readonly<Record<string, number>>;
   readonly trace?: Trace;
-  /** What the clients were told, by the model that judges it; of scenarios that keep it. */
+  /** The client histories by model name, if the scenario records them. */
   readonly histories?: Histories;
 }
 
-/** Runs one seed. Throws a RangeError on options that make no sense. */
+/**
+ * Runs one seed of a scenario and returns the result. An invariant failure is reported in
+ * `violations`, not thrown. Throws a RangeError on invalid options, and a `ConclaveError` with code
+ * `USAGE` on an unknown scenario.
+ *
+ * @example
+ * const { violations, traceHash } = simulate({ scenario: 'raft', seed: 7 });
+ * console.log(violations.length, traceHash);
+ */
 export function simulate(options: SimulateOptions): SimulationResult {
   const { driven } = options;
   const recorder = options.isTraced === true ? new MemoryRecorder() : undefined;
@@ -75,7 +94,13 @@ export function simulate(options: SimulateOptions): SimulationResult {
   return { ...result, trace: { header: prepared.header(driven), events: recorder.events() } };
 }
 
-/** How many nodes the command line means when it is not told. */
+/**
+ * Returns the number of nodes that `conclave sim` uses without `--nodes`, or undefined if the
+ * scenario picks it at random. Use it to reproduce a CLI run with `simulate()`.
+ *
+ * @example
+ * simulate({ scenario: 'kv', seed: 7, nodes: usualNodes('kv', 7) });
+ */
 export function usualNodes(choice: string, seed: Seed): number | undefined {
   const { drawNodes } = chooseScenario(choice, parseSeed(seed));
   return drawNodes === undefined ? DEFAULT_NODES : undefined;

@@ -1,20 +1,4 @@
-/**
- * A simulated system: actors and endpoints on a simulated network, with simulated disks, in virtual
- * time. The same actors as on worker threads; a seed is a run, exactly.
- *
- *     const sim = new Simulation({ seed: 7 });
- *     sim.spawn('server', binding, { input: { … } });
- *     const client = sim.endpoint('client', (input) => { … });
- *     client.send({ to: 'server', kind: 'custom', rpc: 'request', correlation: 1, payload });
- *     sim.network.cut('client', 'server');       // one way
- *     sim.invariant('server.sum', () => (isRight(sim.state('server')) ? undefined : 'wrong sum'));
- *     sim.runFor(1_000_000);                     // one virtual second
- *     sim.kill('server'); sim.restart('server'); // its disk survives
- *     sim.violations; sim.traceHash();
- *
- * Time is in whole microseconds. Every message takes a hop of 1 ms and every sync 1 ms unless told
- * otherwise, so that virtual time passes.
- */
+/** A simulated system: actors and endpoints with a simulated network, disks and clocks. */
 import type { Address, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
 import type { ActorBinding } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
@@ -29,25 +13,54 @@ import { type Invariant, Kernel, type KernelOptions, type Violation } from './ke
 import { SimActor, type SimHost, type SpawnOptions } from './sim-actor.js';
 import { type Flight, type LaneOf, Wire, type WireOptions } from './wire.js';
 
+/**
+ * The options of a `Simulation`. Only `seed` is required.
+ *
+ * @example
+ * const options: SimulationOptions = { seed: 7, hopMicros: 500 };
+ * const sim = new Simulation(options);
+ */
 export interface SimulationOptions extends KernelOptions, WireOptions {
-  /** The checksum of the logs, where the host has a faster one; must give the same numbers. */
+  /** A faster CRC-32 for the logs. It must return the same values as the built-in one. */
   readonly crc?: Crc32 | undefined;
-  /** How links are when nothing is wrong with them. Default `PLAIN_LINK`. */
+  /** The link settings without faults. Default `PLAIN_LINK`. */
   readonly link?: LinkSettings;
 }
 
-/** A mailbox without an actor: a client of the system, run by a callback. */
+/**
+ * A network address whose inputs go to a callback instead of an actor. Use it for test clients.
+ *
+ * @example
+ * const sim = new Simulation({ seed: 7 });
+ * const client: Endpoint = sim.endpoint('client', (input) => console.log(input.type));
+ * client.send({ to: 'server', kind: 'custom', payload: new Uint8Array([1]) });
+ */
 export interface Endpoint {
   readonly name: Address;
   send(message: Outgoing): void;
-  /** Nothing arrives any more; the name is free again. */
+  /** Stops receiving inputs and frees the name. */
   close(): void;
 }
 
+/**
+ * Runs the same actors as worker threads do, but on one thread and in virtual time. The same seed
+ * reproduces the same run. Time is in whole microseconds. By default, each message and each disk
+ * sync takes 1 ms.
+ *
+ * @example
+ * const sim = new Simulation({ seed: 7 });
+ * sim.spawn('server', binding); // your actor's ActorBinding
+ * const client = sim.endpoint('client', (input) => console.log(input));
+ * client.send({ to: 'server', kind: 'custom', payload: new Uint8Array([1]) });
+ * sim.runFor(1_000_000); // one virtual second
+ * sim.network.cut('client', 'server'); // one direction only
+ * sim.restart('server'); // recovers from its disk
+ * console.log(sim.violations, sim.traceHash());
+ */
 export class Simulation {
   readonly kernel: Kernel;
   readonly #wire: Wire;
-  /** How links are when nothing is wrong with them. */
+  /** The link settings without faults. */
   readonly plainLink: LinkSettings;
   readonly #crc: Crc32 | undefined;
   readonly #actors = new Map<Address, SimActor>();
@@ -73,7 +86,7 @@ export class Simulation {
     return this.kernel.violations;
   }
 
-  /** The seeded stream of that name, which may be asked for once. */
+  /** Creates the named random stream. Each name can be used only once. */
   stream(name: string): Prng {
     return this.kernel.stream(name);
   }
@@ -89,24 +102,24 @@ export class Simulation {
     return actor;
   }
 
-  /** The actor of that name, alive or dead. Throws when there never was one. */
+  /** Returns the named actor, alive or dead. Throws if it was never spawned. */
   actor(name: Address): SimActor {
     const actor = this.#actors.get(name);
     if (actor === undefined) throw new RangeError(`no actor '${name}' was spawned`);
     return actor;
   }
 
-  /** The names of all actors, alive or dead, in the order of their spawning. */
+  /** Returns the names of all actors, alive or dead, in spawn order. */
   actorNames(): readonly Address[] {
     return [...this.#actors.keys()];
   }
 
-  /** The names of all actors and endpoints that there are or were. */
+  /** Returns the names of all past and present actors and endpoints. */
   names(): readonly Address[] {
     return this.#wire.names();
   }
 
-  /** The machine's snapshot; undefined when the actor is dead. */
+  /** Returns the actor's machine snapshot, or undefined if the actor is dead. */
   state<S>(name: Address): S | undefined {
     return this.actor(name).state as S | undefined;
   }
@@ -115,12 +128,12 @@ export class Simulation {
     return this.actor(name).disk;
   }
 
-  /** At this instant: what is on the wire survives, memory does not; see `SimActor.kill`. */
+  /** Kills the actor now. Messages that it has sent still arrive. See `SimActor.kill`. */
   kill(name: Address, crash?: Crash): void {
     this.actor(name).kill(crash);
   }
 
-  /** A new life from its disk; kills it first if it is alive. */
+  /** Restarts the actor from its disk, killing it first if it is alive. */
   restart(name: Address): void {
     const actor = this.actor(name);
     if (actor.isAlive) actor.kill();
@@ -139,37 +152,37 @@ export class Simulation {
     this.actor(name).resume();
   }
 
-  /** Holds back what is sent from one to the other until that time; loses nothing. */
+  /** Delays new messages from `from` to `to` until the time `until`, without losing any. */
   clog(from: Address, to: Address, until: Micros): void {
     this.#wire.clog(from, to, until);
   }
 
-  /** What is sent from now on is not held back any more. */
+  /** Removes all clogs. Messages that are already delayed keep their arrival time. */
   unclog(): void {
     this.#wire.unclog();
   }
 
-  /** From now on messages of different lanes overtake each other, as on several connections. */
+  /** Assigns messages to lanes that can overtake each other, like separate TCP connections. */
   splitLinks(laneOf: LaneOf): void {
     this.#wire.split(laneOf);
   }
 
-  /** Cuts one direction for good: no healing mends it. */
+  /** Cuts one direction of a link permanently. Healing the network does not restore it. */
   sever(from: Address, to: Address): void {
     this.#wire.sever(from, to);
   }
 
-  /** What `watchFlights` has shown arrives once more, that much later. */
+  /** Delivers a message seen through `watchFlights` again, after a delay. */
   repeat(flight: Flight, delayMicros: Micros): void {
     this.#wire.repeat(flight, delayMicros);
   }
 
-  /** When the last message arrives of those that are on their way now. */
+  /** The time by which all messages now in flight will have arrived. */
   get lastArrivalAt(): Micros {
     return Math.max(this.now, this.#wire.lastArrivalAt);
   }
 
-  /** A mailbox under a new name. `onInput` runs in an event of its own for each input. */
+  /** Creates an endpoint under a new name. `onInput` runs in a separate event for each input. */
   endpoint(name: Address, onInput: (input: Input) => void): Endpoint {
     this.#claim(name);
     const requests = new PendingRequests();
@@ -178,7 +191,7 @@ export class Simulation {
     const put = (input: Input | undefined): void => {
       if (input === undefined) return;
       inbox.push(input);
-      // Events of one instant come in random order; what a link keeps in order stays so.
+      // Simultaneous events run in random order, so use a queue to keep the arrival order.
       kernel.after(0, () => {
         const first = inbox.shift() as Input;
         if (this.#wire.receiver(name) === receiver) onInput(first);
@@ -214,57 +227,57 @@ export class Simulation {
     };
   }
 
-  /** Checked after every event; says what is wrong, or undefined. */
+  /** Registers a check that runs after every event. Failures are reported under `name`. */
   invariant(name: string, check: Invariant): void {
     this.kernel.invariant(name, check);
   }
 
-  /** Sees each actor's definition before its first life. */
+  /** Calls `watcher` with each actor's binding before the actor first starts. */
   watchSpawns(watcher: (binding: ActorBinding) => void): void {
     this.#spawnWatchers.push(watcher);
   }
 
-  /** Sees every message as it leaves its sender: what an oracle must know to judge it. */
+  /** Calls `watcher` for every message that is sent, even if the network then drops it. */
   watchSends(watcher: (envelope: Envelope) => void): void {
     this.#wire.watch(watcher);
   }
 
-  /** Sees every message that reaches a mailbox, before its receiver does. */
+  /** Calls `watcher` for every message that reaches a mailbox, before the receiver handles it. */
   watchArrivals(watcher: (envelope: Envelope) => void): void {
     this.#wire.watchArrivals(watcher);
   }
 
-  /** Sees every message that takes off, with the time at which it is to arrive. */
+  /** Calls `watcher` for every message that is scheduled for delivery, with its arrival time. */
   watchFlights(watcher: (flight: Flight) => void): void {
     this.#wire.watchFlights(watcher);
   }
 
-  /** Reports something wrong that no invariant saw. */
+  /** Reports a violation directly, without a registered invariant. */
   violate(invariant: string, detail: string): void {
     this.kernel.violate(invariant, detail);
   }
 
-  /** Counts a state that should be reached sometimes. */
+  /** Counts an occurrence of a rare state that a large batch of seeds should reach. */
   sometimes(what: string): void {
     this.kernel.sometimes(what);
   }
 
-  /** A remark in the trace. */
+  /** Adds an annotation to the trace. */
   mark(text: string): void {
     this.kernel.record('', { type: 'mark', text });
   }
 
-  /** Runs `run` that much later. */
+  /** Schedules `run` after a delay in virtual time. */
   after(delayMicros: Micros, run: () => void): void {
     this.kernel.after(delayMicros, run);
   }
 
-  /** Lets that much virtual time pass. False after a violation. */
+  /** Runs for `micros` of virtual time. Returns false if an invariant has failed. */
   runFor(micros: Micros): boolean {
     return this.kernel.runUntil(this.kernel.now + micros);
   }
 
-  /** Runs until the condition holds after an event, at most that long. Whether it came to hold. */
+  /** Runs until `condition` holds, for at most `limitMicros`. Returns whether it holds. */
   runUntil(condition: () => boolean, limitMicros: Micros): boolean {
     const limit = this.kernel.now + limitMicros;
     while (!condition()) {
@@ -274,7 +287,7 @@ export class Simulation {
     return true;
   }
 
-  /** 16 hexadecimal digits that identify the run so far. */
+  /** Returns 16 hexadecimal digits that identify the run so far. */
   traceHash(): string {
     return this.kernel.hash.digest();
   }

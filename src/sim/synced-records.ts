@@ -1,7 +1,7 @@
 /**
- * What a disk's log must have, known from outside: what was synced and not let go. After each
- * restart the log gives back exactly that, with the batch whose sync had not ended whole or not at
- * all.
+ * An independent model of what a disk's log must contain: every record that was synced and not
+ * truncated. After a restart the log must return exactly those records. A batch whose sync was
+ * still in flight must be either complete or absent.
  */
 import type { Kernel } from './kernel.js';
 
@@ -20,15 +20,15 @@ export const NOTHING_SYNCED: SyncedCopy = {
 };
 
 export class SyncedRecords {
-  /** Written, and not known to be synced: the log may have all of it or none. */
+  /** The batch whose sync is in flight. After a crash the log may have all of it or none. */
   uncertain: readonly Uint8Array[] = [];
   readonly #name: string;
   readonly #kernel: Kernel;
   #durable: Uint8Array[] = [];
   #firstSequence = 1;
-  /** Records below need not be there: a failed truncation may have dropped them or not. */
+  /** Records below this sequence number may be missing, because a truncation was attempted. */
   #forgotten = 1;
-  /** The last of those that such a truncation has dropped: a power failure may bring them back. */
+  /** Records dropped by a truncation that failed partway. A power failure may restore them. */
   #ghosts: Uint8Array[] = [];
   readonly #watchers: ((record: Uint8Array) => void)[] = [];
 
@@ -37,12 +37,12 @@ export class SyncedRecords {
     this.#kernel = kernel;
   }
 
-  /** Oldest first. */
+  /** The durable records, oldest first. */
   get durable(): readonly Uint8Array[] {
     return this.#durable;
   }
 
-  /** The number of the record behind all that are written. */
+  /** The sequence number of the next record to be written. */
   get nextSequence(): number {
     return this.#firstSequence + this.#durable.length + this.uncertain.length;
   }
@@ -51,25 +51,25 @@ export class SyncedRecords {
     this.#watchers.push(watcher);
   }
 
-  /** A record is known to be durable. */
+  /** Marks a record as durable. */
   keep(record: Uint8Array): void {
     this.#durable.push(record);
     for (const watcher of this.#watchers) watcher(record);
   }
 
-  /** The log is about to drop what it can of the records before that one. */
+  /** Called before the log tries to drop the records below `sequence`. */
   forget(sequence: number): void {
     this.#forgotten = Math.max(this.#forgotten, sequence);
   }
 
-  /** It has done so, and begins with that one. */
+  /** Called after a successful truncation. The log now starts at `first`. */
   truncated(first: number): void {
     if (first <= this.#firstSequence) return;
     this.#letGo(first);
     this.#ghosts = [];
   }
 
-  /** The log's answer decides what became of the last batch; anything else is a bug. */
+  /** Checks the recovered records against the model, and learns whether the last batch survived. */
   recovered(first: number, found: readonly Uint8Array[]): void {
     if (first <= this.#forgotten) this.#letGo(first);
     this.#bringBack(first);

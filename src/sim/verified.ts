@@ -1,12 +1,15 @@
-/** Trusts a run only when it can be had again. */
+/** Checks that simulator runs are deterministic by repeating them. */
 import { type SimulateOptions, type SimulationResult, simulate } from './simulate.js';
 
-/** One seed in so many is run twice although it did not fail. */
+/** One in this many seeds runs twice even if it passes. */
 const VERIFIED_SHARE = 64;
 
 /**
- * `simulate()`, and again when the run failed (or, as a sample, for one seed in 64): a run that
- * gives another trace hash the second time has the violation `determinism` in the place of its own.
+ * Like `simulate()`, but repeats every failing run and one in 64 of the others. If the second run
+ * has a different trace hash, the result has a single `determinism` violation instead of its own.
+ *
+ * @example
+ * const { violations } = simulateVerified({ scenario: 'exactly-once', seed: 64 });
  */
 export function simulateVerified(options: SimulateOptions): SimulationResult {
   const result = simulate(options);

@@ -1,7 +1,7 @@
 /**
- * The simulated network: what the router is in the simulator. The link policy decides; this carries
- * out: each message is an event at its delivery time, which nothing that its sender does, its death
- * included, can take back.
+ * The simulated network, which replaces the router. `LinkPolicy` decides whether to drop, duplicate
+ * or delay a message, and this file schedules the delivery. Once sent, a message is unaffected by
+ * what happens to its sender, even a crash.
  */
 import { codeOfKind, type MessageKind } from '../../actors/message-kinds.js';
 import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
@@ -12,49 +12,55 @@ import type { DropReason } from '../trace/record.js';
 import { ByteSlab } from './byte-slab.js';
 import type { Kernel } from './kernel.js';
 
-/** Who can receive: an actor or an endpoint. */
+/** An actor or an endpoint that receives messages. */
 export interface Receiver {
-  /** False: dead; what comes is lost. */
+  /** Messages to a dead receiver are dropped. */
   readonly isAlive: boolean;
-  /** Returns why it was dropped, or undefined when it is in the mailbox. */
+  /** Puts a message in the mailbox. Returns the reason if it was dropped instead. */
   deliver(envelope: Envelope): DropReason | undefined;
-  /** A request of this receiver is known to be lost. */
+  /** Reports that one of this receiver's requests, or its reply, was lost. */
   lost(correlation: number): void;
 }
 
-/** A message on its way, as the network alone knows it. */
+/**
+ * A message in flight, with its send and arrival times.
+ *
+ * @example
+ * const sim = new Simulation({ seed: 1 });
+ * sim.watchFlights(({ sentAt, arrivesAt }: Flight) => console.log(arrivesAt - sentAt));
+ */
 export interface Flight {
-  /** The number that its events have in the trace. */
+  /** The message's id in the trace. */
   readonly message: number;
   readonly envelope: Envelope;
   readonly sentAt: Micros;
-  /** If nothing cuts the link meanwhile. */
+  /** The arrival time, unless the link is cut before then. */
   readonly arrivesAt: Micros;
 }
 
-/** The lane that a message takes, 0, 1, …; messages of one link and lane stay in order. */
+/** Returns a message's lane (0, 1, …). Order is preserved only within one link and lane. */
 export type LaneOf = (from: Address, to: Address, kind: MessageKind) => number;
 
-/** The last arrival on a link, to keep equal instants in order. */
+/** The last arrival scheduled on a link. It keeps simultaneous arrivals in order. */
 interface Arrival {
   at: Micros;
   tie: number;
 }
 
 export interface WireOptions {
-  /** What every message takes, beyond its link's delay. Default 1 ms. */
+  /** The base latency of every message, added to its link's delay. Default 1 ms. */
   readonly hopMicros?: Micros;
-  /** How many names there can be. Default 64. */
+  /** The maximum number of actors and endpoints. Default 64. */
   readonly capacity?: number;
 }
 
 export class Wire implements Directory {
   readonly network: Network;
   readonly table: LinkTable;
-  /** Where the copies are that messages and records need. */
+  /** The allocator for copies of messages and records. */
   readonly slab = new ByteSlab();
   readonly #kernel: Kernel;
-  /** By lane: order is kept within one, not between two. Links and counters are the same. */
+  /** One policy per lane, each with its own ordering. All share the link table and counters. */
   readonly #policies: LinkPolicy[] = [];
   readonly #firstPolicy: LinkPolicy;
   #laneOf: LaneOf | undefined;
@@ -63,9 +69,9 @@ export class Wire implements Directory {
   readonly #names: Address[] = [];
   readonly #receivers = new Map<Address, Receiver>();
   readonly #arrivals = new Map<number, Arrival>();
-  /** By link: nothing that is sent now arrives before. */
+  /** For each clogged link, the earliest time at which a new message can arrive. */
   readonly #clogs = new Map<number, Micros>();
-  /** Links that nothing mends. */
+  /** Links that are cut permanently. */
   readonly #severed = new Set<number>();
   readonly #watchers: ((envelope: Envelope) => void)[] = [];
   readonly #arrivalWatchers: ((envelope: Envelope) => void)[] = [];
@@ -82,7 +88,7 @@ export class Wire implements Directory {
     this.#firstPolicy = this.#policyOf(0);
   }
 
-  /** From now on messages of different lanes overtake each other, as on several connections. */
+  /** Assigns messages to lanes that can overtake each other, like separate TCP connections. */
   split(laneOf: LaneOf): void {
     this.#laneOf = laneOf;
   }
@@ -105,7 +111,10 @@ export class Wire implements Directory {
     let id = this.#ids.get(name);
     if (id === undefined) {
       id = this.#names.length;
-      if (id >= this.table.capacity) throw new RangeError(`more than ${id} names`);
+      if (id >= this.table.capacity)
+        throw new RangeError(
+          `the simulation has more than ${id} actors and endpoints; raise its capacity`,
+        );
       this.#names.push(name);
       this.#ids.set(name, id);
       this.network.added(name);
@@ -121,7 +130,7 @@ export class Wire implements Directory {
     return this.#names;
   }
 
-  /** From now on messages to that name go to that receiver. */
+  /** Delivers future messages for `name` to `receiver`. */
   attach(name: Address, receiver: Receiver): void {
     this.idOf(name);
     this.#receivers.set(name, receiver);
@@ -135,7 +144,7 @@ export class Wire implements Directory {
     return this.#receivers.get(name);
   }
 
-  /** Until that time, or a later one that was asked for, nothing sent there arrives. */
+  /** Delays new messages on the link until `until`. An existing longer clog is kept. */
   clog(from: Address, to: Address, until: Micros): void {
     const link = this.idOf(from) * this.table.capacity + this.idOf(to);
     this.#clogs.set(link, Math.max(until, this.#clogs.get(link) ?? 0));
@@ -145,34 +154,34 @@ export class Wire implements Directory {
     this.#clogs.clear();
   }
 
-  /** From now on nothing that was sent from one to the other arrives, whatever is healed. */
+  /** Drops all messages from `from` to `to` from now on, even after the network heals. */
   sever(from: Address, to: Address): void {
     this.#severed.add(this.idOf(from) * this.table.capacity + this.idOf(to));
   }
 
-  /** A message that took off long ago arrives once more. */
+  /** Delivers an earlier message again. */
   repeat({ message, envelope }: Flight, delayMicros: Micros): void {
     this.#kernel.sometimes('net: old message again');
     const { from, to } = envelope;
     this.#carry(delayMicros, this.idOf(from), this.idOf(to), message, envelope, undefined);
   }
 
-  /** No message that is on its way arrives later. */
+  /** The latest arrival time scheduled so far. */
   get lastArrivalAt(): Micros {
     return this.#lastArrivalAt;
   }
 
-  /** Sees every message as it leaves its sender, whatever becomes of it. */
+  /** Calls `watcher` for every message that is sent, even if the network then drops it. */
   watch(watcher: (envelope: Envelope) => void): void {
     this.#watchers.push(watcher);
   }
 
-  /** Sees every message that reaches a mailbox. */
+  /** Calls `watcher` for every message that reaches a mailbox. */
   watchArrivals(watcher: (envelope: Envelope) => void): void {
     this.#arrivalWatchers.push(watcher);
   }
 
-  /** Sees every message that takes off, copies too; not those that are lost at once. */
+  /** Calls `watcher` for every scheduled delivery, including duplicates. */
   watchFlights(watcher: (flight: Flight) => void): void {
     this.#flightWatchers.push(watcher);
   }
@@ -186,7 +195,7 @@ export class Wire implements Directory {
       rpc,
       correlation: rpc === 'none' ? 0 : (message.correlation ?? 0),
       incarnation,
-      // The bytes leave here: what the sender does to its buffer later must not show.
+      // Copy the payload, because the sender may reuse its buffer.
       payload: this.slab.copy(message.payload),
     };
     for (const watcher of this.#watchers) watcher(envelope);
@@ -216,7 +225,7 @@ export class Wire implements Directory {
     if (fate.reported) this.#report(fate.delayMicros, envelope);
   }
 
-  /** Tells the caller that its request will not be answered. */
+  /** Notifies the caller that its request will get no reply. */
   #report(delayMicros: Micros, { from, to, rpc, correlation }: Envelope): void {
     if (rpc === 'none') return;
     const caller = rpc === 'request' ? from : to;
@@ -231,7 +240,7 @@ export class Wire implements Directory {
     toId: number,
     id: number,
     envelope: Envelope,
-    /** Undefined: it is in no order. */
+    /** Undefined for duplicates, which are not ordered. */
     lane: number | undefined,
   ): void {
     const link = fromId * this.table.capacity + toId;
@@ -278,7 +287,7 @@ export class Wire implements Directory {
     }
     this.#kernel.sometimes(`net: ${reason} at delivery`);
     this.#record('drop', envelope.to, id, envelope, reason);
-    // A stray reply has ended its request already.
+    // A stray reply belongs to a request that has already completed.
     if (reason !== 'stray' && this.table.reportsLoss(fromId, toId)) this.#report(0, envelope);
   }
 

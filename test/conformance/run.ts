@@ -13,18 +13,18 @@ import type { LabTest } from './suite.js';
 
 const USAGE = `npm run conformance -- [options] [tests]
 
-Runs the tests of the MIT labs (6.824, 6.5840) in virtual time. Tests are named by their names
-(Backup), by a lab (raft) or by a part of one (raft/B); without any, all run.
+Runs the tests of the MIT labs (6.824, 6.5840) in virtual time. Select tests by name (Backup),
+by lab (raft) or by part (raft/B). By default, all tests run.
 
   --seeds A..B   the seeds of each test (1..20)
   --seed N       one seed
   --jobs N       threads (${availableParallelism()})
-  --threads      in real time, on worker threads: those tests for which that makes sense, one seed
-  --zoo BUG      with a bug of 'conclave sim --list' or of test/conformance/raft/lab-zoo.ts, to see
-                 which tests catch it
-  --no-oracle    without Raft's invariants, so that only the labs' own checks judge
-  --trace FILE   writes every event of the only test and seed as JSON lines
-  --list         names the tests`;
+  --threads      run one seed in real time on worker threads, for the tests that support it
+  --bug BUG      inject a bug from 'conclave sim --list' or test/conformance/raft/lab-zoo.ts, to
+                 see which tests catch it (alias: --zoo)
+  --no-oracle    disable the Raft invariants, leaving only the labs' own checks
+  --trace FILE   write every event as JSON lines; needs a single test and seed
+  --list         list the tests`;
 
 interface Plan {
   readonly tests: readonly LabTest[];
@@ -47,6 +47,7 @@ function readArguments(): Plan | undefined {
       seed: { type: 'string' },
       jobs: { type: 'string' },
       threads: { type: 'boolean' },
+      bug: { type: 'string' },
       zoo: { type: 'string' },
       'no-oracle': { type: 'boolean' },
       trace: { type: 'string' },
@@ -61,13 +62,13 @@ function readArguments(): Plan | undefined {
   if (values.list) for (const test of tests) process.stdout.write(`${pathOf(test)}\n`);
   if (values.help || values.list) return undefined;
   const { first, last } = rangeOf(values.seeds ?? values.seed ?? (onThreads ? '1' : '1..20'));
-  const { trace, zoo: bug } = values;
+  const { trace, zoo, bug = zoo } = values;
   const isJudged = !values['no-oracle'];
   if (trace !== undefined && (tests.length > 1 || first !== last)) {
     throw new UsageError('--trace takes one test and one seed');
   }
   if (onThreads && (bug !== undefined || trace !== undefined || !isJudged)) {
-    throw new UsageError('--threads goes with neither --zoo nor --trace nor --no-oracle');
+    throw new UsageError('--threads cannot be combined with --bug, --trace or --no-oracle');
   }
   const jobs = wholeNumber(values.jobs ?? String(availableParallelism()));
   return { tests, first, last, jobs, onThreads, bug, isJudged, trace };
@@ -163,7 +164,7 @@ function report(test: LabTest, plan: Plan, verdicts: readonly SeedVerdict[]): nu
 }
 
 function optionsOf({ onThreads, bug, isJudged }: Plan): string {
-  const zoo = bug === undefined ? '' : ` --zoo ${bug}`;
+  const zoo = bug === undefined ? '' : ` --bug ${bug}`;
   return `${onThreads ? ' --threads' : ''}${zoo}${isJudged ? '' : ' --no-oracle'}`;
 }
 
