@@ -5,11 +5,11 @@ import type { PipelineContext, PipelineEffect, PipelineEvent, PipelineInput } fr
 import {
   append,
   armHeartbeat,
-  beat,
   beginEpoch,
   countAcknowledgement,
   countOwnDisk,
   propose,
+  sendHeartbeats,
 } from './replication.js';
 
 const on = reducerFor<PipelineContext, PipelineEvent, PipelineEffect>();
@@ -29,7 +29,7 @@ export const pipelineMachine = setup({
     append: on('append', append),
     countAcknowledgement: on('appendResult', countAcknowledgement),
     countOwnDisk: on('persisted', countOwnDisk),
-    beat: on('heartbeat', beat),
+    sendHeartbeats: on('heartbeat', sendHeartbeats),
   },
 }).createMachine({
   id: 'pipeline',
@@ -57,7 +57,7 @@ export const pipelineMachine = setup({
         propose: { actions: 'propose' },
         appendResult: { actions: 'countAcknowledgement' },
         persisted: { actions: 'countOwnDisk' },
-        heartbeat: { actions: 'beat' },
+        heartbeat: { actions: 'sendHeartbeats' },
       },
     },
     follower: {

@@ -137,12 +137,12 @@ export function countOwnDisk(context: PipelineContext, { upTo }: Event<'persiste
 }
 
 /** Resends all unacknowledged entries, and sends the commit index to every follower. */
-export function beat(context: PipelineContext): Result {
+export function sendHeartbeats(context: PipelineContext): Result {
   const followers = context.followers.map(([id, { matchIndex, cut }]) => {
     const nextIndex = Math.max(matchIndex, cut?.index ?? 0) + 1;
     return [id, { matchIndex, nextIndex, cut }] as const;
   });
-  const [sent, sends] = replicate({ ...context, followers }, { even: true });
+  const [sent, sends] = replicate({ ...context, followers }, { isHeartbeat: true });
   return [sent, [...sends, armHeartbeat(context)]];
 }
 
@@ -150,15 +150,15 @@ export function armHeartbeat({ heartbeatMicros }: PipelineContext): PipelineEffe
   return { type: 'setTimer', timer: 'heartbeat', micros: heartbeatMicros };
 }
 
-/** Sends each follower its unsent entries, within the window. `even` also sends empty messages. */
-function replicate(context: PipelineContext, { even = false } = {}): Result {
+/** Sends each follower its unsent entries, within the window. A heartbeat may be empty. */
+function replicate(context: PipelineContext, { isHeartbeat = false } = {}): Result {
   const { epoch, lastIndex, commitIndex } = context;
   const effects: PipelineEffect[] = [];
   const followers = context.followers.map(([to, progress]): readonly [ReplicaId, Progress] => {
     const { matchIndex, nextIndex, cut } = progress;
     const acknowledged = Math.max(matchIndex, cut?.index ?? 0);
     const last = Math.min(lastIndex, acknowledged + WINDOW_ENTRIES);
-    if (last < nextIndex && !even) return [to, progress];
+    if (last < nextIndex && !isHeartbeat) return [to, progress];
     effects.push({ type: 'replicate', to, epoch, cut, first: nextIndex, last, commitIndex });
     return [to, { matchIndex, nextIndex: Math.max(nextIndex, last + 1), cut }];
   });

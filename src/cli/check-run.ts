@@ -55,8 +55,8 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   const failure = result.verdict === 'violation' ? result.failure : undefined;
   const restsOn = failure === undefined ? [] : failedInDoubt(history, failure, model);
   const doubt = restsOn.length > 0 ? { restsOn } : {};
-  const isTold = failure === undefined || values.missing !== undefined;
-  const missingAs = isTold ? undefined : missingText(history, failure, model);
+  const skipsHint = failure === undefined || values.missing !== undefined;
+  const missingAs = skipsHint ? undefined : missingText(history, failure, model);
   output.report({ file, model: values.model, ...result, ...doubt });
   print(result, { values, restsOn, missingAs }, output);
   if (values.html !== undefined) {

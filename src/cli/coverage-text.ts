@@ -1,15 +1,15 @@
 /** Prints the report of `conclave sim --coverage` as text. */
-import type { Way } from '../sim/coverage.js';
+import type { ChartTransition } from '../sim/coverage.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
 import { formatCount, plural } from './quantities.js';
-import type { CountedWay, CoverageReport, DarkWay } from './sim-coverage.js';
+import type { CountedTransition, CoverageReport, UncoveredTransition } from './sim-coverage.js';
 
 /** Prints uncovered code and transitions last, so that they stay visible in the terminal. */
 export function printCoverage(report: CoverageReport, seeds: string, output: Output): void {
-  printWays(report, seeds, output);
+  printTransitions(report, seeds, output);
   printCode(report, output);
-  printDark(report, output);
+  printUncovered(report, output);
   const { ways, litWays, dark, code } = report;
   const open = dark.filter(({ reason }) => reason === null);
   const openCode = code.filter(({ reason }) => reason === null);
@@ -22,7 +22,7 @@ export function printCoverage(report: CoverageReport, seeds: string, output: Out
 }
 
 /** Formats a transition as `event [guard] → target`, or with its actions if it has no target. */
-export function describeWay({ event, guard, target, actions }: Way): string {
+export function describeTransition({ event, guard, target, actions }: ChartTransition): string {
   const words = [event ?? 'always'];
   if (guard !== null) words.push(`[${guard}]`);
   if (target !== null) words.push(`→ ${target}`);
@@ -30,11 +30,15 @@ export function describeWay({ event, guard, target, actions }: Way): string {
   return words.join(' ');
 }
 
-export function placeOf({ chart, state }: Way): string {
+export function placeOf({ chart, state }: ChartTransition): string {
   return state === '' ? chart : `${chart}, ${state}`;
 }
 
-function printWays({ idleCharts, transitions }: CoverageReport, seeds: string, output: Output) {
+function printTransitions(
+  { idleCharts, transitions }: CoverageReport,
+  seeds: string,
+  output: Output,
+) {
   const ways = transitions.filter(({ chart }) => !idleCharts.includes(chart));
   if (ways.length === 0) return;
   output.narrate(
@@ -49,12 +53,12 @@ function printWays({ idleCharts, transitions }: CoverageReport, seeds: string, o
   }
 }
 
-function countedLine(way: CountedWay, { colours }: Output): string {
+function countedLine(way: CountedTransition, { colours }: Output): string {
   const cell = (count: number | null): string => {
     const text = count === null ? '' : String(count);
     return count === 0 ? colours.yellow(text.padStart(7)) : text.padStart(7);
   };
-  return `${cell(way.taken)} ${cell(way.refused)}  ${describeWay(way)}`;
+  return `${cell(way.taken)} ${cell(way.refused)}  ${describeTransition(way)}`;
 }
 
 function printCode({ code, idleFiles }: CoverageReport, output: Output): void {
@@ -64,9 +68,9 @@ function printCode({ code, idleFiles }: CoverageReport, output: Output): void {
   for (const { file, line, lines, text, within } of open) {
     const place = `${file}:${line}  `;
     const more = lines > 1 ? ` (${lines} lines)` : '';
-    const room = Math.max(20, columns - place.length - more.length);
-    const piece = cut(text, room);
-    const rest = within === null ? '' : cut(`  in  ${within}`, room - piece.length);
+    const available = Math.max(20, columns - place.length - more.length);
+    const piece = cut(text, available);
+    const rest = within === null ? '' : cut(`  in  ${within}`, available - piece.length);
     output.print(`${colours.dim(place)}${piece}${colours.dim(rest + more)}`);
   }
   const reasons = new Map<string, number>();
@@ -91,16 +95,16 @@ export function byFolder(files: readonly string[]): string {
   return [...folders].map(([name, count]) => `${name} (${plural(count, 'file')})`).join(', ');
 }
 
-/** Truncates `text` to `room` columns. Returns '' if too little of it would be left. */
-function cut(text: string, room: number): string {
-  if (text.length <= room) return text;
-  return room < 12 ? '' : `${text.slice(0, room - 1)}…`;
+/** Truncates `text` to `available` columns. Returns '' if too little of it would be left. */
+function cut(text: string, available: number): string {
+  if (text.length <= available) return text;
+  return available < 12 ? '' : `${text.slice(0, available - 1)}…`;
 }
 
-function printDark({ dark, idleCharts }: CoverageReport, output: Output): void {
-  const line = (way: DarkWay): void => {
+function printUncovered({ dark, idleCharts }: CoverageReport, output: Output): void {
+  const line = (way: UncoveredTransition): void => {
     const reason = way.reason === null ? '' : ` (${way.reason})`;
-    const what = `${placeOf(way)}: ${describeWay(way)}${reason}`;
+    const what = `${placeOf(way)}: ${describeTransition(way)}${reason}`;
     output.print(hanging(`never ${way.side.padEnd(8)} `, what, output.columns));
   };
   const open = dark.filter(({ reason }) => reason === null);

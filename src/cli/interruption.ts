@@ -57,12 +57,12 @@ export class Interruption {
       source.on(name, () => {
         if (name === 'SIGHUP') this.#isHungUp = true;
         const goesOn = name === 'SIGHUP' && OUTLIVES_TERMINAL && !options.hasTerminal;
-        if (!goesOn) this.#hear(name, options);
+        if (!goesOn) this.#handle(name, options);
       });
     }
   }
 
-  #hear(name: StopSignal, { onFirst, onSecond }: InterruptionOptions): void {
+  #handle(name: StopSignal, { onFirst, onSecond }: InterruptionOptions): void {
     const nowMs = this.#nowMs();
     if (this.#first === undefined) {
       this.#first = { name, atMs: nowMs };

@@ -7,7 +7,7 @@
 /** Matches a shell command that runs Conclave, optionally after variable assignments. */
 const OWN_COMMAND =
   /^\s*(\w+=\S*\s+)*(node\s.*\bcli[\\/](start|main)\.js\b|['"]?(\S*[\\/])?conclave['"]?(\s|$))/;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 /** Whether the npm script runs Conclave in the foreground. */
 export function isRunByNpm(script: string | undefined): boolean {
@@ -26,6 +26,6 @@ export function watchShell(ended: () => void): void {
     if (process.ppid === shell) return;
     clearInterval(timer);
     ended();
-  }, LOOK_MS);
+  }, POLL_MS);
   timer.unref();
 }

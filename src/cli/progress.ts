@@ -89,7 +89,7 @@ export function progressLine(
   step: ProgressStep & { readonly elapsedMs: number; readonly columns: number },
   colours: Colours,
 ): string {
-  const room = step.columns - 1;
+  const available = step.columns - 1;
   const phase = step.phase.padEnd(PHASE_WIDTH);
   const count = `${String(step.done).padStart(String(step.total).length)}/${step.total}`;
   const time = elapsed(step.elapsedMs);
@@ -99,11 +99,11 @@ export function progressLine(
     count,
   ];
   for (const tail of tails) {
-    const width = Math.min(BAR_WIDTH_MAX, room - phase.length - tail.length - 4);
+    const width = Math.min(BAR_WIDTH_MAX, available - phase.length - tail.length - 4);
     if (width < BAR_WIDTH_MIN) continue;
     return `${colours.bold(phase)} [${bar(step, width)}] ${tail}`;
   }
-  return `${step.phase} ${count}`.slice(0, Math.max(0, room));
+  return `${step.phase} ${count}`.slice(0, Math.max(0, available));
 }
 
 function elapsed(elapsedMs: number): string {

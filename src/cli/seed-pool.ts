@@ -2,7 +2,7 @@
  * The thread pool that runs seeds. A seed that runs out of memory fails without stopping others.
  */
 import { TaskPool } from '../host/task-pool.js';
-import { brokenOff } from './seed-runs.js';
+import { crashedRun } from './seed-runs.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
 export interface SeedPoolOptions {
@@ -39,7 +39,7 @@ export class SeedPool {
       // Piscina rejects aborted tasks with its own error. Throw the signal's reason instead.
       signal.throwIfAborted();
       if ((error as { code?: unknown }).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
-      return { result: brokenOff(task, 'the run exceeded the heap limit of its thread') };
+      return { result: crashedRun(task, 'the run exceeded the heap limit of its thread') };
     }
   }
 

@@ -25,7 +25,7 @@ export interface SeedResult {
 }
 
 /** Returns a failure result for a run that crashed, so that its seed is still reported. */
-export function brokenOff(
+export function crashedRun(
   { seed, scenario, nodes }: Pick<SeedResult, 'seed' | 'scenario' | 'nodes'>,
   detail: string,
 ): SeedResult {

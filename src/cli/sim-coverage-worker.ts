@@ -4,8 +4,8 @@
  */
 import type { Marks } from '../sim/coverage.js';
 import { CodeCoverage, type RunCode } from './code-coverage.js';
-import { isProduct } from './dark-code.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
+import { isProduct } from './uncovered-code.js';
 
 export interface SeedCoverage {
   readonly marks: Marks;

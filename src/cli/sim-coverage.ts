@@ -1,12 +1,12 @@
 /** Aggregates the transition and code coverage of many seeds for `conclave sim --coverage`. */
 import { ConclaveError } from '../errors.js';
-import { WAYS, type Way } from '../sim/coverage.js';
-import { reasonOfCode, reasonOfWay, type Side } from '../sim/coverage-reasons.js';
-import { type CodeReport, DarkCode, type DarkPiece } from './dark-code.js';
+import { type ChartTransition, TRANSITIONS } from '../sim/coverage.js';
+import { reasonOfCode, reasonOfTransition, type Side } from '../sim/coverage-reasons.js';
 import type { SeedCoverage } from './sim-coverage-worker.js';
+import { type CodeReport, type UncoveredBlock, UncoveredCode } from './uncovered-code.js';
 
 /** A transition, with the number of seeds that took it. */
-export interface CountedWay extends Way {
+export interface CountedTransition extends ChartTransition {
   readonly taken: number;
   /** The number of seeds in which the guard was false, or null if there is no guard. */
   readonly refused: number | null;
@@ -17,7 +17,7 @@ interface Reasoned {
   readonly reason: string | null;
 }
 
-export interface DarkWay extends Way, Reasoned {
+export interface UncoveredTransition extends ChartTransition, Reasoned {
   readonly side: Side;
 }
 
@@ -29,14 +29,14 @@ export interface CoverageReport extends CodeReport {
   readonly litWays: number;
   /** Charts that no seed ran. Their transitions are not counted in `ways`. */
   readonly idleCharts: readonly string[];
-  readonly transitions: readonly CountedWay[];
-  readonly dark: readonly DarkWay[];
-  readonly code: readonly (DarkPiece & Reasoned)[];
+  readonly transitions: readonly CountedTransition[];
+  readonly dark: readonly UncoveredTransition[];
+  readonly code: readonly (UncoveredBlock & Reasoned)[];
 }
 
 export class SimCoverage {
-  readonly #counts = new Array<number>(2 * WAYS.length).fill(0);
-  readonly #code = new DarkCode();
+  readonly #counts = new Array<number>(2 * TRANSITIONS.length).fill(0);
+  readonly #code = new UncoveredCode();
 
   add({ marks, loaded, code }: SeedCoverage): void {
     for (const [at, mark] of marks.entries()) this.#counts[at] = (this.#counts[at] ?? 0) + mark;
@@ -58,7 +58,7 @@ export class SimCoverage {
   }
 
   report(): CoverageReport {
-    const transitions = WAYS.map((way, at): CountedWay => {
+    const transitions = TRANSITIONS.map((way, at): CountedTransition => {
       const [taken = 0, refused = 0] = this.#counts.slice(2 * at, 2 * at + 2);
       return { ...way, taken, refused: way.guard === null ? null : refused };
     });
@@ -69,11 +69,13 @@ export class SimCoverage {
       build: this.#code.build(),
       ways: counts.length,
       litWays: counts.filter((count) => count > 0).length,
-      idleCharts: [...new Set(WAYS.map(({ chart }) => chart))].filter((chart) => !run.has(chart)),
+      idleCharts: [...new Set(TRANSITIONS.map(({ chart }) => chart))].filter(
+        (chart) => !run.has(chart),
+      ),
       transitions,
-      dark: counted.flatMap(({ taken, refused, ...way }): DarkWay[] => {
+      dark: counted.flatMap(({ taken, refused, ...way }): UncoveredTransition[] => {
         const side = darkSide(taken, refused);
-        return side === undefined ? [] : [{ ...way, side, reason: reasonOfWay(way, side) }];
+        return side === undefined ? [] : [{ ...way, side, reason: reasonOfTransition(way, side) }];
       }),
       code: this.#code.pieces().map((it) => ({ ...it, reason: reasonOfCode(it) })),
       ranFiles: this.#code.ranFiles(),

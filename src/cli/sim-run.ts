@@ -16,12 +16,12 @@ import { originOf } from './proof/origin.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
 import { SeedPool } from './seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
+import { BUG_SEEDS, runAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
-import { runZoo, ZOO_SEEDS } from './sim-zoo.js';
 
 /** The value of `--bug` that tries every injected bug in turn. */
-const WHOLE_ZOO = 'all';
+const ALL_BUGS = 'all';
 
 const RANDOM_SEED_MAX = 2 ** 32;
 /** A run of at least this many seeds is expected to reach every rare state. */
@@ -31,11 +31,11 @@ export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
   const { values, output, signal } = invocation;
   if (values.list) return list(output);
   const scenario = scenarioFor(values);
-  const isZoo = values.zoo === WHOLE_ZOO;
-  const { first, last } = rangeOf(values, output, isZoo ? ZOO_SEEDS : undefined);
+  const isAllBugs = values.zoo === ALL_BUGS;
+  const { first, last } = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
   for (const kind of ['trace', 'history'] as const) {
     const file = values[kind];
-    if (file !== undefined) checkFile(kind, file, first === last && !isZoo);
+    if (file !== undefined) checkFile(kind, file, first === last && !isAllBugs);
   }
   const { trace, history } = values;
   if (trace !== undefined && history !== undefined && isSameFile(trace, history)) {
@@ -44,13 +44,13 @@ export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
       '--trace and --history name the same file; use different files',
     );
   }
-  if (values.coverage && isZoo) {
+  if (values.coverage && isAllBugs) {
     throw new ConclaveError(
       'USAGE',
       '--coverage cannot be combined with --bug all; pass only one of them',
     );
   }
-  const hunt = new Hunt(scenario, { first, last }, invocation);
+  const run = new SimRun(scenario, { first, last }, invocation);
   const worker = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
   const pool = new SeedPool({
     worker: new URL(worker, import.meta.url),
@@ -59,21 +59,21 @@ export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
   });
   const startedMs = performance.now();
   try {
-    if (isZoo)
-      return await runZoo(scenario, { first, last }, zooRunner(pool, invocation), invocation);
+    if (isAllBugs)
+      return await runAllBugs(scenario, { first, last }, bugRunner(pool, invocation), invocation);
     const plan = { first, last, jobs: values.jobs, signal };
-    await runSeeds(plan, hunt.runner(pool), (result) => hunt.add(result));
+    await runSeeds(plan, run.runner(pool), (result) => run.add(result));
   } catch (error) {
-    hunt.tellHowFar();
+    run.printResumeHint();
     throw error;
   } finally {
     await pool.destroy();
     output.close();
   }
-  return hunt.finish((performance.now() - startedMs) / 1000);
+  return run.finish((performance.now() - startedMs) / 1000);
 }
 
-function zooRunner(pool: SeedPool, { values }: SimInvocation) {
+function bugRunner(pool: SeedPool, { values }: SimInvocation) {
   const durationMicros = Math.round(values.durationSeconds * 1_000_000);
   return async (scenario: string, bug: string, seed: number): Promise<SeedResult> => {
     const fixed = { nodes: values.nodes, durationMicros, isTraced: false, hasHistory: false };
@@ -83,7 +83,7 @@ function zooRunner(pool: SeedPool, { values }: SimInvocation) {
 }
 
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
-class Hunt {
+class SimRun {
   readonly #scenario: string;
   readonly #range: SeedRange;
   readonly #values: SimValues;
@@ -142,7 +142,7 @@ class Hunt {
   }
 
   /** After an interruption, prints which seeds are done and how to resume. */
-  tellHowFar(): void {
+  printResumeHint(): void {
     const { first, last } = this.#range;
     const next = first + this.#totals.seeds;
     if (next === first || next > last) return;
@@ -208,7 +208,7 @@ class Hunt {
     }
     if (this.#values.zoo !== undefined && failures.length === 0) {
       this.#output.print(
-        `the injected bug was not caught; that can take up to ${ZOO_SEEDS.last} seeds`,
+        `the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`,
       );
     }
     this.#output.print(
@@ -239,7 +239,7 @@ interface Failure {
  */
 function scenarioFor({ scenario, zoo }: SimValues): string {
   if (scenario !== 'swarm') findScenario(scenario);
-  if (zoo === undefined || zoo === WHOLE_ZOO) return scenario;
+  if (zoo === undefined || zoo === ALL_BUGS) return scenario;
   const candidates = scenario === 'swarm' ? SCENARIOS : [findScenario(scenario)];
   const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, zoo));
   if (owner !== undefined) return owner.name;

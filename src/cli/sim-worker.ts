@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import { messageOf } from '../errors.js';
 import { type Histories, type Simulation, simulateVerified, usualNodes } from '../sim/index.js';
 import { formatTrace, type Trace } from '../trace/trace-file.js';
-import { brokenOff, type SeedResult } from './seed-runs.js';
+import { crashedRun, type SeedResult } from './seed-runs.js';
 import type { SeedCoverage } from './sim-coverage-worker.js';
 
 /** The input of one run, as plain data that can be sent between threads. */
@@ -56,7 +56,7 @@ export default function runSeed(
       ...(task.hasHistory && histories && { histories: textsOf(histories) }),
     };
   } catch (error) {
-    return { result: { ...brokenOff(task, messageOf(error)), threadMs: threadMs() - startedMs } };
+    return { result: { ...crashedRun(task, messageOf(error)), threadMs: threadMs() - startedMs } };
   }
 }
 

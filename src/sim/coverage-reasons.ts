@@ -2,7 +2,7 @@
  * Explains the transitions and code that no simulated run can reach. Anything that is uncovered and
  * has no reason here points to a missing scenario.
  */
-import { WAYS, type Way } from './coverage.js';
+import { type ChartTransition, TRANSITIONS } from './coverage.js';
 
 /** The uncovered outcome: the transition was never taken, never refused, or never evaluated. */
 export type Side = 'taken' | 'refused' | 'reached';
@@ -10,7 +10,7 @@ export type Side = 'taken' | 'refused' | 'reached';
 const SECOND_LEADER = 'a term would have two leaders (S1)';
 
 /** Reasons keyed by `chart state event [guard] side`. */
-const WAY_REASONS: Readonly<Record<string, string>> = {
+const TRANSITION_REASONS: Readonly<Record<string, string>> = {
   'raft role.leader appendEntries taken': SECOND_LEADER,
   'raft role.leader appendEntries [isNewerTerm] refused': SECOND_LEADER,
   'raft role.leader installSnapshot taken': SECOND_LEADER,
@@ -53,8 +53,8 @@ const CODE_REASONS: readonly (readonly [reason: string, isOne: (piece: Piece) =>
   ['a differential test compares them with Redis itself', ({ file }) => REDIS_ARGUMENTS.test(file)],
 ];
 
-export function reasonOfWay(way: Way, side: Side): string | null {
-  return WAY_REASONS[keyOf(way, side)] ?? null;
+export function reasonOfTransition(way: ChartTransition, side: Side): string | null {
+  return TRANSITION_REASONS[keyOf(way, side)] ?? null;
 }
 
 export function reasonOfCode(piece: Piece): string | null {
@@ -64,11 +64,11 @@ export function reasonOfCode(piece: Piece): string | null {
 /** Returns the reasons that refer to transitions that no longer exist. */
 export function staleReasons(): readonly string[] {
   const sides = ['taken', 'refused', 'reached'] as const;
-  const keys = new Set(WAYS.flatMap((way) => sides.map((side) => keyOf(way, side))));
-  return Object.keys(WAY_REASONS).filter((key) => !keys.has(key));
+  const keys = new Set(TRANSITIONS.flatMap((way) => sides.map((side) => keyOf(way, side))));
+  return Object.keys(TRANSITION_REASONS).filter((key) => !keys.has(key));
 }
 
-function keyOf({ chart, state, event, guard }: Way, side: Side): string {
+function keyOf({ chart, state, event, guard }: ChartTransition, side: Side): string {
   const words = [chart, state, event ?? 'always', guard === null ? '' : `[${guard}]`, side];
   return words.filter((word) => word !== '').join(' ');
 }

@@ -8,8 +8,8 @@ import type { AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xst
 import type { Chart } from '../../machines/chart.js';
 import { CHARTS } from '../../machines/charts.js';
 
-/** A transition of a chart, identified by its index in `WAYS`. */
-export interface Way {
+/** A transition of a chart, identified by its index in `TRANSITIONS`. */
+export interface ChartTransition {
   readonly chart: string;
   /** The dot-separated state path. The root state is ''. */
   readonly state: string;
@@ -26,10 +26,10 @@ export type Marks = Uint8Array;
 
 type Guard = (args: { readonly context: unknown; readonly event: unknown }) => boolean;
 
-export const WAYS: readonly Way[] = CHARTS.flatMap(waysOf);
+export const TRANSITIONS: readonly ChartTransition[] = CHARTS.flatMap(chartTransitions);
 
 export class ChartCoverage {
-  readonly #marks: Marks = new Uint8Array(2 * WAYS.length);
+  readonly #marks: Marks = new Uint8Array(2 * TRANSITIONS.length);
   /** The index of each chart's first transition, keyed by the config that `provide()` keeps. */
   readonly #firstWays = new Map<unknown, number>();
   readonly #watched = new WeakSet<AnyStateMachine>();
@@ -84,7 +84,7 @@ function transitionsOf(node: AnyStateNode): readonly Placed[] {
   return [...always, ...onEvents, ...below];
 }
 
-function waysOf({ name, machine }: Chart): readonly Way[] {
+function chartTransitions({ name, machine }: Chart): readonly ChartTransition[] {
   return transitionsOf(machine.root).map(({ node, event, transition }) => ({
     chart: name,
     state: node.path.join('.'),

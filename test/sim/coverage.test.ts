@@ -1,7 +1,12 @@
 import { test } from 'tap';
 import { NOBODY } from '../../machines/shards/configuration.js';
 import { ABSENT, stepShard } from '../../machines/shards/shard.js';
-import { ChartCoverage, type Marks, WAYS, type Way } from '../../src/sim/coverage.js';
+import {
+  ChartCoverage,
+  type ChartTransition,
+  type Marks,
+  TRANSITIONS,
+} from '../../src/sim/coverage.js';
 import { reasonOfCode, staleReasons } from '../../src/sim/coverage-reasons.js';
 import { simulate } from '../../src/sim/index.js';
 
@@ -12,7 +17,7 @@ const plain = simulate(OPTIONS);
 const coverage = new ChartCoverage();
 
 function said(marks: Marks, chart: string): readonly string[] {
-  return WAYS.flatMap((way: Way, at) => {
+  return TRANSITIONS.flatMap((way: ChartTransition, at) => {
     if (way.chart !== chart) return [];
     const text = `${way.state} ${way.event} ${way.guard ?? ''}`.trim();
     return [
@@ -52,9 +57,9 @@ test('coverage: a covered seed is the same run, also of a machine with other red
 });
 
 test('coverage: each transition of a chart is one way, by name', (t) => {
-  const raft = WAYS.filter(({ chart }) => chart === 'raft');
+  const raft = TRANSITIONS.filter(({ chart }) => chart === 'raft');
   t.match(raft[0], { state: 'role', event: 'preVote', guard: null, actions: ['answerPreVote'] });
-  t.equal(new Set(WAYS.map((way) => JSON.stringify(way))).size, WAYS.length);
+  t.equal(new Set(TRANSITIONS.map((way) => JSON.stringify(way))).size, TRANSITIONS.length);
   t.same(staleReasons(), [], 'a reason is of a way that exists');
   t.end();
 });
@@ -63,8 +68,8 @@ test('coverage: only what no run can reach has a reason', (t) => {
   const at = (text: string, within: string | null = null, file = 'machines/raft/append.ts') => {
     return reasonOfCode({ file, text, within });
   };
-  t.match(at("throw new Error('no')"), /mistake/);
-  t.match(at('0', 'const index = next?.[1] ?? 0;'), /always there/);
+  t.match(at("throw new Error('no')"), /has a bug/);
+  t.match(at('0', 'const index = next?.[1] ?? 0;'), /never missing/);
   t.equal(at('0', 'return isLast ? 0 : next;'), null, 'a choice is no stand-in');
   t.equal(at('return [context, []];'), null);
   t.match(at('return x;', null, 'machines/raft/invariants.ts'), /wrong/);

@@ -9,8 +9,8 @@ import type { DemoStore } from './demo-store.js';
 import type { StageContext, StageRow } from './stage.js';
 
 /** The group whose leader is killed, and the default destination of the shard move. */
-const STRICKEN = 1;
-const TAKING = 2;
+const FAILOVER_GROUP = 1;
+const DESTINATION_GROUP = 2;
 
 interface Fault {
   readonly name: 'worker' | 'leader' | 'move';
@@ -91,15 +91,15 @@ export class Faults {
   /** Kills a leader and measures the time until its group acknowledges a new write. */
   async #killLeader(): Promise<StageRow> {
     const { server } = this.#store;
-    const key = await this.#store.keyIn(STRICKEN);
-    const leader = await server.leader(STRICKEN);
+    const key = await this.#store.keyIn(FAILOVER_GROUP);
+    const leader = await server.leader(FAILOVER_GROUP);
     const atMs = this.#context.nowMs();
     await server.kill(leader);
     await this.#store.clerk('probe').append(key, '.');
     const durationMs = this.#context.nowMs() - atMs;
-    const next = await server.leader(STRICKEN);
+    const next = await server.leader(FAILOVER_GROUP);
     await server.restart(leader);
-    const outcome = `${leader}; ${next} now leads group ${STRICKEN}`;
+    const outcome = `${leader}; ${next} now leads group ${FAILOVER_GROUP}`;
     return { atMs, what: 'killed a Raft leader', outcome, durationMs };
   }
 
@@ -107,7 +107,7 @@ export class Faults {
     const { admin } = this.#store.server.store;
     const shard = this.#store.busyShard();
     const from = (await admin.query()).owners[shard];
-    const to = from === TAKING ? STRICKEN : TAKING;
+    const to = from === DESTINATION_GROUP ? FAILOVER_GROUP : DESTINATION_GROUP;
     const atMs = this.#context.nowMs();
     await admin.move(shard, to);
     const durationMs = this.#context.nowMs() - atMs;

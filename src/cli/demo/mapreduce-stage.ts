@@ -59,7 +59,7 @@ export async function indexStage(
   await faults.over();
   const index = sortedLines(report.files.flatMap(linesOf));
   const took = formatDuration(report.wallSeconds * 1000);
-  narrate(`${sequelOf(report)}; done in ${took}`);
+  narrate(`${describeRetries(report)}; done in ${took}`);
   narrate(`${plural(index.length, 'word')} in the index${sampleOf(index)}`);
   const sequentialMs = context.nowMs();
   const { expected, durationMs } = await reference(input);
@@ -181,7 +181,7 @@ async function reference(folder: string): Promise<{ expected: string[]; duration
 }
 
 /** Describes how many tasks had to be retried after the worker was killed. */
-function sequelOf({ map, reduce }: MapReduceReport): string {
+function describeRetries({ map, reduce }: MapReduceReport): string {
   const again = map.attempts - map.tasks + reduce.attempts - reduce.tasks;
   if (again === 0) return 'the killed worker had no task, so none was retried';
   return `the other workers finished the job; ${plural(again, 'task')} retried`;

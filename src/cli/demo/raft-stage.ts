@@ -9,7 +9,7 @@ import type { StageContext, StageReport } from './stage.js';
 
 const NODES = 5;
 /** A long timeout, so that the demo also passes on a busy machine. */
-const PATIENT = { timeoutMs: 120_000 } as const;
+const LONG_TIMEOUT = { timeoutMs: 120_000 } as const;
 
 export const RAFT_TITLE = `Raft: leader election and failover with ${NODES} nodes`;
 
@@ -36,18 +36,22 @@ async function loseLeader(
   { nowMs, narrate }: StageContext,
   startedMs: number,
 ): Promise<StageReport> {
-  await raft.leader(PATIENT);
+  await raft.leader(LONG_TIMEOUT);
   const electionMs = nowMs() - startedMs;
-  const { node: first, index, term } = await raft.submit('committed by the first leader', PATIENT);
+  const {
+    node: first,
+    index,
+    term,
+  } = await raft.submit('committed by the first leader', LONG_TIMEOUT);
   narrate(
     `each node has its own thread and log; ${first} leads term ${term}, ` +
       `${formatDuration(electionMs)} after startup`,
   );
   const killedMs = nowMs();
   await raft.kill(first);
-  const next = await raft.leader({ newerThan: term, ...PATIENT });
+  const next = await raft.leader({ newerThan: term, ...LONG_TIMEOUT });
   const gapMs = nowMs() - killedMs;
-  const read = await raft.readIndex(PATIENT);
+  const read = await raft.readIndex(LONG_TIMEOUT);
   const { term: nextTerm } = await raft.getState(next);
   narrate(
     `killed ${first}'s thread; ${formatDuration(gapMs)} later ${next} leads term ${nextTerm}`,

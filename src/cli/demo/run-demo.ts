@@ -58,7 +58,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
       page = await openPage(started.store.server, context, values.httpPort);
       context.narrate(`watch it live in the visualizer: ${page.address}`);
     }
-    const reports = await interruptible(signal, tell(context, started.store, page));
+    const reports = await interruptible(signal, runStages(context, started.store, page));
     const addresses = page === undefined ? {} : addressesOf(started.store.server, page);
     conclude({ raft, store: started.report, ...reports }, addresses, context);
     if (page !== undefined) await stayUp(addresses, context);
@@ -106,7 +106,7 @@ async function stayUp({ resp = '', http = '' }: Addresses, context: StageContext
   });
 }
 
-async function tell(
+async function runStages(
   context: StageContext,
   store: DemoStore,
   page: LivePage | undefined,

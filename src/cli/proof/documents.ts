@@ -5,10 +5,10 @@
 import { readFileSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../../errors.js';
 import { joinRuns, type ScenarioRuns } from '../seed-runs.js';
+import type { BugResult } from '../sim-bugs.js';
 import { type CoverageReport, SimCoverage } from '../sim-coverage.js';
-import type { Kill } from '../sim-zoo.js';
 import type { Batch, Failed, Parts, Runs } from './evidence.js';
-import { type Judged, mutantsOf } from './mutants.js';
+import { type MutantResult, mutantsOf } from './mutants.js';
 
 /** The output of `conclave sim --json`. */
 interface SimDocument extends Pick<Batch, 'durationSeconds' | 'origin'> {
@@ -22,17 +22,17 @@ interface SimDocument extends Pick<Batch, 'durationSeconds' | 'origin'> {
   readonly coverage?: CoverageReport;
 }
 
-type Document = SimDocument | { readonly kills: readonly Kill[] } | readonly Judged[];
+type Document = SimDocument | { readonly kills: readonly BugResult[] } | readonly MutantResult[];
 
 /** Reads the files. Throws `INPUT` for an unknown format, and `USAGE` if seed ranges overlap. */
 export function readDocuments(files: readonly string[]): Partial<Parts> {
   const plain: SimDocument[] = [];
   const covered: SimDocument[] = [];
-  const kills: Kill[] = [];
-  const judged: Judged[] = [];
+  const kills: BugResult[] = [];
+  const judged: MutantResult[] = [];
   for (const file of files) {
     const document = read(file);
-    if (Array.isArray(document)) judged.push(...(document as readonly Judged[]));
+    if (Array.isArray(document)) judged.push(...(document as readonly MutantResult[]));
     else if ('kills' in document) kills.push(...document.kills);
     else
       (('coverage' in document ? covered : plain) as SimDocument[]).push(document as SimDocument);

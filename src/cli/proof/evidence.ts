@@ -1,8 +1,8 @@
 /** The data behind the proof report. `conclave proof --json` prints it. */
 import type { SeedRange } from '../commands/sim.js';
 import type { ScenarioRuns } from '../seed-runs.js';
+import type { BugResult } from '../sim-bugs.js';
 import type { CoverageReport } from '../sim-coverage.js';
-import type { Kill } from '../sim-zoo.js';
 
 /** The code version and the machine that produced a measurement. */
 export interface Origin {
@@ -82,7 +82,7 @@ export interface Coverage {
 export interface Parts {
   readonly runs: Runs;
   readonly coverage: Coverage;
-  readonly zoo: readonly Kill[];
+  readonly zoo: readonly BugResult[];
   /** Null if no mutation results were supplied. */
   readonly mutants: Mutants | null;
 }

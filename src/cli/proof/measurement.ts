@@ -5,9 +5,9 @@ import type { ProofInvocation } from '../commands/proof.js';
 import type { SeedRange } from '../commands/sim.js';
 import { SeedPool } from '../seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from '../seed-runs.js';
+import { BUG_SEEDS, type BugResult, tryAllBugs } from '../sim-bugs.js';
 import { SimCoverage } from '../sim-coverage.js';
 import type { SeedOutcome, SeedTask } from '../sim-worker.js';
-import { huntAll, type Kill, ZOO_SEEDS } from '../sim-zoo.js';
 import type { Coverage, Failed, Runs } from './evidence.js';
 import { originOf } from './origin.js';
 
@@ -51,15 +51,15 @@ export class Measurement {
     });
   }
 
-  zoo(): Promise<readonly Kill[]> {
+  zoo(): Promise<readonly BugResult[]> {
     const { values, output, signal } = this.#invocation;
     const onProgress = (done: number, total: number): void => {
       output.progress().update({ phase: 'bugs', done, total, unit: 'bugs' });
     };
     const step = values.quick ? QUICK.bugsStep : 1;
-    const settings = { scenario: this.#scenario, range: ZOO_SEEDS, step, jobs: values.jobs };
+    const settings = { scenario: this.#scenario, range: BUG_SEEDS, step, jobs: values.jobs };
     return this.#withPool('../sim-worker.js', (run) => {
-      return huntAll({ ...settings, signal, onProgress }, async (scenario, bug, seed) => {
+      return tryAllBugs({ ...settings, signal, onProgress }, async (scenario, bug, seed) => {
         return (await run({ scenario, bug, seed })).result;
       });
     });

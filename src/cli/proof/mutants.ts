@@ -3,7 +3,7 @@ import { plural } from '../quantities.js';
 import type { Draw, Mutants, Survivor } from './evidence.js';
 
 /** One entry of the results file. Only the fields that the report uses are declared. */
-export interface Judged {
+export interface MutantResult {
   readonly mutant: {
     readonly file: string;
     readonly line: number;
@@ -30,8 +30,8 @@ export interface Judged {
 const ENDLESS = ['watchdog.events', 'lost'];
 
 /** Computes a separate score for each sample of mutants. */
-export function mutantsOf(all: readonly Judged[]): Mutants {
-  const seedOf = ({ draw = 1 }: Judged) => draw;
+export function mutantsOf(all: readonly MutantResult[]): Mutants {
+  const seedOf = ({ draw = 1 }: MutantResult) => draw;
   const [first = 1, ...others] = [...new Set(all.map(seedOf))].sort((a, b) => a - b);
   const of = (seed: number): Draw => {
     const drawn = all.filter((it) => seedOf(it) === seed);
@@ -40,7 +40,7 @@ export function mutantsOf(all: readonly Judged[]): Mutants {
   return { ...of(first), others: others.map(of) };
 }
 
-function drawOf(seed: number, all: readonly Judged[]): Draw {
+function drawOf(seed: number, all: readonly MutantResult[]): Draw {
   const judged = all.filter((it) => it.isPassedOver !== true);
   const kinds = all.flatMap((it) => (it.isPassedOver === true ? (it.mutant.harmless ?? []) : []));
   const countOf = (kind: string) => kinds.filter((it) => it === kind).length;
@@ -58,7 +58,7 @@ function drawOf(seed: number, all: readonly Judged[]): Draw {
   };
 }
 
-function survivorOf({ mutant, explained, runs, reached }: Judged): Survivor {
+function survivorOf({ mutant, explained, runs, reached }: MutantResult): Survivor {
   const { file, line, rule, before, after } = mutant;
   const open = reached === 0 ? 'not reached' : 'not caught';
   const reason = explained ?? `**${open}** in ${plural(runs, 'seed')}`;

@@ -1,11 +1,11 @@
 /** Renders the proof report as Markdown: a summary, followed by the detailed tables. */
 import { SCENARIOS } from '../../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
-import { byFolder, describeWay, placeOf } from '../coverage-text.js';
+import { byFolder, describeTransition, placeOf } from '../coverage-text.js';
 import { hanging } from '../hanging.js';
 import { formatCount, formatDuration, plural } from '../quantities.js';
 import type { ScenarioRuns } from '../seed-runs.js';
-import { type Kill, ZOO_SEEDS } from '../sim-zoo.js';
+import { BUG_SEEDS, type BugResult } from '../sim-bugs.js';
 import type { Batch, Draw, Evidence, Mutants } from './evidence.js';
 import { NOT_SIMULATED } from './not-simulated.js';
 
@@ -150,7 +150,7 @@ function invariants({ zoo: kills }: Evidence): string {
 function zoo({ zoo: kills }: Evidence): string {
   const texts = new Map(SCENARIOS.map(({ name, bugs }) => [name, bugs]));
   const count = SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs)).length;
-  const rows = kills.map((it: Kill) => [
+  const rows = kills.map((it: BugResult) => [
     `\`${it.bug}\``,
     texts.get(it.scenario)?.[it.bug] ?? '',
     it.scenario,
@@ -163,7 +163,7 @@ function zoo({ zoo: kills }: Evidence): string {
     paragraph(
       'Each injected bug replaces a few lines of correct code with a typical mistake.',
       'One of the invariants listed for the bug must catch it',
-      `within ${ZOO_SEEDS.last} seeds.`,
+      `within ${BUG_SEEDS.last} seeds.`,
       ...(kills.length < count ? [`This report tried ${kills.length} of ${count}.`] : []),
     ),
     '',
@@ -222,7 +222,7 @@ function leftOut({ passedOver }: Draw): readonly string[] {
 function coverage({ coverage: { batches, report } }: Evidence): string {
   const { ways, litWays, dark, code: pieces, idleFiles } = report;
   const rows = dark.map((way) => {
-    return [placeOf(way), code(describeWay(way)), `never ${way.side}`, way.reason ?? ''];
+    return [placeOf(way), code(describeTransition(way)), `never ${way.side}`, way.reason ?? ''];
   });
   const files = new Map<string, number[]>();
   for (const { file, line, reason } of pieces) {

@@ -1,13 +1,13 @@
 import { test } from 'tap';
 import { CodeCoverage } from '../../src/cli/code-coverage.js';
-import { DarkCode } from '../../src/cli/dark-code.js';
+import { UncoveredCode } from '../../src/cli/uncovered-code.js';
 
 const HALF = new URL('../fixtures/half-run.js', import.meta.url).href;
 
 test('coverage: code that never ran is named by the line that somebody wrote', async (t) => {
   const coverage = new CodeCoverage((url) => url === HALF);
   const { Counter, longest } = (await import(HALF)) as typeof import('../fixtures/half-run.js');
-  const dark = new DarkCode();
+  const dark = new UncoveredCode();
   const shown = () => dark.pieces().map(({ file, line, lines, text }) => [file, line, lines, text]);
   const file = 'test/fixtures/half-run.ts';
 

@@ -10,9 +10,9 @@ import type { SeedResult } from './seed-runs.js';
 import { renderTable } from './table.js';
 
 /** Every injected bug must be caught within these seeds. */
-export const ZOO_SEEDS: SeedRange = { first: 1, last: 200 };
+export const BUG_SEEDS: SeedRange = { first: 1, last: 200 };
 
-export interface Kill {
+export interface BugResult {
   readonly scenario: string;
   readonly bug: string;
   /** The invariants that may catch the bug. Empty means any invariant. */
@@ -26,7 +26,7 @@ export interface Kill {
 
 export type RunSeed = (scenario: string, bug: string, seed: number) => Promise<SeedResult>;
 
-export interface ZooPlan {
+export interface BugPlan {
   /** The scenario whose bugs are tried. `swarm` means all scenarios. */
   readonly scenario: string;
   readonly range: SeedRange;
@@ -39,27 +39,27 @@ export interface ZooPlan {
 }
 
 /** Tries each bug. The results are ordered by scenario, then by bug. */
-export async function huntAll(plan: ZooPlan, run: RunSeed): Promise<readonly Kill[]> {
+export async function tryAllBugs(plan: BugPlan, run: RunSeed): Promise<readonly BugResult[]> {
   const { scenario, range, step = 1, jobs, signal, onProgress } = plan;
   const chosen = SCENARIOS.filter(({ name }) => scenario === 'swarm' || scenario === name);
   const all = chosen.flatMap((it) => Object.keys(it.bugs).map((bug) => [it, bug] as const));
   const bugs = all.filter((_, at) => at % step === 0);
-  const kills: Kill[] = [];
+  const kills: BugResult[] = [];
   let next = 0;
   let done = 0;
-  const hunter = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (let at = next++; at < bugs.length; at = next++) {
       const [owner, bug] = bugs[at] as readonly [Scenario, string];
       signal.throwIfAborted();
-      kills[at] = await hunt(owner, bug, range, run);
+      kills[at] = await tryBug(owner, bug, range, run);
       onProgress(++done, bugs.length);
     }
   };
-  await Promise.all(Array.from({ length: jobs }, hunter));
+  await Promise.all(Array.from({ length: jobs }, worker));
   return kills;
 }
 
-export async function runZoo(
+export async function runAllBugs(
   scenario: string,
   range: SeedRange,
   run: RunSeed,
@@ -69,7 +69,7 @@ export async function runZoo(
     output.progress().update({ phase: 'bugs', done, total, unit: 'bugs' });
   };
   const plan = { scenario, range, jobs: values.jobs, signal, onProgress };
-  const kills = await huntAll(plan, run);
+  const kills = await tryAllBugs(plan, run);
   output.close();
   const survivors = kills.filter(({ seed }) => seed === null).map(({ bug }) => bug);
   output.report({ kills, survivors });
@@ -85,12 +85,12 @@ export async function runZoo(
   return survivors.length === 0 ? 0 : 1;
 }
 
-async function hunt(
+async function tryBug(
   { name: scenario, caughtBy }: Scenario,
   bug: string,
   { first, last }: SeedRange,
   run: RunSeed,
-): Promise<Kill> {
+): Promise<BugResult> {
   const expected = caughtBy?.[bug] ?? [];
   const head = { scenario, bug, expected };
   for (let seed = first; seed <= last; seed++) {

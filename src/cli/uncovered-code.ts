@@ -20,7 +20,7 @@ export function isProduct(url: string): boolean {
   return isWithin && !url.includes(OF_SIMULATOR);
 }
 
-export interface DarkPiece {
+export interface UncoveredBlock {
   /** The range in the compiled file: `from` is inclusive, `to` is exclusive. */
   readonly from: number;
   readonly to: number;
@@ -36,7 +36,7 @@ export interface DarkPiece {
 }
 
 export interface CodeReport {
-  readonly code: readonly DarkPiece[];
+  readonly code: readonly UncoveredBlock[];
   /** Files in which at least one seed executed code. */
   readonly ranFiles: readonly string[];
   /** Files in which no seed executed code. Their blocks are not listed in `code`. */
@@ -44,13 +44,13 @@ export interface CodeReport {
 }
 
 /** Merges the coverage of all worker threads and computes the uncovered blocks. */
-export class DarkCode {
+export class UncoveredCode {
   readonly #known = new Map<string, Uint8Array>();
   readonly #texts = new Map<string, string>();
   /** Files in which at least one seed executed code. */
   readonly #active = new Set<string>();
   /** The idle files of the reports passed to `addReport`. Undefined if no report was added. */
-  #toldIdle: Set<string> | undefined;
+  #reportedIdle: Set<string> | undefined;
 
   /** Adds code that ran at module load. It counts as covered, but does not mark a file active. */
   addLoaded(code: RunCode): void {
@@ -79,8 +79,8 @@ export class DarkCode {
    */
   addReport({ code: pieces, ranFiles, idleFiles }: CodeReport): void {
     const ran = new Set(ranFiles);
-    this.#toldIdle = new Set([...(this.#toldIdle ?? []), ...idleFiles]);
-    const dark = new Map<string, DarkPiece[]>();
+    this.#reportedIdle = new Set([...(this.#reportedIdle ?? []), ...idleFiles]);
+    const dark = new Map<string, UncoveredBlock[]>();
     for (const it of pieces) dark.set(it.file, [...(dark.get(it.file) ?? []), it]);
     for (const url of productFiles()) {
       const text = this.#textOf(url);
@@ -100,7 +100,7 @@ export class DarkCode {
   }
 
   /** Returns the uncovered blocks of the active files. An uncalled function is one block. */
-  pieces(): readonly DarkPiece[] {
+  pieces(): readonly UncoveredBlock[] {
     return [...this.#active].sort().flatMap((url) => this.#piecesOf(url));
   }
 
@@ -111,9 +111,9 @@ export class DarkCode {
 
   /** Returns the production files that define functions, none of which any seed called. */
   idleFiles(): readonly string[] {
-    if (this.#toldIdle !== undefined) {
+    if (this.#reportedIdle !== undefined) {
       const ran = new Set(this.ranFiles());
-      return [...this.#toldIdle].filter((file) => !ran.has(file)).sort();
+      return [...this.#reportedIdle].filter((file) => !ran.has(file)).sort();
     }
     const found: string[] = [];
     for (const url of productFiles()) {
@@ -129,11 +129,11 @@ export class DarkCode {
     return found.sort();
   }
 
-  #piecesOf(url: string): readonly DarkPiece[] {
+  #piecesOf(url: string): readonly UncoveredBlock[] {
     const known = this.#known.get(url) as Uint8Array;
     const text = this.#textOf(url);
     const places = new Places(url, text);
-    const found: DarkPiece[] = [];
+    const found: UncoveredBlock[] = [];
     for (let from = known.indexOf(0); from >= 0; ) {
       const next = known.indexOf(1, from);
       const to = next < 0 ? known.length : next;
@@ -203,7 +203,7 @@ class Places {
     this.file = (hasSource ? source.href : url).slice(root.href.length);
   }
 
-  pieceOf(from: number, to: number): DarkPiece {
+  pieceOf(from: number, to: number): UncoveredBlock {
     const [line, column] = this.#placeOf(from);
     const [last] = this.#placeOf(to - 1);
     const lines = Math.max(1, last - line + 1);
