@@ -1,7 +1,7 @@
 /**
- * One actor's disk in virtual time. The log on it is the real one (`src/storage/segmented-log.ts`)
- * on a simulated disk with faults, so that every crash in the simulator tests the real recovery.
- * This file gives syncs their time; `synced-records.ts` judges what each recovery gives back.
+ * An actor's disk in virtual time. It runs the production log (`src/storage/segmented-log.ts`) on a
+ * simulated disk with faults, so every simulated crash tests the real recovery code. This file
+ * schedules the syncs, and `synced-records.ts` checks the result of each recovery.
  */
 import type { RecordArchive } from '../../actors/ports.js';
 import { ConclaveError, isDiskFull, messageOf } from '../errors.js';
@@ -22,21 +22,36 @@ import type { Kernel, ScheduledEvent } from './kernel.js';
 import { SyncTimer } from './sync-timer.js';
 import { NOTHING_SYNCED, type SyncedCopy, SyncedRecords } from './synced-records.js';
 
+/**
+ * The latency and failure settings of a simulated disk.
+ *
+ * @example
+ * const faults: Partial<DiskFaults> = { isFull: true };
+ * new Simulation({ seed: 1 }).spawn('a', binding).disk.setFaults(faults);
+ */
 export interface DiskFaults extends StorageFaults {
-  /** Syncs do not end, until this is false again. */
+  /** While true, no sync completes. */
   isHung: boolean;
 }
 
+/**
+ * The settings of a disk without faults, whose syncs take 1 ms.
+ *
+ * @example
+ * const { disk } = new Simulation({ seed: 1 }).spawn('a', binding);
+ * disk.setFaults({ isHung: true });
+ * disk.setFaults(GOOD_DISK); // repairs it
+ */
 export const GOOD_DISK: Readonly<DiskFaults> = {
   ...SOUND_DISK,
   syncMicrosMin: 1000,
   isHung: false,
 };
 
-/** Small, so that even short runs pass through several segments. */
+/** Small segments, so that even short runs create several. */
 const SEGMENT_SIZES = { firstBytes: 1024, maxBytes: 8192 };
 
-/** What the owner of a disk hears; both are called from events of their own. */
+/** Callbacks to the actor that has the disk open. Each runs in a separate event. */
 export interface DiskOwner {
   synced(upTo: number): void;
   failed(reason: string): void;
@@ -44,17 +59,27 @@ export interface DiskOwner {
 
 export interface SimDiskOptions {
   readonly crc?: Crc32 | undefined;
-  /** Comes between the log and its disk. */
+  /** Wraps the log's file operations. Scenarios use it to inject storage bugs. */
   readonly files?: ((right: LogFiles) => LogFiles) | undefined;
   /** Creates the meter of each incarnation. Injected bugs replace it. */
   readonly meter?: (() => SyncMeter) | undefined;
 }
 
-/** A disk as it was at an earlier time. */
+/** A backup of a disk. */
 export interface DiskCopy extends SyncedCopy {
   readonly disk: SimulatedDisk;
 }
 
+/**
+ * A simulated actor's disk, which survives its restarts.
+ *
+ * @example
+ * const sim = new Simulation({ seed: 1 });
+ * const disk: SimDisk = sim.spawn('a', binding).disk;
+ * sim.kill('a');
+ * disk.wipe(); // the actor restarts with an empty disk
+ * sim.restart('a');
+ */
 export class SimDisk {
   readonly #name: string;
   readonly #kernel: Kernel;
@@ -64,14 +89,14 @@ export class SimDisk {
   #isHung = false;
   #owner: DiskOwner | undefined;
   #log: SimulatedLog | undefined;
-  /** The end of the sync that is under way. */
+  /** The completion event of the sync in flight. */
   #completion: ScheduledEvent | undefined;
   /** Measures the syncs of the current incarnation. */
   #timer: SyncTimer;
-  /** Its time has come, and the disk hangs. */
+  /** True if a sync should have completed, but the disk is hung. */
   #isDue = false;
   readonly #synced: SyncedRecords;
-  /** Not written yet, as far as is known, with their tokens. */
+  /** Records that wait for the next sync, with their tokens. */
   #waiting: (readonly [record: Uint8Array, token: number])[] = [];
   /** The token of the last batch. */
   #writtenUpTo = 0;
@@ -91,7 +116,7 @@ export class SimDisk {
     return { ...this.#disk.faults, isHung: this.#isHung };
   }
 
-  /** Changes some of the faults; what is under way ends under the new ones. */
+  /** Changes the given fault settings. They also apply to a sync in flight. */
   setFaults({ isHung, ...faults }: Partial<DiskFaults>): void {
     Object.assign(this.#disk.faults, faults);
     if (isHung === undefined) return;
@@ -101,7 +126,7 @@ export class SimDisk {
     this.#completion = this.#kernel.after(0, () => this.#end());
   }
 
-  /** The next one of this life fails. */
+  /** Makes the current incarnation's next operation of this kind fail. */
   failNext(what: Failure): void {
     this.#disk.failNext(what);
   }
@@ -116,27 +141,27 @@ export class SimDisk {
     return this.#timer.measuredMicros;
   }
 
-  /** What has been synced, oldest first. */
+  /** Returns the durable records, oldest first. */
   records(): readonly Uint8Array[] {
     return this.#synced.durable;
   }
 
-  /** The number that the next record gets, of all that this disk was ever given. */
+  /** The sequence number of the next record, counted across restarts. */
   get nextSequence(): number {
     return this.#synced.nextSequence + this.#waiting.length;
   }
 
-  /** What the life that is open can read again. */
+  /** The records that the current incarnation can reread. */
   get archive(): RecordArchive {
     return this.#openLog().log.archive;
   }
 
-  /** Sees every record when it is known to be durable, before its owner hears of it. */
+  /** Calls `watcher` for each record that becomes durable, before the actor is notified. */
   watch(watcher: (record: Uint8Array) => void): void {
     this.#synced.watch(watcher);
   }
 
-  /** Drops records with a number below `sequence`, as far as the log can. Throws `STORAGE`. */
+  /** Drops records below `sequence`, as far as the log can. Throws `STORAGE` on failure. */
   truncateBefore(sequence: number): void {
     const { log } = this.#openLog();
     this.#synced.forget(sequence);
@@ -145,11 +170,11 @@ export class SimDisk {
   }
 
   /**
-   * A new life of the actor opens it, and gets what the log has. Throws the log's `ConclaveError`:
-   * `STORAGE` for now, `DATA_CORRUPT` for good; then nothing is open.
+   * Opens the log for a new incarnation and returns the recovered records. Throws a `ConclaveError`
+   * and stays closed if recovery fails: `STORAGE` is transient, `DATA_CORRUPT` is permanent.
    */
   open(owner: DiskOwner): readonly Uint8Array[] {
-    if (this.#owner !== undefined) throw new Error(`two lives of '${this.#name}' write one disk`);
+    if (this.#owner !== undefined) throw new Error(`the disk of '${this.#name}' is already open`);
     const found = this.#recover();
     this.#owner = owner;
     this.#timer = new SyncTimer(this.#options.meter?.());
@@ -161,14 +186,15 @@ export class SimDisk {
     return this.#disk.openSnapshotFiles;
   }
 
-  /** The large snapshots of the life that is open. Their syncs take no virtual time. */
+  /** Opens the current incarnation's snapshot files. Their syncs take no virtual time. */
   openSnapshots(blockBytes: number): StoredSnapshots {
     return this.#disk.openSnapshots(blockBytes);
   }
 
   /**
-   * Writes a batch, and syncs it as soon as the one before is done. Only its last record bears the
-   * token: a log whose buffer is full syncs in between. Throws `STORAGE`.
+   * Writes a batch and syncs it after the previous sync. Only the last record carries the token
+   * `upTo`, because a log with a full buffer may sync in the middle of a batch. Throws `STORAGE` on
+   * failure.
    */
   write(records: readonly Uint8Array[], upTo: number): void {
     const log = this.#openLog();
@@ -181,7 +207,7 @@ export class SimDisk {
     this.#begin();
   }
 
-  /** The owner stops cleanly: all that it wrote gets to disk, if the disk can. */
+  /** Closes the log on a clean stop. Syncs all pending writes, unless the disk fails. */
   close(): void {
     const log = this.#openLog();
     try {
@@ -197,7 +223,7 @@ export class SimDisk {
     this.crash('process');
   }
 
-  /** The owner died, or the power failed; also when there was no owner. */
+  /** Simulates a process crash or a power failure. Also works while the disk is closed. */
   crash(kind: Crash): void {
     if (this.#completion !== undefined) this.#completion.run = undefined;
     this.#completion = undefined;
@@ -210,8 +236,8 @@ export class SimDisk {
   }
 
   /**
-   * Flips a bit in what was synced before the last batch: damage that the next life must see.
-   * False when there is nothing that could rot so.
+   * Flips a bit in data synced before the last batch. The next recovery must detect it. Returns
+   * false if there is no such data.
    */
   rot(): boolean {
     const before = this.#log?.log.lastBatchOffset();
@@ -220,17 +246,17 @@ export class SimDisk {
     return this.#isRotten;
   }
 
-  /** Loses everything, as when a disk is replaced. */
+  /** Erases all data, as if the disk were replaced. */
   wipe(): void {
     this.putBack({ disk: this.#newDisk(), ...NOTHING_SYNCED });
   }
 
-  /** What is synced now. It can be put back once. */
+  /** Returns a backup of the synced data. It can be restored once. */
   backUp(): DiskCopy {
     return { disk: this.#disk.copy(), ...this.#synced.copy() };
   }
 
-  /** Has what that copy has, and nothing that was written since. */
+  /** Restores a backup, discarding all later writes. The actor must be dead. */
   putBack(copy: DiskCopy): void {
     if (this.#owner !== undefined) throw new Error(`'${this.#name}' is alive: its disk is in use`);
     const { faults } = this.#disk;
@@ -295,7 +321,7 @@ export class SimDisk {
     return micros;
   }
 
-  /** The time of the sync is over. */
+  /** Completes the sync in flight, unless the disk is hung. */
   #end(): void {
     this.#completion = undefined;
     if (this.#isHung) {
@@ -325,7 +351,7 @@ export class SimDisk {
     hash.foldInteger(upTo);
     for (const record of this.#synced.uncertain) this.#keep(record);
     this.#synced.uncertain = [];
-    // A buffer that was full has brought earlier batches to the disk, too.
+    // If the log's buffer filled up, it has already synced some of the waiting batches.
     const early = this.#waiting.filter((it) => it[1] <= upTo);
     if (early.length > 0) this.#waiting = this.#waiting.slice(early.length);
     for (const it of early) this.#keep(it[0]);

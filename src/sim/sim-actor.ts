@@ -1,6 +1,6 @@
 /**
- * An actor in the simulator: what outlives its lives, namely its name, its disk and its clock. A
- * life is killed between two events or, by a fuse, between two effects of a turn.
+ * A simulated actor. It holds what survives a restart: the name, the disk and the clock. An
+ * incarnation can be killed between two events or, with a failpoint, between two effects of a turn.
  */
 import type { Address, Envelope, Micros } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
@@ -16,25 +16,41 @@ import { type DiskOwner, SimDisk, type SimDiskOptions } from './disk.js';
 import type { Kernel } from './kernel.js';
 import type { Receiver, Wire } from './wire.js';
 
+/**
+ * The options of `Simulation.spawn`.
+ *
+ * @example
+ * const options: SpawnOptions = { mailboxCapacity: 16, restartMicros: 100_000 };
+ * new Simulation({ seed: 1 }).spawn('a', binding, options);
+ */
 export interface SpawnOptions extends LifeOptions, Pick<SimDiskOptions, 'meter'> {
-  /** A life that failed (threw, or lost its disk) begins anew after this long. Default: never. */
+  /** Restarts the actor this long after an exception or a disk failure. Default: never. */
   readonly restartMicros?: Micros;
-  /** An actor that throws is a violation, unless this is set. A failed disk never is one. */
+  /** If set, an exception in the actor is not a violation. A disk failure never is. */
   readonly mayThrow?: boolean;
 }
 
-/** Where an actor lives. */
+/** The simulator services that an actor needs. */
 export interface SimHost {
   readonly kernel: Kernel;
   readonly wire: Wire;
   readonly crc?: Crc32 | undefined;
 }
 
+/**
+ * A handle to a simulated actor, for inspecting it and injecting faults.
+ *
+ * @example
+ * const actor: SimActor = new Simulation({ seed: 1 }).spawn('a', binding);
+ * actor.kill('process');
+ * actor.start();
+ * console.log(actor.incarnation); // 2
+ */
 export class SimActor implements Receiver, DiskOwner {
   readonly name: Address;
   readonly clock: SimClock;
   readonly disk: SimDisk;
-  /** The lives that ended, if they are recorded; not those that a fuse ended in a turn. */
+  /** With `isRecorded`, the recordings of past incarnations, except those ended by a failpoint. */
   readonly recordings: ActorRecording[] = [];
   readonly #kernel: Kernel;
   readonly #wire: Wire;
@@ -70,12 +86,12 @@ export class SimActor implements Receiver, DiskOwner {
     return this.#isPaused;
   }
 
-  /** Its disk is damaged: it will never live again on this disk. */
+  /** True if the actor cannot start because its disk is corrupt. */
   get isRefused(): boolean {
     return this.#isRefused;
   }
 
-  /** 1 in the first life; 0 before it. */
+  /** The number of times that the actor has been started. */
   get incarnation(): number {
     return this.#incarnation;
   }
@@ -85,13 +101,13 @@ export class SimActor implements Receiver, DiskOwner {
     return this.#life?.state;
   }
 
-  /** How many messages wait for the disk. */
+  /** The number of outgoing messages that wait for a disk sync. */
   get heldCount(): number {
     return this.#life?.heldCount ?? 0;
   }
 
   /**
-   * Begins a life, with what the disk has. A disk that cannot be read makes it a life that failed.
+   * Starts a new incarnation from the disk. If recovery fails, the incarnation exits as `failed`.
    */
   start(): void {
     if (this.#life !== undefined) throw new Error(`'${this.name}' is alive`);
@@ -131,8 +147,8 @@ export class SimActor implements Receiver, DiskOwner {
   }
 
   /**
-   * Ends the life at once: memory, timers and mailbox are gone. When the power fails, a random part
-   * of the un-synced writes is gone too, also of those that a dead process has left in the cache.
+   * Kills the actor now, discarding its memory, timers and mailbox. A power failure also loses a
+   * random part of the unsynced writes, including those left by an earlier process crash.
    */
   kill(crash: Crash = 'power'): void {
     this.#keep(this.#life?.recording());
@@ -140,32 +156,32 @@ export class SimActor implements Receiver, DiskOwner {
     else this.#end('killed', { crash });
   }
 
-  /** Lets it perform that many more sends and writes, and then kills it, within its turn. */
+  /** Sets a failpoint that kills the actor mid-turn, after `count` more sends and writes. */
   killAfterEffects(count: number, crash: Crash = 'power'): void {
     this.#fuseCrash = crash;
     this.#life?.lightFuse(count);
   }
 
-  /** Changes some of the limits of this life and the next ones. */
+  /** Changes the given limits for this and later incarnations. */
   setLimits(limits: Partial<LifeLimits>): void {
     Object.assign(this.#limits, limits);
     this.#life?.rearm();
   }
 
-  /** Back to the limits that it was spawned with. */
+  /** Restores the limits that the actor was spawned with. */
   resetLimits(): void {
     const { mailboxCapacity = 65_536, turnInputsMax = 1024 } = this.#options;
     this.setLimits({ mailboxCapacity, turnInputsMax, latenessMicrosMax: 0 });
   }
 
-  /** A clean stop: what it wrote is synced. */
+  /** Stops the actor cleanly and syncs its writes. */
   stop(): void {
     this.#keep(this.#life?.recording());
     this.#life?.cleanUp();
     this.#end('stopped');
   }
 
-  /** It takes no turns until `resume()`: messages queue, timers and completions come late. */
+  /** Suspends the actor until `resume()`. Messages queue up, and timers and syncs are delayed. */
   pause(): void {
     if (this.#life === undefined || this.#isPaused) return;
     this.#isPaused = true;
@@ -182,7 +198,7 @@ export class SimActor implements Receiver, DiskOwner {
     this.#life?.resume();
   }
 
-  /** Changes how fast its clock runs, in microseconds gained a second; its timers follow. */
+  /** Sets the clock drift, in microseconds gained per second, and reschedules the timers. */
   setClockRate(ratePpm: number): void {
     this.clock.setRate(ratePpm);
     this.#life?.rearm();
@@ -193,7 +209,7 @@ export class SimActor implements Receiver, DiskOwner {
     this.#life?.rearm();
   }
 
-  /** The recording of the life that goes on, if lives are recorded. */
+  /** Returns the recording of the current incarnation, if `isRecorded` is set. */
   recording(): ActorRecording | undefined {
     return this.#life?.recording();
   }
