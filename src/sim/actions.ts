@@ -123,8 +123,9 @@ function check(sim: Simulation, action: SimAction): void {
   if (action.type !== 'partition') return;
   const names = action.groups.flat();
   const all = sim.names();
-  const stranger = names.find((name) => !all.includes(name));
-  if (stranger !== undefined) throw new RangeError(`no actor or endpoint is named '${stranger}'`);
+  const unknownName = names.find((name) => !all.includes(name));
+  if (unknownName !== undefined)
+    throw new RangeError(`no actor or endpoint is named '${unknownName}'`);
   if (new Set(names).size < names.length)
     throw new RangeError('a name appears twice in the groups of the partition');
 }

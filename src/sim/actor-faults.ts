@@ -8,7 +8,7 @@ const MILLI = 1000;
 const SECOND = 1_000_000;
 
 /** A crash: the actors that it kills, and whether it is a process crash or a power failure. */
-interface Death {
+interface CrashPlan {
   readonly name: string;
   readonly victims: readonly Address[];
   readonly crash: Crash;
@@ -24,7 +24,7 @@ export function crashActors(tools: FaultTools, random: Prng): void {
   const meanMicros = Math.ceil(random.uniform(5 * SECOND, 60 * SECOND) / targets.actors.length);
   const restartMaxMicros = random.uniform(10 * MILLI, 10 * SECOND);
   tools.repeat(random, meanMicros, () => {
-    const { name: fault, victims, crash } = drawDeath(tools, random);
+    const { name: fault, victims, crash } = pickCrash(tools, random);
     const isLate = random.chance(1, 2);
     for (const name of victims) {
       const actor = sim.actor(name);
@@ -39,15 +39,15 @@ export function crashActors(tools: FaultTools, random: Prng): void {
   });
 }
 
-function drawDeath({ targets, processes }: FaultTools, random: Prng): Death {
+function pickCrash({ targets, processes }: FaultTools, random: Prng): CrashPlan {
   const { actors, servers = actors.map((name) => [name]) } = targets;
-  const draw = random.below(10);
-  if (draw === 0) {
+  const roll = random.below(10);
+  if (roll === 0) {
     const count = random.chance(1, 2) ? servers.length : random.uniform(1, servers.length);
     const victims = random.shuffle(servers).slice(0, count).flat();
     return { name: 'power loss', victims, crash: 'power' };
   }
-  if (draw < 4) return { name: 'process crash', victims: random.pick(processes), crash: 'process' };
+  if (roll < 4) return { name: 'process crash', victims: random.pick(processes), crash: 'process' };
   const crash = random.pick(['power', 'process'] as const);
   return { name: 'crash', victims: [random.pick(actors)], crash };
 }
@@ -103,7 +103,7 @@ export function shrinkMailboxes({ sim, targets }: FaultTools, random: Prng): voi
 }
 
 /** Makes disks slow, stall, fail, fill up and hang. */
-export function spoilDisks(tools: FaultTools, random: Prng): void {
+export function degradeDisks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;
   for (const name of targets.actors) {
     sim.disk(name).setFaults({

@@ -7,15 +7,15 @@ import type { Address, Micros } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
 import {
   crashActors,
+  degradeDisks,
   delayTimers,
   driftClocks,
   pauseActors,
   rotDisks,
   shrinkMailboxes,
-  spoilDisks,
 } from './actor-faults.js';
 import { GOOD_DISK } from './disk.js';
-import { clogLinks, cutLinks, spoilLinks } from './network-faults.js';
+import { clogLinks, cutLinks, degradeLinks } from './network-faults.js';
 import { FAULT_CLASSES, type FaultClass, type FaultTargets } from './scenario.js';
 import type { Simulation } from './simulation.js';
 
@@ -30,7 +30,7 @@ export interface FaultTools {
   /** Groups of actors that share a process. They pause together and crash together. */
   readonly processes: readonly (readonly Address[])[];
   /** Calls `strike` repeatedly, at random intervals with the given mean. */
-  repeat(random: Prng, meanMicros: Micros, strike: () => void): void;
+  repeat(random: Prng, meanMicros: Micros, inject: () => void): void;
   /** Calls `run` once after the delay, unless fault injection has stopped by then. */
   later(delayMicros: Micros, run: () => void): void;
   /** Records a fault in the trace and counts it. */
@@ -40,12 +40,12 @@ export interface FaultTools {
 }
 
 const BEGIN: Readonly<Record<FaultClass, (tools: FaultTools, random: Prng) => void>> = {
-  network: spoilLinks,
+  network: degradeLinks,
   partition: cutLinks,
   crash: crashActors,
   pause: pauseActors,
   clock: driftClocks,
-  disk: spoilDisks,
+  disk: degradeDisks,
   clog: clogLinks,
   timers: delayTimers,
   mailbox: shrinkMailboxes,
@@ -151,8 +151,8 @@ export class Chaos {
     return {
       sim: this.#sim,
       targets: this.#targets,
-      processes: this.#drawProcesses(),
-      repeat: (random, meanMicros, strike) => this.#repeat(random, meanMicros, strike),
+      processes: this.#groupProcesses(),
+      repeat: (random, meanMicros, inject) => this.#repeat(random, meanMicros, inject),
       later: (delayMicros, run) => {
         this.#sim.after(delayMicros, () => {
           if (!this.#isOver) run();
@@ -167,7 +167,7 @@ export class Chaos {
   }
 
   /** Groups actors into processes: by `servers` if given, else one each or at random. */
-  #drawProcesses(): readonly (readonly Address[])[] {
+  #groupProcesses(): readonly (readonly Address[])[] {
     const { actors, servers } = this.#targets;
     if (servers !== undefined) return servers;
     if (this.#plan.chance(1, 2)) return actors.map((name) => [name]);
@@ -177,12 +177,12 @@ export class Chaos {
     return processes.filter(({ length }) => length > 0);
   }
 
-  #repeat(random: Prng, meanMicros: Micros, strike: () => void): void {
+  #repeat(random: Prng, meanMicros: Micros, inject: () => void): void {
     this.#sim.after(1 + random.exponential(meanMicros), () => {
       if (this.#isOver) return;
       const isQuiet = Math.floor(this.#sim.now / SECOND) % QUIET_PERIOD === this.#quietPhase;
-      if (!isQuiet) strike();
-      this.#repeat(random, meanMicros, strike);
+      if (!isQuiet) inject();
+      this.#repeat(random, meanMicros, inject);
     });
   }
 

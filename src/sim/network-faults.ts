@@ -10,7 +10,7 @@ const MILLI = 1000;
 const SECOND = 1_000_000;
 
 /** Adds loss, duplication, delay, reordering and bandwidth limits for the whole fault phase. */
-export function spoilLinks({ sim, targets }: FaultTools, random: Prng): void {
+export function degradeLinks({ sim, targets }: FaultTools, random: Prng): void {
   if (random.chance(1, 5)) {
     const preset = random.pick(['labs-unreliable', 'labs-long-reordering', 'labs-chaos'] as const);
     sim.network.setAll(PRESETS[preset]);
@@ -74,13 +74,13 @@ const CUT: Readonly<Record<(typeof SHAPES)[number], Cut>> = {
     network.partition([others.slice(0, half), others.slice(half)]);
   },
   ring: ({ network }, names) =>
-    cutBut(network, names, (apart) => apart <= 1 || apart >= names.length - 1),
-  chain: ({ network }, names) => cutBut(network, names, (apart) => apart <= 1),
+    cutExcept(network, names, (apart) => apart <= 1 || apart >= names.length - 1),
+  chain: ({ network }, names) => cutExcept(network, names, (apart) => apart <= 1),
   link: ({ network }, [first = '', second = first]) => network.cut(first, second),
 };
 
 /** Cuts every link, unless `isKept` accepts the distance between its two ends in `names`. */
-function cutBut(
+function cutExcept(
   network: Simulation['network'],
   names: readonly Address[],
   isKept: (apart: number) => boolean,

@@ -10,9 +10,9 @@ import type { Crc32 } from '../storage/crc32.js';
 import type { Crash } from '../storage/simulated-disk.js';
 import type { ActorRecording } from '../trace/actor-recording.js';
 import type { DropReason, ExitReason } from '../trace/record.js';
-import { ActorLife, type LifeLimits, type LifeOptions } from './actor-life.js';
 import { SimClock } from './clock.js';
 import { type DiskOwner, SimDisk, type SimDiskOptions } from './disk.js';
+import { Incarnation, type IncarnationLimits, type IncarnationOptions } from './incarnation.js';
 import type { Kernel } from './kernel.js';
 import type { Receiver, Wire } from './wire.js';
 
@@ -23,7 +23,7 @@ import type { Receiver, Wire } from './wire.js';
  * const options: SpawnOptions = { mailboxCapacity: 16, restartMicros: 100_000 };
  * new Simulation({ seed: 1 }).spawn('a', binding, options);
  */
-export interface SpawnOptions extends LifeOptions, Pick<SimDiskOptions, 'meter'> {
+export interface SpawnOptions extends IncarnationOptions, Pick<SimDiskOptions, 'meter'> {
   /** Restarts the actor this long after an exception or a disk failure. Default: never. */
   readonly restartMicros?: Micros;
   /** If set, an exception in the actor is not a violation. A disk failure never is. */
@@ -56,13 +56,13 @@ export class SimActor implements Receiver, DiskOwner {
   readonly #wire: Wire;
   readonly #binding: ActorBinding;
   readonly #options: SpawnOptions;
-  readonly #limits: LifeLimits;
+  readonly #limits: IncarnationLimits;
   readonly #lateness: Prng;
   #incarnation = 0;
-  #life: ActorLife | undefined;
+  #current: Incarnation | undefined;
   #isPaused = false;
   #isRefused = false;
-  #fuseCrash: Crash = 'power';
+  #failpointCrash: Crash = 'power';
 
   constructor(name: Address, host: SimHost, binding: ActorBinding, options: SpawnOptions) {
     const { kernel, wire, crc } = host;
@@ -79,7 +79,7 @@ export class SimActor implements Receiver, DiskOwner {
   }
 
   get isAlive(): boolean {
-    return this.#life !== undefined;
+    return this.#current !== undefined;
   }
 
   get isPaused(): boolean {
@@ -98,26 +98,26 @@ export class SimActor implements Receiver, DiskOwner {
 
   /** The machine's snapshot, or undefined when dead. */
   get state(): unknown {
-    return this.#life?.state;
+    return this.#current?.state;
   }
 
   /** The number of outgoing messages that wait for a disk sync. */
   get heldCount(): number {
-    return this.#life?.heldCount ?? 0;
+    return this.#current?.heldCount ?? 0;
   }
 
   /**
    * Starts a new incarnation from the disk. If recovery fails, the incarnation exits as `failed`.
    */
   start(): void {
-    if (this.#life !== undefined) throw new Error(`'${this.name}' is alive`);
+    if (this.#current !== undefined) throw new Error(`'${this.name}' is alive`);
     const incarnation = ++this.#incarnation;
     const type = incarnation === 1 ? 'spawn' : 'restart';
     this.#fold(type);
     this.#kernel.record(this.name, { type, incarnation });
     const records = this.#open();
     if (records === undefined) return;
-    const life: ActorLife = new ActorLife({
+    const current: Incarnation = new Incarnation({
       name: this.name,
       incarnation,
       kernel: this.#kernel,
@@ -129,10 +129,10 @@ export class SimActor implements Receiver, DiskOwner {
       records,
       limits: this.#limits,
       lateness: this.#lateness,
-      died: (error) => this.#died(life, error),
+      died: (error) => this.#died(current, error),
     });
-    this.#life = life;
-    life.start();
+    this.#current = current;
+    current.start();
   }
 
   #open(): readonly Uint8Array[] | undefined {
@@ -151,21 +151,21 @@ export class SimActor implements Receiver, DiskOwner {
    * random part of the unsynced writes, including those left by an earlier process crash.
    */
   kill(crash: Crash = 'power'): void {
-    this.#keep(this.#life?.recording());
-    if (this.#life === undefined) this.disk.crash(crash);
+    this.#keep(this.#current?.recording());
+    if (this.#current === undefined) this.disk.crash(crash);
     else this.#end('killed', { crash });
   }
 
   /** Sets a failpoint that kills the actor mid-turn, after `count` more sends and writes. */
   killAfterEffects(count: number, crash: Crash = 'power'): void {
-    this.#fuseCrash = crash;
-    this.#life?.lightFuse(count);
+    this.#failpointCrash = crash;
+    this.#current?.setFailpoint(count);
   }
 
   /** Changes the given limits for this and later incarnations. */
-  setLimits(limits: Partial<LifeLimits>): void {
+  setLimits(limits: Partial<IncarnationLimits>): void {
     Object.assign(this.#limits, limits);
-    this.#life?.rearm();
+    this.#current?.rearm();
   }
 
   /** Restores the limits that the actor was spawned with. */
@@ -176,16 +176,16 @@ export class SimActor implements Receiver, DiskOwner {
 
   /** Stops the actor cleanly and syncs its writes. */
   stop(): void {
-    this.#keep(this.#life?.recording());
-    this.#life?.cleanUp();
+    this.#keep(this.#current?.recording());
+    this.#current?.cleanUp();
     this.#end('stopped');
   }
 
   /** Suspends the actor until `resume()`. Messages queue up, and timers and syncs are delayed. */
   pause(): void {
-    if (this.#life === undefined || this.#isPaused) return;
+    if (this.#current === undefined || this.#isPaused) return;
     this.#isPaused = true;
-    this.#life.pause();
+    this.#current.pause();
     this.disk.timer.pause(this.#kernel.now);
     this.#kernel.record(this.name, { type: 'pause' });
   }
@@ -195,53 +195,53 @@ export class SimActor implements Receiver, DiskOwner {
     this.#isPaused = false;
     this.#kernel.record(this.name, { type: 'resume' });
     this.disk.timer.resume(this.#kernel.now);
-    this.#life?.resume();
+    this.#current?.resume();
   }
 
   /** Sets the clock drift, in microseconds gained per second, and reschedules the timers. */
   setClockRate(ratePpm: number): void {
     this.clock.setRate(ratePpm);
-    this.#life?.rearm();
+    this.#current?.rearm();
   }
 
   jumpClock(micros: Micros): void {
     this.clock.jump(micros);
-    this.#life?.rearm();
+    this.#current?.rearm();
   }
 
   /** Returns the recording of the current incarnation, if `isRecorded` is set. */
   recording(): ActorRecording | undefined {
-    return this.#life?.recording();
+    return this.#current?.recording();
   }
 
   deliver(envelope: Envelope): DropReason | undefined {
-    return this.#life === undefined ? 'gone' : this.#life.deliver(envelope);
+    return this.#current === undefined ? 'gone' : this.#current.deliver(envelope);
   }
 
   lost(correlation: number): void {
-    this.#life?.lost(correlation);
+    this.#current?.lost(correlation);
   }
 
   synced(upTo: number): void {
-    this.#life?.synced(upTo);
+    this.#current?.synced(upTo);
   }
 
   failed(reason: string): void {
-    this.#keep(this.#life?.recording());
+    this.#keep(this.#current?.recording());
     this.#end('failed', { error: `the disk failed: ${reason}` });
   }
 
-  #died(life: ActorLife, error: unknown): void {
+  #died(current: Incarnation, error: unknown): void {
     if (error === undefined) {
       this.#kernel.sometimes('actor: killed between two effects');
-      this.#end('killed', { crash: this.#fuseCrash });
+      this.#end('killed', { crash: this.#failpointCrash });
       return;
     }
     if (error instanceof ConclaveError && error.code === 'STORAGE') {
       this.failed(error.message);
       return;
     }
-    this.#keep(life.recording(error));
+    this.#keep(current.recording(error));
     this.#end('failed', { error: messageOf(error) });
     if (this.#options.mayThrow !== true) {
       this.#kernel.violate('S28', `'${this.name}': ${messageOf(error)}`);
@@ -249,9 +249,9 @@ export class SimActor implements Receiver, DiskOwner {
   }
 
   #end(reason: ExitReason, how: { readonly crash?: Crash; readonly error?: string } = {}): void {
-    if (this.#life === undefined) return;
-    this.#life.end();
-    this.#life = undefined;
+    if (this.#current === undefined) return;
+    this.#current.end();
+    this.#current = undefined;
     this.#isPaused = false;
     if (reason === 'stopped') this.disk.close();
     else this.disk.crash(how.crash ?? 'process');
@@ -266,7 +266,7 @@ export class SimActor implements Receiver, DiskOwner {
     const { restartMicros } = this.#options;
     if (reason !== 'failed' || restartMicros === undefined) return;
     this.#kernel.after(restartMicros, () => {
-      if (this.#life === undefined) this.start();
+      if (this.#current === undefined) this.start();
     });
   }
 

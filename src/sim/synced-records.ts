@@ -65,14 +65,14 @@ export class SyncedRecords {
   /** Called after a successful truncation. The log now starts at `first`. */
   truncated(first: number): void {
     if (first <= this.#firstSequence) return;
-    this.#letGo(first);
+    this.#dropBefore(first);
     this.#ghosts = [];
   }
 
   /** Checks the recovered records against the model, and learns whether the last batch survived. */
   recovered(first: number, found: readonly Uint8Array[]): void {
-    if (first <= this.#forgotten) this.#letGo(first);
-    this.#bringBack(first);
+    if (first <= this.#forgotten) this.#dropBefore(first);
+    this.#restoreDropped(first);
     const all = [...this.#durable, ...this.uncertain];
     const isKept = found.length > this.#durable.length;
     if (!isSame(found, isKept ? all : this.#durable)) {
@@ -107,12 +107,12 @@ export class SyncedRecords {
     this.uncertain = [];
   }
 
-  #letGo(first: number): void {
+  #dropBefore(first: number): void {
     this.#ghosts.push(...this.#durable.splice(0, Math.max(0, first - this.#firstSequence)));
     this.#firstSequence = Math.max(first, this.#firstSequence);
   }
 
-  #bringBack(first: number): void {
+  #restoreDropped(first: number): void {
     const count = this.#firstSequence - first;
     if (count <= 0 || count > this.#ghosts.length) return;
     this.#kernel.sometimes('disk: dropped records came back');

@@ -15,13 +15,13 @@ import { type ActorRecorder, type ActorRecording, recordActor } from '../trace/a
 import type { DropReason, StateValue } from '../trace/record.js';
 import type { SimClock } from './clock.js';
 import type { SimDisk } from './disk.js';
+import { IncarnationArchive } from './incarnation-archive.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
-import { LifeArchive } from './life-archive.js';
 import { Processor, type WorkCosts } from './processor.js';
 import type { SimPortContext, SimPorts } from './sim-ports.js';
 import type { Wire } from './wire.js';
 
-export interface LifeOptions {
+export interface IncarnationOptions {
   /** Plain data for the machine. Every incarnation gets the same input. */
   readonly input?: unknown;
   /** Replaces the binding's ports. */
@@ -41,7 +41,7 @@ export interface LifeOptions {
 }
 
 /** Limits that fault injection can change while the actor runs. */
-export interface LifeLimits {
+export interface IncarnationLimits {
   mailboxCapacity: number;
   turnInputsMax: number;
   /** Timers fire up to this much late. */
@@ -49,7 +49,7 @@ export interface LifeLimits {
 }
 
 /** The environment of one incarnation. */
-export interface LifeContext {
+export interface IncarnationContext {
   readonly name: Address;
   readonly incarnation: number;
   readonly kernel: Kernel;
@@ -57,10 +57,10 @@ export interface LifeContext {
   readonly clock: SimClock;
   readonly disk: SimDisk;
   readonly binding: ActorBinding;
-  readonly options: LifeOptions;
+  readonly options: IncarnationOptions;
   /** The records recovered from disk. */
   readonly records: readonly Uint8Array[];
-  readonly limits: Readonly<LifeLimits>;
+  readonly limits: Readonly<IncarnationLimits>;
   /** The random stream for timer delays. */
   readonly lateness: Prng;
   /** Called when the actor throws `error`, or with undefined when its failpoint triggers. */
@@ -68,10 +68,10 @@ export interface LifeContext {
 }
 
 /** Thrown through the actor's code to crash it between two effects. */
-const FUSE = { message: 'failpoint' };
+const FAILPOINT = { message: 'failpoint' };
 
-export class ActorLife {
-  readonly #context: LifeContext;
+export class Incarnation {
+  readonly #context: IncarnationContext;
   readonly #actor: Actor<never, ActorPorts, unknown>;
   readonly #recorder: ActorRecorder | undefined;
   #mailbox: Input[] = [];
@@ -80,7 +80,7 @@ export class ActorLife {
   #writes: Uint8Array[] = [];
   readonly #tokens = new TokenSequences();
   /** Its `position` is the sequence number of the next record, counted across restarts. */
-  readonly #archive: LifeArchive;
+  readonly #archive: IncarnationArchive;
   #turn: ScheduledEvent | undefined;
   #alarm: ScheduledEvent | undefined;
   #deadline: Micros | undefined;
@@ -88,15 +88,17 @@ export class ActorLife {
   /** A completed sync that is not yet reported because the actor is paused or busy. */
   #syncedUpTo: number | undefined;
   /** The number of sends and writes left before the failpoint crashes the actor. */
-  #fuse = Number.POSITIVE_INFINITY;
+  #effectsLeft = Number.POSITIVE_INFINITY;
   readonly #processor: Processor;
   #isPaused = false;
   #hasEnded = false;
 
-  constructor(context: LifeContext) {
+  constructor(context: IncarnationContext) {
     this.#context = context;
-    this.#archive = new LifeArchive(context.disk);
-    this.#processor = new Processor(context.kernel, context.options.costs, () => this.#goOn());
+    this.#archive = new IncarnationArchive(context.disk);
+    this.#processor = new Processor(context.kernel, context.options.costs, () =>
+      this.#deliverPending(),
+    );
     const host = this.#host();
     this.#recorder = context.options.isRecorded === true ? recordActor(host) : undefined;
     this.#actor = new Actor(
@@ -138,8 +140,8 @@ export class ActorLife {
     for (const cleanup of this.#cleanups) cleanup();
   }
 
-  lightFuse(effects: number): void {
-    this.#fuse = effects;
+  setFailpoint(effects: number): void {
+    this.#effectsLeft = effects;
   }
 
   pause(): void {
@@ -148,7 +150,7 @@ export class ActorLife {
 
   resume(): void {
     this.#isPaused = false;
-    this.#goOn();
+    this.#deliverPending();
   }
 
   /** Whether the actor cannot run now. A method, because private getters are slow in V8. */
@@ -157,10 +159,10 @@ export class ActorLife {
   }
 
   /** Delivers what was held back: completed syncs, queued messages and overdue timers. */
-  #goOn(): void {
+  #deliverPending(): void {
     if (this.#isHeld()) return;
     if (this.#syncedUpTo !== undefined) {
-      this.#context.kernel.after(0, () => this.#tellSynced());
+      this.#context.kernel.after(0, () => this.#reportSync());
     }
     this.#wake();
     this.rearm();
@@ -189,10 +191,10 @@ export class ActorLife {
 
   synced(upTo: number): void {
     this.#syncedUpTo = upTo;
-    this.#tellSynced();
+    this.#reportSync();
   }
 
-  #tellSynced(): void {
+  #reportSync(): void {
     const upTo = this.#syncedUpTo;
     if (upTo === undefined || this.#isHeld()) return;
     this.#syncedUpTo = undefined;
@@ -230,10 +232,10 @@ export class ActorLife {
     try {
       part();
     } catch (error) {
-      if (error !== FUSE && !(error instanceof Error)) {
+      if (error !== FAILPOINT && !(error instanceof Error)) {
         throw new Error(`an actor threw a value that is not an Error: ${messageOf(error)}`);
       }
-      this.#context.died(error === FUSE ? undefined : error);
+      this.#context.died(error === FAILPOINT ? undefined : error);
     }
     this.#processor.turnTaken();
   }
@@ -322,7 +324,7 @@ export class ActorLife {
   }
 
   #send(message: Outgoing): void {
-    this.#burn();
+    this.#countEffect();
     const { kernel, wire, name, incarnation } = this.#context;
     if (message.rpc === 'request') {
       const deadline = kernel.now + (message.timeoutMicros ?? Number.POSITIVE_INFINITY);
@@ -335,7 +337,7 @@ export class ActorLife {
   }
 
   #write(record: Uint8Array | readonly Uint8Array[], token: number): void {
-    this.#burn();
+    this.#countEffect();
     const { kernel, name, wire } = this.#context;
     const bytes = wire.slab.copy(record);
     this.#writes.push(bytes);
@@ -351,8 +353,8 @@ export class ActorLife {
     return false;
   }
 
-  #burn(): void {
-    if (this.#fuse-- <= 0) throw FUSE;
+  #countEffect(): void {
+    if (this.#effectsLeft-- <= 0) throw FAILPOINT;
   }
 
   #setAlarm(deadline: Micros | undefined): void {

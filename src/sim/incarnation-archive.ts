@@ -2,7 +2,7 @@
 import type { RecordArchive } from '../../actors/ports.js';
 import type { SimDisk } from './disk.js';
 
-export class LifeArchive implements RecordArchive {
+export class IncarnationArchive implements RecordArchive {
   readonly #disk: SimDisk;
   position: number;
 
