@@ -72,6 +72,6 @@ test('coverage: only what no run can reach has a reason', (t) => {
   t.match(at('0', 'const index = next?.[1] ?? 0;'), /never missing/);
   t.equal(at('0', 'return isLast ? 0 : next;'), null, 'a choice is no stand-in');
   t.equal(at('return [context, []];'), null);
-  t.match(at('return x;', null, 'machines/raft/invariants.ts'), /wrong/);
+  t.match(at('return x;', null, 'machines/raft/invariants.ts'), /invariant is violated/);
   t.end();
 });
