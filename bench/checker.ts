@@ -1,7 +1,8 @@
 /**
- * How fast is a history checked? Each shape is one file of JSON lines, read from memory, split into
- * operations and checked; the share of the reading is a row of its own. Beside it the same history
- * with a model that says nothing but `init` and `step`, which is the search for any model.
+ * Measures the throughput of the linearizability checker. Each history shape is parsed from JSON
+ * lines in memory and then checked; a separate row gives the share of time spent parsing. Some
+ * shapes are also checked with a model that has only `init` and `step`, which measures the general
+ * search.
  */
 import { models, parseHistory, verify } from '../src/checker/index.js';
 import type { Model } from '../src/checker/model.js';
@@ -10,9 +11,9 @@ import { type HistoryShape, linearizableHistory } from './histories.js';
 
 interface Shape extends Omit<HistoryShape, 'seed' | 'operations'> {
   readonly name: string;
-  /** Which part of the operations that the option names. */
+  /** The history's length as a fraction of the `operations` option. */
   readonly share: number;
-  /** Whether the search for any model can do it in the same time, roughly. */
+  /** True if the general search is fast enough on this shape to be measured too. */
   readonly isForAny?: boolean;
 }
 
@@ -37,7 +38,8 @@ const perSecond = (operations: number, ms: number): number => (operations * 1000
 function checked<State>(history: ReturnType<typeof parseHistory>, model: Model<State>): number {
   const started = performance.now();
   const { verdict } = verify(history, model);
-  if (verdict !== 'linearizable') throw new Error(`a good history is said to be ${verdict}`);
+  if (verdict !== 'linearizable')
+    throw new Error(`a linearizable history got the verdict ${verdict}`);
   return performance.now() - started;
 }
 
@@ -71,12 +73,12 @@ function measure({ option, run, seed, signal }: RunContext): readonly Row[] {
 
 export const checkerBenchmark: Benchmark = {
   name: 'checker',
-  description: 'operations/s of the linearizability checker by shape of the history, JSON included',
+  description: 'linearizability checker throughput by history shape, including JSON parsing',
   options: [
     {
       name: 'operations',
       unit: 'operations',
-      description: 'length of the history over many keys; those on one key have a tenth',
+      description: 'length of the many-key history; single-key histories are a tenth as long',
       value: 100_000,
       quick: 30_000,
     },

@@ -1,7 +1,7 @@
 /**
- * What the log costs beyond its disk: records of 300 bytes in batches, beside bare `pwrite` and
- * `fdatasync` of as many bytes into a preallocated file. The bare file is overwritten round and
- * round; the log moves through new segments and has them filled with zeros on the way.
+ * Measures the overhead of the disk log. It writes batches of 300-byte records and compares them
+ * with bare `pwrite` and `fdatasync` calls for the same bytes in a preallocated file. The bare file
+ * is overwritten in a loop, while the log also has to zero-fill new segments.
  */
 import {
   closeSync,
@@ -20,7 +20,7 @@ import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 const RECORD_BYTES = 300;
 const BATCHES = [1, 64, 1000];
 const BARE_FILE_BYTES = 16 * 1024 * 1024;
-/** An actor's host returns to its event loop after every turn or few. */
+/** Like an actor's host, return to the event loop every few turns. */
 const TURNS_PER_TICK = 8;
 
 interface LogFigures {
@@ -50,7 +50,7 @@ async function measureLog(parent: string, size: number, turns: number): Promise<
   return { seconds, bytesPerBatch, syncMicrosMax };
 }
 
-/** Seconds for as many bare writes, each with its sync. */
+/** Returns the seconds taken by the same number of bare writes, each followed by a sync. */
 function measureBare(parent: string, bytesPerBatch: number, turns: number): number {
   const fd = openSync(join(parent, 'bare'), 'w+');
   writeSync(fd, new Uint8Array(BARE_FILE_BYTES), 0, BARE_FILE_BYTES, 0);
@@ -70,7 +70,7 @@ function measureBare(parent: string, bytesPerBatch: number, turns: number): numb
 }
 
 async function measure({ option, signal }: RunContext): Promise<readonly Row[]> {
-  // Under the working directory: a system's directory for temporary files may be in memory.
+  // Use the working directory, because the temporary directory may be in memory.
   const parent = mkdtempSync('bench-disk-log-');
   const rows: Row[] = [];
   const rate = (name: string, value: number) => rows.push({ name, unit: 'records/s', value });
@@ -93,12 +93,12 @@ async function measure({ option, signal }: RunContext): Promise<readonly Row[]> 
 
 export const diskLog: Benchmark = {
   name: 'disk-log',
-  description: 'records/s of the log on disk, beside bare pwrite and fdatasync of the same bytes',
+  description: 'disk log throughput, compared with bare pwrite and fdatasync of the same bytes',
   options: [
     {
       name: 'turns',
       unit: 'batches',
-      description: 'how many batches are written and synced; a quarter of it at 1000 records',
+      description: 'batches written and synced; a quarter as many for batches of 1,000 records',
       value: 3000,
       quick: 800,
     },

@@ -1,17 +1,17 @@
 /**
- * The Raft paper's Figure 16 on worker threads: how long a system of five is without a leader when
- * its leader crashes, for the paper's ranges of election time-outs, with the paper's figures
- * beside; and how long a transfer of the leadership takes.
+ * Reproduces Figure 16 of the Raft paper on worker threads: how long a five-node cluster has no
+ * leader after its leader crashes. It uses the paper's election timeout ranges and prints the
+ * paper's results for comparison. It also measures leadership transfer.
  *
  *     conclave bench election
  *     conclave bench election --option from=150 --option to=300 --option trials=1000
  *
- * All ranges of the paper take more than an hour of waiting, in which hardly anything is computed:
- * for time-outs of 100 ms and more several systems, each of five threads, run side by side. Whether
- * they disturb each other shows in the latency of a vote request, which is printed for each range.
+ * Running all ranges one after another would take over an hour of mostly idle waiting. So for
+ * timeouts of 100 ms or more, several clusters run in parallel. The vote request latency, printed
+ * for each range, shows whether they disturb each other.
  *
- * The paper's Raft has neither pre-vote nor check-quorum, so they are off; `protected=1` switches
- * them on, as they are in the product.
+ * The paper's Raft has neither pre-vote nor check-quorum, so both are off. `protected=1` turns them
+ * on, as in production.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ import { percentile } from './framework/statistics.js';
 import { oddsWithin } from './peers/election-odds.js';
 import { ElectionTrials, type Trial } from './peers/election-trials.js';
 
-/** Milliseconds, as the paper has them. */
+/** The paper's results, in milliseconds. */
 interface Figures {
   readonly min: number;
   readonly median: number;
@@ -35,7 +35,7 @@ interface Figures {
 interface Range {
   readonly minMs: number;
   readonly maxMs: number;
-  /** How many of the trials asked for: with hardly any randomness each takes long. */
+  /** The fraction of `trials` to run. It is lower for narrow ranges, whose trials take long. */
   readonly share: number;
   readonly paper?: Figures;
 }
@@ -66,24 +66,26 @@ const RANGES: readonly Range[] = [
   range(150, 150, 0.02, [9865, 41_104, 54_600, 84_900, Number.NaN, 528_000]),
 ];
 
-/** The default range of the product, and how many transfers are measured with it. */
+/** The timeout range for leadership transfers, and their number as a fraction of `trials`. */
 const TRANSFER = { minMs: 150, maxMs: 300, share: 0.05 };
 const CDF_POINTS = 40;
 
-/** Systems with shorter time-outs run alone: a delay of a millisecond would show. */
+/** Clusters with shorter timeouts run alone, because a 1 ms delay would distort the result. */
 const SIDE_BY_SIDE_MS_MIN = 100;
 
-/** What the model of the elections is given: `ElectionTrials` leaves two of the four too short. */
+/**
+ * The input of the election model. `ElectionTrials` leaves two of the four logs too short to win.
+ */
 const ELECTORATE = { timerMs: 1, logs: [3, 3, 2, 1], quorum: 3 };
 const MODEL_CRASHES = 20_000;
-/** Fewer will do where an election takes the model long. */
+/** The time limit for the model. It simulates fewer crashes if it runs out. */
 const MODEL_MS = 3000;
 
 function nameOf({ minMs, maxMs }: { readonly minMs: number; readonly maxMs: number }): string {
   return `${minMs}–${maxMs} ms`;
 }
 
-/** What was asked for: one range, or all of the paper's. */
+/** Returns the range that the options select, or all of the paper's ranges. */
 function rangesOf({ option }: RunContext): readonly Range[] {
   const [minMs, maxMs] = [option('from'), option('to')];
   const trials = option('trials');
@@ -95,7 +97,7 @@ function rangesOf({ option }: RunContext): readonly Range[] {
 interface Setting {
   readonly minMs: number;
   readonly maxMs: number;
-  /** Which of several systems of this range. */
+  /** The index of this cluster among those that measure the same range. */
   readonly part?: number;
 }
 
@@ -123,14 +125,14 @@ async function withTrials<T>(
   }
 }
 
-/** Some of the trials of a range: what one system does. */
+/** The share of a range's trials that one cluster runs. */
 interface Job {
   readonly wanted: Range;
   readonly part: number;
   readonly count: number;
 }
 
-/** The trials of a range as that many jobs, so that systems side by side share them. */
+/** Splits a range's trials into one job per parallel cluster. */
 function jobsOf(wanted: Range, systems: number, context: RunContext): Job[] {
   const total = Math.max(1, Math.round(context.option('trials') * wanted.share));
   const parts = Math.min(systems, total);
@@ -149,7 +151,7 @@ async function runJob({ wanted, part, count }: Job, context: RunContext): Promis
   });
 }
 
-/** The trials of each range: the short ones alone, the others as many systems at once. */
+/** Runs the trials of every range: short timeouts alone, the others in parallel clusters. */
 async function measureAll(
   ranges: readonly Range[],
   context: RunContext,
@@ -167,7 +169,7 @@ async function measureAll(
   const isShort = ({ minMs }: Range) => minMs < SIDE_BY_SIDE_MS_MIN;
   await work(ranges.filter(isShort).flatMap((it) => jobsOf(it, 1, context)));
   const systems = context.option('systems');
-  // The longest first, so that all end at about the same time.
+  // Start the slowest ranges first, so that all clusters finish at about the same time.
   const longest = ranges.filter((it) => !isShort(it)).sort((a, b) => a.share - b.share);
   const jobs = longest.flatMap((it) => jobsOf(it, systems, context));
   await Promise.all(Array.from({ length: systems }, () => work(jobs)));
@@ -210,7 +212,7 @@ function paperRows(name: string, paper: Figures): Row[] {
   });
 }
 
-/** How many elections nobody won, and how many that were to be expected (`election-odds.ts`). */
+/** Reports the measured share of split votes and the predicted one (`election-odds.ts`). */
 async function splitRows(
   wanted: Range,
   trials: readonly Trial[],
@@ -226,7 +228,7 @@ async function splitRows(
   const random = stream(seed, 'election odds');
   const electorate = { ...ELECTORATE, minMs, maxMs, latenciesMs };
   const limits = { crashes: MODEL_CRASHES, millis: MODEL_MS, signal };
-  // Without randomness elections hardly ever end.
+  // Without randomized timeouts, the model's elections almost never finish.
   const odds = maxMs > minMs ? await oddsWithin(electorate, limits, random) : undefined;
   const share = expectedSplits(maxMs === minMs ? 1 : Math.min(1, latencyMs / (maxMs - minMs)));
   const unit = '% of elections';
@@ -249,15 +251,16 @@ async function splitRows(
 }
 
 /**
- * The share of elections in which nobody wins, if four of five servers live, all may win, and one
- * latency, given as a share of the range, is that of all messages: a third time-out ends before the
- * first candidate's request has arrived (thesis §9.2: 0.06, 5.2 and 18.1 % for 1, 10 and 20 %).
+ * Returns the probability of a split vote when four of five servers are up, any of them can win,
+ * and all messages have the same latency (given as a fraction of the timeout range). The vote
+ * splits if a third server times out before the first candidate's request arrives. Thesis §9.2
+ * gives 0.06%, 5.2% and 18.1% for latencies of 1%, 10% and 20%.
  */
 export function expectedSplits(latency: number): number {
   return 6 * latency ** 2 - 8 * latency ** 3 + 3 * latency ** 4;
 }
 
-/** The share of trials that were over by a time, at the same times in every run. */
+/** Returns the cumulative distribution of the trials, sampled at the same times in every run. */
 function cdf(wanted: Range, sorted: readonly number[]): Row[] {
   const plot = `cdf ${nameOf(wanted)}`;
   const { paper } = wanted;
@@ -304,7 +307,7 @@ async function measureTransfers(context: RunContext): Promise<Row[]> {
   ];
 }
 
-/** What must be as good as the paper's; p99.9: at most 1 of 1000 beyond the paper's longest. */
+/** Returns the targets relative to the paper. Our p99.9 is compared with the paper's maximum. */
 function comparisonsOf(context: RunContext): Comparison[] {
   return rangesOf(context).flatMap((wanted) => {
     if (wanted.paper === undefined) return [];
@@ -323,7 +326,7 @@ function comparisonsOf(context: RunContext): Comparison[] {
 function plotsOf(context: RunContext): PlotSpec[] {
   return rangesOf(context).map((wanted) => ({
     name: `cdf ${nameOf(wanted)}`,
-    title: `Time without a leader, time-outs of ${nameOf(wanted)}`,
+    title: `Time without a leader, timeouts of ${nameOf(wanted)}`,
     xLabel: 'ms since the crash',
     yLabel: '% of trials',
   }));
@@ -331,26 +334,42 @@ function plotsOf(context: RunContext): PlotSpec[] {
 
 export const election: Benchmark = {
   name: 'election',
-  description: "the Raft paper's Figure 16 on worker threads: time without a leader; transfers",
+  description:
+    'time without a leader after a crash (Figure 16 of the Raft paper), and transfer time',
   options: [
     {
       name: 'trials',
       unit: 'trials',
       value: 1000,
       quick: 20,
-      description: 'of each range; a tenth for 150–151 ms, a fiftieth for 150–150',
+      description: 'trials per range; a tenth as many for 150–151 ms, a fiftieth for 150–150 ms',
     },
     {
       name: 'systems',
       unit: 'systems',
       value: 6,
       quick: 3,
-      description: 'of five nodes side by side, for time-outs of 100 ms and more',
+      description: 'five-node clusters run in parallel, for timeouts of 100 ms or more',
     },
-    { name: 'from', unit: 'ms', value: 0, description: 'with `to`: only this range; 0: all' },
-    { name: 'to', unit: 'ms', value: 0, description: 'the end of the only range' },
-    { name: 'protected', unit: '(1: yes)', value: 0, description: 'pre-vote and check-quorum on' },
-    { name: 'kill', unit: '(1: yes)', value: 0, description: 'crashes kill the thread' },
+    {
+      name: 'from',
+      unit: 'ms',
+      value: 0,
+      description: "minimum election timeout; 0 runs all of the paper's ranges",
+    },
+    { name: 'to', unit: 'ms', value: 0, description: 'maximum election timeout; use with from' },
+    {
+      name: 'protected',
+      unit: '(1: yes)',
+      value: 0,
+      description: 'enable pre-vote and check-quorum',
+    },
+    {
+      name: 'kill',
+      unit: '(1: yes)',
+      value: 0,
+      description: "kill the leader's thread instead of pausing it",
+    },
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,

@@ -1,17 +1,18 @@
 /**
- * How writes grow with groups when every replica has a machine of its own: the sharded store in the
- * simulator, where a turn, a message, a byte and a sync cost what they were measured to cost on the
- * machine that this project is built on. Virtual time: the same on any machine, and for a seed.
+ * Measures how write throughput scales with the number of groups when each replica has its own
+ * machine. It runs the sharded store in the simulator, with costs for turns, messages, bytes and
+ * syncs that were measured on real hardware. Time is virtual, so a seed gives the same result on
+ * any machine.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { SimulatedGroups } from './peers/simulated-groups.js';
 
 const GROUPS = [1, 2, 4, 8, 16, 32, 64] as const;
-/** As many as there are groups at most: each always has its equal share. */
+/** Equal to the largest group count, so that every group gets the same number of shards. */
 const SHARDS = 64;
 const MILLI = 1000;
-/** With so many the bursts of one do not show. */
+/** With this many groups, the bursts of individual groups average out. */
 const EVEN_GROUPS = 8;
 
 function nameOf(groups: number): string {
@@ -35,7 +36,7 @@ function measureWrites(groups: number, { option, seed, run }: RunContext): numbe
   });
   store.runFor(option('warm') * MILLI);
   const before = store.writes;
-  // Answers come in bursts of a batch, which show where there are few groups.
+  // Replies come in batch-sized bursts, so measure for longer when there are few groups.
   const millis = option('millis') * Math.max(1, EVEN_GROUPS / groups);
   store.runFor(millis * MILLI);
   return ((store.writes - before) * 1000) / millis;
@@ -45,7 +46,7 @@ async function measure(context: RunContext): Promise<Row[]> {
   const rows: Row[] = [];
   let one = 0;
   for (const groups of GROUPS) {
-    // A simulation never waits: without this a signal would be heard only at the end.
+    // The simulation never awaits. Yield to the event loop, so that Ctrl-C works.
     await setImmediate();
     context.signal.throwIfAborted();
     const value = measureWrites(groups, context);
@@ -70,22 +71,27 @@ async function measure(context: RunContext): Promise<Row[]> {
 
 export const groupsBenchmark: Benchmark = {
   name: 'groups',
-  description: 'writes/s by number of groups, each replica on a simulated machine of its own',
+  description: 'write throughput by number of groups, with one simulated machine per replica',
   options: [
-    { name: 'clients', unit: 'clients', value: 128, description: 'for each group' },
-    { name: 'spread', unit: 'shards', value: 2, description: 'that a client writes to' },
-    { name: 'turn', unit: 'µs', value: 9, description: 'of work, for being woken' },
-    { name: 'message', unit: 'µs', value: 3, description: 'of work, to send or to take one' },
-    { name: 'kibibyte', unit: 'µs', value: 3, description: 'of work, sent, taken or written' },
-    { name: 'sync', unit: 'µs', value: 160, description: 'until a batch is on the disk' },
-    { name: 'hop', unit: 'µs', value: 100, description: 'from one machine to another' },
-    { name: 'warm', unit: 'ms', value: 10, description: 'of load before, in virtual time' },
+    { name: 'clients', unit: 'clients', value: 128, description: 'clients per group' },
+    { name: 'spread', unit: 'shards', value: 2, description: 'shards that each client writes to' },
+    { name: 'turn', unit: 'µs', value: 9, description: 'CPU time per wake-up' },
+    { name: 'message', unit: 'µs', value: 3, description: 'CPU time per message sent or received' },
+    {
+      name: 'kibibyte',
+      unit: 'µs',
+      value: 3,
+      description: 'CPU time per KiB sent, received or written',
+    },
+    { name: 'sync', unit: 'µs', value: 160, description: 'disk sync latency' },
+    { name: 'hop', unit: 'µs', value: 100, description: 'one-way network latency' },
+    { name: 'warm', unit: 'ms', value: 10, description: 'warm-up, in virtual time' },
     {
       name: 'millis',
       unit: 'ms',
       value: 20,
       quick: 10,
-      description: 'of load; longer for few groups',
+      description: 'measured virtual time; longer for few groups',
     },
   ],
   runs: { full: 3, quick: 1 },
@@ -93,7 +99,7 @@ export const groupsBenchmark: Benchmark = {
   plots: [
     {
       name: 'groups',
-      title: 'Writes, every replica on a machine of its own',
+      title: 'Write throughput with one machine per replica',
       xLabel: 'groups',
       yLabel: 'writes/s',
       xScale: 'log',

@@ -1,7 +1,7 @@
 /**
- * Histories that are linearizable by construction: clients call one operation after the other, each
- * takes effect at an instant between its call and its return, and its result is what a correct
- * store answers then. For the benchmark of the checker and for its tests.
+ * Generates histories that are linearizable by construction, for the checker's benchmark and tests.
+ * Each client runs one operation at a time. An operation takes effect at a random instant between
+ * its call and return, and gets the result that a correct store would give.
  */
 import type { Operation, OperationResult } from '../src/checker/operation.js';
 import { type Prng, type Seed, stream } from '../src/random/prng.js';
@@ -12,27 +12,27 @@ export interface HistoryShape {
   readonly operations: number;
   readonly clients: number;
   readonly keys: number;
-  /** How many operations are in flight on average, at most `clients`. */
+  /** The average number of operations in flight, at most `clients`. */
   readonly inFlight: number;
-  /** How many different values are written; 0: each is written once. */
+  /** The number of distinct values written. 0 makes every value unique. */
   readonly values?: number;
-  /** Operations in a thousand whose answer is lost. Half of them take effect, perhaps later. */
+  /** Operations per thousand whose reply is lost. Half of them take effect, possibly late. */
   readonly lostPerMille?: number;
 }
 
 const DURATION_NANOS = 1_000_000;
 
-/** An operation that has been called and not yet taken effect. */
+/** The timing of an operation whose type and result are not chosen yet. */
 interface Planned {
   readonly client: number;
   readonly key: string;
   readonly call: number;
-  /** When it takes effect; `Infinity` for never. */
+  /** When the operation takes effect, or `Infinity` if it never does. */
   readonly effect: number;
   readonly return: number | null;
 }
 
-/** In the order of their effects, which is a linearization; open ones without effect last. */
+/** Returns the operations in the order of their effects. Those that never take effect come last. */
 export function linearizableHistory(shape: HistoryShape): Operation[] {
   const random = stream(shape.seed, 'histories');
   const planned = plan(shape, random).sort((a, b) => (a.effect < b.effect ? -1 : 1));
@@ -74,7 +74,7 @@ class Store {
   readonly #shape: HistoryShape;
   readonly #random: Prng;
   readonly #entries = new Map<string, Entry>();
-  /** What each client saw last of each key's version. */
+  /** The last version of each key that each client saw. */
   readonly #seen = new Map<string, number>();
   #written = 0;
 
@@ -131,7 +131,7 @@ function answer(
   return [next, op === 'put-if' ? { ok: true, version: next.version } : { ok: true }];
 }
 
-/** A client that has the lock releases it, any other tries to get it. */
+/** A client that holds the lock releases it. Any other client tries to acquire it. */
 class LockStore {
   readonly #holders = new Map<string, string>();
   readonly #tokens = new Map<string, number>();

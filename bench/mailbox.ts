@@ -1,7 +1,8 @@
 /**
- * The router beside bare `postMessage`: the same messages between the same number of worker
- * threads, taking turns in the same run. On the router each message is its own envelope and its own
- * handler call, with link policy and counters on; what a turn sends to one thread travels together.
+ * Compares the router with bare `postMessage`, sending the same messages between the same number of
+ * worker threads in one run. The router gives each message its own envelope and handler call, with
+ * link policies and counters enabled. It batches the messages that one turn sends to the same
+ * thread.
  */
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { ActorSystem } from '../src/host/actor-system.js';
@@ -15,7 +16,7 @@ const SIZES_BYTES = [16, 256, 4096];
 const ROUTER_PEER = new URL('./peers/router-peer.js', import.meta.url);
 const BARE_PEER = new URL('./peers/bare-peer.js', import.meta.url);
 
-/** Threads that can be given loads; resolves when every sender's last message is acknowledged. */
+/** A set of threads that run loads. `run` resolves when all messages are acknowledged. */
 interface Peers {
   run(loads: ReadonlyMap<string, LoadSpec>): Promise<void>;
   close(): Promise<void>;
@@ -79,11 +80,11 @@ type Pair = Readonly<Record<Transport, Peers>>;
 
 const TRANSPORTS: readonly Transport[] = ['postMessage', 'router'];
 /**
- * So many round trips until the threads have compiled what one runs: over the first thousands of
- * them a round trip through the router falls from 100 to 25 µs.
+ * Round trips for JIT warm-up. Over the first few thousand, the router's round trip drops from 100
+ * µs to 25 µs.
  */
 const WARM_UP_PINGS = 10_000;
-/** A load is cut into so many parts, which the transports take in turns. */
+/** Each load is split into this many parts, and the transports alternate between parts. */
 const PARTS = 8;
 
 async function openPair(names: readonly string[]): Promise<Pair> {
@@ -95,9 +96,8 @@ async function closePair(pair: Pair): Promise<void> {
 }
 
 /**
- * Seconds that one part of the loads took, the median of all parts. The machine drifts within a
- * second by more than the transports differ, so each part of one runs beside that of the other. The
- * warm-up lets the threads compile what these loads run, and is not measured.
+ * Returns the median seconds per part for each transport. The transports alternate, because the
+ * machine's speed can drift within a second by more than they differ. The warm-up is not measured.
  */
 async function secondsOf(
   pair: Pair,
@@ -166,13 +166,13 @@ async function allToAll(context: RunContext): Promise<Row[]> {
 const ONE_PAIR_PLOT: PlotSpec = {
   name: 'one pair',
   title: 'Messages from one thread to another',
-  xLabel: 'bytes a message',
+  xLabel: 'bytes per message',
   yLabel: 'messages/s',
   xScale: 'log',
   yScale: 'log',
 };
 
-/** Rounded up: receivers acknowledge in steps. */
+/** Rounds up to a multiple of `ACK_EVERY`, because receivers acknowledge in groups. */
 function inAcks(messageCount: number): number {
   return Math.ceil(messageCount / ACK_EVERY) * ACK_EVERY;
 }
@@ -182,7 +182,7 @@ function rate(name: string, value: number, plot?: Row['plot']): Row {
 }
 
 interface Part {
-  /** It is left out when one of these options is 0. */
+  /** The measurement is skipped if any of these options is 0. */
   readonly options: readonly string[];
   readonly measure: (context: RunContext) => Promise<Row[]>;
   readonly comparisons: readonly Comparison[];
@@ -222,27 +222,28 @@ function chosenParts(context: RunContext): readonly Part[] {
 
 export const mailbox: Benchmark = {
   name: 'mailbox',
-  description: 'router messages/s and round trip by size and number of actors, beside postMessage',
+  description:
+    'router throughput and round trip by size and actor count, compared with postMessage',
   options: [
     {
       name: 'messages',
       unit: 'messages',
       value: 409_600,
       quick: 102_400,
-      description: 'per flood, in parts that take turns; 0 leaves the floods out',
+      description: 'messages per throughput test; 0 skips these tests',
     },
     {
       name: 'pings',
       unit: 'round trips',
       value: 40_000,
       quick: 20_000,
-      description: `in sequence, after ${WARM_UP_PINGS} to warm up; 0 leaves them out`,
+      description: `sequential round trips, after ${WARM_UP_PINGS} for warm-up; 0 skips them`,
     },
     {
       name: 'actors',
       unit: 'actors',
       value: 8,
-      description: 'in the all-to-all flood; 0 leaves it out',
+      description: 'actors in the all-to-all test; 0 skips it',
     },
   ],
   runs: { full: 5, quick: 2 },

@@ -1,6 +1,6 @@
 /**
- * What `conclave bench` calls. The command line loads this module only when a benchmark is asked
- * for; it parses the options, and this file chooses, runs and reports.
+ * The entry point of `conclave bench`: selects benchmarks, runs them and writes the report. The
+ * command line parses the options and loads this module on demand.
  */
 import { writeFileSync } from 'node:fs';
 import { hanging } from '../src/cli/hanging.js';
@@ -13,40 +13,40 @@ import { type BenchmarkReport, runBenchmark } from './framework/runner.js';
 import { textReport } from './framework/text-report.js';
 import { BENCHMARKS } from './registry.js';
 
-/** Peers that `--against` knows; each needs its program on the PATH. */
+/** The systems that `--against` accepts. Each must be on the PATH. */
 const PEERS: readonly string[] = ['etcd', 'redis'];
 
 export interface BenchRequest {
-  /** Which to run; none means all. */
+  /** The benchmarks to run. An empty list runs all of them. */
   readonly names: readonly string[];
   readonly list?: boolean;
   readonly json?: boolean;
-  /** Where to write the page. */
+  /** The path of the HTML report to write. */
   readonly html?: string;
   readonly quick?: boolean;
   readonly against?: readonly string[];
   /** Default 1. */
   readonly seed?: number;
-  /** Measured runs of each; by default as many as the benchmark asks for. */
+  /** The number of measured runs. Each benchmark has its own default. */
   readonly runs?: number;
-  /** Values of the benchmarks' own options: `{ size: 50 }`. */
+  /** Values for the benchmarks' options, such as `{ size: 50 }`. */
   readonly options?: Readonly<Record<string, number>>;
 }
 
 export interface BenchOutput {
-  /** Text for standard output. */
+  /** Writes text to standard output. */
   readonly write: (text: string) => void;
-  /** Width of the text; default 100. */
+  /** The text width. Default 100. */
   readonly columns?: number;
-  /** One line for standard error. */
+  /** Writes one line to standard error. */
   readonly progress: (message: string) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * Runs what is asked for and writes the report. Throws `USAGE` for an unknown name, peer or
- * option, before anything runs; `OUTPUT` when the page cannot be written; the signal's reason, or
- * what a benchmark threw, after the report of those before it.
+ * Runs the requested benchmarks and writes the report. Throws `USAGE` for an unknown name, peer or
+ * option before anything runs, and `OUTPUT` if the HTML report cannot be written. If a benchmark
+ * fails or is aborted, the earlier results are written before the error is rethrown.
  */
 export async function bench(
   request: BenchRequest,
@@ -76,7 +76,7 @@ export async function bench(
     try {
       benchmarks.push(await runBenchmark(benchmark, settingsOf(request, output)));
     } catch (error) {
-      // Those before it may have taken an hour.
+      // Save the earlier results, which may have taken an hour.
       if (benchmarks.length > 0) keep();
       throw error;
     }
@@ -126,7 +126,7 @@ function choose({ names }: BenchRequest, all: readonly Benchmark[]): readonly Be
 function checkPeers(against: readonly string[]): void {
   for (const peer of against) {
     if (PEERS.includes(peer)) continue;
-    throw new ConclaveError('USAGE', `--against knows ${PEERS.join(' and ')}, not '${peer}'`);
+    throw new ConclaveError('USAGE', `--against accepts ${PEERS.join(' and ')}, not '${peer}'`);
   }
 }
 
@@ -143,7 +143,7 @@ function checkOptions(
     }
     const choices = known.flatMap((option) => option.choices ?? [value]);
     if (choices.includes(value)) continue;
-    throw new ConclaveError('USAGE', `${name} is one of ${choices.join(', ')}, not ${value}`);
+    throw new ConclaveError('USAGE', `${name} must be one of ${choices.join(', ')}, not ${value}`);
   }
 }
 
@@ -164,6 +164,8 @@ function writePage(file: string, document: BenchmarkDocument): void {
     writeFileSync(file, htmlReport(document));
   } catch (cause) {
     const reason = messageOf(cause);
-    throw new ConclaveError('OUTPUT', `the page '${file}' cannot be written: ${reason}`, { cause });
+    throw new ConclaveError('OUTPUT', `the report '${file}' cannot be written: ${reason}`, {
+      cause,
+    });
   }
 }

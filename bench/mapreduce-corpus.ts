@@ -1,7 +1,7 @@
 /**
- * Text for the MapReduce benchmark: the same bytes for the same arguments on any machine. Words are
- * drawn by Zipf's law from a vocabulary of made-up words, so that, as in real text, few words make
- * up most of it and most words are rare: 200 MB have about 28.7 million words, 218 000 distinct.
+ * Generates deterministic text for the MapReduce benchmark. Made-up words are sampled by Zipf's
+ * law, so that, as in real text, a few words dominate and most are rare. 200 MB contain about 28.7
+ * million words, 218,000 of them distinct.
  */
 import { closeSync, existsSync, linkSync, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -11,7 +11,7 @@ const LETTERS = 'etaoinshrdlcumwfgypbvkjxqz';
 const WORDS_PER_LINE = 12;
 const BUFFER_BYTES = 1 << 20;
 
-/** xorshift32: enough for text, and the same everywhere. */
+/** xorshift32, which is good enough for text and gives the same values on every machine. */
 function makeRandom(seed: number): () => number {
   let state = seed | 0 || 1;
   return () => {
@@ -22,7 +22,7 @@ function makeRandom(seed: number): () => number {
   };
 }
 
-/** Distinct words, the shorter ones first as the more frequent are in real text. */
+/** Creates distinct words. As in real text, the more frequent (earlier) ones are shorter. */
 function makeVocabulary(random: () => number): Uint8Array[] {
   const words = new Set<string>();
   while (words.size < VOCABULARY_SIZE) {
@@ -30,7 +30,7 @@ function makeVocabulary(random: () => number): Uint8Array[] {
     const length = Math.max(1, Math.round(base + (random() % 5)) - 1);
     let word = '';
     for (let i = 0; i < length; i++) {
-      // The product of two draws prefers the frequent letters.
+      // The product of two random numbers favours the frequent letters.
       const at = ((random() % 26) * (random() % 26)) / 26;
       word += LETTERS[Math.floor(at)];
     }
@@ -40,7 +40,7 @@ function makeVocabulary(random: () => number): Uint8Array[] {
   return [...words].map((word) => Buffer.from(word));
 }
 
-/** Draws a rank by Zipf's law with exponent 1: equal steps of log(rank), from a table. */
+/** Builds a lookup table that maps a uniform index to a rank by Zipf's law with exponent 1. */
 function makeRanks(): Uint32Array {
   const weights = new Float64Array(VOCABULARY_SIZE);
   let total = 0;
@@ -88,7 +88,7 @@ interface TextSource {
 }
 
 export interface CorpusOptions {
-  /** Where the files go; a corpus that is there already is used again. */
+  /** The output directory. An existing corpus there is reused. */
   readonly directory: string;
   readonly totalBytes: number;
   readonly files: number;
@@ -111,7 +111,7 @@ export function makeCorpus(options: CorpusOptions): string[] {
   return paths;
 }
 
-/** The same text several times, under names of its own and without room on the disk. */
+/** Repeats the corpus with hard links, so that the copies take no disk space. */
 export function repeated(files: readonly string[], directory: string, copies: number): string {
   mkdirSync(directory);
   for (let copy = 0; copy < copies; copy++) {

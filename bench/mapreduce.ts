@@ -1,9 +1,8 @@
 /**
- * How long does it take to count the words of a large text, beside the shell's own tools and a
- * plain script? Every method is a process of its own, timed from its start to its end: for ours
- * that is the command itself, `conclave mapreduce`, from the start of Node to the committed output.
- * All methods take turns within a run. A quarter of the text and four times as much show whether
- * the cost grows with the size alone.
+ * Measures word count on a large corpus, compared with a shell pipeline and a plain script. Each
+ * method runs as its own process and is timed from start to exit. For Conclave that is the whole
+ * `conclave mapreduce` command, including Node.js startup and committing the output. Runs with a
+ * quarter and with four times the input show whether the cost scales linearly.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +15,7 @@ import { measureProcess } from './process-tree.js';
 
 const FILES = 20;
 const WORKERS = 2;
-/** How many times the text there is in the largest measurement, and the share in the smallest. */
+/** The largest input is this many times the corpus, and the smallest is this many times smaller. */
 const SCALE = 4;
 const ENGINE = 'conclave mapreduce wc';
 const TEXT = 'conclave mapreduce, map with strings';
@@ -41,7 +40,7 @@ function job(name: string, app: string, inputs: readonly string[], out: string):
   return { name, command: process.execPath, args };
 }
 
-/** What is measured, in turn; `files` are the corpus, and results go below `out`. */
+/** Lists the methods to measure. `files` are the corpus files, and output goes under `out`. */
 function methods(corpus: string, files: readonly string[], out: string): readonly Method[] {
   const pipeline =
     'export LC_ALL=C; cat "$0"/* | tr -cs A-Za-z "\\n" | sort --parallel=2 | uniq -c > "$1"';
@@ -58,8 +57,8 @@ function methods(corpus: string, files: readonly string[], out: string): readonl
 }
 
 async function measure({ option, progress, signal }: RunContext): Promise<readonly Row[]> {
-  if (!HAS_PROC) throw usage('the benchmark of MapReduce reads /proc: run it on Linux');
-  // Under the working directory: a system's directory for temporary files may be in memory.
+  if (!HAS_PROC) throw usage('the MapReduce benchmark reads /proc: run it on Linux');
+  // Use the working directory, because the temporary directory may be in memory.
   const directory = mkdtempSync('bench-mapreduce-');
   try {
     const corpus = join(directory, 'corpus');
@@ -82,7 +81,8 @@ async function measure({ option, progress, signal }: RunContext): Promise<readon
 
 export const mapReduceBenchmark: Benchmark = {
   name: 'mapreduce',
-  description: 'word count over a generated corpus, beside tr | sort | uniq and a plain script',
+  description:
+    'word count on a generated corpus, compared with tr | sort | uniq and a plain script',
   options: [{ name: 'size', unit: 'MB', value: 200, quick: 20, description: 'size of the corpus' }],
   runs: { full: 3, quick: 1 },
   comparisons: [
@@ -91,7 +91,7 @@ export const mapReduceBenchmark: Benchmark = {
     { of: `${ENGINE}: memory`, to: `${SCRIPT}: memory`, atMost: 1 },
     { of: SHELL, to: TEXT, atLeast: 1.5 },
     { of: ENGINE, to: SMALLER },
-    // In proportion to the text, and what a start takes is in both.
+    // The time should be at most linear in the input. Both runs include the startup time.
     { of: LARGER, to: ENGINE, atMost: SCALE * 1.1 },
   ],
   configuration: () => ({ files: FILES, workers: WORKERS, reduces: 10, locale: 'LC_ALL=C' }),

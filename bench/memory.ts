@@ -1,6 +1,7 @@
 /**
- * What keys take: the resident memory of `conclave serve` as it starts by default, where each key
- * is there three times, when they were written and after a restart; and of Redis alone.
+ * Measures the resident memory of `conclave serve` with default settings (three replicas of each
+ * key), after writing the keys and after a restart. A single Redis server is measured for
+ * comparison.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,8 +14,8 @@ import { type StartSystem, type System, startRedis, startServe } from './peers/p
 import { ask } from './peers/resp-ask.js';
 
 const MB = 2 ** 20;
-/** A follower that rests between its slices reads some megabytes a second. */
-/** Followers that rest grow slowly, and not in every second. */
+/** A follower restores its state in slices with pauses, at a few megabytes per second. */
+/** Its memory therefore grows slowly and not every second, so sample at this interval. */
 const SETTLED_MS = 5_000;
 const SETTLED_MB = 1;
 
@@ -52,7 +53,7 @@ async function measureSystem(start: StartSystem, context: RunContext): Promise<R
   }
 }
 
-/** Once it has stopped growing: followers read their states after the leader has begun to serve. */
+/** Waits until memory stops growing. Followers keep restoring after the leader starts serving. */
 async function residentMb(system: System): Promise<number> {
   for (let before = await presentMb(system); ; ) {
     await sleep(SETTLED_MS);
@@ -69,10 +70,17 @@ async function presentMb({ port }: System): Promise<number> {
 
 export const memory: Benchmark = {
   name: 'memory',
-  description: 'resident memory of a million keys in three replicas, beside Redis alone',
+  description:
+    'resident memory of a million keys in three replicas, compared with one Redis server',
   options: [
-    { name: 'keys', unit: 'keys', value: 1_000_000, quick: 50_000, description: 'written once' },
-    { name: 'size', unit: 'bytes', value: 256, description: 'of a value' },
+    {
+      name: 'keys',
+      unit: 'keys',
+      value: 1_000_000,
+      quick: 50_000,
+      description: 'keys, each written once',
+    },
+    { name: 'size', unit: 'bytes', value: 256, description: 'value size' },
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,

@@ -1,7 +1,7 @@
 /**
- * Shards that move under a load of writes: two groups exchange half of all shards. What the others
- * notice of it, how long a shard is unavailable, and how long the move takes. And how many writes
- * one, two and four groups take, in real time on this machine, whose cores they share.
+ * Measures shard migration under write load, with two groups exchanging half of all shards: the
+ * effect on the other shards, how long a moving shard is unavailable, and the total time. It also
+ * measures write throughput with one, two and four groups, which share this machine's cores.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -59,7 +59,7 @@ async function measure(context: RunContext): Promise<Row[]> {
   return rows;
 }
 
-/** Every other shard goes from its group to the other one. */
+/** Moves every second shard to the other group. */
 async function measureMoves(store: ShardedSystem, context: RunContext): Promise<Row[]> {
   const all = Array.from({ length: SHARDS }, (_, shard) => shard);
   const moving = all.filter((shard) => shard % 2 === 0);
@@ -68,7 +68,7 @@ async function measureMoves(store: ShardedSystem, context: RunContext): Promise<
   const client = store.client();
   const load = new ShardLoad(client, context.signal);
   await load.fill(moving, megabytes * MB);
-  context.progress(`${megabytes} MB are there`);
+  context.progress(`wrote ${megabytes} MB`);
   const clients = context.option('clients');
   const [still, moved] = [staying, moving].map((shards) => load.begin(shards, clients / 2));
   await sleep(1000 * context.option('seconds'));
@@ -98,7 +98,7 @@ async function measureMoves(store: ShardedSystem, context: RunContext): Promise<
   ];
 }
 
-/** Until then code is compiled. */
+/** The final fraction of the load that is measured. The rest is JIT warm-up. */
 const MEASURED_SHARE = 0.7;
 const GAP_MS = 100;
 const GAP_MS_PER_MB = 2;
@@ -128,29 +128,29 @@ async function measureWrites(store: ShardedSystem, context: RunContext): Promise
 
 export const migration: Benchmark = {
   name: 'migration',
-  description: 'writes while half of all shards move, and by number of groups',
+  description: 'write throughput while half of all shards move, and by number of groups',
   options: [
     {
       name: 'megabytes',
       unit: 'MB',
       value: 100,
       quick: 10,
-      description: 'in the shards that move',
+      description: 'total data in the moving shards',
     },
-    { name: 'clients', unit: 'writes', value: 64, description: 'outstanding at a time' },
+    { name: 'clients', unit: 'writes', value: 64, description: 'concurrent writes' },
     {
       name: 'rate',
       unit: 'MB/s',
       value: DEFAULT_MOVER.bytesPerSecond / MB,
-      description: 'of content that a group takes at most while clients ask',
+      description: 'migration rate limit per group while it has client load',
     },
-    { name: 'window', unit: 'chunks', value: 3, description: 'of a shard on their way at a time' },
+    { name: 'window', unit: 'chunks', value: 3, description: 'chunks in flight per shard' },
     {
       name: 'seconds',
       unit: 's',
       value: 8,
       quick: 3,
-      description: 'of load before, and per figure',
+      description: 'duration of the load before the move, and of each throughput test',
     },
   ],
   runs: { full: 3, quick: 1 },

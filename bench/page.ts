@@ -1,6 +1,6 @@
 /**
- * The visualiser's page in Chromium: how long it takes until something is to be seen, and how long
- * a frame takes while fifteen nodes exchange a thousand messages a second.
+ * Measures the visualizer in Chromium: the time to first paint, and frame times while 15 nodes
+ * exchange about 1,000 messages per second.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { isInstalled } from './peers/measure-port.js';
 const PAGE = new URL('../playground/index.html', import.meta.url).href;
 const FIRST_VIEW_MS = 1_000;
 const FRAME_MS = 50;
-/** Heartbeats and their answers are a thousand a second. */
+/** With these settings, heartbeats and their replies add up to about 1,000 messages per second. */
 const BUSY = new URLSearchParams({
   scenario: 'raft-lab',
   seed: '7',
@@ -20,7 +20,7 @@ const BUSY = new URLSearchParams({
   settings: JSON.stringify({ heartbeatMillis: 28 }),
 });
 
-/** Milliseconds from the navigation to the first frame that shows the run. */
+/** Evaluates to the milliseconds from navigation to the first frame that shows the run. */
 const FIRST_VIEW = `new Promise((resolve) => {
   const look = () => {
     const [ready] = performance.getEntriesByName('ready');
@@ -49,13 +49,13 @@ function framesWithin(seconds: number): string {
 
 async function measure(context: RunContext): Promise<readonly Row[]> {
   if (!isInstalled('chromium')) {
-    context.progress('nothing is measured: chromium is not installed');
+    context.progress('skipped: chromium is not installed');
     return [];
   }
   const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   const chromium = await Chromium.start(join(directory, 'profile'));
   try {
-    // Another page first: that Chromium itself begins is not the page's time.
+    // Load the page once first, so that Chromium's own startup is not measured.
     const first = await chromium.open(PAGE);
     await first.evaluate(FIRST_VIEW);
     await first.close();
@@ -89,9 +89,9 @@ async function measureFrames(page: ChromiumPage, context: RunContext): Promise<r
 
 export const pageBenchmark: Benchmark = {
   name: 'page',
-  description: 'the visualiser in Chromium: time to its first view, and how long frames take',
+  description: 'the visualizer in Chromium: time to first paint, and frame times',
   options: [
-    { name: 'seconds', unit: 's', value: 10, quick: 5, description: 'in which frames are counted' },
+    { name: 'seconds', unit: 's', value: 10, quick: 5, description: 'how long to measure frames' },
   ],
   runs: { full: 5, quick: 2 },
   warmUp: false,

@@ -1,10 +1,12 @@
 /**
- * The host where it will matter: three actors that replicate a log (no elections, no snapshots),
- * with batches, one write and sync per turn and the log's metadata in the chart, beside the bare
- * pipeline of the same shape, in the same run. The bare one appends to files that grow and syncs
- * (append + fdatasync): the bounds are on it. Ours overwrites preallocated files, so the bare
- * pipeline that does that too has rows of its own. Clients are in the main thread; each operation
- * is a request and an answer of its own. "observed": the same while somebody observes the system.
+ * Measures the overhead of the actor host on a realistic workload. Three actors replicate a log (no
+ * elections or snapshots) with batching, one write and sync per turn, and the log's metadata in a
+ * statechart. They are compared with a bare pipeline of the same shape in the same run.
+ *
+ * The targets refer to the bare pipeline that appends to growing files. The actors overwrite
+ * preallocated files, so a bare pipeline that does the same is measured too. The clients run in the
+ * main thread, and each operation is a separate request and reply. The "observed" rows have an
+ * observer attached.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -83,7 +85,7 @@ const CONTESTANTS: readonly Contestant[] = [
   { name: 'actors observed', make: observed, loads: [1000] },
 ];
 
-/** A pipeline that stands, with its clients. */
+/** A running pipeline with its clients. */
 class Stand {
   readonly name: string;
   readonly loads: readonly number[];
@@ -110,7 +112,7 @@ class Stand {
     this.#latencies.push(this.#clients.latencies());
   }
 
-  /** The medians of all runs since the last call. */
+  /** Returns the medians of all runs since the previous call. */
   take(outstanding: number): Row[] {
     const label = `${this.name}, ${outstanding} outstanding`;
     const plot = { plot: 'operations', series: this.name, x: outstanding };
@@ -133,9 +135,8 @@ class Stand {
 }
 
 /**
- * Every load is cut into parts, which the pipelines take in turns: a disk that others use drifts
- * within seconds by more than the pipelines differ. The same unmeasured comes first, so that all
- * run compiled code.
+ * Splits each load into parts, and the pipelines alternate between parts, because a shared disk's
+ * speed can drift within seconds by more than they differ. An unmeasured warm-up comes first.
  */
 async function measure(context: RunContext): Promise<Row[]> {
   const stands: Stand[] = [];
@@ -163,14 +164,14 @@ async function measure(context: RunContext): Promise<Row[]> {
 
 export const pipeline: Benchmark = {
   name: 'pipeline',
-  description: 'three actors that replicate a log on disk, beside the same without actors',
+  description: 'three actors that replicate a log on disk, compared with the same without actors',
   options: [
     {
       name: 'operations',
       unit: 'operations',
       value: 200_000,
       quick: 50_000,
-      description: 'with 1000 outstanding; fewer with less',
+      description: 'operations at 1,000 in flight; fewer at lower concurrency',
     },
   ],
   runs: { full: 5, quick: 2 },

@@ -1,25 +1,24 @@
 /**
- * Runs a program and measures its time from start to end, and the processor time and memory of all
- * its processes.
+ * Runs a program and measures its elapsed time, and the CPU time and memory of its process tree.
  */
 import { spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 
 const SAMPLE_MILLIS = 20;
-/** Who belongs to it is looked up once in so many samples: it takes a look at all processes. */
+/** The process tree is rebuilt once per this many samples, because that scans all processes. */
 const SAMPLES_PER_SEARCH = 8;
-/** Linux counts processor time in hundredths of a second. */
+/** Linux reports CPU time in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
 
 export interface ProcessFigures {
   readonly seconds: number;
-  /** User and system time of the program and all it started, up to the last sample. */
+  /** The user and system time of the program and its descendants, up to the last sample. */
   readonly cpuSeconds: number;
-  /** Largest sum of the resident memory of the program and all it started, by samples. */
+  /** The highest sampled total of resident memory over the program and its descendants. */
   readonly peakMB: number;
 }
 
-/** Throws when the program fails. */
+/** Runs and measures a program. Rejects if it fails. */
 export function measureProcess(
   command: string,
   args: readonly string[],
@@ -34,7 +33,7 @@ export function measureProcess(
     let tree: readonly number[] = [];
     const timer = setInterval(() => {
       if (child.pid === undefined) return;
-      // What is measured may have all processors to itself but for this.
+      // Scan rarely, so that the sampling takes little CPU time from the measured program.
       if (samples++ % SAMPLES_PER_SEARCH === 0) tree = findTree(child.pid);
       const sample = sampleOf(tree);
       peakKB = Math.max(peakKB, sample.residentKB);
@@ -49,12 +48,12 @@ export function measureProcess(
       const seconds = (performance.now() - started) / 1000;
       const cpuSeconds = ticks / TICKS_PER_SECOND;
       if (code === 0) resolve({ seconds, cpuSeconds, peakMB: (peakKB * 1024) / 1e6 });
-      else reject(new Error(`${command} ${args.join(' ')} ended with ${code}`));
+      else reject(new Error(`${command} ${args.join(' ')} exited with code ${code}`));
     });
   });
 }
 
-/** A process and all below it. */
+/** Returns the ids of a process and all its descendants. */
 function findTree(root: number): readonly number[] {
   const children = new Map<number, number[]>();
   for (const name of readdirSync('/proc')) {
@@ -66,7 +65,7 @@ function findTree(root: number): readonly number[] {
   return tree;
 }
 
-/** The time of those that have ended is in their parent's. */
+/** Sums memory and CPU time. The time of exited children is included in their parent's. */
 function sampleOf(tree: readonly number[]): { residentKB: number; ticks: number } {
   let residentKB = 0;
   let ticks = 0;
@@ -78,7 +77,7 @@ function sampleOf(tree: readonly number[]): { residentKB: number; ticks: number 
   return { residentKB, ticks };
 }
 
-/** The fields of `stat` behind the name, from the state on (which is no number); empty if gone. */
+/** Returns the fields of `/proc/<pid>/stat` after the name, or [] if the process is gone. */
 function fieldsOf(pid: string): number[] {
   const stat = read(`/proc/${pid}/stat`);
   return stat === ''

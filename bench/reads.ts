@@ -1,8 +1,8 @@
 /**
- * Linearizable reads of the replicated store, the three ways: by read index (the leader notes its
- * commit index and makes sure that it still leads, for all reads of a turn at once), by lease, and
- * through the log. Clients are clerks in the main thread; in the row `endpoints` each has one of
- * its own, as if it were alone on its machine.
+ * Measures the three kinds of linearizable read: by read index (the leader confirms its leadership
+ * once for all reads of a turn), by lease, and through the log. The clients are clerks in the main
+ * thread. In the `endpoints` rows, each clerk has its own endpoint, as if it ran on its own
+ * machine.
  */
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { kvClerks } from './peers/kv-clerks.js';
@@ -41,11 +41,11 @@ export const reads: Benchmark = {
       unit: 'operations',
       value: 300_000,
       quick: 60_000,
-      description: 'with 1000 clients; fewer with less',
+      description: 'operations with 1,000 clients; fewer with fewer clients',
     },
     CLIENTS_OPTION,
     REPLICAS_OPTION,
-    { name: 'size', unit: 'bytes', value: 256, description: 'of a value' },
+    { name: 'size', unit: 'bytes', value: 256, description: 'value size' },
     FSYNC_OPTION,
   ],
   runs: { full: 5, quick: 2 },

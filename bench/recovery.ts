@@ -1,11 +1,10 @@
 /**
- * A replica of the store with a large state: how long it takes to start again from its log and from
- * a snapshot, and whether it stands still while the snapshot is written beside a light load, or
- * restored.
+ * Measures a replica with a large state: the time to restart from its log and from a snapshot, and
+ * whether it stalls while writing a snapshot under light load or while restoring one.
  *
- * A turn is what the replica's thread does in one go: it hears nobody meanwhile. What it waits for
- * its disk in there is the disk's time, and counted apart; what others take its processor for is in
- * it. The garbage collector may stop the thread in a turn or between two.
+ * A turn is one uninterrupted piece of work, during which the replica handles no messages. Turn
+ * times exclude disk syncs, which are reported separately, but include any time that the OS gave to
+ * other processes. Garbage collection can pause the thread within a turn or between turns.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,9 +18,9 @@ import { GARBAGE, SYNC, TIMES, type TimedInput, TURN } from './peers/timed-repli
 
 const REPLICA = { module: new URL('./peers/timed-replica.js', import.meta.url), content: 'kv' };
 const MB = 1024 * 1024;
-/** Commands under way while the state is filled. */
+/** The number of commands in flight while the state is filled. */
 const WINDOW = 256;
-/** Between two writes of the light load. */
+/** The pause between two writes of the light load. */
 const PAUSE_MS = 4;
 const SETTLED_MS = 2_000;
 const SIZES_MB = [10, 100, 1000];
@@ -40,7 +39,7 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
   const dataDir = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   const times = new Float64Array(new SharedArrayBuffer(8 * TIMES));
   const extra: TimedInput = { timesMs: times.buffer };
-  // One replica: what is measured is what it does with its own disk.
+  // Use one replica, because only its own disk work is measured.
   const options = { dataDir, replicas: 1, maxRaftState: -1 };
   const group = await ReplicaGroup.start(REPLICA, options, extra);
   const row = (name: string, unit: string, value: number, series?: string): Row => {
@@ -57,7 +56,7 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
     context.progress(`${megabytes} MB: filling`);
     await store.fill(megabytes * MB);
     const fromLog = await store.restart(() => {});
-    // What that has left behind is not the snapshot's.
+    // Let the restart's background work finish, so that it is not charged to the snapshot.
     await sleep(SETTLED_MS);
     times.fill(0);
     const { seconds, slowestMs } = await store.snapshot();
@@ -93,7 +92,7 @@ class FilledStore {
     this.#value = new Uint8Array(option('size'));
   }
 
-  /** Puts keys until their values make up so many bytes. */
+  /** Writes keys until their values total `sizeBytes`. */
   async fill(sizeBytes: number): Promise<void> {
     const count = Math.floor(sizeBytes / this.#value.byteLength);
     const put = async (): Promise<void> => {
@@ -103,8 +102,9 @@ class FilledStore {
   }
 
   /**
-   * Seconds from the replica's death to the first read that it answers: all of its state is there
-   * then. It has `booted` when it hears others; before that nothing waits for it.
+   * Returns the seconds from restarting the killed replica until it answers a read, which needs its
+   * whole state. Calls `booted` once the replica receives messages, since earlier pauses delay
+   * nothing.
    */
   async restart(booted: () => void): Promise<number> {
     await this.#group.kill(this.#node);
@@ -116,7 +116,7 @@ class FilledStore {
     return (performance.now() - startedMs) / 1000;
   }
 
-  /** While one client writes now and then. */
+  /** Takes a snapshot while one client writes periodically. */
   async snapshot(): Promise<{ seconds: number; slowestMs: number }> {
     let isOver = false;
     let slowestMs = 0;
@@ -145,16 +145,16 @@ class FilledStore {
 
 export const recovery: Benchmark = {
   name: 'recovery',
-  description: 'restart of a replica from its log and from a snapshot, and its longest turns',
+  description: "a replica's restart time from its log and from a snapshot, and its longest pauses",
   options: [
     {
       name: 'megabytes',
       unit: '(0: 10 and 100)',
       value: 0,
       choices: [0, ...SIZES_MB],
-      description: `of values; one of ${SIZES_MB.join(', ')}`,
+      description: `total size of the values; one of ${SIZES_MB.join(', ')}`,
     },
-    { name: 'size', unit: 'bytes', value: 4096, description: 'of a value' },
+    { name: 'size', unit: 'bytes', value: 4096, description: 'value size' },
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,

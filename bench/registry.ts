@@ -1,4 +1,4 @@
-/** Every benchmark, in the order in which `conclave bench` lists and runs them: one line each. */
+/** All benchmarks, in the order in which `conclave bench` lists and runs them. */
 import { checkerBenchmark } from './checker.js';
 import { diskLog } from './disk-log.js';
 import { election } from './election.js';

@@ -1,7 +1,7 @@
 /**
- * How long a server takes from its start to the first answer, with so many keys in its data
- * directory: `conclave serve` as it starts by default, stopped cleanly before, and Redis with its
- * log on the same disk.
+ * Measures the time from starting a server to its first reply, by number of stored keys. It
+ * compares `conclave serve` (default settings, after a clean shutdown) with Redis using its
+ * append-only file on the same disk.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -47,7 +47,7 @@ const REDIS: Server = {
   },
 };
 
-/** Seconds until it answers a read. */
+/** Starts a server and measures the seconds until it answers a read. */
 async function start(
   { command, args }: Server,
   port: number,
@@ -71,7 +71,7 @@ async function stop(child: ChildProcess): Promise<void> {
   await ended;
 }
 
-/** Each key once, by clients that send some requests at a time. */
+/** Writes each key once, using pipelined clients. */
 async function fill(port: number, context: RunContext, keys: number): Promise<void> {
   const value = 'x'.repeat(context.option('size'));
   let next = 0;
@@ -102,7 +102,7 @@ async function replies(socket: Socket, expected: string): Promise<void> {
     const [chunk] = (await once(socket, 'data')) as [Buffer];
     text += chunk.toString('latin1');
   }
-  if (text !== expected) throw new Error(`a write was answered ${text.slice(0, 80)}`);
+  if (text !== expected) throw new Error(`unexpected reply to a write: ${text.slice(0, 80)}`);
 }
 
 async function measureServer(server: Server, keys: number, context: RunContext): Promise<Row[]> {
@@ -132,10 +132,10 @@ function sizesOf({ quick, option }: RunContext): readonly number[] {
 
 export const restart: Benchmark = {
   name: 'restart',
-  description: 'from the start of a server to its first answer, by number of keys, beside Redis',
+  description: 'time from server start to first reply, by number of keys, compared with Redis',
   options: [
-    { name: 'keys', unit: 'keys', value: -1, description: '-1: none, 100 000 and a million' },
-    { name: 'size', unit: 'bytes', value: 256, description: 'of a value' },
+    { name: 'keys', unit: 'keys', value: -1, description: '-1 runs 0, 100,000 and 1,000,000 keys' },
+    { name: 'size', unit: 'bytes', value: 256, description: 'value size' },
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,

@@ -1,7 +1,7 @@
 /**
- * How often a second a rate limiter's script is executed: it counts, sets a time of expiry and
- * reads it, by `EVALSHA`. Beside `INCR`, which is one entry of the log too, on the same server in
- * turns.
+ * Measures the throughput of a rate limiter script, run with `EVALSHA`, that increments a counter,
+ * sets its expiry and reads it. It is compared with `INCR` on the same server, which is also one
+ * log entry.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -36,7 +36,7 @@ async function perSecond(port: number, words: readonly string[], context: RunCon
   const { stdout } = await run('redis-benchmark', given, { signal: context.signal });
   // "test","rps", …
   const figure = Number(/","([\d.]+)"/.exec(stdout.trim().split('\n').at(-1) ?? '')?.[1]);
-  if (!(figure > 0)) throw new Error(`redis-benchmark said '${stdout}'`);
+  if (!(figure > 0)) throw new Error(`unexpected output from redis-benchmark: '${stdout}'`);
   return figure;
 }
 
@@ -62,16 +62,22 @@ async function measure(start: StartSystem, context: RunContext): Promise<Row[]> 
 
 export const scriptsBenchmark: Benchmark = {
   name: 'scripts',
-  description: "a rate limiter's script by many clients, beside INCR",
+  description: 'throughput of a rate limiter script, compared with INCR',
   options: [
-    { name: 'operations', unit: 'scripts', value: 200_000, quick: 20_000, description: 'of each' },
-    { name: 'clients', unit: 'clients', value: 50, description: 'of redis-benchmark' },
-    { name: 'keys', unit: 'keys', value: 10_000, description: 'that are limited' },
+    {
+      name: 'operations',
+      unit: 'scripts',
+      value: 200_000,
+      quick: 20_000,
+      description: 'operations per load',
+    },
+    { name: 'clients', unit: 'clients', value: 50, description: 'redis-benchmark clients' },
+    { name: 'keys', unit: 'keys', value: 10_000, description: 'rate-limited keys' },
   ],
   runs: { full: 5, quick: 2 },
   async run(context) {
     if (!isInstalled('redis-benchmark')) {
-      context.progress('nothing is measured: redis-benchmark (redis-tools) is not installed');
+      context.progress('skipped: redis-benchmark (redis-tools) is not installed');
       return [];
     }
     const rows = await measure(startConclave, context);

@@ -1,7 +1,8 @@
 /**
- * What it costs that an actor is on another server: the same messages between two threads over a
- * `MessagePort`, a socket, TLS, and from actor to actor through the gateways of two servers, which
- * pass two more threads. All on one machine: a network adds its own time.
+ * Measures the cost of messaging an actor on another server. The same messages are sent between two
+ * threads over a `MessagePort`, a socket and TLS, and between two actors through their servers'
+ * gateways, which adds two threads. Everything runs on one machine, so real network latency is
+ * extra.
  */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,21 +21,21 @@ const ROUTER_PEER = new URL('./peers/router-peer.js', import.meta.url);
 const BARE_PEER = new URL('./peers/bare-peer.js', import.meta.url);
 const SOCKET_PEER = new URL('./peers/socket-peer.js', import.meta.url);
 
-/** Two peers of which the first sends; resolves when all is acknowledged. */
+/** A sender and a receiver. `run` resolves when all messages are acknowledged. */
 interface Peers {
   run(load: Omit<LoadSpec, 'targets'>): Promise<void>;
   close(): Promise<void>;
 }
 
-/** So many messages of a size are acknowledged together: 2 MB at least are on their way. */
+/** The message sizes. `ackEvery` sets the acknowledgement interval and with it the window. */
 const SIZES = [
   { name: '100 B', sizeBytes: 100, ackEvery: 256, share: 1 },
   { name: '1 KiB', sizeBytes: 1024, ackEvery: 256, share: 1 },
   { name: '1 MiB', sizeBytes: 2 ** 20, ackEvery: 2, share: 1 / 400 },
 ] as const;
-/** What it is worth to write once for all messages of a turn. */
+/** A variant without write batching, to show how much batching saves. */
 const UNCORKED = 'net, each message a write';
-/** Each load is cut into so many parts, which the transports take in turns. */
+/** Each load is split into this many parts, and the transports alternate between parts. */
 const PARTS = 5;
 const WARM_UP_PINGS = 1_000;
 
@@ -103,7 +104,7 @@ async function gatewayPeers(certs: string | undefined): Promise<Peers> {
   };
 }
 
-/** A certificate that signs itself, for both ends; undefined where there is no `openssl`. */
+/** Creates a self-signed certificate for both ends. Returns undefined if `openssl` fails. */
 function makeCertificates(): string | undefined {
   const folder = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   const names = 'subjectAltName=IP:127.0.0.1';
@@ -131,7 +132,7 @@ async function openAll(context: RunContext, certs: string | undefined): Promise<
   all.set(UNCORKED, await socketPeers({ ...none, isCorked: false }));
   all.set('gateway', await gatewayPeers(undefined));
   if (certs === undefined) {
-    context.progress('there is no openssl to make certificates: TLS is left out');
+    context.progress('TLS skipped: openssl is needed to create certificates');
     return all;
   }
   const certificate = { cert: read('server.crt'), key: read('server.key') };
@@ -142,11 +143,11 @@ async function openAll(context: RunContext, certs: string | undefined): Promise<
 
 interface Cost {
   readonly seconds: number;
-  /** What all threads of this process took, which are those of both peers. */
+  /** The CPU time of this process, which includes the threads of both peers. */
   readonly processorSeconds: number;
 }
 
-/** What a part of a load costs each transport: the median of parts that they take in turns. */
+/** Returns each transport's median cost for one part of a load. */
 async function costsOf(
   transports: Transports,
   load: Omit<LoadSpec, 'targets'>,
@@ -203,7 +204,7 @@ async function measure(context: RunContext, transports: Transports): Promise<Row
 const FLOOD_PLOT: PlotSpec = {
   name: 'flood',
   title: 'Messages from one server to another on one machine',
-  xLabel: 'bytes a message',
+  xLabel: 'bytes per message',
   yLabel: 'messages/s',
   xScale: 'log',
   yScale: 'log',
@@ -211,21 +212,22 @@ const FLOOD_PLOT: PlotSpec = {
 
 export const serversBenchmark: Benchmark = {
   name: 'servers',
-  description: 'messages/s and round trip between servers, beside MessagePort, sockets and TLS',
+  description:
+    'throughput and round trip between servers, compared with MessagePort, sockets and TLS',
   options: [
     {
       name: 'messages',
       unit: 'messages',
       value: 400_000,
       quick: 100_000,
-      description: 'per flood of small ones, in parts that take turns; of 1 MiB a 400th',
+      description: 'small messages per throughput test; 1/400 as many at 1 MiB',
     },
     {
       name: 'pings',
       unit: 'round trips',
       value: 20_000,
       quick: 5_000,
-      description: 'of small messages, in sequence; of 1 MiB a 50th',
+      description: 'sequential round trips of small messages; 1/50 as many at 1 MiB',
     },
   ],
   runs: { full: 3, quick: 1 },

@@ -1,8 +1,8 @@
 /**
- * How much simulated time passes in a second of real time, and how many seeds an hour that makes:
- * Raft under a steady load without faults, so that the ratio can be compared; and whole runs of
- * each scenario, with faults and the healing. Every invariant is checked after every event. One
- * thread; seeds are independent, so more cores give more.
+ * Measures the simulator's speed, in simulated seconds per real second and in seeds per hour. It
+ * runs Raft under a steady load without faults, which gives a comparable ratio, and full runs of
+ * each scenario with faults and recovery. All invariants are checked after every event. It uses one
+ * thread; seeds are independent, so throughput scales with cores.
  */
 import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
@@ -11,7 +11,7 @@ import { steadyPlan } from '../src/sim/scenarios/raft/plan.js';
 import { raftScenarioWith } from '../src/sim/scenarios/raft/raft.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 
-/** A ratio of simulated to real time is told against this one. */
+/** The reference row for the ratio of simulated to real time. */
 const REAL_TIME: Row = { name: 'real time', unit: 's/s', value: 1 };
 
 function steadyRow(context: RunContext): string {
@@ -19,7 +19,7 @@ function steadyRow(context: RunContext): string {
   return `raft, ${nodes} nodes, ${rate} proposals/s, no faults: simulated time`;
 }
 
-/** Raft under a steady load, for as long as all seeds of a scenario last. */
+/** Runs Raft under a steady load for `steady` simulated seconds. */
 function measureSteady(context: RunContext): readonly Row[] {
   const nodes = context.option('nodes');
   const scenario = raftScenarioWith(() => steadyPlan(nodes, context.option('proposals')));
@@ -37,14 +37,14 @@ function measureSteady(context: RunContext): readonly Row[] {
   return [{ name: steadyRow(context), unit: 's/s', value: simMicros / 1_000_000 / seconds }];
 }
 
-/** A simulation never waits: without this a signal would be heard only at the end of the run. */
+/** The simulation never awaits. This yields to the event loop, so that Ctrl-C works. */
 async function letSignalsIn({ signal }: RunContext): Promise<void> {
   await setImmediate();
   signal.throwIfAborted();
 }
 
 /**
- * Runs the seeds of one scenario. A violation ends the benchmark: figures of a bug mean nothing.
+ * Runs the seeds of one scenario. A violation aborts the benchmark, as its timing is meaningless.
  */
 async function measure(scenario: string, context: RunContext): Promise<readonly Row[]> {
   const seeds = context.option('seeds');
@@ -84,19 +84,25 @@ async function measure(scenario: string, context: RunContext): Promise<readonly 
 
 export const simBenchmark: Benchmark = {
   name: 'sim',
-  description: 'simulated to real time, and seeds an hour, with faults and every invariant on',
+  description: 'simulator speed and seeds per hour, with faults and all invariants enabled',
   options: [
     {
       name: 'seeds',
       unit: 'seeds',
-      description: 'of each scenario in a run; 0: the steady load alone',
+      description: 'seeds per scenario and run; 0 runs only the steady load',
       value: 40,
       quick: 8,
     },
-    { name: 'nodes', unit: 'nodes', description: 'of the simulated system', value: 5 },
+    { name: 'nodes', unit: 'nodes', description: 'nodes in the simulated system', value: 5 },
     { name: 'duration', unit: 's', description: 'simulated time with faults', value: 30 },
-    { name: 'proposals', unit: '1/s', description: 'of the steady load', value: 50 },
-    { name: 'steady', unit: 's', description: 'of the steady load', value: 300, quick: 120 },
+    { name: 'proposals', unit: '1/s', description: 'proposal rate of the steady load', value: 50 },
+    {
+      name: 'steady',
+      unit: 's',
+      description: 'simulated duration of the steady load',
+      value: 300,
+      quick: 120,
+    },
   ],
   runs: { full: 5, quick: 2 },
   comparisons: (context) => [{ of: steadyRow(context), to: REAL_TIME.name, atLeast: 100 }],

@@ -1,8 +1,8 @@
 /**
- * What does a job cost on Slurm, beside the same job on threads? The Slurm is a real one of the
- * benchmark's own, whose two nodes are this machine: both jobs have the same processors and
- * disk, so all difference is overhead. Each is timed from the start of its command to the end, and
- * their outputs must be equal. Processor time is that of Conclave's processes, without Slurm's.
+ * Compares a MapReduce job on Slurm with the same job on threads. The benchmark starts a real Slurm
+ * cluster whose two nodes are this machine. Both jobs use the same CPUs and disk, so any difference
+ * is overhead. Each command is timed from start to exit, and the outputs must be equal. CPU time
+ * covers Conclave's processes but not Slurm's.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,7 +19,7 @@ import { notingUsage, usageIn } from './peers/usage.js';
 const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
 const FILES = 20;
 const WORKERS = 2;
-/** A larger input is the same text several times. */
+/** A larger input repeats the same corpus. */
 const CORPUS_MB_MAX = 200;
 const run = promisify(execFile);
 
@@ -37,10 +37,10 @@ async function measureBoth(slurm: Slurm, directory: string, context: RunContext)
     const beganMs = performance.now();
     await run(process.execPath, [MAIN, 'mapreduce', ...job], { env, signal });
     const seconds = (performance.now() - beganMs) / 1000;
-    // The last task may end after the command.
+    // The last task may exit after the command does.
     while (slurm.ask('squeue', '--noheader') !== '') await pause(100, undefined, { signal });
     const { cpuSeconds, peakMB } = usageIn(usage);
-    progress(`on ${on}: ${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of processor time`);
+    progress(`on ${on}: ${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU time`);
     rows.push({ name: `on ${on}`, unit: 's', value: seconds });
     rows.push({ name: `on ${on}: processor`, unit: 's', value: cpuSeconds });
     rows.push({ name: `on ${on}: largest process`, unit: 'MB', value: peakMB });
@@ -52,11 +52,11 @@ async function measureBoth(slurm: Slurm, directory: string, context: RunContext)
 async function measure(context: RunContext): Promise<readonly Row[]> {
   const lack = lacksSlurm();
   if (lack !== false) {
-    context.progress(`nothing is measured: it ${lack}`);
+    context.progress(`skipped: this benchmark ${lack}`);
     return [];
   }
   const home = mkdtempSync(join(tmpdir(), 'slurm-'));
-  // Under the working directory: a system's directory for temporary files may be in memory.
+  // Use the working directory, because the temporary directory may be in memory.
   const directory = resolve(mkdtempSync('bench-slurm-'));
   let slurm: Slurm | undefined;
   try {
@@ -75,10 +75,11 @@ const COMPARISONS = ['', ': processor'].map((it) => ({
 
 export const slurmBenchmark: Benchmark = {
   name: 'slurm',
-  description: 'word count on a Slurm of two nodes on this machine, beside the job on threads',
+  description:
+    'word count on a local two-node Slurm cluster, compared with the same job on threads',
   options: [{ name: 'size', unit: 'MB', value: 200, quick: 20, description: 'size of the input' }],
   runs: { full: 3, quick: 1 },
-  // Every process is a new one, and the input has just been written.
+  // No warm-up is needed: every process is new, and the input is already in the page cache.
   warmUp: false,
   comparisons: () => (lacksSlurm() === false ? COMPARISONS : []),
   configuration: () => ({ workers: WORKERS, reduces: 10 }),

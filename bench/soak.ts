@@ -1,7 +1,7 @@
 /**
- * Memory under load that does not end: the replicated store with clerks that write and read, a log
- * that is compacted again and again, and the resident memory of the process over time. `npm run
- * soak` runs it for ten minutes.
+ * A soak test for memory leaks. Clerks read and write continuously, the log is compacted
+ * repeatedly, and the process's resident memory is sampled over time. `npm run soak` runs it for
+ * ten minutes.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,9 +13,9 @@ import { kvClerks } from './peers/kv-clerks.js';
 
 const MB = 1024 * 1024;
 const SAMPLES = 60;
-/** Until then caches fill and code is compiled. */
+/** The first fraction of the samples is ignored, while caches fill and the JIT warms up. */
 const WARM_SHARE = 1 / 4;
-/** A slice of the load, after which the time is looked at. */
+/** The number of operations between two checks of the deadline. */
 const OPERATIONS = 20_000;
 
 async function measure(context: RunContext): Promise<Row[]> {
@@ -90,11 +90,16 @@ function highest(samples: readonly Sample[]): number {
 
 export const soak: Benchmark = {
   name: 'soak',
-  description: 'resident memory of the store under a long load, half of it reads',
+  description: 'resident memory of the store under a long load with 50% reads',
   options: [
-    { name: 'seconds', unit: 's', value: 600, quick: 20, description: 'of load' },
-    { name: 'clients', unit: 'clients', value: 64, description: 'each a clerk of its own' },
-    { name: 'size', unit: 'bytes', value: 256, description: 'of a value' },
+    { name: 'seconds', unit: 's', value: 600, quick: 20, description: 'duration of the load' },
+    {
+      name: 'clients',
+      unit: 'clients',
+      value: 64,
+      description: 'clients, each with its own clerk',
+    },
+    { name: 'size', unit: 'bytes', value: 256, description: 'value size' },
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,

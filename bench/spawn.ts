@@ -1,6 +1,7 @@
 /**
- * What an actor costs before it does anything: the time from `spawn` to booted, the memory of its
- * thread, and how long a kill and a restart take. Several actors in one thread beside it.
+ * Measures the cost of an idle actor: the time from `spawn` until it has booted, its thread's
+ * memory, and the time to kill and restart it. It compares one thread per actor with a shared
+ * thread.
  *
  *     conclave bench spawn --option actors=16
  */
@@ -13,7 +14,7 @@ const PEER = {
 } as const;
 const MEGABYTE = 1e6;
 
-/** What starting so many actors took and holds, all told. */
+/** The total time and memory for starting a set of actors. */
 interface Cost {
   readonly millis: number;
   readonly residentBytes: number;
@@ -74,8 +75,17 @@ async function measure(context: RunContext): Promise<Row[]> {
 
 export const spawn: Benchmark = {
   name: 'spawn',
-  description: 'time and memory of an actor: start, kill, restart; a thread each or shared',
-  options: [{ name: 'actors', unit: 'actors', value: 8, quick: 4, description: 'of each kind' }],
+  description:
+    "an actor's start, kill and restart time and its memory, on its own or a shared thread",
+  options: [
+    {
+      name: 'actors',
+      unit: 'actors',
+      value: 8,
+      quick: 4,
+      description: 'actors per threading mode',
+    },
+  ],
   runs: { full: 7, quick: 3 },
   run: measure,
 };

@@ -1,7 +1,8 @@
 /**
- * What an event costs: `step()` beside XState's own `transition()`, `createActor().send`, and the
- * plain reducer that the machine wraps. The machine is a small election: three states, a guard, an
- * `always`, and most events stay where they are, as in a real run.
+ * Measures the cost of one event in `step()`, compared with XState's `transition()`,
+ * `createActor().send`, and the plain reducer that the machine wraps. The machine is a small
+ * election with three states, a guard and an `always` transition. As in a real run, most events do
+ * not change the state.
  */
 import { createActor, initialTransition, setup, transition } from 'xstate';
 import { type Reduced, reducerFor } from '../machines/reducer.js';
@@ -20,7 +21,7 @@ type Event =
   | { readonly type: 'higherTerm'; readonly term: number };
 type Effect = { readonly type: 'acknowledge'; readonly term: number };
 
-/** Seven events of which five stay in their state. */
+/** A cycle of seven events, most of which do not change the active state. */
 const EVENTS: readonly Event[] = [
   { type: 'heartbeat', term: 1 },
   { type: 'heartbeat', term: 1 },
@@ -69,7 +70,7 @@ const machine = setup({
   },
 });
 
-/** The same decisions without a chart, to show what the chart costs. */
+/** The same logic without a statechart, to show the chart's overhead. */
 function reduce(context: Context, event: Event): Reduced<Context, Effect> {
   switch (event.type) {
     case 'heartbeat':
@@ -82,10 +83,10 @@ function reduce(context: Context, event: Event): Reduced<Context, Effect> {
   }
 }
 
-/** Those after which the same states are active. */
+/** Events that leave the active states unchanged. */
 const STEADY = EVENTS.filter(({ type }) => type === 'heartbeat');
 
-/** Microseconds per event of `rounds` times all events. */
+/** Runs all events `rounds` times and returns the microseconds per event. */
 function time(rounds: number, advance: (event: Event) => void, events = EVENTS): number {
   const started = performance.now();
   for (let round = 0; round < rounds; round++) {
@@ -131,7 +132,7 @@ export const stepBenchmark: Benchmark = {
     {
       name: 'events',
       unit: 'events',
-      description: 'how many events each way handles in a run',
+      description: 'events per method and run',
       value: 350_000,
       quick: 70_000,
     },

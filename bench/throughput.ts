@@ -1,14 +1,16 @@
 /**
- * What is committed on disk, three nodes with their logs and a sync per turn, in the same run:
- * - `bare`: threads that write, sync and answer, without Raft;
- * - `raft`: Raft with a trivial state machine; each operation is a request, and an answer when it
- *   has been committed and applied;
- * - `kv`: the replicated store, each client a clerk; and, as if each were alone on its machine,
- *   with an endpoint and a session of its own.
- * - the Redis port of `conclave serve` as it starts by default, by redis-benchmark, and with
- *   `--against` the same load on a three-member etcd (by h2load) and on Redis alone.
- * Clients of the first three are in the main thread. With `servers` only the port is measured: of
- * so many processes, beside one process with as many replicas and as many members of etcd.
+ * Measures durable commit throughput with three nodes, each syncing its log once per turn:
+ *
+ * - `bare`: threads that write, sync and reply, without Raft.
+ * - `raft`: Raft with a trivial state machine. Each request is answered once it is applied.
+ * - `kv`: the replicated store, with one clerk per client. In the `endpoints` rows each clerk has
+ *   its own endpoint and session, as if it ran on its own machine.
+ * - The Redis server of `conclave serve` with default settings, driven by redis-benchmark. With
+ *   `--against`, the same load also runs on a three-member etcd (with h2load) and on one Redis.
+ *
+ * The clients of the first three run in the main thread. With `servers` above 1, only the Redis
+ * server is measured: that many processes, compared with one process and an etcd of the same
+ * replica count.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -33,7 +35,7 @@ import {
 import { hasServers, measurePort, portComparisons } from './peers/measure-port.js';
 
 const REPLICA = new URL('./peers/raft-replica.js', import.meta.url);
-/** Long, so that a stall of the machine's disk does not cost an election in the middle. */
+/** A long timeout, so that a disk stall does not trigger an election during the measurement. */
 const ELECTION_MICROS = 1_000_000;
 
 const bare: MakePipeline = async ({ directory, sizeBytes, replicas, fsync }, onCommitted) =>
@@ -65,7 +67,7 @@ const raft: MakePipeline = async ({ directory, replicas, fsync }, onCommitted) =
   };
 };
 
-/** Asks until somebody leads and has committed something of its term. */
+/** Polls until a node is the leader and has committed an entry. */
 async function leaderAmong(client: Endpoint, names: readonly string[]): Promise<string> {
   const payload = encodeAdminRequest({ type: 'status' });
   for (;;) {
@@ -79,7 +81,7 @@ async function leaderAmong(client: Endpoint, names: readonly string[]): Promise<
   }
 }
 
-/** A store executes sessions and keys too; so fewer operations are enough of a measurement. */
+/** The store does more work per operation (sessions and keys), so fewer operations suffice. */
 const KV_SHARE = 0.5;
 
 function measureKv(name: string, make: MakePipeline, context: RunContext): Promise<Row[]> {
@@ -127,14 +129,14 @@ function isMeasured(part: 'raft' | 'kv', context: RunContext): boolean {
 
 export const throughput: Benchmark = {
   name: 'throughput',
-  description: 'operations that Raft and the store commit on disk, beside a bare pipeline',
+  description: 'durable commit throughput of Raft and the store, compared with a bare pipeline',
   options: [
     {
       name: 'operations',
       unit: 'operations',
       value: 200_000,
       quick: 40_000,
-      description: 'with 1000 outstanding; fewer with less',
+      description: 'operations at 1,000 in flight; fewer at lower concurrency',
     },
     CLIENTS_OPTION,
     REPLICAS_OPTION,
@@ -142,32 +144,33 @@ export const throughput: Benchmark = {
       name: 'servers',
       unit: 'processes',
       value: 1,
-      description: 'that have the store together; of several only the port is measured',
+      description: 'server processes; with more than 1, only the Redis server is measured',
     },
-    { name: 'size', unit: 'bytes', value: 256, description: 'of an operation, at least 2' },
+    { name: 'size', unit: 'bytes', value: 256, description: 'operation size, at least 2' },
     FSYNC_OPTION,
-    { name: 'reads', unit: '%', value: 0, description: 'share of linearizable reads, of kv' },
+    { name: 'reads', unit: '%', value: 0, description: 'share of linearizable reads in kv' },
     { name: 'raft', unit: '(1: yes)', value: 1, description: 'measure bare and raft' },
     { name: 'kv', unit: '(1: yes)', value: 1, description: 'measure the store' },
-    { name: 'port', unit: '(1: yes)', value: 1, description: 'measure it through the Redis port' },
+    { name: 'port', unit: '(1: yes)', value: 1, description: 'measure the Redis server' },
     {
       name: 'keys',
       unit: 'keys',
       value: 100_000,
-      description: 'asked for through the port; of etcd always the same one',
+      description: 'distinct keys for the Redis server; etcd always gets one key',
     },
     {
       name: 'check',
       unit: '(1: yes)',
       value: 1,
-      description: 'look at a sample of the answers of the port; a wrong one ends the benchmark',
+      description:
+        "verify a sample of the Redis server's replies; a wrong reply aborts the benchmark",
     },
     {
       name: 'warm-up',
       unit: 'operations',
       value: 100_000,
       quick: 50_000,
-      description: 'writes, and as many reads, of every port before it is measured',
+      description: 'warm-up writes, and as many reads, for each server',
     },
   ],
   runs: { full: 5, quick: 2 },
@@ -187,7 +190,7 @@ export const throughput: Benchmark = {
       rows.push(...(await measureKv('kv', kvClerks(), context)));
       rows.push(...(await measureKv('kv, endpoints', kvClerks({ ownEndpoint: true }), context)));
     }
-    // Ports are new processes in each run, with a warm-up of their own.
+    // Skip the warm-up run: the servers are new processes in each run and have their own warm-up.
     const hasPort = context.option('port') !== 0 && context.run > 0;
     if (hasPort) rows.push(...(await measurePort(context)));
     return rows;

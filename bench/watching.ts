@@ -1,11 +1,12 @@
 /**
- * What it costs a store to be looked at: `redis-benchmark` writes to `conclave serve`, with a page
- * connected and without, in turns. The page's own work is in it too, because it runs on the same
- * machine: by default that of reading what it is sent, with `browser=1` all that Chromium does.
+ * Measures how much the live visualizer reduces write throughput. `redis-benchmark` writes to
+ * `conclave serve`, alternating between turns with and without an observer. The observer runs on
+ * the same machine, so its work counts too: parsing the messages by default, or all of Chromium's
+ * work with `browser=1`.
  *
- * The median of many short turns counts, and not their mean: each replica writes a snapshot when it
- * has logged 64 MiB, which costs the turn that it falls into a third of its writes. It is the same
- * turn in every run, so a mean would always charge it to the same side.
+ * The result is the median of many short turns, not the mean. Each replica writes a snapshot after
+ * 64 MiB of log, which cuts that turn's throughput by a third. This hits the same turn in every
+ * run, so a mean would always penalize the same side.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,12 +21,12 @@ import { lookOn, type Onlooker, startWatched, type WatchedServer } from './peers
 
 const ALONE = 'alone';
 const WATCHED = 'watched';
-/** Until the page is drawn, and threads have begun to ship. */
+/** The time allowed for the visualizer to render and the threads to start sending events. */
 const SETTLED_MS = 500;
 
 async function measure(context: RunContext): Promise<readonly Row[]> {
   if (!canMeasure()) {
-    context.progress('nothing is measured: redis-benchmark (redis-tools) is not installed');
+    context.progress('skipped: redis-benchmark (redis-tools) is not installed');
     return [];
   }
   const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
@@ -33,11 +34,11 @@ async function measure(context: RunContext): Promise<readonly Row[]> {
   const hasBrowser = context.option('browser') === 1;
   const chromium = hasBrowser ? await Chromium.start(join(directory, 'profile')) : undefined;
   try {
-    // Code is compiled, that which observes too, and the keys are there.
+    // Warm up both modes, which also creates the keys.
     for (const name of [ALONE, WATCHED]) await measureTurn(name, server, chromium, context);
     const ofTurns: Record<string, number[]> = { [ALONE]: [], [WATCHED]: [] };
     for (let turn = 0; turn < context.option('turns'); turn++) {
-      // Whoever is first has neither the better nor the worse of a drift.
+      // Alternate which mode goes first, so that drift affects both equally.
       for (const name of turn % 2 === 0 ? [ALONE, WATCHED] : [WATCHED, ALONE]) {
         ofTurns[name]?.push(await measureTurn(name, server, chromium, context));
       }
@@ -61,7 +62,7 @@ async function measureTurn(
   context: RunContext,
 ): Promise<number> {
   const onlooker = name === WATCHED ? await look(server.page, chromium) : undefined;
-  // Both begin at rest.
+  // Start both modes from an idle system.
   await sleep(SETTLED_MS);
   const perSecond = await load(server, context);
   await onlooker?.leave();
@@ -88,29 +89,29 @@ async function load({ port }: WatchedServer, context: RunContext): Promise<numbe
 
 export const watching: Benchmark = {
   name: 'watching',
-  description: 'writes to a store while a page shows it, and while nobody looks',
+  description: 'write throughput with and without the live visualizer connected',
   options: [
     {
       name: 'operations',
       unit: 'writes',
       value: 100_000,
-      description: 'in each turn',
+      description: 'writes per turn',
     },
     {
       name: 'turns',
       unit: 'turns',
       value: 6,
       quick: 3,
-      description: 'with a page, and as many without',
+      description: 'turns with the visualizer, and as many without',
     },
-    { name: 'clients', unit: 'clients', value: 50, description: 'of redis-benchmark' },
-    { name: 'pipeline', unit: 'writes', value: 16, description: 'of a client, outstanding' },
+    { name: 'clients', unit: 'clients', value: 50, description: 'redis-benchmark clients' },
+    { name: 'pipeline', unit: 'writes', value: 16, description: 'writes in flight per client' },
     {
       name: 'browser',
       unit: '(1: yes)',
       value: 0,
       choices: [0, 1],
-      description: 'the page runs in Chromium, on the same cores',
+      description: 'run the visualizer in Chromium, on the same cores',
     },
   ],
   runs: { full: 5, quick: 2 },

@@ -1,11 +1,12 @@
 /**
- * The bare pipeline that `bench pipeline` is held against: worker threads that append to a
- * file and sync once per batch, a majority, a map, an answer. No actors, no
- * statecharts, no router, no checksums, no recovery. Files grow by appending, as in the
- * measurement that the project's bounds were set by; with `preallocatedBytes` they are overwritten
- * instead, as our log does, which is what this machine does at best.
+ * The baseline for `bench pipeline`: worker threads that append each batch to a file, sync it, wait
+ * for a majority, apply it to a map and reply. It has no actors, statecharts, router, checksums or
+ * recovery.
  *
- * The clients' side is `BarePipeline`; this file is also the worker of each replica.
+ * By default the files grow by appending, and the benchmark's targets refer to that mode. With
+ * `preallocatedBytes` they are overwritten instead, like Conclave's log, which is the fastest that
+ * the disk can do. `BarePipeline` is the client side; this file is also each replica's worker
+ * script.
  */
 import { fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,7 +20,7 @@ import {
 } from 'node:worker_threads';
 import { PipelineMap } from '../peers/pipeline-map.js';
 
-/** A batch of operations of equal size, and the answers' correlation numbers. */
+/** A batch of equally sized operations and their correlation ids. */
 interface Batch {
   readonly operations: Uint8Array;
   readonly ids: Uint32Array;
@@ -27,11 +28,11 @@ interface Batch {
 
 export interface BarePipelineOptions {
   readonly directory: string;
-  /** How large each operation is. */
+  /** The size of each operation. */
   readonly sizeBytes: number;
   readonly replicas?: number;
   readonly fsync?: boolean;
-  /** Overwrite a file of that many bytes, over and over, in the place of one that grows. */
+  /** If set, overwrite a file of this size in a loop instead of appending. */
   readonly preallocatedBytes?: number;
 }
 
@@ -40,12 +41,12 @@ interface ReplicaBoot {
   readonly sizeBytes: number;
   readonly fsync: boolean;
   readonly preallocatedBytes: number;
-  /** The leader has one to each follower; a follower one to the leader. */
+  /** The leader has one port per follower. A follower has one port to the leader. */
   readonly ports: readonly MessagePort[];
   readonly isLeader: boolean;
 }
 
-/** A file that grows by appending, or is overwritten in a circle, with a sync after each write. */
+/** A file that is appended to or overwritten in a loop, with a sync after each write. */
 class SyncedFile {
   readonly #fd: number;
   readonly #fsync: boolean;
@@ -73,7 +74,7 @@ class SyncedFile {
   }
 }
 
-/** Gathers what arrives in one round of the event loop. */
+/** Collects the items that arrive in one event loop iteration and handles them together. */
 function inBatches<T>(handle: (items: T[]) => void): (item: T) => void {
   let items: T[] = [];
   return (item) => {
@@ -150,7 +151,7 @@ if (!isMainThread && (workerData as ReplicaBoot | undefined)?.ports !== undefine
   else runFollower(boot);
 }
 
-/** The clients' end: batches of operations in, the ids of committed ones out. */
+/** The client side: sends batches of operations and reports the ids of committed ones. */
 export class BarePipeline {
   readonly #workers: Worker[] = [];
   readonly #leader: Worker;
@@ -181,7 +182,7 @@ export class BarePipeline {
     });
   }
 
-  /** What one tick proposes travels together. */
+  /** Proposes an operation. All proposals made in one tick are sent as one batch. */
   propose(id: number, operation: Uint8Array): void {
     this.#operations.push(operation.slice());
     if (this.#ids.push(id) === 1) queueMicrotask(() => this.#flush());

@@ -1,4 +1,4 @@
-/** `wc` once more, as a user would write it with strings. */
+/** Word count as a typical user would write it, using strings. */
 export const splittable = true;
 export const combine = 'sum';
 

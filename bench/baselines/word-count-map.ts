@@ -1,4 +1,4 @@
-/** What one would write without a framework: a Map, one thread, the files one after the other. */
+/** Word count without a framework: one thread, one Map, one file at a time. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 

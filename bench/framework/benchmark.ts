@@ -1,12 +1,13 @@
 /**
- * The shape of a benchmark. Each answers one question, in a file `bench/<name>.ts` that exports a
- * `Benchmark`; `bench/registry.ts` lists them all; `bench/main.ts` is what the command line calls.
+ * The interface of a benchmark. Each benchmark answers one question and is exported from
+ * `bench/<name>.ts`. `bench/registry.ts` lists them all, and the command line calls
+ * `bench/main.ts`.
  *
- * To add one: write the file, add one line to the registry.
+ * To add one, write the file and add a line to the registry:
  *
  *     export const mailbox: Benchmark = {
  *       name: 'mailbox',
- *       description: 'router messages/s and round trip, beside bare postMessage',
+ *       description: 'router throughput and round trip, compared with bare postMessage',
  *       options: [{ name: 'actors', unit: 'actors', value: 8, quick: 2, description: '…' }],
  *       runs: { full: 5, quick: 2 },
  *       async run({ option, run, seed }) {
@@ -15,51 +16,51 @@
  *       comparisons: [{ of: 'router, 256 bytes', to: 'postMessage, 256 bytes', atLeast: 3 }],
  *     };
  *
- * The framework calls `run` once for each run. All that is compared is measured in the same run,
- * one after the other, because the machine drifts between runs; ratios are taken run by run.
+ * The framework calls `run` once per run. Measure everything that is compared within one call,
+ * because the machine's speed drifts between runs. Ratios are computed per run.
  */
 
-/** A number that the user may set: `--option name=value`. */
+/** A numeric setting that the user can override with `--option name=value`. */
 export interface BenchmarkOption {
   readonly name: string;
   readonly unit: string;
   readonly description: string;
   readonly value: number;
-  /** The default under `--quick`; the same as `value` when left out. */
+  /** The default under `--quick`. Defaults to `value`. */
   readonly quick?: number;
-  /** No others are measured; without it any number will do. */
+  /** The allowed values. If omitted, any number is accepted. */
   readonly choices?: readonly number[];
 }
 
 export interface RunContext {
-  /** 0 is a warm-up, whose rows are discarded; then 1, 2, … */
+  /** The run's number, from 1. Run 0 is the warm-up, whose rows are discarded. */
   readonly run: number;
-  /** Feeds every generator of load, so that two runs of a seed get the same load. */
+  /** Seeds every load generator, so that the same seed gives the same load. */
   readonly seed: number;
   readonly quick: boolean;
-  /** Peers to run the same load against, where they are installed: `etcd`, `redis`. */
+  /** Other systems to run the same load against, if they are installed: `etcd`, `redis`. */
   readonly against: readonly string[];
-  /** The value of an option; throws for a name that the benchmark does not declare. */
+  /** Returns an option's value. Throws if the benchmark does not declare the option. */
   option(name: string): number;
-  /** One line on standard error. */
+  /** Prints one line on standard error. */
   progress(message: string): void;
-  /** Aborted by Ctrl-C: stop soon, and leave nothing behind. */
+  /** Aborted by Ctrl-C. The benchmark should then stop promptly and clean up. */
   readonly signal: AbortSignal;
 }
 
-/** One figure of one run. Rows of the same name in all runs make a line of the table. */
+/** One measurement from one run. Rows with the same name in all runs form one line of the table. */
 export interface Row {
   readonly name: string;
-  /** `messages/s`, `µs`, `MB`, `s`: printed as it stands. */
+  /** Printed as given, such as `messages/s`, `µs`, `MB` or `s`. */
   readonly unit: string;
   readonly value: number;
-  /** Puts the figure into a plot: rows of one `series` form a line over `x`. */
+  /** Adds the value to a plot. The rows of one `series` form a line over `x`. */
   readonly plot?: { readonly plot: string; readonly series: string; readonly x: number };
-  /** It is a point of a plot, and no line of the table. */
+  /** True if the row appears only in a plot and not in the table. */
   readonly isOnlyPlotted?: boolean;
 }
 
-/** The plots that rows refer to by name. A plot without rows is an error. */
+/** A plot that rows refer to by name. A plot without rows is an error. */
 export interface PlotSpec {
   readonly name: string;
   readonly title: string;
@@ -70,7 +71,7 @@ export interface PlotSpec {
   readonly yScale?: 'linear' | 'log';
 }
 
-/** `of / to`, taken run by run. A bound that the median misses is printed as missed. */
+/** The ratio of the rows `of / to`, computed per run. The bounds apply to the median ratio. */
 export interface Comparison {
   readonly of: string;
   readonly to: string;
@@ -80,16 +81,16 @@ export interface Comparison {
 
 export interface Benchmark {
   readonly name: string;
-  /** One line, for `--list` and the head of the report. */
+  /** One line for `--list` and the report's heading. */
   readonly description: string;
   readonly options: readonly BenchmarkOption[];
-  /** How many measured runs; one warm-up goes before them unless `warmUp` is false. */
+  /** The number of measured runs. One warm-up run comes first unless `warmUp` is false. */
   readonly runs: { readonly full: number; readonly quick: number };
   readonly warmUp?: boolean;
-  /** A function where they depend on the options. */
+  /** Use a function if the plots depend on the options. The same goes for `comparisons`. */
   readonly plots?: readonly PlotSpec[] | ((context: RunContext) => readonly PlotSpec[]);
   readonly comparisons?: readonly Comparison[] | ((context: RunContext) => readonly Comparison[]);
-  /** Facts of the set-up that a reader needs: sizes, flags, versions of peers. */
+  /** Details of the setup to show in the report, such as sizes, flags and versions. */
   configuration?(context: RunContext): Readonly<Record<string, string | number | boolean>>;
   run(context: RunContext): Promise<readonly Row[]> | readonly Row[];
 }

@@ -1,4 +1,4 @@
-/** What `conclave bench --json` prints: figures with all that gives them a meaning. */
+/** The output of `conclave bench --json`: the results, the machine and the software versions. */
 import type { Machine, Versions } from './machine.js';
 import type { BenchmarkReport } from './runner.js';
 

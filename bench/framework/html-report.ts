@@ -1,4 +1,4 @@
-/** One self-contained page of reports: no script, no request, light and dark. */
+/** Renders the results as a self-contained HTML page without scripts, in light and dark themes. */
 
 import { escapeXml } from '../../src/charts/xml.js';
 import type { BenchmarkDocument } from './document.js';
@@ -81,7 +81,7 @@ function section(report: BenchmarkReport): string {
   return [
     `<section><h2>${escapeXml(name)}</h2><p>${escapeXml(description)}<br>`,
     `${escapeXml(factsOf(report).join(', '))}</p>`,
-    table('median of the runs, with the least and the greatest', figures),
+    table('median, minimum and maximum of the runs', figures),
     ratios.length > 0 ? table('ratios within a run', ratios) : '',
     ...drawings,
     '</section>',

@@ -1,4 +1,4 @@
-/** What a figure was measured on: without it a figure means nothing. */
+/** Describes the machine and software versions, without which results cannot be compared. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { arch, cpus, platform, release, totalmem } from 'node:os';
@@ -23,8 +23,8 @@ export function describeMachine(): Machine {
 }
 
 /**
- * Node, V8, this package and its libraries: XState as it is installed, the others as the
- * package.json pins them.
+ * Returns the versions of Node.js, V8, Conclave and its libraries. XState's is the installed
+ * version; the others are those pinned in package.json.
  */
 export function describeVersions(): Versions {
   const manifest = new URL('../../../package.json', import.meta.url);

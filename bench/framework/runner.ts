@@ -1,4 +1,4 @@
-/** Runs one benchmark as often as asked and draws its runs together into a report. */
+/** Runs one benchmark several times and aggregates the runs into a report. */
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './benchmark.js';
 import { type Summary, summarise } from './statistics.js';
 
@@ -6,7 +6,7 @@ export interface RunSettings {
   readonly quick: boolean;
   readonly seed: number;
   readonly against: readonly string[];
-  /** Values for options by name; others keep their defaults. */
+  /** Option values by name. Other options keep their defaults. */
   readonly options: Readonly<Record<string, number>>;
   /** Overrides the benchmark's own number of measured runs. */
   readonly runs?: number;
@@ -20,7 +20,7 @@ export interface ReportedRow extends Summary {
 }
 
 export interface ReportedComparison extends Comparison, Summary {
-  /** Whether the median keeps the bound; undefined when there is none. */
+  /** Whether the median is within the bounds. Undefined if there are no bounds. */
   readonly holds?: boolean;
 }
 
@@ -44,7 +44,7 @@ export interface BenchmarkReport {
   readonly plots: readonly ReportedPlot[];
 }
 
-/** Runs it; throws what a run throws, and the signal's reason when it is aborted. */
+/** Runs a benchmark. Rethrows a run's error, or the signal's reason if it is aborted. */
 export async function runBenchmark(
   benchmark: Benchmark,
   settings: RunSettings,
@@ -56,7 +56,7 @@ export async function runBenchmark(
     settings.signal.throwIfAborted();
     settings.progress(`${benchmark.name}: ${run === 0 ? 'warm-up' : `run ${run} of ${runs}`}`);
     const rows = await benchmark.run(contextFor(benchmark, settings, run));
-    // A benchmark may never wait; without this pause a signal would be heard only at the end.
+    // Yield to the event loop, so that Ctrl-C works even if the benchmark never awaits.
     await new Promise((resolve) => setImmediate(resolve));
     settings.signal.throwIfAborted();
     if (run > 0) measured.push(rows);
@@ -128,7 +128,7 @@ function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
   }));
 }
 
-/** Takes the ratio within each run, because the machine drifts from run to run. */
+/** Computes the ratio within each run, because the machine's speed drifts between runs. */
 function compare(
   comparison: Comparison,
   measured: readonly (readonly Row[])[],
@@ -146,7 +146,7 @@ function compare(
 function figure(rows: readonly Row[], name: string): number {
   const row = rows.find((candidate) => candidate.name === name);
   if (row === undefined)
-    throw new Error(`a comparison names the row '${name}', which is not there`);
+    throw new Error(`a comparison names the row '${name}', which does not exist`);
   return row.value;
 }
 

@@ -1,30 +1,29 @@
 /**
- * Plots as SVG text: a line plot with the spread of each point, and a bar plot of rows. Colours
- * are the page's custom properties, so that one drawing serves light and dark. Written here
- * because the known plotting libraries draw on a canvas or need a DOM, and a page of figures
- * should need neither.
+ * Renders line plots and bar plots as SVG text. Colours come from CSS custom properties, so one
+ * drawing works in light and dark themes. The common plotting libraries need a canvas or a DOM,
+ * which a static report should not require.
  */
 import { escapeXml } from '../../src/charts/xml.js';
 import type { PlotPoint, ReportedPlot, ReportedRow } from './runner.js';
 import { formatNumber } from './statistics.js';
 
-/** How many series have a colour of their own: `--series-0` … in the page. */
+/** The number of series colours that the report defines, from `--series-0`. */
 export const SERIES_COLOURS = 6;
 
 const WIDTH = 720;
 const HEIGHT = 380;
-/** Beside the axes there is room for `10,000,000`, and for half of it at the end. */
+/** The left margin fits the label `10,000,000`, and the right margin fits half of it. */
 const MARGIN = { top: 16, right: 36, bottom: 52, left: 104 };
 const INNER_WIDTH = WIDTH - MARGIN.left - MARGIN.right;
 const INNER_HEIGHT = HEIGHT - MARGIN.top - MARGIN.bottom;
 
 interface Scale {
   readonly ticks: readonly number[];
-  /** 0 at the low end, 1 at the high end. */
+  /** Maps a value to 0 at the low end of the axis and 1 at the high end. */
   position(value: number): number;
 }
 
-/** Round steps (1, 2 or 5 times a power of ten) from 0, or from the lowest value if it is below. */
+/** A scale from 0 (or the lowest negative value) in steps of 1, 2 or 5 times a power of ten. */
 function linearScale(values: readonly number[]): Scale {
   const low = Math.min(0, ...values);
   const high = Math.max(...values, low + Number.EPSILON);
@@ -40,7 +39,7 @@ function linearScale(values: readonly number[]): Scale {
   };
 }
 
-/** Powers of ten; values must be positive. */
+/** A scale in powers of ten. All values must be positive. */
 function logScale(values: readonly number[]): Scale {
   if (Math.min(...values) <= 0) throw new RangeError('a logarithmic scale needs positive values');
   const bottom = Math.floor(Math.log10(Math.min(...values)));
@@ -82,7 +81,7 @@ function axes(plot: ReportedPlot, x: Scale, y: Scale): string[] {
   return lines;
 }
 
-/** One SVG element: a line a series, with a whisker from minimum to maximum at each point. */
+/** Returns an SVG with a line per series and a whisker from minimum to maximum at each point. */
 export function linePlot(plot: ReportedPlot): string {
   const points = plot.series.flatMap((series) => series.points);
   const x = scaleOf(
@@ -111,7 +110,7 @@ function mark(point: PlotPoint, x: number, up: (value: number) => number): strin
   return `${whisker}<circle cx="${x}" cy="${up(point.median)}" r="4">${title}</circle>`;
 }
 
-/** One SVG element: a bar a row from 0 to its median, with a whisker; all rows of one unit. */
+/** Returns an SVG with a bar per row up to its median, plus a whisker. The rows share one unit. */
 export function barPlot(rows: readonly ReportedRow[], unit: string): string {
   const labelWidth = Math.min(440, 24 + 6.5 * Math.max(...rows.map((row) => row.name.length)));
   const figureWidth = 80;

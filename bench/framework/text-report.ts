@@ -1,9 +1,9 @@
-/** A report as aligned text for a terminal. */
+/** Renders a report as aligned text for a terminal. */
 import { hanging } from '../../src/cli/hanging.js';
 import type { BenchmarkReport, ReportedComparison } from './runner.js';
 import { formatNumber } from './statistics.js';
 
-/** Aligns columns: the first to the left, figures to the right, units to the left. */
+/** Aligns the columns listed in `left` to the left, and all others to the right. */
 function table(rows: readonly (readonly string[])[], left: readonly number[]): string[] {
   const widths = (rows[0] ?? []).map((_, column) =>
     Math.max(...rows.map((row) => (row[column] ?? '').length)),
@@ -19,7 +19,7 @@ function table(rows: readonly (readonly string[])[], left: readonly number[]): s
   );
 }
 
-/** `at least 3: holds`; empty without a bound. */
+/** Returns text such as `at least 3: holds`, or '' if there is no bound. */
 export function describeBound({ atLeast, atMost, holds }: ReportedComparison): string {
   if (holds === undefined) return '';
   const bounds = [
@@ -29,17 +29,17 @@ export function describeBound({ atLeast, atMost, holds }: ReportedComparison): s
   return `${bounds.join(', ')}: ${holds ? 'holds' : 'MISSED'}`;
 }
 
-/** How it was measured. */
+/** Lists the settings with which the benchmark ran. */
 export function factsOf({ runs, seed, quick, configuration }: BenchmarkReport): readonly string[] {
   const settings = Object.entries(configuration).map(([key, value]) => {
-    // `events: 70000 events` says it already.
+    // Omit the key if the value already ends with it, as in `70000 events`.
     return `${value}`.endsWith(key) ? `${value}` : `${key} ${value}`;
   });
   const count = `${runs} ${runs === 1 ? 'run' : 'runs'}`;
   return [count, `seed ${seed}`, ...(quick ? ['--quick'] : []), ...settings];
 }
 
-/** Sentences are wrapped at `columns`; tables are as wide as they must be. */
+/** Wraps prose at `columns`. Tables are never wrapped. */
 export function textReport(report: BenchmarkReport, columns = 100): string {
   const { name, description } = report;
   const lines = [

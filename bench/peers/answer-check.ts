@@ -1,7 +1,7 @@
 /**
- * A client that looks at its answers, beside a load that does not look at its own: on keys of its
- * own, some hundred commands under way, now and then, so that it takes next to nothing of what is
- * measured.
+ * A client that verifies its replies while a load generator, which does not, is running. It
+ * periodically sends 100 pipelined commands on its own keys, which adds almost nothing to the
+ * measured load.
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -9,10 +9,10 @@ import type { Duplex } from 'node:stream';
 import { setImmediate as nextRound, setTimeout as sleep } from 'node:timers/promises';
 
 const KEYS = 50;
-/** A round asks a hundredth of that. */
+/** One round runs per this many load operations, so the check adds 1% to the load. */
 const OPERATIONS_PER_ROUND = 200 * KEYS;
 const PAUSE_MS = 250;
-/** Longer than any of the servers takes to refuse what it cannot do. */
+/** Longer than any of the servers takes to reply with an error. */
 const ANSWER_MS = 20_000;
 
 interface Exchange {
@@ -20,7 +20,7 @@ interface Exchange {
   readonly reply: string;
 }
 
-/** As `checkAnswers`, beside so many `operations` that what listens on that port is asked. */
+/** Runs `checkAnswers` against a port, with enough rounds for a load of `operations`. */
 export async function checkPort(
   port: number,
   operations: number,
@@ -36,8 +36,8 @@ export async function checkPort(
 }
 
 /**
- * Asks for so many rounds, or until it is `over`, but at least once. Resolves with the number of
- * answers, which were all right and in order; rejects at the first that is not.
+ * Runs up to `rounds` rounds, and at least one, stopping when `over` is aborted. Resolves with the
+ * number of replies checked. Rejects at the first reply that is wrong or out of order.
  */
 export async function checkAnswers(
   socket: Duplex,
@@ -62,7 +62,7 @@ export async function checkAnswers(
     });
     for (const { words } of exchanges) {
       socket.write(encoded(words));
-      // What is written in one round of the event loop leaves as one piece.
+      // Writes in one event loop iteration are sent together, so yield to split the pipeline.
       if (words[0] === 'GET') await nextRound();
     }
     await Promise.race([isAnswered, sleep(ANSWER_MS, undefined, { ref: false })]);
@@ -74,7 +74,7 @@ export async function checkAnswers(
   return count;
 }
 
-/** Each key is given a value of its own, and read when others have been given theirs. */
+/** Sets every key to a unique value, then reads all keys back. */
 function exchangesOf(round: number): readonly Exchange[] {
   return Array.from({ length: 2 * KEYS }, (_, at): Exchange => {
     const key = `answer-check:${at < KEYS ? at : at - KEYS}`;
@@ -94,9 +94,9 @@ function faultIn(text: string, exchanges: readonly Exchange[]): string {
   for (const { words, reply } of exchanges) {
     if (!text.startsWith(reply, at)) {
       const found = JSON.stringify(text.slice(at, at + 80));
-      return `a wrong answer: '${words.join(' ')}' was answered ${found}`;
+      return `wrong reply: '${words.join(' ')}' returned ${found}`;
     }
     at += reply.length;
   }
-  return `an answer to nothing: ${JSON.stringify(text.slice(at, at + 80))}`;
+  return `unexpected extra reply: ${JSON.stringify(text.slice(at, at + 80))}`;
 }

@@ -1,11 +1,8 @@
-/**
- * A peer of `bench mailbox` on bare `postMessage`: the same messages, one by one, on worker
- * ports.
- */
+/** A worker for `bench mailbox` that sends each message with a bare `postMessage`. */
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { type LoadSpec, MailboxLoad } from './mailbox-load.js';
 
-/** From the benchmark: first the ports to the others, then what to do. */
+/** Messages from the benchmark: first the ports to the other workers, then the load. */
 export type ToBarePeer =
   | { readonly ports: readonly (readonly [string, MessagePort])[] }
   | { readonly load: LoadSpec };

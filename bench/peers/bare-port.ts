@@ -1,14 +1,15 @@
 /**
- * The least that a port in Node can be: a process that answers each command of `redis-benchmark`
- * without reading more of it than its first letters. What it reaches is the machine's system calls
- * and Node's sockets, and bounds any server in one thread.
- * `node bare-port.js <port> <bytes of a value>`
+ * The simplest possible Redis server in Node.js. It replies to each `redis-benchmark` command after
+ * looking only at its first letter. Its throughput is limited by system calls and Node's sockets,
+ * so it is an upper bound for any single-threaded server.
+ *
+ *     node bare-port.js <port> <value size in bytes>
  */
 import { createServer } from 'node:net';
 
 const [port, sizeBytes] = process.argv.slice(2).map(Number) as [number, number];
 const ASTERISK = 0x2a;
-/** Where the command's name begins in `*3\r\n$3\r\nSET…`. */
+/** The offset of the command name in `*3\r\n$3\r\nSET…`. */
 const NAME_AT = 8;
 const COMMANDS_MAX = 1024;
 
@@ -17,7 +18,7 @@ const replies = {
   get: Buffer.from(`$${sizeBytes}\r\n${'x'.repeat(sizeBytes)}\r\n`.repeat(COMMANDS_MAX)),
 };
 
-/** Commands begin with an asterisk, which occurs nowhere else in what is sent here. */
+/** Counts commands by their leading asterisk, which appears nowhere else in this load. */
 function commandsIn(chunk: Buffer): number {
   let count = 0;
   for (let at = chunk.indexOf(ASTERISK); at >= 0; at = chunk.indexOf(ASTERISK, at + 1)) count++;

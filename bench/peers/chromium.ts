@@ -1,4 +1,4 @@
-/** A Chromium that nobody sees, and pages in it, by its own protocol (Chrome DevTools). */
+/** Drives a headless Chromium through the Chrome DevTools Protocol. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -16,9 +16,9 @@ export class Chromium {
   readonly #waiting = new Map<number, (answer: Answer) => void>();
   #count = 0;
 
-  /** `directory` is for its profile. Rejects when there is no Chromium. */
+  /** Starts Chromium with its profile in `directory`. Rejects if it is not installed. */
   static async start(directory: string): Promise<Chromium> {
-    // A container has neither the rights for a sandbox nor a graphics card.
+    // A container has neither the privileges for a sandbox nor a GPU.
     const flags = ['--headless=new', '--no-sandbox', '--disable-gpu', '--window-size=1440,900'];
     const child = spawn(
       'chromium',
@@ -33,7 +33,7 @@ export class Chromium {
       await once(socket, 'open');
       return new Chromium(child, socket);
     }
-    throw new Error('Chromium has ended before it was ready');
+    throw new Error('Chromium exited before it was ready');
   }
 
   private constructor(child: ChildProcess, socket: WebSocket) {
@@ -53,7 +53,7 @@ export class Chromium {
     const { targetId } = await this.ask('Target.createTarget', blank);
     const how = { targetId, flatten: true };
     const { sessionId } = await this.ask('Target.attachToTarget', how);
-    // Answered when the page is another one: what is evaluated then is evaluated there.
+    // This resolves once the navigation has committed, so later evaluations run in the new page.
     await this.ask('Page.navigate', { url }, String(sessionId));
     return new ChromiumPage(this, String(sessionId), String(targetId));
   }
@@ -91,7 +91,7 @@ export class ChromiumPage {
     this.#target = target;
   }
 
-  /** The value of an expression, or of the promise that it is. Rejects with what it throws. */
+  /** Evaluates an expression in the page and awaits its result. Rejects if it throws. */
   async evaluate<T>(expression: string): Promise<T> {
     const params = { expression, awaitPromise: true, returnByValue: true };
     const answer = await this.#chromium.ask('Runtime.evaluate', params, this.#session);

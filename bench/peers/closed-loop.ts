@@ -1,18 +1,18 @@
-/** Closed-loop clients in the thread of the benchmark, and something that commits what they ask. */
+/** Closed-loop clients that run in the benchmark's thread, and the interface that they drive. */
 
-/** Something that commits operations. */
+/** A system that commits operations. */
 export interface Pipeline {
-  /** The operation is the caller's again when this returns. */
+  /** Submits an operation. The caller may reuse the buffer as soon as this returns. */
   propose(id: number, operation: Uint8Array): void;
   close(): Promise<void>;
 }
 
-/** How long operations took, in milliseconds, by share of those that were as fast or faster. */
+/** Latency percentiles in milliseconds. `at(0.99)` is the p99. */
 export interface Latencies {
   at(share: number): number;
 }
 
-/** Each client proposes its next operation when its last is committed. */
+/** Each client proposes its next operation when its previous one has committed. */
 export class Clients {
   readonly #operation: Uint8Array;
   readonly #startedMs: number[] = [];
@@ -33,7 +33,7 @@ export class Clients {
     else if (this.#open === 0) this.#done?.();
   };
 
-  /** Runs `operations` operations, `outstanding` at a time; resolves with the seconds it took. */
+  /** Runs `operations` operations, `outstanding` at a time. Resolves with the elapsed seconds. */
   async run(pipeline: Pipeline, outstanding: number, operations: number): Promise<number> {
     this.#pipeline = pipeline;
     this.#left = operations;

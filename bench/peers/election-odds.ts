@@ -1,31 +1,31 @@
 /**
- * How many elections end without a winner, by a model of what `ElectionTrials` does: the survivors
- * of a crash wait for their time-outs, ask for votes, and give theirs to whoever is heard first.
+ * Predicts the rate of split votes with a Monte Carlo model of `ElectionTrials`. The survivors of a
+ * crash time out, request votes, and vote for the first eligible candidate that asks.
  *
- * A formula exists for servers that may all win, time-outs on a continuous scale and one latency
- * for all (thesis § 9.2): then only a third candidate within a latency splits the vote. Where
- * latencies differ two candidates are enough, if others hear them in different orders; and where
- * timers fire on whole milliseconds two are often due at once. So the model draws latencies from
- * those that were measured, and rounds time-outs up to what a timer can tell apart.
+ * The formula in thesis §9.2 assumes that every server can win, timeouts are continuous and all
+ * messages have the same latency. Then only a third candidate can split the vote. With varying
+ * latencies, two candidates are enough, because voters can receive their requests in different
+ * orders. With millisecond timers, two servers often time out together. So the model samples the
+ * measured latencies and rounds timeouts up to the timer resolution.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Prng } from '../../src/random/prng.js';
 
 export interface Electorate {
-  /** The range of election time-outs, ms. */
+  /** The election timeout range, in milliseconds. */
   readonly minMs: number;
   readonly maxMs: number;
-  /** From a candidate's decision until another server has heard of it, ms: drawn from these. */
+  /** Measured one-way latencies of vote requests, in milliseconds. The model samples from these. */
   readonly latenciesMs: readonly number[];
-  /** Timers fire at multiples of this many milliseconds; 0: at any time. */
+  /** The timer resolution in milliseconds, or 0 for continuous time. */
   readonly timerMs: number;
-  /** How long the log of each survivor is: who has a shorter one than the voter does not win. */
+  /** The log length of each survivor. A voter refuses a candidate whose log is shorter. */
   readonly logs: readonly number[];
-  /** Votes that are needed, one's own included. */
+  /** The votes needed to win, including the candidate's own. */
   readonly quorum: number;
 }
 
-/** Terms in which somebody stood whose log could win, and those of them that nobody won. */
+/** The number of terms with an electable candidate, and how many of them had no winner. */
 export interface Odds {
   readonly elections: number;
   readonly splits: number;
@@ -48,8 +48,8 @@ interface Message {
 }
 
 /**
- * The same for somebody who waits: others have their turns in between, and what takes too long ends
- * early. Where a latency is longer than the range of time-outs, hardly any election has a winner.
+ * Like `electionOdds`, but yields to the event loop and stops at a time limit. The limit matters
+ * when latency exceeds the timeout range, because then almost no election has a winner.
  */
 export async function oddsWithin(
   electorate: Electorate,
@@ -71,7 +71,7 @@ export async function oddsWithin(
 
 const CRASHES_A_TURN = 16;
 
-/** As many leaders lost as asked for. */
+/** Simulates the given number of leader crashes. */
 export function electionOdds(electorate: Electorate, crashes: number, random: Prng): Odds {
   let [elections, splits] = [0, 0];
   for (let crash = 0; crash < crashes; crash++) {
@@ -88,7 +88,7 @@ class Model {
   readonly #survivors: readonly Survivor[];
   readonly #electable: readonly boolean[];
   #messages: Message[] = [];
-  /** Terms in which one stood who can win. */
+  /** The terms in which an electable server campaigned. */
   readonly #contested = new Set<number>();
 
   constructor(electorate: Electorate, random: Prng) {
@@ -101,7 +101,7 @@ class Model {
     });
   }
 
-  /** The terms that were contested until somebody has won one, that one included. */
+  /** Runs until a leader is elected. Returns the number of contested terms, including the last. */
   elect(): number {
     for (;;) {
       const next = this.#survivors.reduce((a, b) => (b.dueMs < a.dueMs ? b : a));
@@ -127,7 +127,7 @@ class Model {
     for (const to of this.#survivors.keys()) if (to !== name) this.#send('ask', dueMs, name, to);
   }
 
-  /** Whether that decides the election. */
+  /** Delivers a message. Returns true if it decides the election. */
   #hear({ type, atMs, from, to, term }: Message): boolean {
     const own = this.#survivors[to] as Survivor;
     if (type === 'grant') {

@@ -1,13 +1,12 @@
 /**
- * Elections on worker threads, by the method of the Raft paper, § 9.3: five servers, two of the
- * four that survive with a log too short to win, the leader crashed at any point of its heartbeat
- * interval. A trial is measured from the crash until the last of the others has heard the new
+ * Measures elections on worker threads with the method of the Raft paper, §9.3. There are five
+ * servers, and two of the four survivors have logs too short to win. The leader crashes at a random
+ * point in its heartbeat interval. A trial lasts from the crash until every survivor knows the new
  * leader.
  *
- * In a crash all links of the leader are cut and its thread stands still, in the same instant, so
- * that nobody can tell it from dead; when the trial is over it goes on, and follows. With `kills`
- * the thread is really killed, and restarted from its disk after the trial: on two cores that costs
- * the others time.
+ * By default, a crash cuts the leader's links and pauses its thread, which the others cannot tell
+ * from a real crash. After the trial it resumes as a follower. With `kills`, the thread is killed
+ * and later restarted from disk, which slows the other nodes on a two-core machine.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf } from '../../src/errors.js';
@@ -16,10 +15,10 @@ import { type Prng, stream } from '../../src/random/prng.js';
 
 export interface ElectionSetup {
   readonly dataDir: string;
-  /** The range of election time-outs, ms. Heartbeats come twice in the smallest. */
+  /** The election timeout range, in milliseconds. The heartbeat interval is half of `minMs`. */
   readonly minMs: number;
   readonly maxMs: number;
-  /** Pre-vote and check-quorum, which the paper's Raft does not have. */
+  /** Enables pre-vote and check-quorum, which the paper's Raft does not have. */
   readonly isProtected: boolean;
   readonly kills: boolean;
   readonly seed: number;
@@ -27,13 +26,13 @@ export interface ElectionSetup {
 }
 
 export interface Trial {
-  /** Without a leader. */
+  /** The time without a leader. */
   readonly ms: number;
-  /** Terms in which somebody campaigned whose log could win. */
+  /** The number of terms in which an electable node campaigned. */
   readonly elections: number;
-  /** Those of them that nobody won. */
+  /** The number of those terms that had no winner. */
   readonly splits: number;
-  /** From a candidate's decision until the next server heard of it, where that could be told. */
+  /** The time from a candidate's timeout until the next node saw its term, where measurable. */
   readonly latenciesMs: readonly number[];
 }
 
@@ -43,9 +42,9 @@ const COMMAND = 'x';
 export class ElectionTrials {
   readonly #setup: ElectionSetup;
   readonly #random: Prng;
-  /** How each node sees the system. */
+  /** The latest state that each node reported. */
   readonly #states = new Map<string, NodeStateEvent>();
-  /** What has been heard since the crash. */
+  /** The state events received since the crash. */
   #heard: NodeStateEvent[] = [];
   #wake: (() => void) | undefined;
   #raft!: RaftCluster;
@@ -74,7 +73,7 @@ export class ElectionTrials {
     return this.#raft.close();
   }
 
-  /** One trial; prepared again when an election comes into the preparation. */
+  /** Runs one trial. The setup is repeated if an election interrupts it. */
   async crash(): Promise<Trial> {
     for (;;) {
       const { leader, term, short } = await this.#prepare();
@@ -90,7 +89,7 @@ export class ElectionTrials {
     }
   }
 
-  /** Milliseconds from the request for a transfer until all others have heard the new leader. */
+  /** Returns the milliseconds from a transfer request until all nodes know the new leader. */
   async transfer(): Promise<number> {
     this.#raft.network.heal();
     for (;;) {
@@ -99,7 +98,7 @@ export class ElectionTrials {
       const target = this.#random.pick(this.#others(leader));
       const askedAt = this.#raft.now();
       const outcome = await this.#raft.transferLeadership(target);
-      // A target that takes too long, or another that is faster, says nothing about a transfer.
+      // Discard attempts in which the transfer timed out or a different node won.
       if (!outcome.ok) continue;
       await this.#until(() => this.#raft.nodes.some((node) => this.#followers(node, term + 1)));
       const followers = this.#followers(target, term + 1);
@@ -131,8 +130,8 @@ export class ElectionTrials {
   }
 
   /**
-   * The states of all that follow that leader in that term or a later. Undefined: not all do, or
-   * somebody who has just started has not been heard yet.
+   * Returns the other nodes' states if all of them follow `leader` in `term` or later. Returns
+   * undefined if one does not, or has not reported its state yet.
    */
   #followers(leader: string, term: number, without?: string): NodeStateEvent[] | undefined {
     const own = this.#states.get(leader);
@@ -147,10 +146,10 @@ export class ElectionTrials {
     return this.#followers(leader, term)?.[0]?.term === term;
   }
 
-  /** All nodes follow one leader, and have the same log. */
+  /** Waits until all nodes follow one leader and have logs of the same length. */
   async #settle(): Promise<string> {
     for (;;) {
-      // With hardly any randomness that may take minutes, longer than the cluster waits itself.
+      // With a narrow timeout range this can take minutes, longer than the cluster's own timeout.
       await this.#until(() => this.#leading() !== undefined);
       const { node: leader, term } = this.#leading() as NodeStateEvent;
       const hasRead = await this.#raft.readIndex().then(
@@ -160,7 +159,7 @@ export class ElectionTrials {
           throw error;
         },
       );
-      // Reading may have taken an election: then this one leads no more.
+      // An election during the read may have replaced the leader.
       if (!hasRead || !this.#isLeading(leader, term)) continue;
       await this.#until(() => this.#isSettled(leader, term) || this.#isPast(term));
       const all = await Promise.all(this.#raft.nodes.map((node) => this.#raft.status(node)));
@@ -170,7 +169,7 @@ export class ElectionTrials {
     }
   }
 
-  /** The leader of the latest term in which somebody has won. */
+  /** Returns the leader with the highest term. */
   #leading(): NodeStateEvent | undefined {
     const leaders = [...this.#states.values()].filter(({ isLeader }) => isLeader);
     return leaders.sort((a, b) => b.term - a.term)[0];
@@ -186,8 +185,8 @@ export class ElectionTrials {
   }
 
   /**
-   * Leaves two followers without the last entries, one of them without one more, and waits for a
-   * heartbeat. What these two answer is lost, so that the leader does not bring them up to date.
+   * Leaves one follower one entry behind and another two entries behind, then waits for a
+   * heartbeat. Their replies are dropped, so the leader cannot bring them up to date.
    */
   async #prepare(): Promise<{ leader: string; term: number; short: readonly string[] }> {
     const { network } = this.#raft;
@@ -208,7 +207,7 @@ export class ElectionTrials {
     }
   }
 
-  /** The crash; returns what brings the node back. */
+  /** Crashes the leader. Returns a function that brings it back. */
   #end(leader: string): () => Promise<void> {
     const raft = this.#raft;
     if (this.#setup.kills) {
@@ -250,7 +249,7 @@ export class ElectionTrials {
         latenciesMs.push((next.at - (first as NodeStateEvent).at) / 1000);
       }
       const isWon = heard.some(({ isLeader }) => isLeader);
-      // Now and then the old leader has brought a short log up to date: who wins could win.
+      // Skip terms with only short-log candidates, unless one won: its log must have caught up.
       if (!isWon && candidates.every((it) => short.includes(it.node))) continue;
       elections++;
       if (!isWon) splits++;

@@ -1,4 +1,4 @@
-/** Sets many keys through a port of the Redis protocol, each once. */
+/** Writes many distinct keys to a Redis-protocol server. */
 import { connect } from 'node:net';
 
 export interface Fill {
@@ -9,7 +9,7 @@ export interface Fill {
 }
 
 const CONNECTIONS = 20;
-/** Requests that a connection sends at once. */
+/** The number of requests that a connection pipelines. */
 const PIPELINE = 50;
 
 export async function fillKeys(fill: Fill): Promise<void> {

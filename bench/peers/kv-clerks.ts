@@ -1,6 +1,6 @@
 /**
- * The replicated store under clerks in the thread of the benchmark: each client is a clerk, and has
- * one operation under way.
+ * Drives the replicated store with clerks in the benchmark's thread. Each client is one clerk with
+ * one operation in flight.
  */
 import { join } from 'node:path';
 import {
@@ -11,16 +11,16 @@ import {
 } from '../../src/kv/index.js';
 import type { Setup } from './measure-loads.js';
 
-/** Keys that are written and read in turn. */
+/** The number of keys, which are used round-robin. */
 const KEYS = 10_000;
-/** Long, so that a stall of the machine's disk does not cost an election in the middle. */
+/** A long timeout, so that a disk stall does not trigger an election during the measurement. */
 const ELECTION_MS = [1_000, 2_000] as const;
 
 interface KvOptions extends StoreClerkOptions {
   readonly raft?: StoreOptions['options'];
 }
 
-/** What `Setup.readPercent` says of all operations are reads, spread evenly. */
+/** Returns a `MakePipeline`. `Setup.readPercent` of the operations are reads, evenly spread. */
 export function kvClerks(options: KvOptions = {}) {
   return async (setup: Setup, onCommitted: (id: number) => void) => {
     const { directory, replicas, fsync, readPercent } = setup;
@@ -50,7 +50,8 @@ export function kvClerks(options: KvOptions = {}) {
         const clerk = clerks[id];
         const key = keys[next++ % KEYS] as string;
         const asked = isRead() ? clerk.getBytes(key) : clerk.put(key, value);
-        // A clerk has no time-out: it rejects on a mistake of the benchmark only, which is fatal.
+        // A clerk never times out. It rejects only on a bug in the benchmark, which should be
+        // fatal.
         void asked.then(() => onCommitted(id));
       },
       close: () => store.close(),

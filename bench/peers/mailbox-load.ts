@@ -1,28 +1,28 @@
 /**
- * The load of `bench mailbox` and `bench servers`, the same for all transports: a peer floods
- * others within a window, or plays ping-pong. Transport-free: it is told what arrives and says what
- * to send.
+ * The load generator of `bench mailbox` and `bench servers`. A peer either floods others within a
+ * window or plays ping-pong. It is independent of the transport: the caller passes in received
+ * messages and supplies the send function.
  */
 
 /**
- * What a message is, in its first byte. The second is one less than how many are acknowledged, or
- * are to be together; the rest is padding.
+ * The message types, stored in byte 0. Byte 1 is a count minus one: the messages acknowledged (ACK)
+ * or the acknowledgement interval (DATA). The rest is padding.
  */
 const DATA = 0;
 const ACK = 1;
 const PING = 2;
 
-/** A receiver acknowledges every so many messages, if the load does not say another number. */
+/** By default, a receiver sends one acknowledgement per this many messages. */
 export const ACK_EVERY = 256;
-/** A sender stops when one receiver owes it this many acknowledgements. */
+/** A sender pauses when this many acknowledgements from one receiver are outstanding. */
 const WINDOW_ACKS = 8;
 
 export interface LoadSpec {
-  /** Peers to flood, or the one to ping. */
+  /** The peers to flood, or the one peer to ping. */
   readonly targets: readonly string[];
-  /** To each target; of a flood a multiple of `ackEvery`. */
+  /** The messages per target. For a flood, a multiple of `ackEvery`. */
   readonly messageCount: number;
-  /** 1 … 256; default `ACK_EVERY`. Eight times as many are on their way at once. */
+  /** 1 … 256, default `ACK_EVERY`. Up to eight times as many messages are in flight. */
   readonly ackEvery?: number;
   readonly sizeBytes: number;
   readonly kind: 'flood' | 'ping';
@@ -88,7 +88,7 @@ export class MailboxLoad {
   }
 }
 
-/** `count` is 1 … 256. */
+/** `count` must be in 1 … 256. */
 function ackOf(count: number, sizeBytes: number): Uint8Array {
   const message = new Uint8Array(sizeBytes);
   message[0] = ACK;

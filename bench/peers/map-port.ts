@@ -1,7 +1,8 @@
 /**
- * A plain store in Node: one thread that parses `SET` and `GET` and answers from a `Map`. It has
- * no log, no disk and no second copy.
- * `node map-port.js <port>`
+ * A minimal store in Node.js: one thread that parses `SET` and `GET` and uses a `Map`, with no log,
+ * disk or replication.
+ *
+ *     node map-port.js <port>
  */
 import { createServer } from 'node:net';
 import { stringOf } from '../../actors/codec/byte-strings.js';

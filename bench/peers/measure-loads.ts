@@ -1,6 +1,6 @@
 /**
- * A closed loop at several numbers of clients, in a directory of its own: the frame that
- * benchmarks of throughput share.
+ * The harness that the throughput benchmarks share. It runs a closed loop at several concurrency
+ * levels in a temporary directory.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { BenchmarkOption, PlotSpec, Row, RunContext } from '../framework/benchmark.js';
 import { Clients, type Pipeline } from './closed-loop.js';
 
-/** Operations outstanding, and what share of all `operations` is done with so many. */
+/** Pairs of concurrency level and the fraction of `operations` to run at that level. */
 export const LOADS = [
   [1, 0.04],
   [16, 0.2],
@@ -22,17 +22,17 @@ export interface Setup {
   readonly sizeBytes: number;
   readonly replicas: number;
   readonly fsync: boolean;
-  /** Operations that only read, of a hundred. */
+  /** The percentage of operations that are reads. */
   readonly readPercent: number;
 }
 
-/** Starts what is measured; `onCommitted` is told the number of each operation that is done. */
+/** Starts the system under test, which calls `onCommitted` with each finished operation's id. */
 export type MakePipeline = (setup: Setup, onCommitted: (id: number) => void) => Promise<Pipeline>;
 
 export interface Measured {
   readonly name: string;
   readonly make: MakePipeline;
-  /** What one operation outstanding is called: `outstanding`, or `clients`. */
+  /** The word for the concurrency level in row names: `outstanding` or `clients`. */
   readonly per: string;
   readonly unit: string;
   readonly plot: string;
@@ -58,7 +58,7 @@ export async function measureLoads(measured: Measured, context: RunContext): Pro
     for (const [outstanding, share] of loadsOf(context)) {
       context.signal.throwIfAborted();
       const operations = Math.round(measured.operations * share);
-      // First the same unmeasured, so that all sides run compiled code.
+      // Run the same load once unmeasured, for JIT warm-up.
       await clients.run(pipeline, outstanding, operations);
       const seconds = await clients.run(pipeline, outstanding, operations);
       const label = `${name}, ${outstanding} ${per}`;
@@ -82,7 +82,7 @@ const PERCENTILES = [
   ['p99.9', 0.999],
 ] as const;
 
-/** All of them, or the one that was asked for. */
+/** Returns all concurrency levels, or the one that the `clients` option selects. */
 export function loadsOf(context: RunContext): readonly (typeof LOADS)[number][] {
   const clients = context.option('clients');
   return LOADS.filter(([outstanding]) => clients === 0 || outstanding === clients);
@@ -93,24 +93,24 @@ export const CLIENTS_OPTION: BenchmarkOption = {
   unit: '(0: all)',
   value: 0,
   choices: [0, ...LOADS.map(([clients]) => clients)],
-  description: `measure with so many only: ${LOADS.map(([clients]) => clients).join(', ')}`,
+  description: `only this many clients: ${LOADS.map(([clients]) => clients).join(', ')}`,
 };
 
 export const REPLICAS_OPTION: BenchmarkOption = {
   name: 'replicas',
   unit: 'replicas',
   value: 3,
-  description: 'nodes, all of them voters',
+  description: 'number of nodes, all voters',
 };
 
 export const FSYNC_OPTION: BenchmarkOption = {
   name: 'fsync',
   unit: '(1: yes)',
   value: 1,
-  description: '0: nothing waits for the disk',
+  description: '0 disables fsync',
 };
 
-/** Both axes logarithmic, over the number of clients. */
+/** A log-log plot over the number of clients. */
 export function loadPlot(labels: Pick<PlotSpec, 'name' | 'title' | 'xLabel' | 'yLabel'>): PlotSpec {
   return { ...labels, xScale: 'log', yScale: 'log' };
 }

@@ -1,4 +1,4 @@
-/** The same loads through the ports of several systems, one after the other in the same run. */
+/** Runs the same loads over the network against several servers, one after another in one run. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ import {
   startServers,
 } from './port-systems.js';
 
-/** What is asked by how many clients, with how many requests outstanding each; and its share. */
+/** The loads: operation type, clients, pipeline depth, and length as a multiple of `operations`. */
 const LOADS: readonly SharedLoad[] = [
   { isWrite: true, clients: 1, pipeline: 1, share: 0.05 },
   { isWrite: true, clients: 50, pipeline: 1, share: 0.4 },
@@ -31,14 +31,14 @@ const LOADS: readonly SharedLoad[] = [
   { isWrite: false, clients: 50, pipeline: 16, share: 2, isOneKey: true },
 ];
 
-/** What every system is asked before anything is measured: code that has just started is slow. */
+/** The warm-up that every server gets first, because code is slow before it is JIT-compiled. */
 const WARM_UP = [
   { isWrite: true, clients: 50, pipeline: 1 },
   { isWrite: false, clients: 50, pipeline: 1 },
 ] as const;
 
 interface PortLoad extends Pick<Load, 'isWrite' | 'clients' | 'pipeline'> {
-  /** Whatever the option `keys` says. */
+  /** Uses a single key, regardless of the `keys` option. */
   readonly isOneKey?: boolean;
 }
 
@@ -48,7 +48,7 @@ interface SharedLoad extends PortLoad {
 
 const ONE_PROCESS = 'conclave, one process';
 
-/** The store is on several servers, each a process. */
+/** True if the store runs as several server processes. */
 export function hasServers(context: RunContext): boolean {
   return context.option('servers') > 1;
 }
@@ -71,7 +71,7 @@ export function isInstalled(program: string): boolean {
   }
 }
 
-/** The peers that are asked for and installed. */
+/** Returns the systems that `--against` names and that are installed. */
 function peersOf({ against }: RunContext): readonly ('etcd' | 'redis')[] {
   const peers: ('etcd' | 'redis')[] = [];
   if (against.includes('etcd') && isInstalled('etcd') && isInstalled('h2load')) peers.push('etcd');
@@ -82,17 +82,17 @@ function peersOf({ against }: RunContext): readonly ('etcd' | 'redis')[] {
 const START = { etcd: startEtcd, redis: startRedis } as const;
 
 /**
- * Each load goes to one system after the other, so that they are compared at the same time of a
- * machine whose speed drifts. No rows where the program that makes the load is not installed.
+ * Runs each load against every system back to back, so that drift in the machine's speed affects
+ * them equally. Returns no rows if `redis-benchmark` is not installed.
  */
 export async function measurePort(context: RunContext): Promise<readonly Row[]> {
   if (!isInstalled('redis-benchmark')) {
-    context.progress('the port is not measured: redis-benchmark (redis-tools) is not installed');
+    context.progress('Redis server skipped: redis-benchmark (redis-tools) is not installed');
     return [];
   }
   const servers = context.option('servers');
   if (hasServers(context) && context.option('fsync') === 0) {
-    throw usage('several servers always wait for their disks: leave fsync=0 out');
+    throw usage('a cluster of several servers always uses fsync: remove fsync=0');
   }
   const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   const settings: SystemSettings = {
@@ -148,8 +148,8 @@ function ask(
 }
 
 /**
- * The bare port does not know what it is asked, and etcd is asked in another protocol. One client
- * that waits for each answer is to be alone.
+ * Decides whether to verify replies. The baselines and etcd are not checked, and a single-client
+ * latency test must run without a second client.
  */
 function isChecked({ name }: System, { clients }: PortLoad, context: RunContext): boolean {
   if (context.option('check') === 0 || clients === 1) return false;
@@ -170,13 +170,13 @@ async function measureLoad(
   ]);
   if (checkedCount > 0) {
     context.progress(
-      `${system.name}, ${labelOf(load)}: ${checkedCount} answers looked at, all right`,
+      `${system.name}, ${labelOf(load)}: checked ${checkedCount} replies, all correct`,
     );
   }
   const name = `${system.name}: ${labelOf(load)}`;
   const rows: Row[] = [{ name, unit: 'operations/s', value: figures.perSecond }];
   const { p50, p99 } = figures;
-  context.progress(`${name}: ${Math.round(figures.perSecond)} a second, p50 ${p50} ms`);
+  context.progress(`${name}: ${Math.round(figures.perSecond)}/s, p50 ${p50} ms`);
   if (p50 !== undefined) rows.push({ name: `${name}, p50`, unit: 'ms', value: p50 });
   if (p99 !== undefined) rows.push({ name: `${name}, p99`, unit: 'ms', value: p99 });
   return rows;
@@ -185,7 +185,7 @@ async function measureLoad(
 const SLOW_WRITE = `${labelOf({ isWrite: true, clients: 50, pipeline: 1 })}, p99`;
 const SLOW_WRITES: Comparison = { of: `conclave: ${SLOW_WRITE}`, to: `redis alone: ${SLOW_WRITE}` };
 
-/** What the port must reach beside the other systems of the same run. */
+/** Returns the targets for the Redis server, relative to the other systems in the same run. */
 export function portComparisons(context: RunContext): readonly Comparison[] {
   if (!isInstalled('redis-benchmark')) return [];
   if (hasServers(context)) return serverComparisons(context);
@@ -200,7 +200,9 @@ export function portComparisons(context: RunContext): readonly Comparison[] {
   return [...ofNode, ...ofPeers];
 }
 
-/** Twice what etcd answers, as soon as it does to one client, half the writes of one process. */
+/**
+ * Cluster targets: 2× etcd's throughput, its single-client latency, half of one process's writes.
+ */
 function serverComparisons(context: RunContext): readonly Comparison[] {
   return portLoadsOf(context).flatMap((load) => {
     const isAlone = load.clients === 1;
@@ -219,16 +221,16 @@ function compare(load: PortLoad, to: string, bound: Partial<Comparison>): Compar
 }
 
 /**
- * What is wanted is 20 000 writes and 40 000 reads a second by 50 clients where a bare port answers
- * 98 000. On a machine whose system calls take longer the same code answers fewer, and so does the
- * bare port.
+ * The target is 20,000 writes/s and 40,000 reads/s with 50 clients on a machine where
+ * `bare-port.ts` reaches 98,000 operations/s. It is expressed as a ratio, because slower system
+ * calls reduce both alike.
  */
 function shareOfNode({ isWrite, clients, pipeline }: PortLoad): Partial<Comparison> {
   if (clients !== 50 || pipeline > 1) return {};
   return { atLeast: isWrite ? 0.2 : 0.4 };
 }
 
-/** One client waits for each answer, so its latency counts; otherwise how many are answered. */
+/** Returns the target relative to etcd: latency for a single client, otherwise throughput. */
 function boundOf({ isWrite, clients, pipeline }: PortLoad): Partial<Comparison> {
   if (clients === 1) return { atMost: 1 };
   if (!isWrite) return { atLeast: pipeline === 1 ? 3 : 4 };

@@ -1,4 +1,4 @@
-/** The replica of `bench pipeline` on the threads host: the actor, and a map as state machine. */
+/** The replica of `bench pipeline` on worker threads, with a map as its state machine. */
 import { LogCache } from '../../actors/log-cache.js';
 import { replicaActor } from '../../actors/pipeline/replica-actor.js';
 import type { ActorBinding } from '../../src/host/binding.js';

@@ -1,6 +1,6 @@
 /**
- * Load from a client in C on both sides, because one in Node would be what is measured:
- * `redis-benchmark` for the protocol of Redis, `h2load` for etcd's gRPC.
+ * Generates load with clients written in C, because a Node.js client would be the bottleneck:
+ * `redis-benchmark` for the Redis protocol, and `h2load` for etcd's gRPC.
  */
 import { execFile } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,17 +13,17 @@ const run = promisify(execFile);
 export interface Load {
   readonly isWrite: boolean;
   readonly clients: number;
-  /** Requests of a client that it has outstanding. */
+  /** The number of requests that each client has in flight. */
   readonly pipeline: number;
   readonly operations: number;
   readonly sizeBytes: number;
-  /** 1: all ask for the same key, as `redis-benchmark` does by itself and `h2load` always. */
+  /** The number of distinct keys. `h2load` always uses one key. */
   readonly keys: number;
 }
 
 export interface Figures {
   readonly perSecond: number;
-  /** In milliseconds, where the client tells it. */
+  /** Latency percentiles in milliseconds, if the client reports them. */
   readonly p50?: number;
   readonly p99?: number;
 }
@@ -45,7 +45,8 @@ export async function redisLoad(
   // "test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99…
   const line = stdout.split('\n').find((it) => /^"(SET|GET)"/.test(it)) ?? '';
   const [, perSecond, , , p50, , p99] = line.split(',').map((it) => Number(it.replaceAll('"', '')));
-  if (!(Number(perSecond) > 0)) throw new Error(`redis-benchmark said '${stdout}'`);
+  if (!(Number(perSecond) > 0))
+    throw new Error(`unexpected output from redis-benchmark: '${stdout}'`);
   return { perSecond: perSecond as number, p50: p50 as number, p99: p99 as number };
 }
 
@@ -81,14 +82,14 @@ export async function etcdLoad(
   );
   const perSecond = Number(/, ([\d.]+) req\/s/.exec(stdout)?.[1]);
   const failed = Number(/(\d+) failed, /.exec(stdout)?.[1]);
-  if (!(perSecond > 0) || failed > 0) throw new Error(`h2load said '${stdout}'`);
+  if (!(perSecond > 0) || failed > 0) throw new Error(`h2load failed: '${stdout}'`);
   const latencies = readFileSync(log, 'utf8').trimEnd().split('\n').map(latencyIn).sort(ascending);
   rmSync(log);
   const at = (share: number) => latencies[Math.floor(share * latencies.length)] as number;
   return { perSecond, p50: at(0.5), p99: at(0.99) };
 }
 
-/** In milliseconds. A line: the start, the status, the microseconds until the answer's end. */
+/** Returns the latency in milliseconds. A log line has start time, status and microseconds. */
 function latencyIn(line: string): number {
   return Number(line.split('\t')[2]) / 1000;
 }
@@ -100,7 +101,7 @@ function ascending(a: number, b: number): number {
 const KEY = Buffer.from('key:000000000001');
 const LENGTH_BYTES = 4;
 
-/** A gRPC message: not compressed, its length, then protobuf. */
+/** Frames a gRPC message: an "uncompressed" flag, the length, then the protobuf. */
 function framed(fields: readonly Buffer[]): Buffer {
   const message = Buffer.concat(fields);
   const head = Buffer.alloc(1 + LENGTH_BYTES);
@@ -108,7 +109,7 @@ function framed(fields: readonly Buffer[]): Buffer {
   return Buffer.concat([head, message]);
 }
 
-/** A field of bytes in protobuf. */
+/** Encodes a length-delimited protobuf field. */
 function field(number: number, bytes: Buffer): Buffer {
   const length: number[] = [];
   for (let left = bytes.byteLength; ; left >>>= 7) {

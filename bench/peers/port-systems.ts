@@ -1,7 +1,7 @@
 /**
- * Stores that are reached by a port, each as processes of its own that keep their data on disk and
- * sync it: ours, a three-member etcd, and Redis alone (`appendfsync always`). And two that
- * have no disk, to know what Node can reach on this machine (`bare-port.ts`, `map-port.ts`).
+ * Starts the servers to compare, each in its own processes. Three are durable: Conclave, a
+ * three-member etcd, and a single Redis (`appendfsync always`). Two have no disk and show what
+ * Node.js can reach on this machine (`bare-port.ts`, `map-port.ts`).
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createServer } from 'node:net';
@@ -16,7 +16,7 @@ const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 
 export interface System {
   readonly name: string;
-  /** Speaks the Redis protocol, or is that of etcd's leader. */
+  /** The Redis-protocol port, or the client port of etcd's leader. */
   readonly port: number;
   close(): Promise<void>;
 }
@@ -25,9 +25,9 @@ export interface SystemSettings {
   readonly directory: string;
   readonly replicas: number;
   readonly fsync: boolean;
-  /** The processes of a store that has several; default 3. */
+  /** The number of processes in a cluster. Default 3. */
   readonly servers?: number;
-  /** How large the values are that it will be asked for. */
+  /** The size of the values that the load will use. */
   readonly sizeBytes: number;
 }
 
@@ -58,7 +58,7 @@ async function ended(children: readonly ChildProcess[]): Promise<void> {
   await Promise.all(closing);
 }
 
-/** Asks until it is as it should be; throws when one of the processes has ended before. */
+/** Polls until the condition holds. Throws if a process exits first or the wait times out. */
 async function until(isSo: () => Promise<boolean>, children: readonly ChildProcess[]) {
   const endMs = performance.now() + READY_MS;
   while (!(await isSo().catch(() => false))) {
@@ -71,12 +71,12 @@ async function until(isSo: () => Promise<boolean>, children: readonly ChildProce
   }
 }
 
-/** One log for all keys, as the peers have. */
+/** Starts Conclave with one Raft group for all keys, like the systems that it is compared with. */
 export function startConclave(settings: SystemSettings): Promise<System> {
   return conclave(settings, ['--groups', '1', '--shards', '1']);
 }
 
-/** As it starts by default. */
+/** Starts Conclave with its default groups and shards. */
 export function startServe(settings: SystemSettings): Promise<System> {
   return conclave(settings, []);
 }
@@ -92,8 +92,8 @@ async function conclave(settings: SystemSettings, layout: readonly string[]): Pr
 }
 
 /**
- * A `serve --join` for each server, with a replica each: as it is reached where its leader is,
- * which is how etcd is asked, and at another server.
+ * Starts one `serve --join` process per server, each with one replica. Returns the cluster twice:
+ * addressed at the leader's server, as etcd is, and at a follower.
  */
 export async function startServers(settings: SystemSettings): Promise<readonly [System, System]> {
   const { directory, servers = MEMBERS } = settings;

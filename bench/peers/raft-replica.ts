@@ -1,6 +1,6 @@
 /**
- * The replica of `bench throughput`: a Raft node whose state machine is the map of the other
- * pipelines. Whoever proposed is answered once, when the command has been applied.
+ * The replica of `bench throughput`: a Raft node with the same map state machine as the other
+ * pipelines. The proposer gets one reply, after its command is applied.
  */
 import { defineActor } from '../../actors/define-actor.js';
 import { LogCache } from '../../actors/log-cache.js';
@@ -20,12 +20,12 @@ import type { ActorBinding } from '../../src/host/binding.js';
 import { PipelineMap } from './pipeline-map.js';
 
 interface ReplicaPorts extends RaftPorts {
-  /** By the index of the entry; of this node's own proposals only. */
+  /** The callers of this node's own proposals, by log index. */
   readonly callers: NumberTable<Caller>;
   readonly map: PipelineMap;
 }
 
-/** Entries are answered by the row that applies them: the service itself hears of nothing. */
+/** The `apply` effect below replies directly, so the service is never called. */
 const UNUSED: RaftService = { apply: () => {}, restore: () => {} };
 
 const definition = defineActor<typeof raftMachine, ReplicaPorts, RaftSpawnInput>(raftMachine, {

@@ -1,4 +1,4 @@
-/** One command to a port of Redis, and the first bytes of its reply. */
+/** Sends one command to a Redis-protocol server and returns the first chunk of its reply. */
 import { connect } from 'node:net';
 
 export function ask(port: number, words: readonly string[]): Promise<string> {

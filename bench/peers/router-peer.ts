@@ -1,9 +1,9 @@
-/** A peer of `bench mailbox` on the router: each message is its own envelope and handler call. */
+/** A peer for `bench mailbox` on the router. Each message has its own envelope and handler call. */
 import type { Envelope } from '../../actors/ports.js';
 import type { EndpointBinding } from '../../src/host/binding.js';
 import { type LoadSpec, MailboxLoad } from './mailbox-load.js';
 
-/** Who says when to start, and is told of the end. */
+/** The name of the endpoint that starts a load and is notified when it ends. */
 export const STARTER = 'starter';
 
 const DONE = new Uint8Array(1);

@@ -1,4 +1,4 @@
-/** A closed loop of writes on chosen shards, and what it noticed, second by second. */
+/** A closed loop of writes on chosen shards, with throughput and stall measurements. */
 import { encodePut } from '../../actors/kv/commands.js';
 import type { Shard } from '../../machines/shards/configuration.js';
 import type { ShardEndpoint } from '../../src/shards/shard-endpoint.js';
@@ -13,7 +13,7 @@ interface Span {
   readonly to: number;
 }
 
-/** When writes were acknowledged, by shard; milliseconds of `performance.now()`. */
+/** The times at which writes were acknowledged, by shard, from `performance.now()`. */
 export class Acknowledged {
   readonly #times = new Map<Shard, number[]>();
 
@@ -23,7 +23,7 @@ export class Acknowledged {
     this.#times.set(shard, times);
   }
 
-  /** Writes in a second: the median of the seconds of that span. */
+  /** Returns writes per second, as the median over the one-second intervals of the span. */
   rate({ from, to }: Span): number {
     const seconds = Math.max(1, Math.floor((to - from) / 1000));
     const length = Math.min(1000, to - from);
@@ -39,7 +39,7 @@ export class Acknowledged {
     return ((counts[seconds >> 1] ?? 0) * 1000) / length;
   }
 
-  /** The longest time in which writes to a shard waited and none was acknowledged. */
+  /** Returns the longest time that any one shard went without an acknowledged write. */
   gapMs({ from, to }: Span): number {
     let longest = 0;
     for (const times of this.#times.values()) {
@@ -67,7 +67,7 @@ export class ShardLoad {
     this.#signal = signal;
   }
 
-  /** Writes that much into the shards, in equal parts. */
+  /** Writes `sizeBytes` in total, divided evenly among the shards. */
   async fill(shards: readonly Shard[], sizeBytes: number): Promise<void> {
     const count = Math.ceil(sizeBytes / FILL_BYTES);
     const value = new Uint8Array(FILL_BYTES).fill(7);
@@ -82,7 +82,7 @@ export class ShardLoad {
     this.#signal.throwIfAborted();
   }
 
-  /** So many writes at a time, spread over the shards, until the end. */
+  /** Keeps `outstanding` writes in flight, spread over the shards, until `end` is called. */
   begin(shards: readonly Shard[], outstanding: number): Acknowledged {
     const acknowledged = new Acknowledged();
     const value = new Uint8Array(VALUE_BYTES).fill(8);

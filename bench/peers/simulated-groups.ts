@@ -1,6 +1,6 @@
 /**
- * The sharded store in the simulator, every replica on a machine of its own whose processor, disk
- * and network cost time, under a closed loop of writes. The scenario's oracle judges every answer.
+ * Runs a closed loop of writes against the sharded store in the simulator. Each replica has its own
+ * machine, with simulated CPU, disk and network costs. The scenario's checker verifies every reply.
  */
 import { crc32 } from 'node:zlib';
 import { encodePut } from '../../actors/kv/commands.js';
@@ -22,10 +22,10 @@ import { ShardsOracle } from '../../src/sim/scenarios/shards/oracle.js';
 import { replicaPorts } from '../../src/sim/scenarios/shards/replica.js';
 import { partsOf } from '../../src/sim/scenarios/shards/zoo.js';
 
-/** What the machines are like. */
+/** The simulated costs of a machine. */
 export interface MachineCosts extends WorkCosts {
   readonly syncMicros: number;
-  /** From one machine to another. */
+  /** The one-way network latency between machines. */
   readonly hopMicros: number;
 }
 
@@ -34,9 +34,9 @@ export interface GroupsPlan {
   readonly groups: number;
   readonly shards: number;
   readonly costs: MachineCosts;
-  /** For each group; each has one write under way. */
+  /** The number of clients per group. Each has one write in flight. */
   readonly clients: number;
-  /** How many shards a client writes to. */
+  /** The number of shards that each client writes to. */
   readonly spread: number;
 }
 
@@ -48,7 +48,7 @@ const CONTROLLERS = serversOf(0);
 const SETUP_MICROS = 10_000_000;
 const REFRESH_MICROS = 20_000;
 const EVENTS_MAX = 1_000_000_000;
-/** Between the shards of a client: every shard has as many clients as any other. */
+/** The stride between one client's shards. Every shard gets the same number of clients. */
 const SHARD_STEP = 17;
 
 function serversOf(gid: GroupId): readonly string[] {
@@ -56,12 +56,12 @@ function serversOf(gid: GroupId): readonly string[] {
 }
 
 export class SimulatedGroups {
-  /** Writes that were acknowledged. */
+  /** The number of acknowledged writes. */
   writes = 0;
   readonly #sim: Simulation;
   readonly #plan: GroupsPlan;
   readonly #oracle: ShardsOracle;
-  /** Begin the closed loop, each of one client that has written to all of its shards. */
+  /** The functions that start each client's loop, added once it has written to all its shards. */
   readonly #loops: (() => void)[] = [];
 
   constructor(plan: GroupsPlan) {
@@ -82,7 +82,7 @@ export class SimulatedGroups {
     for (const begin of this.#loops) begin();
   }
 
-  /** Lets that much virtual time pass. Throws when the oracle has seen anything wrong. */
+  /** Advances virtual time. Throws if an invariant was violated. */
   runFor(micros: number): void {
     this.#sim.runFor(micros);
     const [violation] = this.#sim.violations;
@@ -111,7 +111,7 @@ export class SimulatedGroups {
     }
   }
 
-  /** All groups at once, before there is any load. */
+  /** Joins all groups at once, before the load starts. */
   #join(): void {
     const { groups, shards } = this.#plan;
     const specs = Array.from({ length: groups }, (_, at) => {
@@ -120,7 +120,8 @@ export class SimulatedGroups {
     const settings = { controllers: CONTROLLERS, sessionTtlMicros };
     const operator = controllerClient('operator', this.#sim, settings);
     operator.ask('once', encodeChange({ type: 'join', groups: specs }), (outcome) => {
-      if (!outcome.ok || !decodeChanged(outcome.result).ok) throw new Error('no group has joined');
+      if (!outcome.ok || !decodeChanged(outcome.result).ok)
+        throw new Error('the groups failed to join');
     });
     operator.flush();
     const serving = (): number => specs.reduce((sum, { gid }) => sum + this.#serving(gid), 0);
@@ -139,7 +140,7 @@ export class SimulatedGroups {
     return this.#oracle.statesOf(gid).filter(({ value }) => value === 'serving').length;
   }
 
-  /** The clients of one machine, which has one for each group. */
+  /** Creates the clients of one client machine. There is one such machine per group. */
   #spawnClients(group: number): void {
     const { clients, spread, shards } = this.#plan;
     const machine = new ClientMachine(this.#sim, `clients${group + 1}`, this.#shardOf);
@@ -165,12 +166,12 @@ export class SimulatedGroups {
   }
 }
 
-/** A key that belongs to that shard. */
+/** Returns a key that belongs to the shard. */
 function keyIn(shard: Shard, shards: number): string {
   for (let at = 0; ; at++) if (shardOf(`key ${at}`, shards) === shard) return `key ${at}`;
 }
 
-/** Many clients behind one name; their work costs nothing. */
+/** Many clients that share one endpoint. Their work has no simulated cost. */
 class ClientMachine {
   readonly #sim: Simulation;
   readonly #shardOf: (key: string) => Shard;
@@ -205,7 +206,8 @@ class ClientMachine {
   }
 
   #hear(input: Input): void {
-    if (input.type !== 'message') throw new Error('a request was lost, without any faults');
+    if (input.type !== 'message')
+      throw new Error('a request was lost although no faults were injected');
     const { correlation, from, payload } = input.envelope;
     const asked = this.#asked.get(correlation);
     this.#asked.delete(correlation);

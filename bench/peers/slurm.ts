@@ -1,6 +1,6 @@
 /**
- * A real Slurm on this machine: two nodes with two processors each. All that it has is in a folder
- * and belongs to whoever starts it; its daemons reach each other on the loopback interface.
+ * Runs a real Slurm cluster on this machine, with two nodes of two CPUs each. All its files are in
+ * one folder, it runs as the current user, and its daemons communicate over loopback.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -12,28 +12,28 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 
 const PROGRAMS = ['slurmctld', 'slurmd', 'sbatch', 'munged'];
-/** Debian has its daemons there, which is not on everybody's path. */
+/** Debian installs the daemons in /usr/sbin, which is not on every user's PATH. */
 const PATH = `${process.env['PATH']}:/usr/sbin`;
-/** A variable that only marks the processes of a daemon. */
+/** An environment variable that marks a daemon's processes, so that they can be found. */
 const DAEMON = 'SLURM_TEST_DAEMON';
-/** After so long without a word a node is lost. */
+/** Slurm considers a node down after this long without a response. */
 const LOST_SECONDS = 5;
 
-/** Why there can be no Slurm here; false when there can. */
+/** Returns the reason why Slurm cannot run here, or false if it can. */
 export function lacksSlurm(): string | false {
   const isThere = (name: string) =>
     spawnSync('sh', ['-c', `command -v ${name}`], { env: { ...process.env, PATH } }).status === 0;
   if (PROGRAMS.every(isThere)) return false;
-  return 'needs slurmctld, slurmd, slurm-client and munge (packages of Debian)';
+  return 'needs the Debian packages slurmctld, slurmd, slurm-client and munge';
 }
 
 export class Slurm {
-  /** For the commands of Slurm, and of those who call them. */
+  /** The environment for Slurm commands and for programs that call them. */
   readonly env: NodeJS.ProcessEnv;
   readonly #folder: string;
   readonly #daemons = new Map<string, ChildProcess>();
 
-  /** The folder must be there, short of name, and nobody else's to write to. */
+  /** The folder must exist, have a short path, and be writable only by the current user. */
   static async start(folder: string): Promise<Slurm> {
     const slurm = new Slurm(folder);
     try {
@@ -50,12 +50,12 @@ export class Slurm {
     this.env = { ...process.env, PATH, SLURM_CONF: join(folder, 'slurm.conf') };
   }
 
-  /** What a command of Slurm says. */
+  /** Runs a Slurm command and returns its output. */
   ask(command: string, ...words: string[]): string {
     return execFileSync(command, words, { env: this.env, encoding: 'utf8' });
   }
 
-  /** Ends all processes of a node at once, as a loss of power does: its daemon, steps and tasks. */
+  /** Kills a node's daemon, steps and tasks at once, like a power failure. */
   killNode(name: string): void {
     const daemon = this.#daemons.get(name);
     const all = [daemon?.pid ?? 0, ...this.#tasksOf(name)];
@@ -89,7 +89,7 @@ export class Slurm {
     await this.startNodes('n1', 'n2');
   }
 
-  /** Starts nodes, also after a kill; resolves once both are there for jobs. */
+  /** Starts or restarts nodes. Resolves when both nodes can accept jobs. */
   async startNodes(...nodes: readonly string[]): Promise<void> {
     for (const node of nodes) this.#spawn('slurmd', ['-D', '-N', node], node);
     const words = ['-h', '-N', '-t', 'idle,mixed,allocated', '-o', '%N'];
@@ -109,7 +109,7 @@ export class Slurm {
   async #until(what: string, isSo: () => boolean): Promise<void> {
     while (!isSo()) {
       const dead = [...this.#daemons].find(([, { exitCode }]) => exitCode !== null);
-      if (dead !== undefined) throw new Error(`${dead[0]} has ended: ${this.#log()}`);
+      if (dead !== undefined) throw new Error(`${dead[0]} exited: ${this.#log()}`);
       await pause(50, what);
     }
   }
@@ -121,7 +121,7 @@ export class Slurm {
       .join('');
   }
 
-  /** The steps of a node, which inherit what its daemon has, and the tasks, which Slurm tells. */
+  /** Finds a node's processes. Steps inherit the daemon's marker; tasks get Slurm's node name. */
   #tasksOf(name: string): number[] {
     const marks = [`SLURMD_NODENAME=${name}\0`, `${DAEMON}=${name}\0`];
     return readdirSync('/proc')
@@ -147,11 +147,11 @@ function signal(pid: number, name: NodeJS.Signals): void {
   try {
     if (pid > 0) process.kill(pid, name);
   } catch {
-    // It has ended already.
+    // The process has already exited.
   }
 }
 
-/** Ports that were free a moment ago: Slurm takes none that it chooses itself. */
+/** Returns ports that were free a moment ago. Slurm cannot choose free ports itself. */
 async function freePorts(count: number): Promise<readonly number[]> {
   const servers: Server[] = [];
   for (let i = 0; i < count; i++) {

@@ -1,6 +1,6 @@
 /**
- * A peer of `bench servers` on a socket of its own: the same messages, each behind its length. What
- * one turn writes leaves at once (`isCorked`), or each message by itself.
+ * A peer for `bench servers` on its own socket, with length-prefixed messages. With `isCorked`, one
+ * turn's messages are sent in a single write; otherwise each is written separately.
  */
 import { connect, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer, connect as tlsConnect } from 'node:tls';
@@ -9,16 +9,16 @@ import { FrameReader, LENGTH_BYTES } from '../../src/gateway/frames.js';
 import { type LoadSpec, MailboxLoad } from './mailbox-load.js';
 
 export interface SocketPeerSetUp {
-  /** Undefined: it listens, and says where. */
+  /** The port to connect to. If undefined, the peer listens and reports its port. */
   readonly port: number | undefined;
   readonly isCorked: boolean;
-  /** Undefined: without TLS. */
+  /** Undefined disables TLS. */
   readonly certificate: { readonly cert: string; readonly key: string } | undefined;
 }
 
-/** From the benchmark. */
+/** Messages from the benchmark. */
 export type ToSocketPeer = SocketPeerSetUp | { readonly load: LoadSpec };
-/** To the benchmark: where it listens, or that it is connected, or that the load is done. */
+/** Messages to the benchmark: the listening port, `connected`, or `done` after a load. */
 export type FromSocketPeer = number | 'connected' | 'done';
 
 const tell = (message: FromSocketPeer): void => parentPort?.postMessage(message);
@@ -33,7 +33,7 @@ const load = new MailboxLoad(
     }
     const length = Buffer.allocUnsafe(LENGTH_BYTES);
     length.writeUInt32LE(message.byteLength);
-    // One buffer, so that what is not corked is one write too.
+    // Use one buffer, so that an uncorked message is also a single write.
     socket?.write(Buffer.concat([length, message]));
   },
   () => tell('done'),

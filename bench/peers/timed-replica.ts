@@ -1,6 +1,6 @@
 /**
- * A replica of the store with a stopwatch in its thread, which times what ships: it wraps the loop
- * and the syncs of the disk from outside.
+ * A replica of the store that measures its own pauses. It wraps the actor loop and the disk syncs
+ * from outside, so the code being timed is the production code.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -9,7 +9,7 @@ import type { ActorBinding } from '../../src/host/binding.js';
 import { ThreadHost } from '../../src/host/thread-host.js';
 import { actor as replica } from '../../src/kv/kv-replica.js';
 
-/** The longest of each since somebody wrote 0 there, in milliseconds. */
+/** Indices into `timesMs`. Each holds the longest duration in ms since it was reset to 0. */
 export const TURN = 0;
 export const SYNC = 1;
 export const GARBAGE = 2;
@@ -19,7 +19,7 @@ export interface TimedInput {
   readonly timesMs: SharedArrayBuffer;
 }
 
-/** The `BindingFactory` of such a replica. */
+/** The `BindingFactory` of the timed replica. */
 export function actor(input: unknown): ActorBinding {
   const timesMs = new Float64Array((input as TimedInput).timesMs);
   const note = (what: number, ms: number): void => {
@@ -50,7 +50,7 @@ function timeSyncs(syncs: { totalMs: number }, note: Note): void {
   syncBuiltinESMExports();
 }
 
-/** All that a thread does between two looks at what has arrived passes through `guard`. */
+/** Times each turn, excluding syncs. All work between two mailbox reads goes through `guard`. */
 function timeTurns(syncs: { readonly totalMs: number }, note: Note): void {
   const { guard } = ThreadHost.prototype;
   ThreadHost.prototype.guard = function (resident, work) {

@@ -1,6 +1,6 @@
 /**
- * Loaded before a command (`--require`): adds a line with the processor seconds and the peak of
- * resident megabytes of its process to the file `USAGE_FILE`. For processes that others start.
+ * Preloaded with `--require`. At exit, it appends the process's CPU seconds and peak resident
+ * megabytes to the file `USAGE_FILE`. This measures processes that another program starts.
  */
 if (require('node:worker_threads').isMainThread) {
   process.on('exit', () => {

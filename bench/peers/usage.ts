@@ -1,15 +1,15 @@
-/** What all processes of Node.js used that ran with an environment, whoever started them. */
+/** Measures the resource usage of all Node.js processes that inherit an environment. */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const AT_EXIT = fileURLToPath(new URL('./usage-at-exit.cjs', import.meta.url));
 
-/** The environment in which processes note what they used in that file. */
+/** Returns the environment variables that make each process append its usage to `file`. */
 export function notingUsage(file: string): NodeJS.ProcessEnv {
   return { USAGE_FILE: file, NODE_OPTIONS: `--require ${JSON.stringify(AT_EXIT)}` };
 }
 
-/** The processor time of all, and the memory of the largest. */
+/** Returns the total CPU time of all processes and the peak memory of the largest. */
 export function usageIn(file: string): { cpuSeconds: number; peakMB: number } {
   const usage = { cpuSeconds: 0, peakMB: 0 };
   for (const line of readFileSync(file, 'utf8').trim().split('\n')) {

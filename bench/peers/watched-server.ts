@@ -1,4 +1,4 @@
-/** `conclave serve` with its page, and those who look at it. */
+/** Starts `conclave serve` with the visualizer, and connects observers to it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -9,23 +9,23 @@ import { LIVE_PATH, type ToPage } from '../../src/viz/live/protocol.js';
 const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 
 export interface WatchedServer {
-  /** Speaks the Redis protocol. */
+  /** The Redis-protocol port. */
   readonly port: number;
-  /** The page's address, with its token. */
+  /** The visualizer's URL, including its token. */
   readonly page: URL;
   close(): Promise<void>;
 }
 
-/** Rejects when it ends before it is ready. */
+/** Starts the server. Rejects if it exits before it is ready. */
 export async function startWatched(directory: string): Promise<WatchedServer> {
   const words = ['--port', '0', '--http-port', '0', '--data', join(directory, 'data'), '--json'];
   const child = spawn(process.execPath, [MAIN, 'serve', ...words], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   const gone = once(child, 'exit').then(([code]) => {
-    throw new Error(`'conclave serve' has ended (exit ${code})`);
+    throw new Error(`'conclave serve' exited with code ${code}`);
   });
-  // After it is ready its end is asked for.
+  // Once the server is ready, its exit is expected and is not an error.
   gone.catch(() => {});
   const [line] = (await Promise.race([once(child.stdout, 'data'), gone])) as [Buffer];
   const { resp, http } = JSON.parse(line.toString()) as { resp: string; http: string };
@@ -37,7 +37,7 @@ export interface Onlooker {
   leave(): Promise<void>;
 }
 
-/** Hears what a page hears, and reads it; resolves when it has been told what there is. */
+/** Connects like a browser and parses every message. Resolves after the initial state arrives. */
 export async function lookOn(page: URL): Promise<Onlooker> {
   const socket = new WebSocket(`ws://${page.host}${LIVE_PATH}`, {
     headers: { origin: page.origin },

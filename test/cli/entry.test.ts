@@ -47,5 +47,5 @@ test('bench: lists, and refuses what it does not know before it measures', async
     stderr: /^error: there is no benchmark 'nope'; there are: /,
   });
   t.match(option, { code: 2, stdout: '', stderr: /^error: there is no option 'nope' here/ });
-  t.match(value, { code: 2, stdout: '', stderr: /^error: clients is one of 0, 1, .*, not 7/ });
+  t.match(value, { code: 2, stdout: '', stderr: /^error: clients must be one of 0, 1, .*, not 7/ });
 });
