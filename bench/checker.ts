@@ -14,7 +14,7 @@ interface Shape extends Omit<HistoryShape, 'seed' | 'operations'> {
   /** The history's length as a fraction of the `operations` option. */
   readonly share: number;
   /** True if the general search is fast enough on this shape to be measured too. */
-  readonly isForAny?: boolean;
+  readonly hasGeneralRun?: boolean;
 }
 
 const ONE_KEY = { clients: 20, keys: 1, share: 0.1 } as const;
@@ -22,9 +22,9 @@ const ONE_KEY = { clients: 20, keys: 1, share: 0.1 } as const;
 const SHAPES: readonly Shape[] = [
   {
     ...{ name: '50 clients, 1000 keys', model: 'kv', share: 1 },
-    ...{ clients: 50, keys: 1000, inFlight: 50, isForAny: true },
+    ...{ clients: 50, keys: 1000, inFlight: 50, hasGeneralRun: true },
   },
-  { ...ONE_KEY, name: 'one key, 4 in flight', model: 'kv', inFlight: 4, isForAny: true },
+  { ...ONE_KEY, name: 'one key, 4 in flight', model: 'kv', inFlight: 4, hasGeneralRun: true },
   { ...ONE_KEY, name: 'one key, 7 in flight', model: 'kv', inFlight: 7 },
   { ...ONE_KEY, name: 'one key, 20 in flight', model: 'kv', inFlight: 20 },
   { ...ONE_KEY, name: 'one key, 20 in flight, 100 values', model: 'kv', inFlight: 20, values: 100 },
@@ -56,7 +56,7 @@ function measureShape(shape: Shape, operations: number, seed: number): Row[] {
     { name: shape.name, ...rate(totalMs) },
     { name: `${shape.name}: share of reading`, unit: '%', value: (100 * parseMs) / totalMs },
   ];
-  if (shape.isForAny === true) {
+  if (shape.hasGeneralRun === true) {
     const { name, init, step } = model;
     const anyMs = parseMs + checked(parsed, { name, init, step });
     rows.push({ name: `${shape.name}, as any model`, ...rate(anyMs) });
@@ -84,7 +84,7 @@ export const checkerBenchmark: Benchmark = {
     },
   ],
   runs: { full: 7, quick: 2 },
-  comparisons: SHAPES.filter(({ isForAny }) => isForAny).map(({ name }) => ({
+  comparisons: SHAPES.filter(({ hasGeneralRun }) => hasGeneralRun).map(({ name }) => ({
     of: name,
     to: `${name}, as any model`,
   })),

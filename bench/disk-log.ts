@@ -23,13 +23,13 @@ const BARE_FILE_BYTES = 16 * 1024 * 1024;
 /** Like an actor's host, return to the event loop every few turns. */
 const TURNS_PER_TICK = 8;
 
-interface LogFigures {
+interface LogResult {
   readonly seconds: number;
   readonly bytesPerBatch: number;
   readonly syncMicrosMax: number;
 }
 
-async function measureLog(parent: string, size: number, turns: number): Promise<LogFigures> {
+async function measureLog(parent: string, size: number, turns: number): Promise<LogResult> {
   const log = openDiskLog({ directory: mkdtempSync(join(parent, 'log-')) });
   const record = new Uint8Array(RECORD_BYTES).fill(7);
   let token = 0;

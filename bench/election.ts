@@ -23,7 +23,7 @@ import { oddsWithin } from './peers/election-odds.js';
 import { ElectionTrials, type Trial } from './peers/election-trials.js';
 
 /** The paper's results, in milliseconds. */
-interface Figures {
+interface PaperResults {
   readonly min: number;
   readonly median: number;
   readonly mean: number;
@@ -37,11 +37,11 @@ interface Range {
   readonly maxMs: number;
   /** The fraction of `trials` to run. It is lower for narrow ranges, whose trials take long. */
   readonly share: number;
-  readonly paper?: Figures;
+  readonly paper?: PaperResults;
 }
 
-function range(minMs: number, maxMs: number, share: number, figures: readonly number[]): Range {
-  const [min, median, mean, p90, p99, max] = figures as [
+function range(minMs: number, maxMs: number, share: number, values: readonly number[]): Range {
+  const [min, median, mean, p90, p99, max] = values as [
     number,
     number,
     number,
@@ -71,7 +71,7 @@ const TRANSFER = { minMs: 150, maxMs: 300, share: 0.05 };
 const CDF_POINTS = 40;
 
 /** Clusters with shorter timeouts run alone, because a 1 ms delay would distort the result. */
-const SIDE_BY_SIDE_MS_MIN = 100;
+const PARALLEL_MS_MIN = 100;
 
 /**
  * The input of the election model. `ElectionTrials` leaves two of the four logs too short to win.
@@ -166,7 +166,7 @@ async function measureAll(
       context.progress(`${nameOf(job.wanted)}: ${count}`);
     }
   };
-  const isShort = ({ minMs }: Range) => minMs < SIDE_BY_SIDE_MS_MIN;
+  const isShort = ({ minMs }: Range) => minMs < PARALLEL_MS_MIN;
   await work(ranges.filter(isShort).flatMap((it) => jobsOf(it, 1, context)));
   const systems = context.option('systems');
   // Start the slowest ranges first, so that all clusters finish at about the same time.
@@ -184,17 +184,17 @@ async function rowsOf(
   const name = nameOf(wanted);
   const sorted = trials.map(({ ms }) => ms).sort((a, b) => a - b);
   return [
-    ...figuresOf(name, sorted),
+    ...statisticRows(name, sorted),
     ...(wanted.paper === undefined ? [] : paperRows(name, wanted.paper)),
     ...(await splitRows(wanted, trials, context)),
     ...cdf(wanted, sorted),
   ];
 }
 
-function figuresOf(name: string, sorted: readonly number[]): Row[] {
+function statisticRows(name: string, sorted: readonly number[]): Row[] {
   const mean = sorted.reduce((sum, ms) => sum + ms, 0) / sorted.length;
   const at = (share: number) => percentile(sorted, share);
-  const figures: [string, number][] = [
+  const values: [string, number][] = [
     ['min', at(0)],
     ['median', at(0.5)],
     ['mean', mean],
@@ -203,12 +203,12 @@ function figuresOf(name: string, sorted: readonly number[]): Row[] {
     ['p99.9', at(0.999)],
     ['max', at(1)],
   ];
-  return figures.map(([figure, value]) => ({ name: `${name}, ${figure}`, unit: 'ms', value }));
+  return values.map(([statistic, value]) => ({ name: `${name}, ${statistic}`, unit: 'ms', value }));
 }
 
-function paperRows(name: string, paper: Figures): Row[] {
-  return Object.entries(paper).map(([figure, value]) => {
-    return { name: `paper, ${name}, ${figure}`, unit: 'ms', value: value as number };
+function paperRows(name: string, paper: PaperResults): Row[] {
+  return Object.entries(paper).map(([statistic, value]) => {
+    return { name: `paper, ${name}, ${statistic}`, unit: 'ms', value: value as number };
   });
 }
 
@@ -312,14 +312,14 @@ function comparisonsOf(context: RunContext): Comparison[] {
   return rangesOf(context).flatMap((wanted) => {
     if (wanted.paper === undefined) return [];
     const name = nameOf(wanted);
-    const beside = (of: string, to = of): Comparison => ({
+    const versusPaper = (of: string, to = of): Comparison => ({
       of: `${name}, ${of}`,
       to: `paper, ${name}, ${to}`,
     });
-    const bounded = (of: string, to = of) => ({ ...beside(of, to), atMost: 1 });
+    const bounded = (of: string, to = of) => ({ ...versusPaper(of, to), atMost: 1 });
     if (wanted.maxMs === 24) return [bounded('mean'), bounded('p99'), bounded('p99.9', 'max')];
-    if (wanted.maxMs === 300) return [bounded('median'), beside('mean')];
-    return [beside('median'), beside('mean')];
+    if (wanted.maxMs === 300) return [bounded('median'), versusPaper('mean')];
+    return [versusPaper('median'), versusPaper('mean')];
   });
 }
 

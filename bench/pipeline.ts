@@ -86,7 +86,7 @@ const CONTESTANTS: readonly Contestant[] = [
 ];
 
 /** A running pipeline with its clients. */
-class Stand {
+class RunningPipeline {
   readonly name: string;
   readonly loads: readonly number[];
   readonly #clients = new Clients(SIZE_BYTES);
@@ -100,10 +100,10 @@ class Stand {
     this.loads = loads;
   }
 
-  static async open(contestant: Contestant): Promise<Stand> {
-    const stand = new Stand(contestant);
-    stand.#pipeline = await contestant.make(stand.#directory, stand.#clients.onCommitted);
-    return stand;
+  static async open(contestant: Contestant): Promise<RunningPipeline> {
+    const running = new RunningPipeline(contestant);
+    running.#pipeline = await contestant.make(running.#directory, running.#clients.onCommitted);
+    return running;
   }
 
   async run(outstanding: number, operations: number): Promise<void> {
@@ -139,25 +139,25 @@ class Stand {
  * speed can drift within seconds by more than they differ. An unmeasured warm-up comes first.
  */
 async function measure(context: RunContext): Promise<Row[]> {
-  const stands: Stand[] = [];
+  const pipelines: RunningPipeline[] = [];
   const rows: Row[] = [];
   try {
-    for (const contestant of CONTESTANTS) stands.push(await Stand.open(contestant));
+    for (const contestant of CONTESTANTS) pipelines.push(await RunningPipeline.open(contestant));
     for (const outstanding of OUTSTANDING) {
-      const loaded = stands.filter(({ loads }) => loads.includes(outstanding));
+      const loaded = pipelines.filter(({ loads }) => loads.includes(outstanding));
       const share = outstanding === 1 ? 0.04 : outstanding === 64 ? 0.4 : 1;
       const operations = Math.round(context.option('operations') * share);
-      for (const stand of loaded) {
-        await stand.run(outstanding, operations);
-        stand.take(outstanding);
+      for (const running of loaded) {
+        await running.run(outstanding, operations);
+        running.take(outstanding);
       }
       for (let part = 0; part < PARTS; part++) {
-        for (const stand of loaded) await stand.run(outstanding, Math.ceil(operations / PARTS));
+        for (const running of loaded) await running.run(outstanding, Math.ceil(operations / PARTS));
       }
-      rows.push(...loaded.flatMap((stand) => stand.take(outstanding)));
+      rows.push(...loaded.flatMap((running) => running.take(outstanding)));
     }
   } finally {
-    for (const stand of stands) await stand.close();
+    for (const running of pipelines) await running.close();
   }
   return rows;
 }

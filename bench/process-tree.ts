@@ -10,7 +10,7 @@ const SAMPLES_PER_SEARCH = 8;
 /** Linux reports CPU time in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
 
-export interface ProcessFigures {
+export interface ProcessUsage {
   readonly seconds: number;
   /** The user and system time of the program and its descendants, up to the last sample. */
   readonly cpuSeconds: number;
@@ -23,7 +23,7 @@ export function measureProcess(
   command: string,
   args: readonly string[],
   signal: AbortSignal,
-): Promise<ProcessFigures> {
+): Promise<ProcessUsage> {
   return new Promise((resolve, reject) => {
     const started = performance.now();
     const child = spawn(command, args, { stdio: ['ignore', 'ignore', 'inherit'], signal });

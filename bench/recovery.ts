@@ -60,14 +60,14 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
     await sleep(SETTLED_MS);
     times.fill(0);
     const { seconds, slowestMs } = await store.snapshot();
-    const beside = longest('snapshot');
+    const duringSnapshot = longest('snapshot');
     const fromSnapshot = await store.restart(() => times.fill(0));
     return [
       row('restart from the log', 's', fromLog, 'log'),
       row('restart from a snapshot', 's', fromSnapshot, 'snapshot'),
       row('snapshot: taken in', 's', seconds),
       row('snapshot: slowest write beside it', 'ms', slowestMs),
-      ...beside,
+      ...duringSnapshot,
       ...longest('restart from a snapshot'),
     ];
   } finally {

@@ -21,7 +21,7 @@ const SIZES = [0, 100_000, 1_000_000] as const;
 const CLIENTS = 50;
 const PIPELINE = 16;
 const OK = '+OK\r\n';
-const AGAIN_MS = 5;
+const RETRY_MS = 5;
 const READY_MS_MAX = 120_000;
 
 interface Server {
@@ -60,7 +60,7 @@ async function start(
       child.kill('SIGKILL');
       throw new Error(`${command} did not start (exit ${child.exitCode})`);
     }
-    await sleep(AGAIN_MS);
+    await sleep(RETRY_MS);
   }
   return { child, seconds: (performance.now() - startedMs) / 1000 };
 }

@@ -81,8 +81,8 @@ export const scriptsBenchmark: Benchmark = {
       return [];
     }
     const rows = await measure(startConclave, context);
-    const isBeside = context.against.includes('redis') && isInstalled('redis-server');
-    return isBeside ? [...rows, ...(await measure(startRedis, context))] : rows;
+    const hasRedis = context.against.includes('redis') && isInstalled('redis-server');
+    return hasRedis ? [...rows, ...(await measure(startRedis, context))] : rows;
   },
   comparisons: [{ of: `conclave: ${SCRIPT}`, to: `conclave: ${COMMAND}`, atLeast: 0.5 }],
 };

@@ -46,7 +46,7 @@ async function portPeers(): Promise<Peers> {
   b.postMessage({ ports: [['a', port2]] }, [port2]);
   return {
     run: async (load) => {
-      const done = heard(a);
+      const done = nextMessage(a);
       a.postMessage({ load: { ...load, targets: ['b'] } });
       await done;
     },
@@ -58,15 +58,15 @@ async function portPeers(): Promise<Peers> {
 
 async function socketPeers(options: Omit<SocketPeerSetUp, 'port'>): Promise<Peers> {
   const [a, b] = [new Worker(SOCKET_PEER), new Worker(SOCKET_PEER)];
-  const listening = heard(b);
+  const listening = nextMessage(b);
   b.postMessage({ ...options, port: undefined });
   const port = (await listening) as number;
-  const connected = heard(a);
+  const connected = nextMessage(a);
   a.postMessage({ ...options, port });
   await connected;
   return {
     run: async (load) => {
-      const done = heard(a);
+      const done = nextMessage(a);
       a.postMessage({ load: { ...load, targets: [''] } });
       await done;
     },
@@ -76,7 +76,7 @@ async function socketPeers(options: Omit<SocketPeerSetUp, 'port'>): Promise<Peer
   };
 }
 
-async function heard(worker: Worker): Promise<FromSocketPeer> {
+async function nextMessage(worker: Worker): Promise<FromSocketPeer> {
   const [message] = (await once(worker, 'message')) as [FromSocketPeer];
   return message;
 }

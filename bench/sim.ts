@@ -38,7 +38,7 @@ function measureSteady(context: RunContext): readonly Row[] {
 }
 
 /** The simulation never awaits. This yields to the event loop, so that Ctrl-C works. */
-async function letSignalsIn({ signal }: RunContext): Promise<void> {
+async function yieldToSignals({ signal }: RunContext): Promise<void> {
   await setImmediate();
   signal.throwIfAborted();
 }
@@ -52,7 +52,7 @@ async function measure(scenario: string, context: RunContext): Promise<readonly 
   let simSeconds = 0;
   let steps = 0;
   for (let index = 0; index < seeds; index++) {
-    await letSignalsIn(context);
+    await yieldToSignals(context);
     const seed = context.seed * 1_000_000 + context.run * 1_000 + index;
     const nodes = context.option('nodes');
     const durationMicros = Math.round(context.option('duration') * 1_000_000);

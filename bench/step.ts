@@ -12,7 +12,7 @@ import type { Benchmark, Row } from './framework/benchmark.js';
 interface Context {
   readonly term: number;
   readonly votes: number;
-  readonly heard: number;
+  readonly received: number;
 }
 type Event =
   | { readonly type: 'heartbeat'; readonly term: number }
@@ -32,8 +32,8 @@ const EVENTS: readonly Event[] = [
   { type: 'higherTerm', term: 2 },
 ];
 
-function hear(context: Context, event: { readonly term: number }): Reduced<Context, Effect> {
-  const next = { ...context, heard: context.heard + 1 };
+function acknowledge(context: Context, event: { readonly term: number }): Reduced<Context, Effect> {
+  const next = { ...context, received: context.received + 1 };
   return [next, [{ type: 'acknowledge', term: event.term }]];
 }
 
@@ -50,18 +50,18 @@ const machine = setup({
   types: {} as { context: Context; events: Event; emitted: Effect },
   guards: { hasQuorum: ({ context }) => context.votes >= 3 },
   actions: {
-    hear: on(['heartbeat', 'higherTerm'], hear),
+    acknowledge: on(['heartbeat', 'higherTerm'], acknowledge),
     countVote: on('vote', countVote),
     campaign: on('timeout', campaign),
   },
 }).createMachine({
   id: 'bench',
   initial: 'follower',
-  context: { term: 0, votes: 0, heard: 0 },
+  context: { term: 0, votes: 0, received: 0 },
   on: {
-    heartbeat: { actions: 'hear' },
+    heartbeat: { actions: 'acknowledge' },
     vote: { actions: 'countVote' },
-    higherTerm: { target: '.follower', actions: 'hear' },
+    higherTerm: { target: '.follower', actions: 'acknowledge' },
   },
   states: {
     follower: { on: { timeout: 'candidate' } },
@@ -75,7 +75,7 @@ function reduce(context: Context, event: Event): Reduced<Context, Effect> {
   switch (event.type) {
     case 'heartbeat':
     case 'higherTerm':
-      return hear(context, event);
+      return acknowledge(context, event);
     case 'vote':
       return countVote(context);
     case 'timeout':
@@ -119,7 +119,7 @@ function measureActor(rounds: number): number {
 }
 
 function measureReducer(rounds: number): number {
-  let context: Context = { term: 0, votes: 0, heard: 0 };
+  let context: Context = { term: 0, votes: 0, received: 0 };
   return time(rounds, (event) => {
     [context] = reduce(context, event);
   });

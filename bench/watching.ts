@@ -17,7 +17,12 @@ import { summarise } from './framework/statistics.js';
 import { Chromium } from './peers/chromium.js';
 import { isInstalled } from './peers/measure-port.js';
 import { redisLoad } from './peers/port-load.js';
-import { lookOn, type Onlooker, startWatched, type WatchedServer } from './peers/watched-server.js';
+import {
+  connectObserver,
+  type Observer,
+  startWatched,
+  type WatchedServer,
+} from './peers/watched-server.js';
 
 const ALONE = 'alone';
 const WATCHED = 'watched';
@@ -61,17 +66,17 @@ async function measureTurn(
   chromium: Chromium | undefined,
   context: RunContext,
 ): Promise<number> {
-  const onlooker = name === WATCHED ? await look(server.page, chromium) : undefined;
+  const observer = name === WATCHED ? await look(server.page, chromium) : undefined;
   // Start both modes from an idle system.
   await sleep(SETTLED_MS);
   const perSecond = await load(server, context);
-  await onlooker?.leave();
+  await observer?.leave();
   return perSecond;
 }
 
-async function look(address: URL, chromium: Chromium | undefined): Promise<Onlooker> {
+async function look(address: URL, chromium: Chromium | undefined): Promise<Observer> {
   const page = await chromium?.open(address.href);
-  return page === undefined ? await lookOn(address) : { leave: () => page.close() };
+  return page === undefined ? await connectObserver(address) : { leave: () => page.close() };
 }
 
 async function load({ port }: WatchedServer, context: RunContext): Promise<number> {

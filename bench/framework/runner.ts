@@ -133,7 +133,9 @@ function compare(
   comparison: Comparison,
   measured: readonly (readonly Row[])[],
 ): ReportedComparison {
-  const ratios = measured.map((rows) => figure(rows, comparison.of) / figure(rows, comparison.to));
+  const ratios = measured.map(
+    (rows) => valueOfRow(rows, comparison.of) / valueOfRow(rows, comparison.to),
+  );
   const summary = summarise(ratios);
   const { atLeast, atMost } = comparison;
   if (atLeast === undefined && atMost === undefined) return { ...comparison, ...summary };
@@ -143,7 +145,7 @@ function compare(
   return { ...comparison, ...summary, holds };
 }
 
-function figure(rows: readonly Row[], name: string): number {
+function valueOfRow(rows: readonly Row[], name: string): number {
   const row = rows.find((candidate) => candidate.name === name);
   if (row === undefined)
     throw new Error(`a comparison names the row '${name}', which does not exist`);

@@ -63,13 +63,13 @@ export async function oddsWithin(
     const { elections, splits } = electionOdds(electorate, 1, random);
     all.elections += elections;
     all.splits += splits;
-    if (crash % CRASHES_A_TURN === 0) await setImmediate();
+    if (crash % CRASHES_PER_YIELD === 0) await setImmediate();
     signal.throwIfAborted();
   }
   return all;
 }
 
-const CRASHES_A_TURN = 16;
+const CRASHES_PER_YIELD = 16;
 
 /** Simulates the given number of leader crashes. */
 export function electionOdds(electorate: Electorate, crashes: number, random: Prng): Odds {
@@ -110,15 +110,15 @@ class Model {
         undefined,
       );
       if (message === undefined || next.dueMs < message.atMs) {
-        this.#stand(this.#survivors.indexOf(next));
+        this.#campaign(this.#survivors.indexOf(next));
       } else {
         this.#messages = this.#messages.filter((it) => it !== message);
-        if (this.#hear(message)) return this.#contested.size;
+        if (this.#receive(message)) return this.#contested.size;
       }
     }
   }
 
-  #stand(name: number): void {
+  #campaign(name: number): void {
     const own = this.#survivors[name] as Survivor;
     const { dueMs } = own;
     const term = own.term + 1;
@@ -128,7 +128,7 @@ class Model {
   }
 
   /** Delivers a message. Returns true if it decides the election. */
-  #hear({ type, atMs, from, to, term }: Message): boolean {
+  #receive({ type, atMs, from, to, term }: Message): boolean {
     const own = this.#survivors[to] as Survivor;
     if (type === 'grant') {
       if (own.term !== term || own.votedFor !== to) return false;

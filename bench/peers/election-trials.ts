@@ -45,7 +45,7 @@ export class ElectionTrials {
   /** The latest state that each node reported. */
   readonly #states = new Map<string, NodeStateEvent>();
   /** The state events received since the crash. */
-  #heard: NodeStateEvent[] = [];
+  #received: NodeStateEvent[] = [];
   #wake: (() => void) | undefined;
   #raft!: RaftCluster;
 
@@ -59,7 +59,7 @@ export class ElectionTrials {
       heartbeatMs: minMs / 2,
       options: { preVote: on, checkQuorum: on },
       network: { seed },
-      onEvent: (event) => trials.#hear(event),
+      onEvent: (event) => trials.#receive(event),
     });
     return trials;
   }
@@ -79,7 +79,7 @@ export class ElectionTrials {
       const { leader, term, short } = await this.#prepare();
       await sleep(this.#random.uniform(0, 500 * this.#setup.minMs) / 1000);
       if (!this.#isSettled(leader, term)) continue;
-      this.#heard = [];
+      this.#received = [];
       const crashedAt = this.#raft.now();
       const over = this.#end(leader);
       await this.#until(() => this.#successor(leader, term) !== undefined);
@@ -106,15 +106,15 @@ export class ElectionTrials {
     }
   }
 
-  #hear(event: RaftClusterEvent): void {
+  #receive(event: RaftClusterEvent): void {
     if (event.type !== 'state') return;
     this.#states.set(event.node, event);
-    this.#heard.push(event);
+    this.#received.push(event);
     this.#wake?.();
   }
 
-  async #until(isSo: () => boolean): Promise<void> {
-    while (!isSo()) {
+  async #until(condition: () => boolean): Promise<void> {
+    while (!condition()) {
       this.#setup.signal.throwIfAborted();
       await Promise.race([
         new Promise<void>((resolve) => {
@@ -138,8 +138,8 @@ export class ElectionTrials {
     if (own?.isLeader !== true || own.term < term) return undefined;
     const others = this.#others(leader).filter((node) => node !== without);
     const states = others.flatMap((node) => this.#states.get(node) ?? []);
-    const isSo = states.every((it) => it.leader === leader && it.term === own.term);
-    return isSo && states.length === others.length ? states : undefined;
+    const condition = states.every((it) => it.leader === leader && it.term === own.term);
+    return condition && states.length === others.length ? states : undefined;
   }
 
   #isSettled(leader: string, term: number): boolean {
@@ -242,7 +242,7 @@ export class ElectionTrials {
     let [elections, splits] = [0, 0];
     const latenciesMs: number[] = [];
     for (let at = term + 1; at <= last; at++) {
-      const heard = this.#heard.filter((it) => it.term === at && it.node !== leader);
+      const heard = this.#received.filter((it) => it.term === at && it.node !== leader);
       const candidates = heard.filter((it) => it.votedFor === it.node);
       const [first, next] = heard.sort((a, b) => a.at - b.at);
       if (first?.votedFor === first?.node && next !== undefined && next.votedFor !== next.node) {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { usage } from '../../src/errors.js';
 import type { Comparison, Row, RunContext } from '../framework/benchmark.js';
 import { checkPort } from './answer-check.js';
-import { etcdLoad, type Figures, type Load, redisLoad } from './port-load.js';
+import { etcdLoad, type Load, type LoadResult, redisLoad } from './port-load.js';
 import {
   type System,
   type SystemSettings,
@@ -138,7 +138,7 @@ function ask(
   load: PortLoad & { readonly operations: number },
   directory: string,
   context: RunContext,
-): Promise<Figures> {
+): Promise<LoadResult> {
   context.signal.throwIfAborted();
   const keys = load.isOneKey ? 1 : context.option('keys');
   const given = { ...load, sizeBytes: context.option('size'), keys };
@@ -164,7 +164,7 @@ async function measureLoad(
 ): Promise<Row[]> {
   const operations = Math.round(context.option('operations') * load.share);
   const over = new AbortController();
-  const [figures, checkedCount] = await Promise.all([
+  const [result, checkedCount] = await Promise.all([
     ask(system, { ...load, operations }, directory, context).finally(() => over.abort()),
     isChecked(system, load, context) ? checkPort(system.port, operations, over.signal) : 0,
   ]);
@@ -174,9 +174,9 @@ async function measureLoad(
     );
   }
   const name = `${system.name}: ${labelOf(load)}`;
-  const rows: Row[] = [{ name, unit: 'operations/s', value: figures.perSecond }];
-  const { p50, p99 } = figures;
-  context.progress(`${name}: ${Math.round(figures.perSecond)}/s, p50 ${p50} ms`);
+  const rows: Row[] = [{ name, unit: 'operations/s', value: result.perSecond }];
+  const { p50, p99 } = result;
+  context.progress(`${name}: ${Math.round(result.perSecond)}/s, p50 ${p50} ms`);
   if (p50 !== undefined) rows.push({ name: `${name}, p50`, unit: 'ms', value: p50 });
   if (p99 !== undefined) rows.push({ name: `${name}, p99`, unit: 'ms', value: p99 });
   return rows;

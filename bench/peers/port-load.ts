@@ -21,7 +21,7 @@ export interface Load {
   readonly keys: number;
 }
 
-export interface Figures {
+export interface LoadResult {
   readonly perSecond: number;
   /** Latency percentiles in milliseconds, if the client reports them. */
   readonly p50?: number;
@@ -32,7 +32,7 @@ export async function redisLoad(
   system: Pick<System, 'port'>,
   load: Load,
   signal: AbortSignal,
-): Promise<Figures> {
+): Promise<LoadResult> {
   const { stdout } = await run(
     'redis-benchmark',
     [
@@ -55,7 +55,7 @@ export async function etcdLoad(
   load: Load,
   directory: string,
   signal: AbortSignal,
-): Promise<Figures> {
+): Promise<LoadResult> {
   const body = join(directory, `body-${load.isWrite ? 'put' : 'range'}`);
   writeFileSync(body, load.isWrite ? putRequest(load.sizeBytes) : rangeRequest());
   const log = join(directory, 'requests.tsv');

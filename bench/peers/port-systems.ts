@@ -35,7 +35,7 @@ export type StartSystem = (settings: SystemSettings) => Promise<System>;
 
 const MEMBERS = 3;
 const READY_MS = 30_000;
-const AGAIN_MS = 50;
+const RETRY_MS = 50;
 
 export async function freePort(): Promise<number> {
   const server = createServer();
@@ -59,15 +59,15 @@ async function ended(children: readonly ChildProcess[]): Promise<void> {
 }
 
 /** Polls until the condition holds. Throws if a process exits first or the wait times out. */
-async function until(isSo: () => Promise<boolean>, children: readonly ChildProcess[]) {
+async function until(condition: () => Promise<boolean>, children: readonly ChildProcess[]) {
   const endMs = performance.now() + READY_MS;
-  while (!(await isSo().catch(() => false))) {
+  while (!(await condition().catch(() => false))) {
     const gone = children.find(({ exitCode }) => exitCode !== null);
     if (gone !== undefined || performance.now() > endMs) {
       await ended(children);
       throw new Error(`${children[0]?.spawnfile} did not start (exit ${gone?.exitCode})`);
     }
-    await sleep(AGAIN_MS);
+    await sleep(RETRY_MS);
   }
 }
 

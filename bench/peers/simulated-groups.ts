@@ -60,7 +60,7 @@ export class SimulatedGroups {
   writes = 0;
   readonly #sim: Simulation;
   readonly #plan: GroupsPlan;
-  readonly #oracle: ShardsOracle;
+  readonly #checker: ShardsOracle;
   /** The functions that start each client's loop, added once it has written to all its shards. */
   readonly #loops: (() => void)[] = [];
 
@@ -74,7 +74,7 @@ export class SimulatedGroups {
       watchdogs: { events: EVENTS_MAX },
       crc: crc32,
     });
-    this.#oracle = new ShardsOracle(this.#sim, sessionTtlMicros, this.#shardOf);
+    this.#checker = new ShardsOracle(this.#sim, sessionTtlMicros, this.#shardOf);
     for (let gid = 0; gid <= groups; gid++) this.#spawn(gid);
     this.#join();
     for (let group = 0; group < groups; group++) this.#spawnClients(group);
@@ -97,7 +97,7 @@ export class SimulatedGroups {
     const configuration = simpleConfiguration({ voters: names, learners: [] });
     const ports = replicaPorts({
       gid,
-      oracle: this.#oracle,
+      oracle: this.#checker,
       rsm: RSM,
       shards,
       mover: { ...DEFAULT_MOVER, controllers: CONTROLLERS },
@@ -137,7 +137,7 @@ export class SimulatedGroups {
   }
 
   #serving(gid: GroupId): number {
-    return this.#oracle.statesOf(gid).filter(({ value }) => value === 'serving').length;
+    return this.#checker.statesOf(gid).filter(({ value }) => value === 'serving').length;
   }
 
   /** Creates the clients of one client machine. There is one such machine per group. */
@@ -182,7 +182,7 @@ class ClientMachine {
   constructor(sim: Simulation, name: string, of: (key: string) => Shard) {
     this.#sim = sim;
     this.#shardOf = of;
-    this.#endpoint = sim.endpoint(name, (input) => this.#hear(input));
+    this.#endpoint = sim.endpoint(name, (input) => this.#receive(input));
   }
 
   makeClient(): SimShardedClient {
@@ -205,7 +205,7 @@ class ClientMachine {
     return client;
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type !== 'message')
       throw new Error('a request was lost although no faults were injected');
     const { correlation, from, payload } = input.envelope;

@@ -106,8 +106,8 @@ export class Slurm {
     this.#daemons.set(name, daemon);
   }
 
-  async #until(what: string, isSo: () => boolean): Promise<void> {
-    while (!isSo()) {
+  async #until(what: string, condition: () => boolean): Promise<void> {
+    while (!condition()) {
       const dead = [...this.#daemons].find(([, { exitCode }]) => exitCode !== null);
       if (dead !== undefined) throw new Error(`${dead[0]} exited: ${this.#log()}`);
       await pause(50, what);

@@ -33,12 +33,12 @@ export async function startWatched(directory: string): Promise<WatchedServer> {
   return { port, page: new URL(http), close: () => ended(child) };
 }
 
-export interface Onlooker {
+export interface Observer {
   leave(): Promise<void>;
 }
 
 /** Connects like a browser and parses every message. Resolves after the initial state arrives. */
-export async function lookOn(page: URL): Promise<Onlooker> {
+export async function connectObserver(page: URL): Promise<Observer> {
   const socket = new WebSocket(`ws://${page.host}${LIVE_PATH}`, {
     headers: { origin: page.origin },
   });
