@@ -253,8 +253,8 @@ async function splitRows(
 /**
  * Returns the probability of a split vote when four of five servers are up, any of them can win,
  * and all messages have the same latency (given as a fraction of the timeout range). The vote
- * splits if a third server times out before the first candidate's request arrives. Thesis §9.2
- * gives 0.06%, 5.2% and 18.1% for latencies of 1%, 10% and 20%.
+ * splits if a third server times out before the first candidate's request arrives. The
+ * thesis §9.2 gives 0.06%, 5.2% and 18.1% for latencies of 1%, 10% and 20%.
  */
 export function expectedSplits(latency: number): number {
   return 6 * latency ** 2 - 8 * latency ** 3 + 3 * latency ** 4;

@@ -159,7 +159,7 @@ function toIdentifier(path: string): string {
   return /^[\p{L}_]/u.test(name) ? name : `_${name}`;
 }
 
-/** ECMAScript's reserved words and SCXML's built-in `In`, which a stub function must not use. */
+/** JavaScript's reserved words and SCXML's built-in `In`, which a stub function must not use. */
 const RESERVED = new Set(
   (
     'await break case catch class const continue debugger default delete do else enum export ' +

@@ -107,8 +107,8 @@ function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
   if (isEnough && term < leader.term) {
     return [
       `${name} is ${has}, a majority, but is not committed: it is from term ${term}, and the ` +
-        `leader of term ${leader.term} counts replicas only for entries of its own term (Raft ` +
-        '§5.4.2)',
+        `leader of term ${leader.term} counts replicas only for entries of its own term ` +
+        '(Raft §5.4.2)',
     ];
   }
   if (isEnough) return [`${name} is ${has}: ${id} will commit it when their replies arrive`];
