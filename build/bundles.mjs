@@ -23,10 +23,10 @@ const ACTORS = [
 ];
 
 /** Not where a message speaks of it. */
-const PLACE = /(?<!"[^"\n]*)import\.meta\.url/g;
+const IMPORT_META_URL = /(?<!"[^"\n]*)import\.meta\.url/g;
 
 /** Modules find files beside them, where they are without the bundle, too. */
-const places = {
+const importMetaUrl = {
   name: 'places',
   setup({ onLoad }) {
     onLoad({ filter: /\.m?js$/ }, ({ path }) => {
@@ -34,13 +34,13 @@ const places = {
       const place = JSON.stringify(relative(OUT, path).replaceAll('\\', '/'));
       const file = `require('node:path').join(__dirname, ${place})`;
       const url = `require('node:url').pathToFileURL(${file}).href`;
-      return { contents: text.replaceAll(PLACE, url), loader: 'js' };
+      return { contents: text.replaceAll(IMPORT_META_URL, url), loader: 'js' };
     });
   },
 };
 
 /** What is loaded only when it is needed stays outside, but for this. */
-const lazyBut = (inside) => ({
+const externalLazyImports = (inside) => ({
   name: 'lazy',
   setup({ onResolve }) {
     onResolve({ filter: /^\./ }, ({ kind, path, importer }) => {
@@ -65,7 +65,7 @@ async function make(name, contents, plugins = []) {
     sourcemap: 'inline',
     // It starts threads with a file of its own.
     external: ['piscina'],
-    plugins: [...plugins, places],
+    plugins: [...plugins, importMetaUrl],
   });
   // Again with lines, for who reads where an error comes from.
   const { code, map } = await transform(outputFiles[0].text, {
@@ -93,6 +93,8 @@ rmSync(OUT, { recursive: true, force: true });
 mkdirSync(OUT, { recursive: true });
 await Promise.all([
   ...actors,
-  make('serve', "export * from './cli/run.js';", [lazyBut(/(serve-run|mapreduce-task)\.js$/)]),
+  make('serve', "export * from './cli/run.js';", [
+    externalLazyImports(/(serve-run|mapreduce-task)\.js$/),
+  ]),
   make('live', "import './live/live-entry.cjs';"),
 ]);

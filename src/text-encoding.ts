@@ -4,8 +4,8 @@
  * with its name, unless the caller names an encoding. Nothing is guessed.
  */
 import { isUtf8 } from 'node:buffer';
+import { detectCompression } from './compression.js';
 import { ConclaveError } from './errors.js';
-import { packingOf } from './packed-files.js';
 
 /** So much of a file's beginning tells what it is. */
 export const HEAD_BYTES = 8192;
@@ -19,15 +19,15 @@ export class CompressedError extends NotTextError {}
 /** A compressed file may contain another one, up to this depth. */
 export const COMPRESSION_LAYERS_MAX = 4;
 
-export interface TextForm {
+export interface DetectedEncoding {
   /** Canonical, as `TextDecoder` has it. */
   readonly encoding: string;
   /** Length of the mark at the beginning, which is no part of the text. */
-  readonly markBytes: number;
+  readonly bomBytes: number;
 }
 
 /** Byte order marks (WHATWG Encoding, "BOM sniff"), in hexadecimal. */
-const MARKS = [
+const BYTE_ORDER_MARKS = [
   ['efbbbf', 'utf-8'],
   ['fffe', 'utf-16le'],
   ['feff', 'utf-16be'],
@@ -48,7 +48,7 @@ const COMPRESSED: readonly (readonly [RegExp, format: string, command: string])[
 ];
 
 /** What is no text, by the first bytes in hexadecimal, and what to do. */
-const OTHERS: readonly (readonly [RegExp, string])[] = [
+const UNSUPPORTED_FORMATS: readonly (readonly [RegExp, string])[] = [
   [/^(fffe0000|0000feff)/, 'UTF-32: save it as UTF-8'],
   [/^255044462d/, 'a PDF: save it as text'],
 ];
@@ -58,28 +58,28 @@ const MAGIC_BYTES_MAX = 10;
  * How the text is encoded that begins with `head`: by its mark, else as the caller has `named` it,
  * else UTF-8. Throws NotTextError for what is no text, if the caller has named nothing.
  */
-export function formOf(head: Uint8Array, named?: string): TextForm {
+export function detectEncoding(head: Uint8Array, named?: string): DetectedEncoding {
   const magic = Buffer.from(head.subarray(0, MAGIC_BYTES_MAX)).toString('hex');
   const [, format, command] = COMPRESSED.find(([pattern]) => pattern.test(magic)) ?? [];
   if (format !== undefined) {
     throw new CompressedError(`it is compressed with ${format}: decompress it with ${command}`);
   }
-  const other = OTHERS.find(([pattern]) => pattern.test(magic));
+  const other = UNSUPPORTED_FORMATS.find(([pattern]) => pattern.test(magic));
   if (other === undefined) {
-    const mark = MARKS.find(([bytes]) => magic.startsWith(bytes));
-    if (mark !== undefined) return { encoding: mark[1], markBytes: mark[0].length / 2 };
+    const mark = BYTE_ORDER_MARKS.find(([bytes]) => magic.startsWith(bytes));
+    if (mark !== undefined) return { encoding: mark[1], bomBytes: mark[0].length / 2 };
   }
-  if (named !== undefined) return { encoding: named, markBytes: 0 };
+  if (named !== undefined) return { encoding: named, bomBytes: 0 };
   if (other !== undefined) throw new NotTextError(`it is ${other[1]}`);
-  if (head.includes(0)) throw new NotTextError(`it is ${withZeros(head)}`);
-  return { encoding: 'utf-8', markBytes: 0 };
+  if (head.includes(0)) throw new NotTextError(`it is ${describeNulBytes(head)}`);
+  return { encoding: 'utf-8', bomBytes: 0 };
 }
 
 /**
  * Text has no zero bytes, but those of UTF-16: the high byte of each letter of Latin-1. A few tell
  * no order, since some signs have a low byte of zero, such as the space of Japanese.
  */
-function withZeros(head: Uint8Array): string {
+function describeNulBytes(head: Uint8Array): string {
   let first = 0;
   let second = 0;
   for (let at = 0; at < head.length; at += 2) {
@@ -142,10 +142,10 @@ export interface DecodeOptions {
 export function decodeText(file: Uint8Array, { encoding, bytesMax }: DecodeOptions): string {
   let bytes = file;
   for (let layers = 0; layers < COMPRESSION_LAYERS_MAX; layers++) {
-    bytes = packingOf(bytes)?.unpack(bytes, bytesMax) ?? bytes;
+    bytes = detectCompression(bytes)?.decompress(bytes, bytesMax) ?? bytes;
   }
-  const form = formOf(bytes.subarray(0, HEAD_BYTES), encoding);
-  const { buffer, byteOffset, length } = bytes.subarray(form.markBytes);
+  const form = detectEncoding(bytes.subarray(0, HEAD_BYTES), encoding);
+  const { buffer, byteOffset, length } = bytes.subarray(form.bomBytes);
   const body = Buffer.from(buffer, byteOffset, length);
   if (form.encoding !== 'utf-8') {
     const decoder = decoderOf(form.encoding);

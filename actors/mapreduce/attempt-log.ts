@@ -48,14 +48,14 @@ export class AttemptLog {
   step({ maps, reduces }: Pick<JobContext, 'maps' | 'reduces'>, now: Micros): void {
     const tasks = [...maps, ...reduces];
     for (const [at, task] of tasks.entries()) {
-      if (task !== this.#tasks[at]) this.#look(task.context, now);
+      if (task !== this.#tasks[at]) this.#update(task.context, now);
     }
     this.#tasks = tasks;
   }
 
-  #look(context: TaskState['context'], now: Micros): void {
+  #update(context: TaskState['context'], now: Micros): void {
     const task = `${context.kind} ${context.index}`;
-    const live = context.live.map((attempt) => this.#began(task, context, attempt));
+    const live = context.live.map((attempt) => this.#recordStart(task, context, attempt));
     const winner = context.winner === null ? '' : `${task} ${context.winner.id}`;
     for (const key of this.#live.get(task) ?? []) {
       const attempt = this.#all.get(key);
@@ -65,7 +65,7 @@ export class AttemptLog {
     this.#live.set(task, live);
   }
 
-  #began(
+  #recordStart(
     task: string,
     { kind, attemptsCount }: TaskState['context'],
     attempt: LiveAttempt,

@@ -58,14 +58,14 @@ export function eventsOfRequest(envelope: Envelope, now: number): readonly JobEv
     case 'request':
       return eventsOfCall(envelope, now);
     case 'none':
-      return eventsOfNews(envelope, now);
+      return eventsOfNotification(envelope, now);
     case 'reply':
       return [];
   }
 }
 
 /** What is told without an answer. */
-function eventsOfNews({ kind, payload }: Envelope, now: number): readonly JobEvent[] {
+function eventsOfNotification({ kind, payload }: Envelope, now: number): readonly JobEvent[] {
   if (kind !== 'workerLost') return [];
   return [{ type: 'workerLost', now, worker: decodeWorkerLost(payload) }];
 }

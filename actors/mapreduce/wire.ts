@@ -167,12 +167,12 @@ function toInput(value: unknown): ReduceInput {
 export function encodeTaskProgress(call: TaskProgress): Uint8Array {
   const { worker, incarnation, attempt, progress } = call;
   const { bytes, records, pairs, record, isStarting = false } = progress;
-  const hand = record === undefined ? null : [record.input, record.offset];
-  return encode([worker, incarnation, attempt, bytes, records, pairs, hand, isStarting]);
+  const current = record === undefined ? null : [record.input, record.offset];
+  return encode([worker, incarnation, attempt, bytes, records, pairs, current, isStarting]);
 }
 
 export function decodeTaskProgress(payload: Uint8Array): TaskProgress {
-  const [worker, incarnation, attempt, bytes, records, pairs, hand, isStarting] = array(
+  const [worker, incarnation, attempt, bytes, records, pairs, current, isStarting] = array(
     unpack(payload),
     7,
   );
@@ -184,13 +184,13 @@ export function decodeTaskProgress(payload: Uint8Array): TaskProgress {
       bytes: count(bytes),
       records: count(records),
       pairs: count(pairs),
-      ...inHand(hand),
+      ...toCurrentRecord(current),
       ...(isStarting === true && { isStarting }),
     },
   };
 }
 
-function inHand(value: unknown): Pick<Progress, 'record'> {
+function toCurrentRecord(value: unknown): Pick<Progress, 'record'> {
   if (value === null) return {};
   const [input, offset] = array(value, 2);
   return { record: { input: count(input), offset: count(offset) } };

@@ -49,8 +49,8 @@ const answered = 'an answer that came twice, or after the call was given up';
 const noAttempt = 'late news of an attempt that was given up';
 const notArmed = 'the timer is not armed in this state';
 const noCall = 'no call is out in this state';
-const answersToAsking = { taskGiven: answered, waitTold: answered, terminateTold: answered };
-const newsOfAttempts = {
+const taskReplies = { taskGiven: answered, waitTold: answered, terminateTold: answered };
+const attemptEvents = {
   attemptContinued: noAttempt,
   attemptCancelled: noAttempt,
   attemptFinished: noAttempt,
@@ -60,15 +60,15 @@ const newsOfAttempts = {
 
 export const ignoredByMrWorker: Ignored = {
   configuring: {
-    ...answersToAsking,
-    ...newsOfAttempts,
+    ...taskReplies,
+    ...attemptEvents,
     askDue: notArmed,
     beatDue: notArmed,
   },
   'configuring.calling': { retryDue: notArmed },
   'configuring.pausing': { callUnanswered: noCall },
   asking: {
-    ...newsOfAttempts,
+    ...attemptEvents,
     configReceived: answered,
     askDue: notArmed,
     beatDue: notArmed,
@@ -76,15 +76,15 @@ export const ignoredByMrWorker: Ignored = {
   'asking.calling': { retryDue: notArmed },
   'asking.pausing': { callUnanswered: noCall },
   waiting: {
-    ...answersToAsking,
-    ...newsOfAttempts,
+    ...taskReplies,
+    ...attemptEvents,
     configReceived: answered,
     callUnanswered: noCall,
     retryDue: notArmed,
     beatDue: notArmed,
   },
   running: {
-    ...answersToAsking,
+    ...taskReplies,
     configReceived: answered,
     retryDue: notArmed,
     askDue: notArmed,

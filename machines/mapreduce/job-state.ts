@@ -66,16 +66,16 @@ export interface JobContext {
   readonly wallMicros: { readonly map: Micros; readonly reduce: Micros; readonly commit: Micros };
 }
 
-interface Asked {
+interface Request {
   readonly now: Micros;
   readonly replyTo: ReplyTo;
 }
 
 export type JobEvent =
-  | (Asked & { readonly type: 'configAsked'; readonly call: WorkerConfig })
-  | (Asked & { readonly type: 'taskAsked'; readonly call: NextTask })
-  | (Asked & { readonly type: 'progressReported'; readonly call: TaskProgress })
-  | (Asked & { readonly type: 'statusAsked' })
+  | (Request & { readonly type: 'configAsked'; readonly call: WorkerConfig })
+  | (Request & { readonly type: 'taskAsked'; readonly call: NextTask })
+  | (Request & { readonly type: 'progressReported'; readonly call: TaskProgress })
+  | (Request & { readonly type: 'statusAsked' })
   | { readonly type: 'outputCommitted'; readonly now: Micros }
   | { readonly type: 'commitFailed'; readonly now: Micros; readonly message: string }
   | { readonly type: 'jobCancelled'; readonly now: Micros }

@@ -19,13 +19,13 @@ import {
 import { answerStatus } from './job-status.js';
 import { changeTask } from './job-tasks.js';
 import {
-  abortAsker,
+  abortCaller,
   answerConfig,
   answerProgress,
   answerTask,
   loseWorker,
   serve,
-  terminateAsker,
+  terminateCaller,
   terminateWaiting,
   unpark,
 } from './workers.js';
@@ -71,8 +71,8 @@ export const jobMachine = setup({
     noteCancellation: on('*', (context) => [{ ...context, ended: 'cancelled' }, []]),
     disarmSweep: on('*', (context) => [context, [{ type: 'cancelTimer', timer: 'sweep' }]]),
     terminateWaiting: on('*', terminateWaiting),
-    terminateAsker: on('taskAsked', terminateAsker),
-    abortAsker: on('progressReported', abortAsker),
+    terminateCaller: on('taskAsked', terminateCaller),
+    abortCaller: on('progressReported', abortCaller),
   },
 }).createMachine({
   id: 'job',
@@ -139,8 +139,8 @@ export const jobMachine = setup({
       initial: 'succeeded',
       entry: 'terminateWaiting',
       on: {
-        taskAsked: { actions: 'terminateAsker' },
-        progressReported: { actions: 'abortAsker' },
+        taskAsked: { actions: 'terminateCaller' },
+        progressReported: { actions: 'abortCaller' },
       },
       states: {
         succeeded: {

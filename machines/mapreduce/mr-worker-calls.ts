@@ -117,7 +117,7 @@ export function wait(context: Context, event: On<'waitTold'>): Result {
 }
 
 /** At most one call is out at a time, so that a silent network counts its tries slowly. */
-export function beat(context: Context): Result {
+export function sendHeartbeat(context: Context): Result {
   const { worker, incarnation, assignment, progress, timings } = context;
   if (assignment === null || timings === null) throw new Error('a worker that beats runs a task');
   const armed: MrWorkerEffect = {
@@ -137,7 +137,7 @@ export function beat(context: Context): Result {
   return [{ ...context, correlation, isBeatOut: true }, [armed, call]];
 }
 
-export function disarmBeat(context: Context): Result {
+export function cancelHeartbeat(context: Context): Result {
   return [context, [{ type: 'cancelTimer', timer: 'beat' }]];
 }
 

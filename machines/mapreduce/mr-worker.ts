@@ -22,9 +22,8 @@ import {
   askAgain,
   askConfig,
   askNext,
-  beat,
+  cancelHeartbeat,
   countTry,
-  disarmBeat,
   isCurrentAttempt,
   isCurrentCall,
   isCurrentSequence,
@@ -36,6 +35,7 @@ import {
   noteFinish,
   noteProgress,
   pause,
+  sendHeartbeat,
   start,
   takeVerdict,
   wait,
@@ -149,8 +149,8 @@ export const mrWorkerMachine = setup({
     takeVerdict: on(['taskGiven', 'waitTold', 'terminateTold'], takeVerdict),
     start: on('taskGiven', start),
     wait: on('waitTold', wait),
-    beat: on('beatDue', beat),
-    disarmBeat: on('*', disarmBeat),
+    sendHeartbeat: on('beatDue', sendHeartbeat),
+    cancelHeartbeat: on('*', cancelHeartbeat),
     noteProgress: on('attemptProgress', noteProgress),
     noteFinish: on('attemptFinished', noteFinish),
     noteFailure: on('attemptFailed', noteFailure),
@@ -249,7 +249,7 @@ export const mrWorkerMachine = setup({
     running: {
       description: 'An attempt runs; tells the coordinator of it at every beat.',
       meta: { source: 'MapReduce §3.1 steps 3, 6; §3.3', timers: { beat: 'T/10' } },
-      exit: 'disarmBeat',
+      exit: 'cancelHeartbeat',
       on: {
         attemptProgress: { guard: 'isCurrentAttempt', actions: 'noteProgress' },
         attemptFinished: {
@@ -258,7 +258,7 @@ export const mrWorkerMachine = setup({
           actions: 'noteFinish',
         },
         attemptFailed: { guard: 'isCurrentAttempt', target: 'asking', actions: 'noteFailure' },
-        beatDue: { actions: 'beat' },
+        beatDue: { actions: 'sendHeartbeat' },
         attemptContinued: { guard: 'isCurrentAttempt', actions: 'noteAnswer' },
         attemptCancelled: { guard: 'isCurrentAttempt', target: 'asking', actions: 'abort' },
         callUnanswered: [

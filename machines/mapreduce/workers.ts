@@ -29,7 +29,7 @@ import type { NextTask, NextTaskResult, Report, WorkerId } from './messages.js';
 type Result = Reduced<JobContext, JobEffect>;
 type On<T extends JobEvent['type']> = Extract<JobEvent, { type: T }>;
 
-const NEW_LIFE = {
+const NEW_INCARNATION = {
   sequence: 0,
   verdict: 'none',
   attempt: null,
@@ -47,11 +47,11 @@ export function reply(replyTo: ReplyTo, answer: Answer): JobEffect {
  */
 function admit(context: JobContext, { worker, incarnation }: WorkerId): JobContext | undefined {
   const record = context.workers[worker];
-  if (record === undefined) return withWorker(context, worker, { incarnation, ...NEW_LIFE });
+  if (record === undefined) return withWorker(context, worker, { incarnation, ...NEW_INCARNATION });
   if (record.incarnation > incarnation) return undefined;
   if (record.incarnation === incarnation) return record.isGone ? undefined : context;
   const free = release(context, record);
-  return withWorker(free, worker, { incarnation, ...NEW_LIFE });
+  return withWorker(free, worker, { incarnation, ...NEW_INCARNATION });
 }
 
 /** Takes the worker's attempt back, if it is live still. */
@@ -69,7 +69,7 @@ export function loseWorker(context: JobContext, event: On<'workerLost'>): Result
   const isKnown = record?.incarnation === incarnation && record.isGone;
   if (isOld || isKnown) return unchanged(context);
   const free = record === undefined ? context : release(context, record);
-  const gone = { ...NEW_LIFE, incarnation, isGone: true };
+  const gone = { ...NEW_INCARNATION, incarnation, isGone: true };
   return serve(tallied(withWorker(free, worker, gone), 'lostWorkers'), event.now);
 }
 
@@ -166,10 +166,10 @@ function answerNext(
 export function serve(context: JobContext, now: number): Result {
   let next = context;
   const effects: JobEffect[] = [];
-  for (const asker of waiting(context)) {
+  for (const worker of waiting(context)) {
     const choice = chooseTask(next, now);
     if (choice === undefined) break;
-    const [given, effect] = give(next, asker, choice, now);
+    const [given, effect] = give(next, worker, choice, now);
     next = given;
     effects.push(effect);
   }
@@ -177,23 +177,23 @@ export function serve(context: JobContext, now: number): Result {
 }
 
 /** A worker whose call waits. */
-interface Asker extends NonNullable<WorkerRecord['parked']> {
+interface ParkedWorker extends NonNullable<WorkerRecord['parked']> {
   readonly name: string;
   readonly record: WorkerRecord;
 }
 
-function waiting(context: JobContext): readonly Asker[] {
-  const askers: Asker[] = [];
+function waiting(context: JobContext): readonly ParkedWorker[] {
+  const parked: ParkedWorker[] = [];
   for (const name of workerNames(context)) {
     const record = recordOf(context, name);
-    if (record.parked !== null) askers.push({ name, record, ...record.parked });
+    if (record.parked !== null) parked.push({ name, record, ...record.parked });
   }
-  return askers.sort((a, b) => a.since - b.since);
+  return parked.sort((a, b) => a.since - b.since);
 }
 
 function give(
   context: JobContext,
-  { name, record, replyTo }: Asker,
+  { name, record, replyTo }: ParkedWorker,
   { kind, index, reason }: Choice,
   now: number,
 ): readonly [JobContext, JobEffect] {
@@ -242,14 +242,14 @@ export function answerProgress(context: JobContext, event: On<'progressReported'
 }
 
 /** After the end: every worker that asks is sent home, as often as it asks. */
-export function terminateAsker(context: JobContext, event: On<'taskAsked'>): Result {
+export function terminateCaller(context: JobContext, event: On<'taskAsked'>): Result {
   const { call, replyTo } = event;
   const { incarnation, sequence } = call;
   const known = context.workers[call.worker];
   const isRepeated = known?.incarnation === incarnation && known.sequence === sequence;
   const late = call.previous === null ? 'none' : 'rejected';
   const verdict = isRepeated ? known.verdict : late;
-  const record = { ...NEW_LIFE, incarnation, sequence, verdict };
+  const record = { ...NEW_INCARNATION, incarnation, sequence, verdict };
   const answer = answerNext(replyTo, record, { type: 'terminate' });
   return [tallied(context, 'terminations'), [answer]];
 }
@@ -266,7 +266,7 @@ export function terminateWaiting(context: JobContext): Result {
 }
 
 /** After the end, whatever runs still is of no use. */
-export function abortAsker(context: JobContext, event: On<'progressReported'>): Result {
+export function abortCaller(context: JobContext, event: On<'progressReported'>): Result {
   const body = { attempt: event.call.attempt, verdict: 'abort' } as const;
   return [context, [reply(event.replyTo, { kind: 'taskProgressResult', body })]];
 }

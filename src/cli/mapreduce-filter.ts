@@ -37,7 +37,7 @@ export async function runFilter(invocation: MapReduceInvocation): Promise<ExitCo
     ...{ app, pattern, encoding, combine, memoryBytes, signal },
     format: format === 'jsonl' ? 'jsonl' : 'text',
     write: resultWriter(signal),
-    tell: (message) => output.warn(message),
+    warn: (message) => output.warn(message),
   };
   if (which === 'map') {
     const file = FILE_VARIABLES.map((name) => process.env[name]).find(Boolean);

@@ -5,7 +5,7 @@ import { ConclaveError } from '../errors.js';
 import { outputName } from '../mapreduce/output-directory.js';
 import { PlannedJob } from '../mapreduce/planned-job.js';
 import { hostOf, runPlannedTask } from '../mapreduce/planned-task.js';
-import { LATE_MS, onceSeen } from '../mapreduce/seen-late.js';
+import { VISIBILITY_TIMEOUT_MS, waitUntilVisible } from '../mapreduce/visibility-wait.js';
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 import { describeFailure } from './failures.js';
@@ -87,9 +87,9 @@ async function plannedJob({
 }: MapReduceInvocation): Promise<PlannedJob | undefined> {
   const { out, job: id, number } = values;
   const hasOutput = () => existsSync(join(out, outputName(0)));
-  const lateMs = id === undefined && number !== undefined ? 0 : LATE_MS;
+  const visibilityTimeoutMs = id === undefined && number !== undefined ? 0 : VISIBILITY_TIMEOUT_MS;
   const look = () => PlannedJob.find(out, id) ?? (id === undefined && hasOutput());
-  const seen = await onceSeen(look, { signal, lateMs });
+  const seen = await waitUntilVisible(look, { signal, visibilityTimeoutMs });
   if (seen instanceof PlannedJob) return seen;
   if (hasOutput()) return undefined;
   throw new ConclaveError('INPUT', `no planned job is to be seen in ${resolve(out)}`);

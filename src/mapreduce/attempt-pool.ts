@@ -8,7 +8,7 @@ import type { AttemptFailure, JobSpec } from '../../machines/mapreduce/job-spec.
 import { messageOf } from '../errors.js';
 import { NoThreadError, TaskPool } from '../host/task-pool.js';
 import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
-import { HEAP_MIB_MIN, usualHeapMebibytes } from './text-limit.js';
+import { baseHeapMebibytes, HEAP_MIB_MIN } from './text-limit.js';
 
 const MEBIBYTE = 1 << 20;
 /** A file that is not cut is in memory as bytes and as a string of up to two bytes a character. */
@@ -18,7 +18,7 @@ const IDLE_MILLIS = 30_000;
 
 /** How much heap the thread of a job may have: never less than its largest task needs. */
 export function heapMebibytes(job: JobSpec, attempt: TaskAttempt): number {
-  const usual = usualHeapMebibytes(job);
+  const usual = baseHeapMebibytes(job);
   if (attempt.task.kind === 'reduce' || job.splittable) return usual;
   const largest = attempt.task.splits.reduce((max, s) => Math.max(max, s.end - s.start), 0);
   const whole = Math.ceil((largest * WHOLE_FILE_FACTOR) / MEBIBYTE);

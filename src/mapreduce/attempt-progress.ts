@@ -106,7 +106,7 @@ export class ProgressWriter {
     this.#keepPosition();
   }
 
-  holdKey({ key, values }: FrequentKey): void {
+  beginFrequentKey({ key, values }: FrequentKey): void {
     const short = key.length > KEY_UNITS_MAX ? `${key.slice(0, KEY_UNITS_MAX - 1)}…` : key;
     for (let i = 0; i < short.length; i++) this.#cells[KEY + i] = short.charCodeAt(i);
     this.#cells[KEY_LENGTH] = short.length;
@@ -145,9 +145,9 @@ export class ProgressReader {
   }
 
   get position(): Position {
-    const inHand = this.#cells[INPUT] as number;
-    if (inHand === 0) return { input: undefined, record: undefined };
-    const input = inHand - 1;
+    const current = this.#cells[INPUT] as number;
+    if (current === 0) return { input: undefined, record: undefined };
+    const input = current - 1;
     if (this.#cells[HAS_RECORD] === 0) return { input, record: undefined };
     return { input, record: { input, offset: this.#cells[OFFSET] as number } };
   }

@@ -32,9 +32,9 @@ import {
 } from './attempt-errors.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { ProgressWriter } from './attempt-progress.js';
+import { BackgroundWork } from './background-work.js';
 import { type AttemptContext, runMapAttempt } from './map-attempt.js';
 import { runReduceAttempt } from './reduce-attempt.js';
-import { Strays } from './strays.js';
 
 // Standard output belongs to the command's result; what user code prints goes beside it.
 process.stdout.write = process.stderr.write.bind(process.stderr) as typeof process.stdout.write;
@@ -67,7 +67,9 @@ export type WorkerReply =
 /** The app that was loaded last, and what it was loaded for. */
 let loaded: { readonly key: string; readonly app: Promise<App> } | undefined;
 
-const strays = new Strays({ tell: (message) => void process.stderr.write(`${message}\n`) });
+const backgroundWork = new BackgroundWork({
+  warn: (message) => void process.stderr.write(`${message}\n`),
+});
 
 function loadOnce(job: JobSpec): Promise<App> {
   const key = JSON.stringify([job.app, job.options]);
@@ -77,12 +79,12 @@ function loadOnce(job: JobSpec): Promise<App> {
 
 /** The entry point: what Piscina calls. */
 export default async function run(request: WorkerRequest): Promise<WorkerReply> {
-  const reply = request.type === 'inspect' ? await inspect(request) : await attempted(request);
-  await printed();
+  const reply = request.type === 'inspect' ? await inspect(request) : await handleAttempt(request);
+  await flushOutput();
   return reply;
 }
 
-async function attempted(request: WorkerRequest & { type: 'attempt' }): Promise<WorkerReply> {
+async function handleAttempt(request: WorkerRequest & { type: 'attempt' }): Promise<WorkerReply> {
   try {
     return await runAttempt(request.attempt, new ProgressWriter(request.progress));
   } catch (error) {
@@ -93,7 +95,7 @@ async function attempted(request: WorkerRequest & { type: 'attempt' }): Promise<
 }
 
 /** Whoever has the reply may end this thread, and what user code printed would end with it. */
-async function printed(): Promise<void> {
+async function flushOutput(): Promise<void> {
   if (process.stderr.writableLength === 0) return;
   await new Promise<void>((resolve) => {
     process.stderr.write('', () => resolve());
@@ -115,16 +117,16 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
   const app = await loadOnce(job);
   const scratch = scratchPath(job.directory, id);
   const path = resultPath(job.directory, id);
-  const context: AttemptContext = { app, job, progress, strays, scratch, path };
+  const context: AttemptContext = { app, job, progress, backgroundWork, scratch, path };
   if (job.app.type === 'module') {
     progress.keepPositionIn(positionPath(job.directory, id));
-    await strays.begin();
+    await backgroundWork.begin();
   }
   try {
     const result = isMap(attempt)
       ? await runMapAttempt(attempt, context)
       : await runReduceAttempt(attempt, context);
-    if (job.app.type === 'module') await strays.ended(job.taskTimeoutMicros / 1000);
+    if (job.app.type === 'module') await backgroundWork.ended(job.taskTimeoutMicros / 1000);
     const counters: Counters = {
       bytesIn: progress.bytes,
       recordsIn: progress.records,

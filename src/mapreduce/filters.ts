@@ -14,14 +14,14 @@ import { type App, traitsOf, valueKind } from './app.js';
 import { findApp, loadApp } from './app-loader.js';
 import { WrongExportsError } from './attempt-errors.js';
 import { makeProgressBuffer, ProgressWriter } from './attempt-progress.js';
+import { BackgroundWork } from './background-work.js';
 import { Groups } from './groups.js';
 import { reportStatusToHadoop } from './hadoop-status.js';
 import { textsOf } from './input-texts.js';
 import { runMapAttempt } from './map-attempt.js';
 import { mergeSections } from './merge-sections.js';
-import { asText, requireText, shown } from './output-line.js';
+import { asText, quoted, requireText } from './output-line.js';
 import { groupsOf, lineOfPair } from './pair-lines.js';
-import { Strays } from './strays.js';
 import { requireWholeTexts } from './text-limit.js';
 
 const MEMORY_BYTES = 64 << 20;
@@ -41,13 +41,13 @@ export interface FilterOptions {
   readonly signal: AbortSignal;
   /** Resolves when there is room for more. */
   readonly write: (text: string) => Promise<void>;
-  readonly tell: (message: string) => void;
+  readonly warn: (message: string) => void;
 }
 
 /** Maps standard input, which `map` is told to be `file`. Rejects with `USAGE`, `APP`, `INPUT`. */
 export async function filterMap(options: FilterOptions, file: string): Promise<void> {
   const progress = startProgress(options);
-  const { job, app } = await prepared(options);
+  const { job, app } = await prepare(options);
   const directory = mkdtempSync(join(tmpdir(), 'conclave-map-'));
   try {
     const input = { file, path: '/dev/stdin', sizeBytes: 0, isStream: true } as const;
@@ -72,10 +72,10 @@ export async function filterReduce(
   lines: AsyncIterable<string>,
 ): Promise<void> {
   const progress = startProgress(options);
-  const { job, app } = await prepared(options);
-  const strays = new Strays({ tell: options.tell });
+  const { job, app } = await prepare(options);
+  const backgroundWork = new BackgroundWork({ warn: options.warn });
   const text = new TextWriter(options.write);
-  if (job.app.type === 'module') await strays.begin();
+  if (job.app.type === 'module') await backgroundWork.begin();
   const isSumming = app.combine === 'sum' && job.combine;
   for await (const { key, values } of groupsOf(lines)) {
     options.signal.throwIfAborted();
@@ -85,30 +85,30 @@ export async function filterReduce(
       for (let count = sumOf(values); count > 0; count--) await text.add(line);
       continue;
     }
-    const result = await called(app, () => {
+    const result = await callApp(app, () => {
       return app.reduce(key, isSumming ? [String(sumOf(values))] : values);
     });
-    const what = `reduce returned, for ${shown(key)}, a value`;
-    await text.add(await called(app, () => lineOf(job, key, asText(result, what))));
+    const what = `reduce returned, for ${quoted(key)}, a value`;
+    await text.add(await callApp(app, () => lineOf(job, key, asText(result, what))));
   }
-  if (job.app.type === 'module') await called(app, () => strays.ended(STALLED_MS));
+  if (job.app.type === 'module') await callApp(app, () => backgroundWork.ended(STALLED_MS));
   await text.end();
 }
 
-function startProgress({ tell }: FilterOptions): ProgressWriter {
+function startProgress({ warn }: FilterOptions): ProgressWriter {
   const buffer = makeProgressBuffer();
-  reportStatusToHadoop(buffer, tell);
+  reportStatusToHadoop(buffer, warn);
   return new ProgressWriter(buffer);
 }
 
-async function prepared(options: FilterOptions): Promise<{ job: JobSpec; app: App }> {
+async function prepare(options: FilterOptions): Promise<{ job: JobSpec; app: App }> {
   const { pattern, encoding } = options;
   const appOptions: AppOptions = {
     ...(pattern !== undefined && { pattern }),
     ...(encoding !== undefined && { encoding: requireEncoding(encoding) }),
   };
   const reference = findApp(options.app, appOptions);
-  const app = await loaded(() => loadApp(reference, appOptions));
+  const app = await loadOrThrow(() => loadApp(reference, appOptions));
   const { combines, splittable } = traitsOf(app);
   if (options.combine === true && !combines) {
     throw new ConclaveError('USAGE', `${options.app} has no combiner: leave --combine out`);
@@ -131,7 +131,7 @@ async function prepared(options: FilterOptions): Promise<{ job: JobSpec; app: Ap
   return { job, app };
 }
 
-async function loaded(load: () => Promise<App>): Promise<App> {
+async function loadOrThrow(load: () => Promise<App>): Promise<App> {
   try {
     return await load();
   } catch (cause) {
@@ -141,7 +141,7 @@ async function loaded(load: () => Promise<App>): Promise<App> {
 }
 
 /** What an app throws is its failure, not ours. */
-async function called<T>({ name }: App, call: () => T | Promise<T>): Promise<T> {
+async function callApp<T>({ name }: App, call: () => T | Promise<T>): Promise<T> {
   try {
     return await call();
   } catch (cause) {
@@ -154,24 +154,24 @@ async function mapAndWrite(
   attempt: MapAttempt,
   job: JobSpec,
   app: App,
-  { write, tell, progress }: FilterOptions & { readonly progress: ProgressWriter },
+  { write, warn, progress }: FilterOptions & { readonly progress: ProgressWriter },
 ): Promise<void> {
-  const strays = new Strays({ tell });
+  const backgroundWork = new BackgroundWork({ warn });
   const scratch = join(job.directory, 'scratch');
   // Lines can hold what a text output of the job could not: `reduce` decides about that.
   const context = {
     app,
     job: { ...job, format: 'jsonl' as const },
     progress,
-    strays,
+    backgroundWork,
     scratch,
     path: join(job.directory, 'pairs'),
   };
   const isModule = job.app.type === 'module';
-  if (isModule) await strays.begin();
-  const { files } = await called(app, async () => {
+  if (isModule) await backgroundWork.begin();
+  const { files } = await callApp(app, async () => {
     const result = await runMapAttempt(attempt, context);
-    if (isModule) await strays.ended(STALLED_MS);
+    if (isModule) await backgroundWork.ended(STALLED_MS);
     return result;
   });
   const sections = files.map((file) => ({ file, writer: attempt.id }));
@@ -200,7 +200,7 @@ function sumOf(values: readonly string[]): number {
   for (const value of values) sum += Number(value);
   if (Number.isSafeInteger(sum)) return sum;
   const wrong = values.find((value) => !Number.isSafeInteger(Number(value))) ?? sum;
-  throw new ConclaveError('INPUT', `a count must be an integer, not ${shown(String(wrong))}`);
+  throw new ConclaveError('INPUT', `a count must be an integer, not ${quoted(String(wrong))}`);
 }
 
 /** Writes some thousand lines at a time. */

@@ -3,7 +3,7 @@
  * takes long or fails, the user is told which key it is.
  */
 import type { AttemptFailure } from '../../machines/mapreduce/job-spec.js';
-import { shown } from './output-line.js';
+import { quoted } from './output-line.js';
 
 /** A key is frequent from so many values on, or from so many bytes of them. */
 export const FREQUENT_VALUES = 100_000;
@@ -18,11 +18,14 @@ export interface FrequentKey {
 
 export function describeKey({ key, values }: FrequentKey): string {
   const remedy = 'combine them, or spread them over several keys';
-  return `the key ${shown(key)} has ${values} values or more (${remedy})`;
+  return `the key ${quoted(key)} has ${values} values or more (${remedy})`;
 }
 
 /** A failure for want of memory or time, with the key that was in hand. */
-export function blameKey(failure: AttemptFailure, key: FrequentKey | undefined): AttemptFailure {
+export function withFrequentKey(
+  failure: AttemptFailure,
+  key: FrequentKey | undefined,
+): AttemptFailure {
   if (key === undefined || !['memory', 'timeout'].includes(failure.kind)) return failure;
   return { ...failure, message: `${describeKey(key)}: ${failure.message}` };
 }

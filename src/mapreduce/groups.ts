@@ -61,12 +61,12 @@ export class Groups {
   /** All values that are left of the current key. `onMany` hears now and then if they are many. */
   values(onMany?: (count: number) => void): string[] {
     const values: string[] = [];
-    let untoldBytes = 0;
+    let unreportedBytes = 0;
     while (this.nextValue()) {
       values.push(this.valueText);
-      untoldBytes += this.#stream.valueEnd - this.#stream.valueStart;
-      if (values.length % FREQUENT_VALUES !== 0 && untoldBytes < FREQUENT_BYTES) continue;
-      untoldBytes = 0;
+      unreportedBytes += this.#stream.valueEnd - this.#stream.valueStart;
+      if (values.length % FREQUENT_VALUES !== 0 && unreportedBytes < FREQUENT_BYTES) continue;
+      unreportedBytes = 0;
       onMany?.(values.length);
     }
     return values;

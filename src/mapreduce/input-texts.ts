@@ -17,13 +17,13 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { detectCompression } from '../compression.js';
 import { ConclaveError, isDiskFull, messageOf } from '../errors.js';
-import { packingOf } from '../packed-files.js';
 import {
   COMPRESSION_LAYERS_MAX,
   CompressedError,
   decoderOf,
-  formOf,
+  detectEncoding,
   HEAD_BYTES,
   NotTextError,
 } from '../text-encoding.js';
@@ -64,7 +64,7 @@ export async function textsOf(
   const texts: InputFile[] = [];
   for (const [number, { input, isPlain }] of inspected.entries()) {
     try {
-      texts.push(isPlain ? input : await writeAnew(input, number, options));
+      texts.push(isPlain ? input : await convertToUtf8(input, number, options));
     } catch (cause) {
       throw asInputError(input, cause);
     }
@@ -103,15 +103,15 @@ function inspect(
     // Files in /proc report a size of 0, and files in /sys report a wrong size.
     if (head.length !== Math.min(sizeBytes, HEAD_BYTES)) return { input: listed, isPlain: false };
     const input = { ...listed, sizeBytes, fingerprint };
-    if (packingOf(head) !== undefined) return { input, isPlain: false };
-    const form = formOf(head, encoding);
-    return { input, isPlain: form.encoding === 'utf-8' && form.markBytes === 0 };
+    if (detectCompression(head) !== undefined) return { input, isPlain: false };
+    const form = detectEncoding(head, encoding);
+    return { input, isPlain: form.encoding === 'utf-8' && form.bomBytes === 0 };
   } finally {
     closeSync(fd);
   }
 }
 
-async function writeAnew(
+async function convertToUtf8(
   input: InputFile,
   number: number,
   { directory, encoding, signal }: TextOptions,
@@ -153,15 +153,15 @@ async function* utf8Of(
   encoding: string | undefined,
   layers = 0,
 ): AsyncGenerator<Uint8Array> {
-  const { head, chunks } = await beginningOf(file);
-  const packing = layers < COMPRESSION_LAYERS_MAX ? packingOf(head) : undefined;
-  if (packing !== undefined) {
-    yield* utf8Of(packing.stream(chunks), encoding, layers + 1);
+  const { head, chunks } = await peekHead(file);
+  const compression = layers < COMPRESSION_LAYERS_MAX ? detectCompression(head) : undefined;
+  if (compression !== undefined) {
+    yield* utf8Of(compression.stream(chunks), encoding, layers + 1);
     return;
   }
-  const form = formOf(head.subarray(0, HEAD_BYTES), encoding);
+  const form = detectEncoding(head.subarray(0, HEAD_BYTES), encoding);
   if (form.encoding === 'utf-8') {
-    let skipped = form.markBytes;
+    let skipped = form.bomBytes;
     for await (const chunk of chunks) {
       yield chunk.subarray(skipped);
       skipped = 0;
@@ -174,7 +174,7 @@ async function* utf8Of(
 }
 
 /** Reads until it is known what the file is; `chunks` are all of it, the first being `head`. */
-async function beginningOf(
+async function peekHead(
   file: AsyncIterable<Buffer>,
 ): Promise<{ readonly head: Buffer; readonly chunks: AsyncIterable<Buffer> }> {
   const iterator = file[Symbol.asyncIterator]();

@@ -45,7 +45,7 @@ export class JobActors implements JobControl {
     const system = await ActorSystem.start({
       ...(network !== undefined && { network }),
       ...(epochMicros !== undefined && { epochMicros }),
-      onEvent: (event) => actors?.hear(event),
+      onEvent: (event) => actors?.handleSystemEvent(event),
     });
     actors = new JobActors(system, options.onEvent ?? (() => {}));
     try {
@@ -134,7 +134,7 @@ export class JobActors implements JobControl {
   }
 
   /** What the system tells of its threads. */
-  hear(event: SystemEvent): void {
+  handleSystemEvent(event: SystemEvent): void {
     switch (event.type) {
       case 'spawned':
         if (event.actor !== COORDINATOR) this.#alive.add(event.actor);

@@ -126,23 +126,28 @@ function requireTypes({ inputs, out, format }: MapReduceOptions): void {
 
 function readNumbers(options: MapReduceOptions) {
   const cores = Math.min(availableParallelism(), WORKERS_MAX);
-  const workers = whole('workers', options.workers ?? cores, 1, WORKERS_MAX);
+  const workers = requireInteger('workers', options.workers ?? cores, 1, WORKERS_MAX);
   const memory = options.memoryBytes ?? workers * DEFAULT_MEMORY_BYTES_PER_WORKER;
-  whole('memoryBytes', memory, MEMORY_BYTES_MIN, Number.MAX_SAFE_INTEGER);
+  requireInteger('memoryBytes', memory, MEMORY_BYTES_MIN, Number.MAX_SAFE_INTEGER);
   if (options.splitSizeBytes !== undefined) {
-    whole('splitSizeBytes', options.splitSizeBytes, 1, Number.MAX_SAFE_INTEGER);
+    requireInteger('splitSizeBytes', options.splitSizeBytes, 1, Number.MAX_SAFE_INTEGER);
   }
   const timeout = options.taskTimeoutMs ?? DEFAULT_TASK_TIMEOUT_MS;
   return {
     workers,
     memoryBytes: Math.max(MEMORY_BYTES_MIN, Math.trunc(memory / workers)),
-    reduces: whole('reduces', options.reduces ?? DEFAULT_REDUCES, 1, REDUCES_MAX),
-    taskTimeoutMs: whole('taskTimeoutMs', timeout, 10, 86_400_000),
-    maxAttempts: whole('maxAttempts', options.maxAttempts ?? DEFAULT_MAX_ATTEMPTS, 1, 1000),
+    reduces: requireInteger('reduces', options.reduces ?? DEFAULT_REDUCES, 1, REDUCES_MAX),
+    taskTimeoutMs: requireInteger('taskTimeoutMs', timeout, 10, 86_400_000),
+    maxAttempts: requireInteger(
+      'maxAttempts',
+      options.maxAttempts ?? DEFAULT_MAX_ATTEMPTS,
+      1,
+      1000,
+    ),
   };
 }
 
-function whole(name: string, value: number, min: number, max: number): number {
+function requireInteger(name: string, value: number, min: number, max: number): number {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
   throw new ConclaveError('USAGE', `${name} must be a whole number ${range}, not ${value}`);

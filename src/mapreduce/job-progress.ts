@@ -9,9 +9,9 @@ const INTERVAL_MILLIS = 100;
 export class JobProgressReporter {
   readonly #options: Pick<MapReduceOptions, 'onProgress' | 'onEvent'>;
   readonly #bytesTotal: number;
-  #toldAt = Number.NEGATIVE_INFINITY;
-  #isMapTold = false;
-  #isReduceTold = false;
+  #reportedAt = Number.NEGATIVE_INFINITY;
+  #isMapReported = false;
+  #isReduceReported = false;
   #notesSeen = 0;
 
   constructor(
@@ -22,21 +22,21 @@ export class JobProgressReporter {
     this.#bytesTotal = maps.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  tell(status: JobStatusResult): void {
-    this.#tellNotes(status);
+  report(status: JobStatusResult): void {
+    this.#reportNotes(status);
     const isMapDone = status.maps.done === status.maps.total;
     const isReduceDone = isMapDone && status.reduces.done === status.reduces.total;
-    if (isMapDone && !this.#isMapTold) this.#send('map', status.maps, status.bytesDone);
-    if (isReduceDone && !this.#isReduceTold) this.#send('reduce', status.reduces, 0);
-    this.#isMapTold ||= isMapDone;
-    this.#isReduceTold ||= isReduceDone;
-    if (isReduceDone || performance.now() - this.#toldAt < INTERVAL_MILLIS) return;
+    if (isMapDone && !this.#isMapReported) this.#send('map', status.maps, status.bytesDone);
+    if (isReduceDone && !this.#isReduceReported) this.#send('reduce', status.reduces, 0);
+    this.#isMapReported ||= isMapDone;
+    this.#isReduceReported ||= isReduceDone;
+    if (isReduceDone || performance.now() - this.#reportedAt < INTERVAL_MILLIS) return;
     if (isMapDone) this.#send('reduce', status.reduces, 0);
     else this.#send('map', status.maps, status.bytesDone);
   }
 
   #send(phase: JobProgress['phase'], tasks: TaskCounts, bytesDone: number): void {
-    this.#toldAt = performance.now();
+    this.#reportedAt = performance.now();
     this.#options.onProgress?.({
       phase,
       tasksDone: tasks.done,
@@ -47,7 +47,7 @@ export class JobProgressReporter {
     });
   }
 
-  #tellNotes({ notes, notesCount }: JobStatusResult): void {
+  #reportNotes({ notes, notesCount }: JobStatusResult): void {
     const unseen = Math.min(notes.length, notesCount - this.#notesSeen);
     this.#notesSeen = notesCount;
     if (unseen <= 0) return;

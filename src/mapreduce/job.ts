@@ -92,11 +92,11 @@ class JobClient {
   /** Asks until the job has ended, and commits on the way. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
-      const status = await this.#ask();
+      const status = await this.#requestStatus();
       if (this.#isStopped) return;
       if (status !== undefined) {
         this.#status = status;
-        this.#progress.tell(status);
+        this.#progress.report(status);
         if (status.report !== null) return;
         if (status.phase === 'commit' && this.#news.type === 'none') {
           this.#files = this.#plan.output.commit(status.results);
@@ -116,7 +116,7 @@ class JobClient {
   }
 
   /** Undefined when the network swallowed the question or the answer: it is asked again. */
-  async #ask(): Promise<JobStatusResult | undefined> {
+  async #requestStatus(): Promise<JobStatusResult | undefined> {
     try {
       const reply = await this.#actors.client.request({
         to: this.#actors.coordinator,

@@ -77,7 +77,7 @@ function jobOf(
   const container = {
     name: kind,
     image,
-    command: ['node', MAIN, ...job.wordsOf(kind)],
+    command: ['node', MAIN, ...job.argumentsOf(kind)],
     // The host name is the pod's.
     env: [{ name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } }],
     workingDir: process.cwd(),

@@ -14,17 +14,17 @@ import { firstBadLine } from '../text-encoding.js';
 import type { App, EmitBytes, MapResult } from './app.js';
 import { BadInputError } from './attempt-errors.js';
 import type { ProgressWriter } from './attempt-progress.js';
+import type { BackgroundWork } from './background-work.js';
 import { MapOutput } from './map-output.js';
 import { requireWholeCharacters } from './output-line.js';
 import { COUNT_MAX } from './record-stream.js';
 import { ChunkReader, countLineFeeds, readWhole } from './split-reader.js';
-import type { Strays } from './strays.js';
 import {
-  requireRoomFor,
+  baseHeapMebibytes,
+  FILE_TOO_LARGE_MESSAGE,
+  requireHeapFor,
   SHORT_TEXT_BYTES,
   type TextPlace,
-  TOO_LONG_AS_A_WHOLE,
-  usualHeapMebibytes,
 } from './text-limit.js';
 
 const LINE_FEED = 10;
@@ -37,7 +37,7 @@ export interface AttemptContext {
   readonly app: App;
   readonly job: JobSpec;
   readonly progress: ProgressWriter;
-  readonly strays: Strays;
+  readonly backgroundWork: BackgroundWork;
   /** A directory for what is needed only while the attempt runs; its owner removes it. */
   readonly scratch: string;
   /** Where the result is to stand. */
@@ -95,7 +95,7 @@ class MapRunner {
 
   async #runWhole(split: Split): Promise<void> {
     const { progress } = this.#context;
-    if (split.end > constants.MAX_LENGTH) throw new BadInputError(TOO_LONG_AS_A_WHOLE);
+    if (split.end > constants.MAX_LENGTH) throw new BadInputError(FILE_TOO_LARGE_MESSAGE);
     const bytes = readWhole(split);
     progress.addBytes(bytes.length);
     await this.#callMap(split, bytes, { offset: split.start, line: 1 });
@@ -160,11 +160,11 @@ class MapRunner {
     this.#place = textPlace;
     if (this.#isBuiltin && bytes.length > SHORT_TEXT_BYTES) {
       // Bytes that are UTF-8 are never text as a whole.
-      if (app.mapBytes === undefined || !isUtf8(bytes)) requireRoomFor(bytes, textPlace);
+      if (app.mapBytes === undefined || !isUtf8(bytes)) requireHeapFor(bytes, textPlace);
     }
     let isOpen = true;
     const stillOpen = (): void => {
-      if (!isOpen) this.#context.strays.emittedLate();
+      if (!isOpen) this.#context.backgroundWork.emittedLate();
     };
     try {
       if (app.mapBytes !== undefined) {
@@ -200,7 +200,7 @@ class MapRunner {
       if (codeOf(cause) !== 'ERR_STRING_TOO_LONG') throw cause;
       const { granularity } = this.#context.app;
       const line = `the line at byte ${offset} is longer than any text can be`;
-      throw new BadInputError(granularity === 'files' ? TOO_LONG_AS_A_WHOLE : line, { cause });
+      throw new BadInputError(granularity === 'files' ? FILE_TOO_LARGE_MESSAGE : line, { cause });
     }
   }
 
@@ -223,8 +223,8 @@ class MapRunner {
   #emit(key: unknown, value: unknown): void {
     // A file that is not cut has a larger heap than the reduce that is to write its lines.
     if (this.#isBuiltin && typeof value === 'string' && value.length > SHORT_TEXT_BYTES) {
-      const heap = usualHeapMebibytes(this.#context.job);
-      requireRoomFor(Buffer.from(value), this.#place, heap);
+      const heap = baseHeapMebibytes(this.#context.job);
+      requireHeapFor(Buffer.from(value), this.#place, heap);
     }
     this.#context.progress.addPair();
     this.#output.emitText(key, value);
@@ -259,7 +259,7 @@ class MapRunner {
     if (!this.#isBuiltin) requireWholeCharacters(bytes, start, end);
     else if (end - start > SHORT_TEXT_BYTES) {
       const { file, offset } = this.#place;
-      requireRoomFor(bytes.subarray(start, end), { file, offset: offset + start });
+      requireHeapFor(bytes.subarray(start, end), { file, offset: offset + start });
     }
     this.#context.progress.addPair();
     this.#output.emitBytes(bytes, start, end, count);

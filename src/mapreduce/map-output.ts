@@ -87,7 +87,7 @@ export class MapOutput {
     const valueText = asText(value, `map emitted, for the key ${JSON.stringify(keyText)}, a value`);
     this.#checked(valueText, 'value', keyText);
     this.#pairs.addKeyText(keyText);
-    const { arena, start, end } = this.#pairs.keyInHand;
+    const { arena, start, end } = this.#pairs.currentKey;
     this.#pairs.endPairText(valueText, this.#partitionOf(arena, start, end, keyText));
     this.#spillIfFull();
   }
@@ -190,8 +190,8 @@ export class MapOutput {
   #addCount(key: string, value: unknown): void {
     const count = Number(value);
     requireCount(count, key);
-    const room = key.length * 3;
-    if (room > this.#keyBytes.length) this.#keyBytes = Buffer.allocUnsafeSlow(room * 2);
+    const bytesMax = key.length * 3;
+    if (bytesMax > this.#keyBytes.length) this.#keyBytes = Buffer.allocUnsafeSlow(bytesMax * 2);
     const length = writeText(this.#keyBytes, key);
     if (this.#table.add(this.#keyBytes, 0, length, count)) this.#spillIfTableIsFull();
   }

@@ -79,11 +79,12 @@ function openMerge(sections: readonly Section[], options: MergeOptions): RecordS
   const bufferBytes = Math.max(READ_BYTES_MIN, Math.min(READ_BYTES_MAX, share));
   return new Merge(
     sections.map(
-      ({ file, writer }) => new SectionReader({ file, writer, bufferBytes, ...heard(options) }),
+      ({ file, writer }) =>
+        new SectionReader({ file, writer, bufferBytes, ...progressOption(options) }),
     ),
   );
 }
 
-function heard(options: MergeOptions): { onBytes?: (bytes: number) => void } {
+function progressOption(options: MergeOptions): { onBytes?: (bytes: number) => void } {
   return options.onBytes === undefined ? {} : { onBytes: options.onBytes };
 }

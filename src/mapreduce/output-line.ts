@@ -1,7 +1,7 @@
 /** What a key or value may be, and the lines of an output file. */
 import { BadOutputError } from './attempt-errors.js';
 
-const SHOWN_UNITS_MAX = 120;
+const QUOTED_UNITS_MAX = 120;
 
 /** A string as it is, a number in decimal. Throws for anything else, saying `what` it was. */
 export function asText(value: unknown, what: string): string {
@@ -15,9 +15,9 @@ export function asText(value: unknown, what: string): string {
 /** Rejects a lone surrogate. UTF-8 would store it as U+FFFD, which can merge different keys. */
 export function requireUnicode(text: string, what: 'key' | 'value', ofKey?: string): string {
   if (text.isWellFormed()) return text;
-  const owner = ofKey === undefined ? '' : ` of the key ${shown(ofKey)}`;
+  const owner = ofKey === undefined ? '' : ` of the key ${quoted(ofKey)}`;
   throw new BadOutputError(
-    `the ${what} ${shown(text)}${owner} contains a lone surrogate (half of a character), which ` +
+    `the ${what} ${quoted(text)}${owner} contains a lone surrogate (half of a character), which ` +
       'UTF-8 cannot encode; cut strings by code point, as [...text] does, or call toWellFormed()',
   );
 }
@@ -26,7 +26,7 @@ export function requireUnicode(text: string, what: 'key' | 'value', ofKey?: stri
 export function requireWholeCharacters(bytes: Buffer, start: number, end: number): void {
   if (start === end || !(isContinuation(bytes[start]) || isContinuation(bytes[end]))) return;
   throw new BadOutputError(
-    `the key ${shown(bytes.toString('utf8', start, end))} is not valid UTF-8, because ` +
+    `the key ${quoted(bytes.toString('utf8', start, end))} is not valid UTF-8, because ` +
       `emit(${start}, ${end}) cuts through a character; emit ranges of whole characters`,
   );
 }
@@ -38,15 +38,15 @@ function isContinuation(byte = 0): boolean {
 /** Rejects what a line of text output cannot hold: a line feed or a lone surrogate. */
 export function requireText(text: string, what: 'key' | 'value', ofKey?: string): string {
   if (!text.includes('\n')) return requireUnicode(text, what, ofKey);
-  const owner = ofKey === undefined ? '' : ` of the key ${shown(ofKey)}`;
+  const owner = ofKey === undefined ? '' : ` of the key ${quoted(ofKey)}`;
   throw new BadOutputError(
-    `the ${what} ${shown(text)}${owner} contains a line feed, which a line of text output cannot ` +
-      'hold; use --format jsonl, or remove it in the app',
+    `the ${what} ${quoted(text)}${owner} contains a line feed, which a line of text output ` +
+      'cannot hold; use --format jsonl, or remove it in the app',
   );
 }
 
 /** As a JSON string, so that what cannot be seen is visible; cut when long. */
-export function shown(text: string): string {
-  const isLong = text.length > SHOWN_UNITS_MAX;
-  return JSON.stringify(isLong ? `${text.slice(0, SHOWN_UNITS_MAX)}…` : text);
+export function quoted(text: string): string {
+  const isLong = text.length > QUOTED_UNITS_MAX;
+  return JSON.stringify(isLong ? `${text.slice(0, QUOTED_UNITS_MAX)}…` : text);
 }

@@ -58,7 +58,7 @@ export class PairBuffer {
   }
 
   /** Where the key of the pair that is being added lies in `arena`. */
-  get keyInHand(): { arena: Uint8Array; start: number; end: number } {
+  get currentKey(): { arena: Uint8Array; start: number; end: number } {
     const start = this.#offsets[this.#size] as number;
     return { arena: this.#arena, start, end: start + (this.#keyLengths[this.#size] as number) };
   }

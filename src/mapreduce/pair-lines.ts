@@ -8,7 +8,7 @@ import { ConclaveError } from '../errors.js';
 const SPECIAL = /[\t\n\r\\]/;
 const ESCAPES: Readonly<Record<string, string>> = { '\t': 't', '\n': 'n', '\r': 'r', '\\': '\\' };
 const ESCAPED = /\\([tnr\\])/g;
-const MEANINGS: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', '\\': '\\' };
+const UNESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', '\\': '\\' };
 
 export function lineOfPair(key: string, value: string): string {
   return `${escaped(key)}\t${escaped(value)}\n`;
@@ -19,9 +19,9 @@ function escaped(text: string): string {
   return text.replace(/[\t\n\r\\]/g, (special) => `\\${ESCAPES[special]}`);
 }
 
-function meant(text: string): string {
+function unescaped(text: string): string {
   if (!text.includes('\\')) return text;
-  return text.replace(ESCAPED, (_, letter: string) => MEANINGS[letter] as string);
+  return text.replace(ESCAPED, (_, letter: string) => UNESCAPES[letter] as string);
 }
 
 /**
@@ -38,16 +38,16 @@ export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerato
       throw new ConclaveError('INPUT', 'the pairs on standard input are not UTF-8', { cause });
     }
   };
-  let begun: string[] = [];
+  let partial: string[] = [];
   for await (const chunk of chunks) {
     const [first = '', ...lines] = decode(chunk).split('\n');
-    begun.push(first);
+    partial.push(first);
     if (lines.length === 0) continue;
-    yield withoutReturn(begun.join(''));
-    begun = [lines.pop() as string];
+    yield withoutReturn(partial.join(''));
+    partial = [lines.pop() as string];
     for (const line of lines) yield withoutReturn(line);
   }
-  const last = begun.join('') + decode();
+  const last = partial.join('') + decode();
   if (last !== '') yield withoutReturn(last);
 }
 
@@ -71,18 +71,18 @@ export async function* groupsOf(lines: AsyncIterable<string>): AsyncGenerator<Ke
   for await (const line of lines) {
     const tab = line.indexOf('\t');
     const key = tab < 0 ? line : line.slice(0, tab);
-    const value = tab < 0 ? '' : meant(line.slice(tab + 1));
+    const value = tab < 0 ? '' : unescaped(line.slice(tab + 1));
     if (key !== last) {
       if (last !== undefined) {
         requireOrder(last, key);
-        yield { key: meant(last), values };
+        yield { key: unescaped(last), values };
       }
       last = key;
       values = [];
     }
     values.push(value);
   }
-  if (last !== undefined) yield { key: meant(last), values };
+  if (last !== undefined) yield { key: unescaped(last), values };
 }
 
 /**

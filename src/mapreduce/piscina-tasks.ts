@@ -23,7 +23,7 @@ import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { AttemptPool, type AttemptRunner, type RunningAttempt } from './attempt-pool.js';
 import { makeProgressBuffer, ProgressReader, reportMillis } from './attempt-progress.js';
 import type { WorkerReply } from './attempt-worker.js';
-import { blameKey, type FrequentKey } from './frequent-key.js';
+import { type FrequentKey, withFrequentKey } from './frequent-key.js';
 import { ProcessPool } from './process-pool.js';
 
 interface Current {
@@ -172,7 +172,7 @@ function withPosition(
   attempt: TaskAttempt,
   reader: ProgressReader,
 ): AttemptFailure {
-  if (attempt.task.kind !== 'map') return blameKey(failure, reader.frequentKey);
+  if (attempt.task.kind !== 'map') return withFrequentKey(failure, reader.frequentKey);
   const { input, record } = reader.position;
   const split = attempt.task.splits.find((candidate) => candidate.input === input);
   return {

@@ -21,7 +21,7 @@ export function requestOf(options: MapReduceOptions): string {
  * The same text as long as Conclave, the input and the module's own file are unchanged. Undefined
  * where that cannot be told: of a pipe, and of what is not there.
  */
-export function sourcesOf(options: MapReduceOptions): string | undefined {
+export function hashSources(options: MapReduceOptions): string | undefined {
   const { inputs, out = 'mr-out', pattern } = options;
   try {
     const files = findInputs(inputs, { out });
@@ -52,7 +52,7 @@ export async function planElsewhere(
     const message = 'there is no coordinator to replicate: leave --replicated-coordinator out';
     throw new ConclaveError('USAGE', message);
   }
-  const sources = isAwaited ? sourcesOf(options) : undefined;
+  const sources = isAwaited ? hashSources(options) : undefined;
   // What is planned for one worker, such as its memory, is for each task.
   const plan = await planJob({ ...options, out: resolve(options.out ?? 'mr-out'), workers: 1 });
   try {

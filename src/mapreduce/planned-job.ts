@@ -160,12 +160,12 @@ export class PlannedJob {
   }
 
   resultOf(kind: TaskKind, index: number): TaskResult | undefined {
-    return readJson<TaskResult>(join(this.#home(kind, index), RESULT_FILE));
+    return readJson<TaskResult>(join(this.#resultDirectory(kind, index), RESULT_FILE));
   }
 
   /** What a result's file holds, as its readers want it. */
   filesOf(kind: TaskKind, index: number, result: TaskResult): readonly ResultFile[] {
-    const path = join(this.#home(kind, index), result.file);
+    const path = join(this.#resultDirectory(kind, index), result.file);
     let end = 0;
     return result.sections.map(([bytes, records, checksum], at) => {
       const offset = end;
@@ -177,7 +177,7 @@ export class PlannedJob {
 
   /** A directory for one process at a task. */
   makeAttempt(kind: TaskKind, index: number): string {
-    const directory = `${this.#home(kind, index)}.${randomBytes(6).toString('hex')}`;
+    const directory = `${this.#resultDirectory(kind, index)}.${randomBytes(6).toString('hex')}`;
     mkdirSync(directory);
     return directory;
   }
@@ -189,7 +189,7 @@ export class PlannedJob {
     syncFile(join(attempt, result.file));
     writeFileAtomic(join(attempt, RESULT_FILE), [Buffer.from(JSON.stringify({ ...result, by }))]);
     try {
-      renameDirectory(attempt, this.#home(kind, index));
+      renameDirectory(attempt, this.#resultDirectory(kind, index));
       return true;
     } catch (error) {
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(codeOf(error) ?? '')) throw error;
@@ -203,7 +203,7 @@ export class PlannedJob {
    * Says that a reduce has its result; true when all have. Two that end together may each not see
    * the other's. But whether a directory can be removed the file server decides, not a cache.
    */
-  checkOff(reduce: number): boolean {
+  markReduceDone(reduce: number): boolean {
     try {
       removeFile(join(this.directory, DUE, String(reduce)));
       rmdirSync(join(this.directory, DUE));
@@ -232,7 +232,7 @@ export class PlannedJob {
   }
 
   /** What follows `conclave` in the command of a task, but for its number. */
-  wordsOf(kind: TaskKind): readonly string[] {
+  argumentsOf(kind: TaskKind): readonly string[] {
     return ['mapreduce', '--task', kind, '--out', this.out, '--job', this.plan.spec.jobId];
   }
 
@@ -249,7 +249,7 @@ export class PlannedJob {
   endedMs(kind: TaskKind | 'plan'): number {
     if (kind === 'plan') return mtimeOf(join(this.directory, PLAN_FILE));
     const times = Array.from({ length: this.countOf(kind) }, (_, index) => {
-      return mtimeOf(join(this.#home(kind, index), RESULT_FILE));
+      return mtimeOf(join(this.#resultDirectory(kind, index), RESULT_FILE));
     });
     return times.reduce((latest, time) => Math.max(latest, time), 0);
   }
@@ -298,7 +298,7 @@ export class PlannedJob {
     return !existsSync(join(this.directory, PLAN_FILE));
   }
 
-  #home(kind: TaskKind, index: number): string {
+  #resultDirectory(kind: TaskKind, index: number): string {
     return join(this.directory, `${kind}-${index}`);
   }
 

@@ -6,7 +6,7 @@ import { ConclaveError } from '../errors.js';
 import type { MapReduceReport, PhaseReport } from './options.js';
 import { outputName, renameAll } from './output-directory.js';
 import { isGone, type PlannedJob, type TaskResult } from './planned-job.js';
-import { onceSeen, type Patience } from './seen-late.js';
+import { type VisibilityWait, waitUntilVisible } from './visibility-wait.js';
 
 /**
  * Gives the output its final names and ends the job; every reduce must have a result, seen here or
@@ -15,11 +15,11 @@ import { onceSeen, type Patience } from './seen-late.js';
  */
 export async function commit(
   job: PlannedJob,
-  patience: Patience,
+  wait: VisibilityWait,
 ): Promise<MapReduceReport | undefined> {
   try {
-    const maps = await resultsOf(job, 'map', patience);
-    const reduces = await resultsOf(job, 'reduce', patience);
+    const maps = await resultsOf(job, 'map', wait);
+    const reduces = await resultsOf(job, 'reduce', wait);
     const files = reduces.flatMap((result, index) => job.filesOf('reduce', index, result));
     const report = reportOf(job, maps, reduces);
     // A process that stood still up to here must not touch what a later job has written.
@@ -29,14 +29,14 @@ export async function commit(
       files.map(({ path, partition }) => ({ from: path, to: outputName(partition) })),
     );
     for (const { partition, bytes } of files) {
-      await requireSize(join(job.out, outputName(partition)), bytes, patience);
+      await requireSize(join(job.out, outputName(partition)), bytes, wait);
     }
     job.end(report);
     return report;
   } catch (error) {
     // Who ends the job removes what the others are at, and that may show before its end does.
     if (job.isOver) return undefined;
-    if (isGone(error) && (await onceSeen(() => job.isOver, patience))) return undefined;
+    if (isGone(error) && (await waitUntilVisible(() => job.isOver, wait))) return undefined;
     throw error;
   }
 }
@@ -46,20 +46,20 @@ export async function awaitResult(
   job: PlannedJob,
   kind: TaskKind,
   index: number,
-  patience: Patience,
+  wait: VisibilityWait,
 ): Promise<TaskResult | undefined> {
-  const seen = await onceSeen(() => job.resultOf(kind, index) ?? job.isOver, patience);
+  const seen = await waitUntilVisible(() => job.resultOf(kind, index) ?? job.isOver, wait);
   return seen === true ? undefined : seen;
 }
 
 async function resultsOf(
   job: PlannedJob,
   kind: TaskKind,
-  patience: Patience,
+  wait: VisibilityWait,
 ): Promise<readonly TaskResult[]> {
   const results: TaskResult[] = [];
   for (let index = 0; index < job.countOf(kind); index++) {
-    const result = await awaitResult(job, kind, index, patience);
+    const result = await awaitResult(job, kind, index, wait);
     if (result === undefined) {
       throw new ConclaveError(
         'OUTPUT',
@@ -76,8 +76,8 @@ export function sizeOf(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.size;
 }
 
-async function requireSize(path: string, bytes: number, patience: Patience): Promise<void> {
-  if (await onceSeen(() => sizeOf(path) === bytes, patience)) return;
+async function requireSize(path: string, bytes: number, wait: VisibilityWait): Promise<void> {
+  if (await waitUntilVisible(() => sizeOf(path) === bytes, wait)) return;
   throw new ConclaveError(
     'OUTPUT',
     `${path} has ${sizeOf(path) ?? 'no'} bytes instead of ${bytes}`,

@@ -14,15 +14,15 @@ import {
 import { ConclaveError } from '../errors.js';
 import { packageVersion } from '../package-version.js';
 import { removeTree } from '../storage/held-files.js';
-import { type LoneTaskOptions, runLoneTask } from './lone-task.js';
 import type { PlannedJob, TaskResult } from './planned-job.js';
 import { awaitResult, commit } from './planned-output.js';
-import type { Patience } from './seen-late.js';
+import { runStandaloneTask, type StandaloneTaskOptions } from './standalone-task.js';
+import type { VisibilityWait } from './visibility-wait.js';
 
 /** A reduce is told of when it has so many times the bytes of the others, on average. */
 const UNEVEN = 5;
 
-export interface PlannedTaskOptions extends Patience {
+export interface PlannedTaskOptions extends VisibilityWait {
   readonly kind: TaskKind;
   readonly index: number;
   /** One line. */
@@ -40,7 +40,7 @@ export async function runPlannedTask(
   requireTask(job, kind, index);
   const result =
     job.resultOf(kind, index) === undefined ? await makeResult(job, options) : undefined;
-  if (kind === 'reduce' && job.checkOff(index)) await commit(job, options);
+  if (kind === 'reduce' && job.markReduceDone(index)) await commit(job, options);
   return result;
 }
 
@@ -66,7 +66,7 @@ async function makeResult(
   try {
     const assign = kind === 'map' ? mapOf(job, index) : await reduceOf(job, options);
     directory = job.makeAttempt(kind, index);
-    const { winner, attempts, retries, skipped } = await runLoneTask({
+    const { winner, attempts, retries, skipped } = await runStandaloneTask({
       job: { ...job.plan.spec, directory },
       kind,
       index,
@@ -102,7 +102,7 @@ export function hostOf(): string {
   return process.env['SLURMD_NODENAME'] ?? process.env['NODE_NAME'] ?? hostname();
 }
 
-function mapOf({ plan }: PlannedJob, index: number): LoneTaskOptions['assign'] {
+function mapOf({ plan }: PlannedJob, index: number): StandaloneTaskOptions['assign'] {
   const task = plan.tasks[index];
   if (task === undefined) throw new Error(`there is no map task ${index}`);
   return (id, attempt, skip): Assignment => ({ id, attempt, task, skip });
@@ -111,7 +111,7 @@ function mapOf({ plan }: PlannedJob, index: number): LoneTaskOptions['assign'] {
 async function reduceOf(
   job: PlannedJob,
   options: PlannedTaskOptions,
-): Promise<LoneTaskOptions['assign']> {
+): Promise<StandaloneTaskOptions['assign']> {
   const { index } = options;
   const inputs = await inputsOf(job, options);
   return (id, attempt): Assignment => ({ id, attempt, task: { kind: 'reduce', index }, inputs });

@@ -37,7 +37,7 @@ export class ProcessPool implements AttemptRunner {
     const process = this.#open();
     const memory = memoryMessage(heapMebibytes(attempt.job, attempt));
     const cells = new Float64Array(progress);
-    const ended = process.ask({ type: 'attempt', attempt }, memory, cells).then((reply) => {
+    const ended = process.request({ type: 'attempt', attempt }, memory, cells).then((reply) => {
       if (process.isDead) readPosition(attempt, cells);
       return reply;
     });
@@ -50,7 +50,7 @@ export class ProcessPool implements AttemptRunner {
   ): Promise<WorkerReply> {
     const process = this.#open();
     signal.addEventListener('abort', () => void this.#end(process), { once: true });
-    return await process.ask(request, 'the app ran out of memory', new Float64Array(0));
+    return await process.request(request, 'the app ran out of memory', new Float64Array(0));
   }
 
   async close(): Promise<void> {
@@ -68,7 +68,7 @@ export class ProcessPool implements AttemptRunner {
   }
 }
 
-interface Asked {
+interface PendingRequest {
   /** Where progress goes. */
   readonly cells: Float64Array;
   /** What to say when memory was the cause of death. */
@@ -79,7 +79,7 @@ interface Asked {
 class AttemptProcess {
   readonly #child: ChildProcess;
   readonly #exited: Promise<void>;
-  #asked: Asked | undefined;
+  #pending: PendingRequest | undefined;
   #dump = '';
   #isKilled = false;
   /** Why it has not begun; undefined once it has. */
@@ -98,7 +98,7 @@ class AttemptProcess {
     };
     this.#child.stdout?.setEncoding('utf8').on('data', keep);
     this.#child.stderr?.setEncoding('utf8').on('data', keep);
-    this.#child.on('message', (message) => this.#hear(message as ProcessMessage));
+    this.#child.on('message', (message) => this.#handle(message as ProcessMessage));
     const late = setTimeout(() => {
       const why = 'it gets too few threads, or the machine is too busy';
       this.#startError = new Error(`it was not up after ${UP_MILLIS_MAX / 1000} s: ${why}`);
@@ -115,7 +115,7 @@ class AttemptProcess {
           const signal = hasThrown ? null : (endedBy ?? signalBehind(code));
           // Node.js aborts when it gets none of the threads that it begins with.
           if (signal === 'SIGABRT') this.#startError &&= new Error('it got no thread (EAGAIN)');
-          this.#die((asked) => this.#deathOf(code, signal, asked.memory));
+          this.#die((pending) => this.#deathOf(code, signal, pending.memory));
           resolve();
         };
         this.#child.once('close', died);
@@ -132,9 +132,13 @@ class AttemptProcess {
   }
 
   /** Never rejects. After a kill it settles once the process is gone. */
-  async ask(request: ProcessRequest, memory: string, cells: Float64Array): Promise<WorkerReply> {
+  async request(
+    request: ProcessRequest,
+    memory: string,
+    cells: Float64Array,
+  ): Promise<WorkerReply> {
     const reply = await new Promise<WorkerReply>((settle) => {
-      this.#asked = { settle, memory, cells };
+      this.#pending = { settle, memory, cells };
       // An error of sending is followed by the end of the process.
       this.#child.send(request, () => {});
     });
@@ -149,13 +153,13 @@ class AttemptProcess {
     await this.#exited;
   }
 
-  #hear(message: ProcessMessage): void {
+  #handle(message: ProcessMessage): void {
     switch (message.type) {
       case 'up':
         this.#startError = undefined;
         break;
       case 'progress':
-        this.#asked?.cells.set(message.cells);
+        this.#pending?.cells.set(message.cells);
         break;
       case 'reply':
         this.#settle(message.reply);
@@ -167,18 +171,18 @@ class AttemptProcess {
   }
 
   #settle(reply: WorkerReply): void {
-    const asked = this.#asked;
-    this.#asked = undefined;
-    asked?.settle(reply);
+    const pending = this.#pending;
+    this.#pending = undefined;
+    pending?.settle(reply);
   }
 
-  #die(failureOf: (asked: Asked) => AttemptFailure): void {
+  #die(failureOf: (pending: PendingRequest) => AttemptFailure): void {
     this.isDead = true;
-    if (this.#asked === undefined) return;
+    if (this.#pending === undefined) return;
     if (this.#startError !== undefined && !this.#isKilled) {
       const message = startFailure('a process for the app', this.#startError);
       this.#settle({ type: 'notStarted', message });
-    } else this.#settle({ type: 'failed', failure: failureOf(this.#asked) });
+    } else this.#settle({ type: 'failed', failure: failureOf(this.#pending) });
   }
 
   /** V8 aborts for want of memory; the system kills for it. */

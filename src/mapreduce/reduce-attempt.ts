@@ -7,7 +7,7 @@ import { type App, valueKind } from './app.js';
 import { Groups } from './groups.js';
 import type { AttemptContext, AttemptResult } from './map-attempt.js';
 import { mergeSections } from './merge-sections.js';
-import { asText, requireText, shown } from './output-line.js';
+import { asText, quoted, requireText } from './output-line.js';
 import { AtomicFile } from './run-writer.js';
 
 const LINE_FEED = 10;
@@ -52,14 +52,18 @@ async function reduceAll(
   { app, job, progress }: AttemptContext,
 ): Promise<void> {
   const isSumming = app.combine === 'sum' && job.combine;
-  const onMany = (values: number) => progress.holdKey({ key: groups.keyText, values });
+  const onMany = (values: number) => progress.beginFrequentKey({ key: groups.keyText, values });
   while (groups.next()) {
     const key = groups.keyText;
     // The combiner once more: reduce is handed the sum, as if one map had seen all.
     const values = isSumming ? [String(groups.sum())] : groups.values(onMany);
     const result = callReduce(app, key, values);
     const value = typeof result === 'string' ? result : await result;
-    output.write(groups, key, asText(value, `reduce returned, for the key ${shown(key)}, a value`));
+    output.write(
+      groups,
+      key,
+      asText(value, `reduce returned, for the key ${quoted(key)}, a value`),
+    );
     progress.endKey();
     progress.addPair();
     progress.addRecords(1);

@@ -76,7 +76,7 @@ export class SectionReader implements RecordStream {
       if (byte < 0x80) return value;
       scale *= 128;
     }
-    throw this.#damaged('has an impossible length');
+    throw this.#corrupt('has an impossible length');
   }
 
   #need(bytes: number): void {
@@ -87,7 +87,7 @@ export class SectionReader implements RecordStream {
   #refill(bytes: number): void {
     const total = this.#at - this.#start + bytes;
     if (total - (this.#filled - this.#start) > this.#unread) {
-      throw this.#damaged('ends within a pair');
+      throw this.#corrupt('ends within a pair');
     }
     if (total > this.#buffer.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(total, this.#buffer.length * 2));
@@ -111,9 +111,9 @@ export class SectionReader implements RecordStream {
       const position = file.offset + file.bytes - this.#unread;
       count = readSync(this.#fd, this.#buffer, this.#filled, wanted, position);
     } catch (error) {
-      throw this.#damaged(`cannot be read: ${(error as Error).message}`);
+      throw this.#corrupt(`cannot be read: ${(error as Error).message}`);
     }
-    if (count === 0) throw this.#damaged('is shorter than it was');
+    if (count === 0) throw this.#corrupt('is shorter than it was');
     const fresh = this.#buffer.subarray(this.#filled, this.#filled + count);
     this.#checksum = crc32(fresh, this.#checksum);
     this.#filled += count;
@@ -122,7 +122,7 @@ export class SectionReader implements RecordStream {
     // Checked before the last pairs are used; the ones before them cannot be taken back, but
     // nothing of this attempt is seen by anyone when it fails.
     if (this.#unread === 0 && this.#checksum !== file.checksum) {
-      throw this.#damaged('does not match its checksum');
+      throw this.#corrupt('does not match its checksum');
     }
   }
 
@@ -133,7 +133,7 @@ export class SectionReader implements RecordStream {
     this.#filled = 0;
   }
 
-  #damaged(what: string): InputLostError {
+  #corrupt(what: string): InputLostError {
     const { file, writer } = this.#options;
     return new InputLostError(writer, `map output ${file.path} (attempt ${writer}) ${what}`);
   }

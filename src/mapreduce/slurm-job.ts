@@ -9,10 +9,9 @@ import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, messageOf } from '../errors.js';
 import { performance, sleep } from '../timers.js';
 import type { MapReduceOptions, MapReduceReport } from './options.js';
-import { planElsewhere, requestOf, sourcesOf } from './plan-elsewhere.js';
+import { hashSources, planElsewhere, requestOf } from './plan-elsewhere.js';
 import { PlannedJob } from './planned-job.js';
 import { commit, sizeOf } from './planned-output.js';
-import { LATE_MS, LOOK_MS, onceSeen } from './seen-late.js';
 import {
   cancel,
   causeOf,
@@ -24,6 +23,7 @@ import {
   statesOf,
   submit,
 } from './slurm.js';
+import { POLL_MS, VISIBILITY_TIMEOUT_MS, waitUntilVisible } from './visibility-wait.js';
 
 /** What the last reduce may take to commit before somebody else does it. */
 const COMMIT_MS = 10_000;
@@ -67,8 +67,8 @@ export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceRep
     await cancel(Object.values(job.arrays)).catch((cause: Error) => {
       onEvent({ level: 'warn', message: `the arrays were not cancelled: ${cause.message}` });
     });
-    const isWorthKeeping = job.plan.sources !== undefined && job.done('map').size > 0;
-    if (isWorthKeeping && !signal.aborted && !job.isOver) throw kept(job, error);
+    const isResumable = job.plan.sources !== undefined && job.done('map').size > 0;
+    if (isResumable && !signal.aborted && !job.isOver) throw keepForResume(job, error);
     job.remove();
     throw error;
   }
@@ -83,7 +83,7 @@ function earlierReport(options: MapReduceOptions): MapReduceReport | undefined {
 }
 
 function hasChanged(sources: string | undefined, options: MapReduceOptions): boolean {
-  return sources === undefined || sources !== sourcesOf(options);
+  return sources === undefined || sources !== hashSources(options);
 }
 
 /** The job to go on with. One that has failed only if asked: nobody sees what a module imports. */
@@ -110,7 +110,7 @@ function knownJob(options: MapReduceOptions, resume: boolean): PlannedJob | unde
 }
 
 /** Keeps the results of a job, and adds that to its error. */
-function kept(job: PlannedJob, cause: unknown): ConclaveError {
+function keepForResume(job: PlannedJob, cause: unknown): ConclaveError {
   job.fail();
   const code = cause instanceof ConclaveError ? cause.code : 'JOB_FAILED';
   const message = `${messageOf(cause)} (--resume goes on with ${mapsOf(job)} done)`;
@@ -145,7 +145,7 @@ class SlurmJob {
   #completeSinceMs: number | undefined;
   /** Since when a process is over whose results are not to be seen. */
   readonly #missingSinceMs = new Map<string, number>();
-  readonly #toldReasons = new Set<string>();
+  readonly #reportedReasons = new Set<string>();
 
   constructor(job: PlannedJob, options: SlurmJobOptions) {
     this.#job = job;
@@ -160,13 +160,13 @@ class SlurmJob {
     for (;;) {
       signal.throwIfAborted();
       if (this.#job.isOver) return await this.#report();
-      await this.#look();
+      await this.#pollDirectory();
       if (performance.now() >= askAtMs) {
-        await this.#ask();
+        await this.#pollSlurm();
         askMs = Math.min(ASK_MS_MAX, askMs * 1.5);
         askAtMs = performance.now() + askMs;
       }
-      await sleep(LOOK_MS, { signal });
+      await sleep(POLL_MS, { signal });
     }
   }
 
@@ -186,22 +186,23 @@ class SlurmJob {
   async #report(): Promise<MapReduceReport> {
     const { plan, out, directory } = this.#job;
     const look = () => PlannedJob.takeReport(out, plan.request)?.report ?? !existsSync(directory);
-    const report = await onceSeen(look, this.#options);
+    const report = await waitUntilVisible(look, this.#options);
     if (report === undefined || report === true) {
       throw new ConclaveError('INTERRUPTED', 'another command has ended the job');
     }
     const bytes = () => report.files.reduce((sum, file) => sum + (sizeOf(file) ?? Number.NaN), 0);
-    if (await onceSeen(() => bytes() === report.reduce.bytesOut, this.#options)) return report;
+    if (await waitUntilVisible(() => bytes() === report.reduce.bytesOut, this.#options))
+      return report;
     throw new ConclaveError('OUTPUT', `the job is done, but ${out} does not show its output here`);
   }
 
   /** Tells how far the job is. */
-  async #look(): Promise<void> {
+  async #pollDirectory(): Promise<void> {
     const job = this.#job;
     for (const message of job.takeNotes()) this.#options.onEvent?.({ level: 'warn', message });
     const phase = this.#phase;
     const done = job.done(phase);
-    this.#tell(phase, done);
+    this.#reportProgress(phase, done);
     if (done.size < job.countOf(phase)) return;
     this.#mappedSinceMs ??= performance.now();
     if (phase === 'map') return;
@@ -214,7 +215,7 @@ class SlurmJob {
     return this.#mappedSinceMs === undefined ? 'map' : 'reduce';
   }
 
-  #tell(phase: TaskKind, done: ReadonlySet<number>): void {
+  #reportProgress(phase: TaskKind, done: ReadonlySet<number>): void {
     let bytesDone = 0;
     for (const index of phase === 'map' ? done : []) {
       bytesDone += this.#job.plan.tasks[index]?.bytes ?? 0;
@@ -225,14 +226,14 @@ class SlurmJob {
   }
 
   /** Throws when a process has ended without the results that it was to make. */
-  async #ask(): Promise<void> {
+  async #pollSlurm(): Promise<void> {
     const kind = this.#phase;
     const id = this.#job.arrays[kind];
     const states = id === undefined ? undefined : await this.#statesOf(id);
     if (states === undefined) return;
     for (const { reason } of states.filter(isStuck)) {
-      if (this.#toldReasons.has(reason)) continue;
-      this.#toldReasons.add(reason);
+      if (this.#reportedReasons.has(reason)) continue;
+      this.#reportedReasons.add(reason);
       const message = `Slurm holds back ${kind}s: ${reason}; see scontrol show job ${id}`;
       this.#options.onEvent?.({ level: 'warn', message });
     }
@@ -242,7 +243,8 @@ class SlurmJob {
     const count = this.#job.countOf(kind);
     for (let task = 0; task < count; task++) {
       const element = task % elementsOf(count);
-      if (!alive.has(element) && !done.has(task)) this.#miss(kind, task, known.get(element));
+      if (!alive.has(element) && !done.has(task))
+        this.#handleMissingResult(kind, task, known.get(element));
     }
   }
 
@@ -256,7 +258,7 @@ class SlurmJob {
     }
   }
 
-  #miss(kind: TaskKind, index: number, state: SlurmState | undefined): void {
+  #handleMissingResult(kind: TaskKind, index: number, state: SlurmState | undefined): void {
     const job = this.#job;
     if (job.resultOf(kind, index) !== undefined || job.isOver) return;
     const task = `${kind} task ${index}`;
@@ -265,8 +267,8 @@ class SlurmJob {
     const hasOwnLog = this.#options.onOptions.some((word) => /^(-o|--output)/.test(word));
     const since = this.#missingSinceMs.get(task) ?? performance.now();
     this.#missingSinceMs.set(task, since);
-    const mayShow = !isCertain && !(hasOwnLog && state?.state === 'FAILED');
-    if (mayShow && performance.now() - since < LATE_MS) return;
+    const mayAppear = !isCertain && !(hasOwnLog && state?.state === 'FAILED');
+    if (mayAppear && performance.now() - since < VISIBILITY_TIMEOUT_MS) return;
     throw new ConclaveError('JOB_FAILED', message);
   }
 }

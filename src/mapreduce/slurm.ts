@@ -50,7 +50,7 @@ export function elementsOf(tasks: number): number {
 }
 
 /** The processes that have a task without a result, as `0-3,7`. */
-export function dueElements(tasks: number, done: ReadonlySet<number>): string {
+export function pendingElements(tasks: number, done: ReadonlySet<number>): string {
   const due = new Set<number>();
   for (let task = 0; task < tasks; task++) if (!done.has(task)) due.add(task % ARRAY_MAX);
   const ranges: string[] = [];
@@ -70,10 +70,10 @@ export async function submit(
   { more, processes, after }: SlurmOptions,
 ): Promise<string | undefined> {
   mkdirSync(join(job.directory, LOGS), { recursive: true });
-  const elements = dueElements(job.countOf(kind), job.done(kind));
+  const elements = pendingElements(job.countOf(kind), job.done(kind));
   if (elements === '') return undefined;
   const [awaited] = after?.split(';') ?? [];
-  const words = [
+  const args = [
     '--parsable',
     `--job-name=conclave-${kind}`,
     `--array=${elements}${processes === undefined ? '' : `%${processes}`}`,
@@ -86,7 +86,7 @@ export async function submit(
     ...more,
   ];
   const script = scriptOf(job, kind, { node: process.execPath, main: MAIN });
-  return parseJobId(await run('sbatch', words, script));
+  return parseJobId(await run('sbatch', args, script));
 }
 
 /**
@@ -119,7 +119,7 @@ function addressOf(id: string): readonly string[] {
  * waits for its task, for Slurm kills what outlives the script.
  */
 export function scriptOf(
-  job: Pick<PlannedJob, 'wordsOf' | 'countOf'>,
+  job: Pick<PlannedJob, 'argumentsOf' | 'countOf'>,
   kind: TaskKind,
   { node, main }: { readonly node: string; readonly main: string },
 ): string {
@@ -137,7 +137,7 @@ case $version in v?.* | v1?.*) fail "has Node.js $version, which is too old: $no
 trap 'exit 143' TERM
 task=$SLURM_ARRAY_TASK_ID
 while [ "$task" -lt ${job.countOf(kind)} ]; do
-  "$node" "$main" ${job.wordsOf(kind).map(quoted).join(' ')} --number "$task" --no-color || exit
+  "$node" "$main" ${job.argumentsOf(kind).map(quoted).join(' ')} --number "$task" --no-color || exit
   task=$((task + ${ARRAY_MAX}))
 done
 `;
@@ -153,8 +153,8 @@ export async function statesOf(id: string): Promise<readonly SlurmState[]> {
   const [number, ...where] = addressOf(id);
   // `--all` includes hidden partitions.
   const shown = ['--all', '--array', '--states=all', '--noheader'];
-  const words = [...shown, `--jobs=${number}`, ...where, format];
-  const text = await run('squeue', words).catch((error: unknown) => {
+  const args = [...shown, `--jobs=${number}`, ...where, format];
+  const text = await run('squeue', args).catch((error: unknown) => {
     if (error instanceof ConclaveError && /invalid job id/i.test(error.message)) return '';
     throw error;
   });
@@ -163,12 +163,12 @@ export async function statesOf(id: string): Promise<readonly SlurmState[]> {
     .filter((line) => STATE_LINE.test(line))
     .map((line) => {
       const [element, state = '', reason = '', node = ''] = line.trim().split('|');
-      return { element: Number(element), isOver: OVER.has(state), state, reason, node };
+      return { element: Number(element), isOver: TERMINAL_STATES.has(state), state, reason, node };
     });
 }
 
 /** What nothing comes after, unless Slurm starts it again; then it is `PENDING` at once. */
-const OVER = new Set([
+const TERMINAL_STATES = new Set([
   ...['BOOT_FAIL', 'CANCELLED', 'COMPLETED', 'DEADLINE', 'FAILED', 'NODE_FAIL'],
   ...['OUT_OF_MEMORY', 'PREEMPTED', 'REVOKED', 'TIMEOUT'],
 ]);
@@ -230,8 +230,8 @@ export function causeOf({ task, directory, state, log }: Ending): {
     return certain(`${task} could not start${where}: does that node see ${directory}, with room?`);
   }
   const full = `it could not write its log: is the disk or the quota of ${directory} full?`;
-  const said = last(/^(\w*Error\b.+)$/gm) ?? last(/^(?!node: )(.+)$/gm);
-  const why = log === '' ? full : (said ?? state.reason);
+  const output = last(/^(\w*Error\b.+)$/gm) ?? last(/^(?!node: )(.+)$/gm);
+  const why = log === '' ? full : (output ?? state.reason);
   return { message: `${task} has failed${where}: ${why}`, isCertain: log !== undefined };
 }
 
@@ -240,11 +240,11 @@ export async function requireSlurm(): Promise<void> {
   await run('sbatch', ['--version']);
 }
 
-function run(command: string, words: readonly string[], stdin = ''): Promise<string> {
+function run(command: string, args: readonly string[], stdin = ''): Promise<string> {
   const variables = Object.entries(process.env).filter(([name]) => !IGNORED_VARIABLE.test(name));
   const options = { env: Object.fromEntries(variables), maxBuffer: 1 << 28 };
   return new Promise((resolve, reject) => {
-    const child = execFile(command, words, options, (error, stdout, stderr) => {
+    const child = execFile(command, args, options, (error, stdout, stderr) => {
       if (error === null) resolve(stdout);
       else reject(failureOf(command, error, stderr));
     });
@@ -259,6 +259,6 @@ function failureOf(command: string, error: ExecFileException, stderr: string): C
     const message = `there is no ${command} here: run this where Slurm's commands are`;
     return new ConclaveError('USAGE', message, { cause: error });
   }
-  const said = stderr.trim().split('\n').join('; ') || error.message;
-  return new ConclaveError('REFUSED', `Slurm refused: ${said}`, { cause: error });
+  const output = stderr.trim().split('\n').join('; ') || error.message;
+  return new ConclaveError('REFUSED', `Slurm refused: ${output}`, { cause: error });
 }

@@ -102,12 +102,12 @@ class Grouping {
     const share = Math.floor((this.#totalBytes + bytes / 2) / this.#shareBytes);
     const isSameShare = this.#shareBytes > 0 && share === this.#share;
     const together = this.#groupBytes + bytes;
-    const hasRoom =
+    const fits =
       isSameShare ||
       (last !== undefined && last.length < this.#filesPerTask && together <= GROUP_BYTES_MAX);
     this.#totalBytes += bytes;
     this.#share = share;
-    if (last !== undefined && hasRoom) {
+    if (last !== undefined && fits) {
       last.push(split);
       this.#groupBytes = together;
     } else {

@@ -18,7 +18,7 @@ export const SHORT_TEXT_BYTES = MEBIBYTE;
 /** A unit of a string is at most so many bytes of UTF-8: no string holds more than this. */
 const WHOLE_TEXT_BYTES_MAX = constants.MAX_STRING_LENGTH * 3;
 /** Said of a file that is more than one string or one buffer can hold. */
-export const TOO_LONG_AS_A_WHOLE =
+export const FILE_TOO_LARGE_MESSAGE =
   'it is too large to be given to the app as a whole; export splittable = true from the module, ' +
   'and it gets some whole lines at a time';
 
@@ -26,14 +26,14 @@ export const TOO_LONG_AS_A_WHOLE =
 export function requireWholeTexts(inputs: readonly InputFile[]): void {
   const large = inputs.find(({ sizeBytes }) => sizeBytes > WHOLE_TEXT_BYTES_MAX);
   if (large === undefined) return;
-  throw new ConclaveError('INPUT', `cannot read ${large.file}: ${TOO_LONG_AS_A_WHOLE}`);
+  throw new ConclaveError('INPUT', `cannot read ${large.file}: ${FILE_TOO_LARGE_MESSAGE}`);
 }
 
 /** Any thread gets at least so much heap. */
 export const HEAP_MIB_MIN = 256;
 
 /** The heap of a thread that runs reduces, and maps of what is cut into splits. */
-export function usualHeapMebibytes(job: JobSpec): number {
+export function baseHeapMebibytes(job: JobSpec): number {
   return Math.max(HEAP_MIB_MIN, Math.ceil(job.memoryBytes / MEBIBYTE));
 }
 
@@ -44,7 +44,7 @@ export interface TextPlace {
 }
 
 /** Throws TooLargeError for bytes that this thread, or one with that heap, cannot have as text. */
-export function requireRoomFor(
+export function requireHeapFor(
   bytes: Uint8Array,
   place: TextPlace,
   heapMebibytes = Number.POSITIVE_INFINITY,

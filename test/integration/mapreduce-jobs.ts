@@ -26,7 +26,7 @@ export function fixture(name: string): URL {
 }
 
 /** On a busy machine a process takes seconds to begin, which counts as no progress. */
-const PATIENCE_MS = 1_000_000;
+const WAIT_MS_MAX = 1_000_000;
 
 export interface Run {
   readonly out: string;
@@ -40,7 +40,7 @@ export function prepare(t: Test, app: string | URL, more: Partial<MapReduceOptio
   mkdirSync(base, { recursive: true });
   const out = join(base, 'out');
   process.env['MAPREDUCE_TEST_MARKS'] = join(base, 'marks');
-  return { out, options: { app, out, taskTimeoutMs: PATIENCE_MS, reduces: 10, ...more, inputs } };
+  return { out, options: { app, out, taskTimeoutMs: WAIT_MS_MAX, reduces: 10, ...more, inputs } };
 }
 
 /** All lines of the output, sorted. */

@@ -56,11 +56,11 @@ test('cluster: a folder that shows plan and results late, beside old output', as
   t.same(outputOf(out), COUNTS);
 });
 
-for (const lateMs of ['', '300']) {
-  test(`cluster: two attempts end together${lateMs && ', and see it late'}`, async (t) => {
+for (const visibilityTimeoutMs of ['', '300']) {
+  test(`cluster: two attempts end together${visibilityTimeoutMs && ', and see it late'}`, async (t) => {
     const cwd = workshop(t, { ...BOOKS, 'app.mjs': IN_PAIRS });
     const job = './app.mjs in/a.txt --reduces 1 --task-timeout 3600000';
-    const { run, out } = await plan(t, cwd, job, faulty({ FOLDER_LATE_MS: lateMs }));
+    const { run, out } = await plan(t, cwd, job, faulty({ FOLDER_LATE_MS: visibilityTimeoutMs }));
     for (const kind of ['map', 'reduce']) {
       const both = await Promise.all([run(kind, 0), run(kind, 0)]);
       t.match(both, [{ code: 0 }, { code: 0 }]);

@@ -10,12 +10,12 @@ import type {
 } from '../../machines/mapreduce/job-spec.js';
 import type { App } from '../../src/mapreduce/app.js';
 import { makeProgressBuffer, ProgressWriter } from '../../src/mapreduce/attempt-progress.js';
+import { BackgroundWork } from '../../src/mapreduce/background-work.js';
 import { findInputs } from '../../src/mapreduce/inputs.js';
 import { runMapAttempt } from '../../src/mapreduce/map-attempt.js';
 import { runReduceAttempt } from '../../src/mapreduce/reduce-attempt.js';
 import { sampleBounds } from '../../src/mapreduce/sample.js';
 import { planMapTasks } from '../../src/mapreduce/splits.js';
-import { Strays } from '../../src/mapreduce/strays.js';
 
 /** A directory that is removed when the test ends. */
 export function scratchDirectory(t: { teardown(cleanup: () => void): void }): string {
@@ -125,8 +125,8 @@ async function runReduce(
 function contextOf(app: App, job: JobSpec, id: string) {
   const progress = new ProgressWriter(makeProgressBuffer());
   const scratch = join(job.directory, `${id}.scratch`);
-  const strays = new Strays({ tell: () => {} });
-  return { app, job, progress, strays, scratch, path: join(job.directory, `${id}.out`) };
+  const backgroundWork = new BackgroundWork({ warn: () => {} });
+  return { app, job, progress, backgroundWork, scratch, path: join(job.directory, `${id}.out`) };
 }
 
 /** Splits text into lines, sorted by their bytes. */

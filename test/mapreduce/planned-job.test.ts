@@ -17,7 +17,7 @@ async function planned(t: Test): Promise<{ folder: string; job: PlannedJob }> {
   return { folder, job: await planElsewhere({ ...options, reduces: 1 }, true) };
 }
 
-const AT_ONCE = { signal: new AbortController().signal, lateMs: 0 };
+const AT_ONCE = { signal: new AbortController().signal, visibilityTimeoutMs: 0 };
 const COUNTERS = { bytesIn: 3, recordsIn: 1, pairsOut: 2, bytesOut: 4, spills: 0, cpuMicros: 5 };
 
 function finish(job: PlannedJob, kind: 'map' | 'reduce', text: string): boolean {

@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
-import { planElsewhere, sourcesOf } from '../../src/mapreduce/plan-elsewhere.js';
+import { hashSources, planElsewhere } from '../../src/mapreduce/plan-elsewhere.js';
 import { runPlannedTask } from '../../src/mapreduce/planned-task.js';
 import { cancel, statesOf, submit } from '../../src/mapreduce/slurm.js';
 import { runOnSlurm, type SlurmJobOptions } from '../../src/mapreduce/slurm-job.js';
@@ -56,11 +56,11 @@ test('slurm job: a changed module and a further file are other sources', async (
   const folder = t.testdir({ in: { a: 'a' }, 'app.mjs': '' });
   const options = { app: join(folder, 'app.mjs'), inputs: [join(folder, 'in')] };
   for (const name of ['app.mjs', 'in/b']) {
-    const before = sourcesOf(options);
+    const before = hashSources(options);
     appendFileSync(join(folder, name), ';');
-    t.not(sourcesOf(options), before);
+    t.not(hashSources(options), before);
   }
-  t.equal(sourcesOf({ ...options, inputs: ['/dev/stdin'] }), undefined);
+  t.equal(hashSources({ ...options, inputs: ['/dev/stdin'] }), undefined);
 });
 
 test('slurm job: the report of one that ended unwatched', inShell, async (t) => {

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { causeOf, dueElements, requireSlurm, scriptOf } from '../../src/mapreduce/slurm.js';
+import { causeOf, pendingElements, requireSlurm, scriptOf } from '../../src/mapreduce/slurm.js';
 
 const inShell = { skip: process.platform === 'win32' && 'needs the /bin/sh of a node of Slurm' };
 
@@ -13,7 +13,7 @@ test('slurm: the script of a task names the node and what it lacks', inShell, (t
     return join(folder, name);
   };
   const run = (node: string, main: string) => {
-    const about = { wordsOf: () => ["it's"], countOf: () => 2001 };
+    const about = { argumentsOf: () => ["it's"], countOf: () => 2001 };
     const script = scriptOf(about, 'map', { node, main });
     const env = { PATH: join(folder, 'bin'), SLURMD_NODENAME: 'n7', SLURM_ARRAY_TASK_ID: '1' };
     return spawnSync('/bin/sh', ['-c', script], { env, encoding: 'utf8' });
@@ -31,10 +31,10 @@ test('slurm: the script of a task names the node and what it lacks', inShell, (t
 });
 
 test('slurm: an array has the processes that have something to do', async (t) => {
-  t.equal(dueElements(2500, new Set()), '0-999');
-  t.equal(dueElements(6, new Set([0, 4])), '1-3,5');
-  t.equal(dueElements(1002, new Set([0, 1, 1001])), '0,2-999');
-  t.equal(dueElements(1, new Set([0])), '');
+  t.equal(pendingElements(2500, new Set()), '0-999');
+  t.equal(pendingElements(6, new Set([0, 4])), '1-3,5');
+  t.equal(pendingElements(1002, new Set([0, 1, 1001])), '0,2-999');
+  t.equal(pendingElements(1, new Set([0])), '');
 });
 
 test('slurm: a machine without its commands is told so', async (t) => {

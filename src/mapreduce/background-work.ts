@@ -6,29 +6,29 @@
 import { nextTurn, performance, sleep } from '../timers.js';
 
 /** What never ends, such as a connection of the app's own, holds up one attempt for so long. */
-const PATIENCE_MS = 5_000;
-const AGAIN_MS = 2;
-const LOOKS = 3;
+const WAIT_MS_MAX = 5_000;
+const POLL_MS = 2;
+const STABLE_SAMPLES = 3;
 
-export interface StraysOptions {
+export interface BackgroundWorkOptions {
   /** What keeps this thread alive, by kind. */
   readonly active?: () => readonly string[];
   /** Hears, once, of work that did not end in time. */
-  readonly tell: (message: string) => void;
+  readonly warn: (message: string) => void;
 }
 
-export class Strays {
+export class BackgroundWork {
   readonly #active: () => readonly string[];
-  readonly #tell: (message: string) => void;
-  #isPatient = true;
+  readonly #warn: (message: string) => void;
+  #shouldWait = true;
   /** When the attempt began. */
   #before: readonly string[] = [];
   #lateEmit: Error | undefined;
 
-  constructor({ active, tell }: StraysOptions) {
+  constructor({ active, warn }: BackgroundWorkOptions) {
     // Bun has no such function.
     this.#active = active ?? (() => process.getActiveResourcesInfo?.() ?? []);
-    this.#tell = tell;
+    this.#warn = warn;
   }
 
   /**
@@ -38,7 +38,7 @@ export class Strays {
   async begin(): Promise<void> {
     this.#lateEmit = undefined;
     this.#before = this.#active();
-    for (let same = 0; same < LOOKS; ) {
+    for (let same = 0; same < STABLE_SAMPLES; ) {
       await sleep(1);
       const lasting = without(this.#before, without(this.#before, this.#active()));
       same = lasting.length === this.#before.length ? same + 1 : 0;
@@ -57,21 +57,21 @@ export class Strays {
    * time after which the attempt would count as stalled.
    */
   async ended(stalledMs: number): Promise<void> {
-    const endMs = performance.now() + Math.min(PATIENCE_MS, stalledMs / 2);
+    const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
     // Promises that wait for nothing but each other are settled by then.
     await nextTurn();
-    while (this.#isPatient && this.#lateEmit === undefined && this.#left().length > 0) {
+    while (this.#shouldWait && this.#lateEmit === undefined && this.#pending().length > 0) {
       if (performance.now() > endMs) {
-        this.#isPatient = false;
-        const kinds = [...new Set(this.#left())].join(', ');
-        this.#tell(`the app goes on after its end (${kinds}): what it emits then is lost`);
-      } else await sleep(AGAIN_MS);
+        this.#shouldWait = false;
+        const kinds = [...new Set(this.#pending())].join(', ');
+        this.#warn(`the app goes on after its end (${kinds}): what it emits then is lost`);
+      } else await sleep(POLL_MS);
     }
     if (this.#lateEmit !== undefined) throw this.#lateEmit;
   }
 
   /** What has begun since the attempt did, and still goes on. */
-  #left(): readonly string[] {
+  #pending(): readonly string[] {
     return without(this.#active(), this.#before);
   }
 }

@@ -7,9 +7,9 @@ import type { Transform } from 'node:stream';
 import * as zlib from 'node:zlib';
 import { type FramePiece, startsWithZstdFrame, ZstdFrameSplitter } from './zstd-frames.js';
 
-export interface Packing {
+export interface Compression {
   /** Decompresses a whole file. Throws if the result would be larger than `bytesMax`. */
-  unpack(file: Uint8Array, bytesMax: number): Buffer;
+  decompress(file: Uint8Array, bytesMax: number): Buffer;
   /** Decompresses a stream with bounded memory. */
   stream(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer>;
 }
@@ -22,22 +22,22 @@ interface Zstd {
   readonly createZstdDecompress?: () => Decompressor;
 }
 
-const GZIP: Packing = {
-  unpack(file, maxOutputLength) {
+const GZIP: Compression = {
+  decompress(file, maxOutputLength) {
     const result: unknown = zlib.gunzipSync(file, { maxOutputLength, info: true });
     const { buffer, engine } = result as { buffer: Buffer; engine: zlib.Zlib };
     requirePadding(file.subarray(engine.bytesWritten));
     return buffer;
   },
-  stream: (chunks) => decompress(zlib.createGunzip(), chunks),
+  stream: (chunks) => runDecompressor(zlib.createGunzip(), chunks),
 };
 
 const ZSTD = zstdOf(zlib as Zstd);
 
-function zstdOf({ zstdDecompressSync, createZstdDecompress }: Zstd): Packing | undefined {
+function zstdOf({ zstdDecompressSync, createZstdDecompress }: Zstd): Compression | undefined {
   if (zstdDecompressSync === undefined || createZstdDecompress === undefined) return undefined;
   return {
-    unpack(file, bytesMax) {
+    decompress(file, bytesMax) {
       const splitter = new ZstdFrameSplitter();
       const parts: Buffer[] = [];
       let size = 0;
@@ -55,7 +55,7 @@ function zstdOf({ zstdDecompressSync, createZstdDecompress }: Zstd): Packing | u
     async *stream(chunks) {
       const pieces = framePieces(chunks);
       for (let first = await pieces.next(); first.done !== true; first = await pieces.next()) {
-        yield* decompress(createZstdDecompress(), oneFrame(first.value, pieces));
+        yield* runDecompressor(createZstdDecompress(), oneFrame(first.value, pieces));
       }
     },
   };
@@ -79,7 +79,7 @@ async function* oneFrame(
   }
 }
 
-async function* decompress(
+async function* runDecompressor(
   decompressor: Decompressor,
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Buffer> {
@@ -119,7 +119,7 @@ function requirePadding(unread: Uint8Array): void {
 }
 
 /** Detects the format from the first bytes. Returns undefined if this Node.js cannot decode it. */
-export function packingOf(head: Uint8Array): Packing | undefined {
+export function detectCompression(head: Uint8Array): Compression | undefined {
   if (head[0] === 0x1f && head[1] === 0x8b) return GZIP;
   return startsWithZstdFrame(head) ? ZSTD : undefined;
 }

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import * as zlib from 'node:zlib';
 import { test } from 'tap';
-import { type Packing, packingOf } from '../src/packed-files.js';
+import { type Compression, detectCompression } from '../src/compression.js';
 import { decodeText } from '../src/text-encoding.js';
 import { ZstdFrameSplitter } from '../src/zstd-frames.js';
 
@@ -30,12 +30,12 @@ function cut(file: Buffer, size: number): Buffer[] {
 
 /** Every way of reading the file: whole, and streamed in chunks of several sizes. */
 function readers(file: Buffer): (() => Promise<string>)[] {
-  const packing = packingOf(file) as Packing;
+  const compression = detectCompression(file) as Compression;
   const sizes = file.length < 1000 ? [1, 1000] : [4099, 1 << 20];
   return [
-    async () => String(packing.unpack(file, 1e7)),
+    async () => String(compression.decompress(file, 1e7)),
     ...sizes.map((size) => async () => {
-      return String(await buffer(packing.stream(Readable.from(cut(file, size)))));
+      return String(await buffer(compression.stream(Readable.from(cut(file, size)))));
     }),
   ];
 }

@@ -5,27 +5,27 @@
 import { performance, sleep } from '../timers.js';
 
 /** NFS believes what it knows of a directory for up to 60 s (`acdirmax`). */
-export const LATE_MS = 70_000;
-export const LOOK_MS = 250;
+export const VISIBILITY_TIMEOUT_MS = 70_000;
+export const POLL_MS = 250;
 
-export interface Patience {
+export interface VisibilityWait {
   readonly signal: AbortSignal;
   /** Default: `LATE_MS`. */
-  readonly lateMs?: number;
+  readonly visibilityTimeoutMs?: number;
 }
 
 /** The first that `look` finds; undefined when it is not just late. Rejects when aborted. */
-export async function onceSeen<T>(
-  look: () => T | undefined | false,
-  { signal, lateMs = LATE_MS }: Patience,
+export async function waitUntilVisible<T>(
+  probe: () => T | undefined | false,
+  { signal, visibilityTimeoutMs = VISIBILITY_TIMEOUT_MS }: VisibilityWait,
 ): Promise<T | undefined> {
-  const endMs = performance.now() + lateMs;
+  const endMs = performance.now() + visibilityTimeoutMs;
   for (;;) {
     const isLast = performance.now() >= endMs;
-    const seen = look();
+    const seen = probe();
     if (seen !== undefined && seen !== false) return seen;
     if (isLast) return undefined;
-    await sleep(LOOK_MS, { signal });
+    await sleep(POLL_MS, { signal });
     signal.throwIfAborted();
   }
 }

@@ -27,11 +27,11 @@ import {
 import { NO_PROGRESS } from '../../machines/mapreduce/task-attempts.js';
 import { ConclaveError } from '../errors.js';
 import { clearInterval, performance, setInterval } from '../timers.js';
-import { blameKey, describeKey } from './frequent-key.js';
+import { describeKey, withFrequentKey } from './frequent-key.js';
 import { asJobFailed } from './job-failure.js';
 import { PiscinaTasks } from './piscina-tasks.js';
 
-export interface LoneTaskOptions {
+export interface StandaloneTaskOptions {
   readonly job: JobSpec;
   readonly kind: TaskKind;
   readonly index: number;
@@ -46,7 +46,7 @@ export interface LoneTaskOptions {
   readonly onSlow: (message: string) => void;
 }
 
-export interface LoneTaskResult {
+export interface StandaloneTaskResult {
   readonly winner: Winner;
   readonly attempts: number;
   readonly retries: number;
@@ -58,8 +58,10 @@ export interface LoneTaskResult {
  * when the task has failed for good, and with the signal's reason when that aborts; then it has
  * left none.
  */
-export async function runLoneTask(options: LoneTaskOptions): Promise<LoneTaskResult> {
-  const task = new LoneTask(options);
+export async function runStandaloneTask(
+  options: StandaloneTaskOptions,
+): Promise<StandaloneTaskResult> {
+  const task = new StandaloneTask(options);
   try {
     return await task.run();
   } finally {
@@ -69,25 +71,25 @@ export async function runLoneTask(options: LoneTaskOptions): Promise<LoneTaskRes
 
 const nowMicros = (): number => Math.trunc(performance.now() * 1000);
 
-class LoneTask {
-  readonly #options: LoneTaskOptions;
+class StandaloneTask {
+  readonly #options: StandaloneTaskOptions;
   readonly #tasks: PiscinaTasks;
   readonly #cleanups: (() => void | Promise<void>)[] = [];
   readonly #skipped: SkippedRecord[] = [];
   #state: TaskState;
   #progress: Progress = NO_PROGRESS;
   /** The frequent key that was last seen in hand, in this attempt or one before. */
-  #held: { readonly key: string; readonly since: number; isTold: boolean } | undefined;
-  #resolve: (result: LoneTaskResult) => void = () => {};
+  #held: { readonly key: string; readonly since: number; isReported: boolean } | undefined;
+  #resolve: (result: StandaloneTaskResult) => void = () => {};
   #reject: (error: unknown) => void = () => {};
 
-  constructor(options: LoneTaskOptions) {
+  constructor(options: StandaloneTaskOptions) {
     this.#options = options;
     const { kind, index } = options;
     const { maxAttempts, taskTimeoutMicros, skipBadRecords } = options.job;
     this.#state = initialTask(kind, index, { maxAttempts, taskTimeoutMicros, skipBadRecords });
     const context = {
-      complete: (_: string, event: unknown) => this.#hear(event as PortEvent),
+      complete: (_: string, event: unknown) => this.#handle(event as PortEvent),
       onStop: (cleanup: () => void | Promise<void>) => void this.#cleanups.push(cleanup),
     };
     this.#tasks = new PiscinaTasks(context, (message) => {
@@ -95,13 +97,13 @@ class LoneTask {
     });
   }
 
-  async run(): Promise<LoneTaskResult> {
+  async run(): Promise<StandaloneTaskResult> {
     const { signal, job } = this.#options;
     const abort = () => this.#reject(signal.reason);
-    const timer = setInterval(() => this.#beat(), job.taskTimeoutMicros / 10_000);
+    const timer = setInterval(() => this.#tick(), job.taskTimeoutMicros / 10_000);
     signal.addEventListener('abort', abort);
     try {
-      return await new Promise<LoneTaskResult>((resolve, reject) => {
+      return await new Promise<StandaloneTaskResult>((resolve, reject) => {
         this.#resolve = resolve;
         this.#reject = reject;
         if (signal.aborted) abort();
@@ -128,7 +130,7 @@ class LoneTask {
     this.#tasks.start({ ...assign(attempt.id, attemptsCount, skip), job });
   }
 
-  #hear(event: PortEvent): void {
+  #handle(event: PortEvent): void {
     const now = nowMicros();
     if (event.type === 'attemptFinished') this.#step({ ...event, now });
     else if (event.type === 'attemptFailed') this.#step(event);
@@ -139,23 +141,24 @@ class LoneTask {
   }
 
   /** The attempt is in this process: what makes no progress hangs, and is never just unheard of. */
-  #beat(): void {
+  #tick(): void {
     const [attempt] = this.#state.context.live;
     if (attempt === undefined) return;
     const now = nowMicros();
     const progress = this.#progress;
-    this.#tellOfKey(now);
+    this.#reportSlowKey(now);
     this.#step({ type: 'attemptProgressed', now, attempt: attempt.id, progress });
     this.#step({ type: 'deadlinePassed', now });
   }
 
-  #tellOfKey(now: number): void {
+  #reportSlowKey(now: number): void {
     const frequent = this.#tasks.frequentKey;
     if (frequent === undefined) return;
     const { key } = frequent;
-    if (this.#held?.key !== key) this.#held = { key, since: now, isTold: false };
-    if (this.#held.isTold || now - this.#held.since < this.#options.job.taskTimeoutMicros) return;
-    this.#held.isTold = true;
+    if (this.#held?.key !== key) this.#held = { key, since: now, isReported: false };
+    if (this.#held.isReported || now - this.#held.since < this.#options.job.taskTimeoutMicros)
+      return;
+    this.#held.isReported = true;
     this.#options.onSlow(describeKey(frequent));
   }
 
@@ -174,7 +177,8 @@ class LoneTask {
   /** The chart finds that an attempt hangs, and knows nothing of keys. */
   #failure(state: TaskState): ConclaveError {
     const last = state.context.lastFailure;
-    const lastFailure = last?.kind === 'timeout' ? blameKey(last, this.#tasks.frequentKey) : last;
+    const lastFailure =
+      last?.kind === 'timeout' ? withFrequentKey(last, this.#tasks.frequentKey) : last;
     const blamed = { ...state, context: { ...state.context, lastFailure } };
     return asJobFailed(describeFailure(blamed, this.#options.splits));
   }
@@ -192,7 +196,7 @@ class LoneTask {
     }
   }
 
-  #result({ winner, attemptsCount, retriesCount }: TaskContext): LoneTaskResult {
+  #result({ winner, attemptsCount, retriesCount }: TaskContext): StandaloneTaskResult {
     if (winner === null) throw new Error('a task that is done has a winner');
     const skipped = this.#skipped;
     return { winner, attempts: attemptsCount, retries: retriesCount, skipped };

@@ -1,0 +1,25 @@
+import { test } from 'tap';
+import { BackgroundWork } from '../../src/mapreduce/background-work.js';
+
+test('mapreduce: work that never ends holds up one attempt, and is told once', async (t) => {
+  const told: string[] = [];
+  let active = ['MessagePort', 'Timeout'];
+  const backgroundWork = new BackgroundWork({ active: () => active, warn: (it) => told.push(it) });
+  await backgroundWork.begin();
+  await backgroundWork.ended(10);
+  t.same(told, [], 'what was there before is not waited for');
+  active = [...active, 'Timeout', 'TCPSocketWrap'];
+  await backgroundWork.ended(10);
+  t.match(told, [/goes on after its end \(Timeout, TCPSocketWrap\): what it emits then is lost/]);
+  active = [...active, 'Timeout'];
+  await backgroundWork.ended(10);
+  t.equal(told.length, 1);
+  t.throws(() => backgroundWork.emittedLate(), { message: /await what calls it/ });
+  await t.rejects(
+    backgroundWork.ended(10),
+    { message: /await what calls it/ },
+    'also if it was caught',
+  );
+  await backgroundWork.begin();
+  await backgroundWork.ended(10);
+});
