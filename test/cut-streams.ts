@@ -1,4 +1,4 @@
-/** Real connections that deliver what is said in other pieces than it was said in. */
+/** Real connections that split and merge the bytes written to them at arbitrary points. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';

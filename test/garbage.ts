@@ -1,4 +1,4 @@
-/** For tests of what is not kept. */
+/** Helpers for testing that objects can be garbage-collected. */
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

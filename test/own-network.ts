@@ -1,7 +1,7 @@
 /**
- * A network that belongs to one test file: the file runs once more in namespaces of its own, where
- * it may change addresses, routes, filters and `/etc/hosts`. Nothing leads out of them, and they
- * are gone with the last process.
+ * Reruns a test file in private namespaces, where it can change addresses, routes, packet filters
+ * and `/etc/hosts`. The namespaces have no outside connectivity and disappear with their last
+ * process.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

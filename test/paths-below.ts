@@ -1,4 +1,4 @@
-/** What a folder holds, as documents and imports name it. */
+/** Lists a folder's files with the path syntax that documents and imports use. */
 import { readdirSync } from 'node:fs';
 import { slashed } from '../src/system.js';
 

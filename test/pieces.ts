@@ -1,4 +1,4 @@
-/** What a socket, a pipe or a file delivers: the same bytes, cut anywhere. */
+/** Splits bytes at arbitrary points, as a socket, a pipe or a file read might. */
 
 /**
  * The bytes in pieces of the lengths that `lengths` gives, which never ends; 0 counts as 1. Each

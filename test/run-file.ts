@@ -1,6 +1,6 @@
 /**
- * One test file as a process of its own. A file that hangs is told to end with the signal at which
- * tap says which test was under way and what is still open; one that crashes has its own words.
+ * Runs one test file in a child process. If the file hangs, it gets the signal that makes tap print
+ * the running test and the open handles. If it crashes, its output is reported.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,12 +1,12 @@
 /**
- * Runs the compiled tests and says in plain words how many there were, what failed, and which were
- * skipped and why. The name of a file says when it runs: `x.test.ts` in `npm test`,
- * `x.system.test.ts` in `npm run test:system`, `x.long.test.ts` in `npm run test:long`.
+ * Runs the compiled tests and prints the counts, the failures and the skipped tests. The file name
+ * selects the suite: `x.test.ts` for `npm test`, `x.system.test.ts` for `npm run test:system`, and
+ * `x.long.test.ts` for `npm run test:long`.
  *
  *     node dist/test/run.js [system | long] [FILE…]
  *
- * Each file is a process: what one leaves behind, breaks or hangs in harms no other.
- * The counts stay in `dist/test/results.json`, what tap wrote in `dist/test/results.tap`.
+ * Each file runs in its own process, so a leak, crash or hang cannot affect other files. The counts
+ * are saved in `dist/test/results.json`, and tap's output in `dist/test/results.tap`.
  */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

@@ -1,4 +1,4 @@
-/** What keeps the project running on systems on which no test has run. */
+/** Portability rules for operating systems on which the tests do not run. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';

@@ -1,6 +1,6 @@
 /**
- * Reads what a test file has written. A test is a `test(…)` of a file: one claim, however many
- * assertions it makes.
+ * Parses a test file's TAP output. Each `test(…)` counts as one test, however many assertions it
+ * makes.
  */
 import { Parser, type Result } from 'tap-parser';
 

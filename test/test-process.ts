@@ -1,9 +1,9 @@
 /**
- * Loaded into the process of each test file before the file, and by its threads, which need nothing
- * of it: source maps are for assertions, and each thread of actors would read all of them anew.
+ * Preloaded into each test process. Worker threads skip it, because each would reload all source
+ * maps.
  *
- * What a test left open would keep the process alive for ever. When all its tests have ended, it
- * is told to end with the signal at which tap says what is still open.
+ * A leaked handle would keep the process alive forever. After the last test, the process therefore
+ * gets the signal that makes tap list the open handles and exit.
  */
 import { isMainThread } from 'node:worker_threads';
 import { SENDS_SIGNALS } from '../src/system.js';

@@ -1,4 +1,4 @@
-/** What a hostile or broken peer may send in the place of a message: for the tests of decoders. */
+/** Generates corrupted messages, as a hostile or broken peer might send, to test decoders. */
 import { decode, type Encodable, encode } from '../../actors/codec/positional.js';
 
 /** Every beginning of a message, and every byte of it changed in three ways. */

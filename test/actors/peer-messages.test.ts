@@ -1,7 +1,6 @@
 /**
- * Nobody is believed because it is a peer: whatever comes instead of a message of Raft or of a
- * replicated state machine is refused as malformed, or is a message whose every field is sound
- * (S28, S30). MapReduce's messages are in `wire.test.ts`.
+ * Messages from peers are untrusted. Any bytes sent as a Raft or state machine message are either
+ * rejected as malformed or decode to valid fields (S28, S30). `wire.test.ts` covers MapReduce.
  */
 import { test } from 'tap';
 import { MalformedMessage } from '../../actors/codec/fields.js';

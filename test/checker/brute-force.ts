@@ -1,6 +1,6 @@
 /**
- * Linearizability by its definition: tries every order. It shares nothing with the checker but the
- * models, and is for histories of a few operations on one key.
+ * A reference linearizability checker that tries every order. It shares only the models with the
+ * real checker, and handles a few operations on one key.
  */
 import type { Model } from '../../src/checker/model.js';
 import { type Operation, outcomeOf } from '../../src/checker/operation.js';

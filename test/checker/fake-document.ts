@@ -1,6 +1,6 @@
 /**
- * As much of a browser's document as the script of the history page uses, so that it can be run
- * and asked what it shows. Sizes are fixed; events are handed to listeners by `fire`.
+ * A minimal fake DOM for running the script of the history report and inspecting its output. Sizes
+ * are fixed, and `fire` dispatches events.
  */
 type Listener = (event: Record<string, unknown>) => void;
 

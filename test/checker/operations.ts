@@ -1,4 +1,4 @@
-/** Short ways to write operations down: who, what, and from when to when. */
+/** Shorthand constructors for the operations of a history. */
 import type { Operation, OperationResult } from '../../src/linearizability.js';
 
 type Span = readonly [call: number, end: number | null];

@@ -1,4 +1,4 @@
-/** Runs the built entry points as a user does: as a process of their own. */
+/** Runs the built CLI as a child process, as a user would. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import type { Readable, Writable } from 'node:stream';

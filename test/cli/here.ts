@@ -1,4 +1,4 @@
-/** A command in the test's own process: for what it refuses before it starts anything. */
+/** Runs a command in the test process, to test errors that occur before it starts anything. */
 import { coloursFor } from '../../src/cli/colours.js';
 import { COMMANDS } from '../../src/cli/commands.js';
 import { Output } from '../../src/cli/output.js';

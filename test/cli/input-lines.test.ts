@@ -1,4 +1,4 @@
-/** Histories and traces as files that editors, shells and crashes have had in their hands. */
+/** Reading history and trace files that editors, shells or crashes have altered. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Bun and Deno run the built files as they are. `.ci/run` installs both from npm. */
+/** Bun and Deno run the built files unchanged. `.ci/run` installs both from npm. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** `conclave serve` as a process of its own, until it is told to stop. */
+/** Runs `conclave serve` as a child process until the test stops it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { MAIN, NODE, type Runtime } from './child.js';

@@ -1,4 +1,4 @@
-/** Small jobs of MapReduce, as a user runs them: in a folder with input files. */
+/** Runs small MapReduce jobs through the CLI, in a folder with input files. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

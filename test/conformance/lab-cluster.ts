@@ -1,7 +1,6 @@
 /**
- * A group of servers at the mercy of a tester: the labs' `config` without what a service adds.
- * Servers have numbers; they run, or are dead, and are on the network or off it, both at any time.
- * What a lab's service promises is checked by what extends this.
+ * A group of numbered servers that a test can start, kill, connect and disconnect. It corresponds
+ * to the labs' `config`. Subclasses add the checks for each service.
  */
 import type { Address } from '../../actors/ports.js';
 import type { Status } from '../../actors/raft/clients.js';

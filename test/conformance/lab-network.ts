@@ -1,6 +1,6 @@
 /**
- * The labs' network between servers and clerks: links that are enabled one by one, and three
- * switches for all of them. The tester's own questions to a server do not pass it.
+ * The labs' network between servers and clerks, with per-link enabling and three global switches.
+ * The harness's own queries bypass it.
  */
 import type { Address } from '../../actors/ports.js';
 import type { LabSettings } from '../../src/router/link-settings.js';

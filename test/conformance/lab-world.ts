@@ -1,7 +1,7 @@
 /**
- * What the labs' tests need of a host: servers that can be started, killed and asked, a network,
- * time and chance. The simulator is one; worker threads are another. Answers that take time come as
- * `Pending`, so that one script serves both.
+ * The host interface for lab tests: starting, killing and querying servers, plus a network, time
+ * and randomness. The simulator and worker threads both implement it. Asynchronous results are
+ * `Pending` values, so that one script runs on both.
  */
 import type { Address } from '../../actors/ports.js';
 import type { ProposeResult, Status } from '../../actors/raft/clients.js';

@@ -1,4 +1,4 @@
-/** All tests of the suite. A further lab adds its own list. */
+/** The list of all lab tests. Add a new lab's tests here. */
 import { KVRAFT } from './kv/kvraft.js';
 import { KVSRV } from './kv/kvsrv.js';
 import { MEMORY } from './kv/memory.js';

@@ -1,4 +1,4 @@
-/** One seed of one test, in a thread of its own. */
+/** Runs one seed of one lab test on a worker thread. */
 import { crc32 } from 'node:zlib';
 import { messageOf } from '../../src/errors.js';
 import { MemoryRecorder, TRACE_VERSION } from '../../src/trace/record.js';

@@ -1,6 +1,6 @@
 /**
- * `npm run conformance`: many seeds of every test of the labs, a line each, and for each seed that
- * fails what was wrong and the command that runs it again. Exit code 1 when one failed.
+ * `npm run conformance`: runs many seeds of each lab test and prints one line per test. For each
+ * failing seed it prints the error and the command that reproduces it, and it exits with 1.
  */
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

@@ -1,8 +1,7 @@
 /**
- * Scripts: what a tester or a client of the labs does, one step after another, as a generator. It
- * yields how many milliseconds it sleeps, or what it waits for, and whoever has the clock goes on
- * with it. So the same script runs in virtual time and on the real clock, and any number of them
- * run at once without threads.
+ * Test and client scripts, written as generators. A script yields a sleep time in milliseconds or a
+ * pending result, and the host resumes it. The same script therefore runs in virtual or real time,
+ * and many can run concurrently on one thread.
  *
  *     function* hurry(lab: RaftLab): Script<number> {
  *       yield* sleep(50);

@@ -1,6 +1,6 @@
 /**
- * The labs' world in virtual time: the simulator, where every hop takes 1 ms and every sync 1 ms, a
- * seed is a run, and two minutes of a test take a second or less.
+ * The lab host for virtual time. Each message and each sync takes 1 ms, runs are reproducible by
+ * seed, and a two-minute test takes at most about a second.
  */
 import { isAnswer, type MessageKind } from '../../actors/message-kinds.js';
 import type { Address, Input } from '../../actors/ports.js';

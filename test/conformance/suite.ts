@@ -1,7 +1,7 @@
 /**
- * What a test of the suite is, and how one is run: a name, the part of the labs that it belongs to,
- * and a function that builds its bed from a seed and runs its script to the verdict. The labs are
- * listed in `labs.ts`; `npm run test:system` runs one seed of each, `npm run conformance` many.
+ * The definition of a lab test: a name, its lab and part, and a function that builds a fixture from
+ * a seed and runs the script. `labs.ts` lists the tests. `npm run test:system` runs one seed of
+ * each, and `npm run conformance` runs many.
  */
 import type { Crc32 } from '../../src/storage/crc32.js';
 import type { Recorder } from '../../src/trace/record.js';

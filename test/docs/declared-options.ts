@@ -1,6 +1,6 @@
 /**
- * Options as the code declares them: a row for each field of an interface, whose comment is its
- * text and says the default: `It waits so long; default 5.`
+ * Extracts an option table from an interface. Each field's comment gives its description and its
+ * default: `The timeout; default 5.`
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The documents of the project, as its tests read them. */
+/** Reads the project's documentation for the doc tests. */
 import { readdirSync } from 'node:fs';
 import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,6 @@
 /**
- * The code of a Markdown file that is meant to run. A fenced block whose info string says
- * `file=name` is a file; one that says `output=name` is what running that file prints.
+ * Extracts runnable examples from Markdown. A fenced block marked `file=name` is a file, and one
+ * marked `output=name` is that file's expected output.
  */
 export interface Examples {
   readonly files: ReadonlyMap<string, string>;

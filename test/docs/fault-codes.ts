@@ -1,4 +1,4 @@
-/** The known faults that comments name by a letter and a number, such as `J6`. */
+/** The catalogue of known faults that comments cite by code, such as `J6`. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Scenario } from '../../src/sim/index.js';

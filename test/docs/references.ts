@@ -1,6 +1,5 @@
 /**
- * What comments and strings refer to and is not there: documents and their sections, files, codes
- * of rules. Whoever reads the code can follow each reference, or finds it in a published paper.
+ * Finds broken references in comments and strings: to documents, sections, files and rule codes.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';

@@ -1,4 +1,4 @@
-/** Tables in the documents that are made from the code: behind `<!-- table: NAME -->`. */
+/** Generates the documentation tables that follow a `<!-- table: NAME -->` marker. */
 import type { OptionTable } from '../../src/cli/options.js';
 import type { OptionRow } from './declared-options.js';
 

@@ -1,4 +1,4 @@
-/** Two servers that know each other, for a test; each is a system of actors with a gateway. */
+/** Two connected test servers. Each is an actor system with a gateway. */
 import type { Test } from 'tap';
 import { ActorSystem, type ActorSystemOptions, type ServerEvent } from '../../src/index.js';
 

@@ -1,4 +1,4 @@
-/** A replica that needs a snapshot, behind a link of 10 Mbit/s that is cut again and again. */
+/** A replica that needs a snapshot over a 10 Mbit/s link that is cut repeatedly. */
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { Replicas } from '../../src/rsm/replicas.js';

@@ -1,4 +1,4 @@
-/** A way between two servers that a test can cut, or make silent: what is said vanishes. */
+/** A proxy between two servers that a test can disconnect or make drop all traffic. */
 import { connect, createServer, type Socket } from 'node:net';
 import type { Test } from 'tap';
 import { listening } from '../cut-streams.js';

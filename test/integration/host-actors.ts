@@ -1,4 +1,4 @@
-/** What the tests of the thread host share: a system, its events, and ways to talk to actors. */
+/** Shared helpers for the thread host tests: a system, its events, and calls to actors. */
 import type { Test } from 'tap';
 import { decode, type Encodable, encode } from '../../actors/codec/positional.js';
 import { ActorSystem } from '../../src/host/actor-system.js';

@@ -1,4 +1,4 @@
-/** Who waits for a store without a majority is let go: by time, by a signal, or at its end. */
+/** Calls to a store without a majority end on a timeout, an abort signal or `close()`. */
 import { test } from 'tap';
 import { startStore } from '../../src/kv/index.js';
 

@@ -1,6 +1,4 @@
-/**
- * Jobs on real threads whose workers, attempts and network fail, and jobs that are to end early.
- */
+/** Jobs on real threads with failing workers, attempts and network, and cancelled jobs. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';

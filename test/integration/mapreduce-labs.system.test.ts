@@ -1,6 +1,6 @@
 /**
- * The labs' seven MapReduce cases on real threads. Their sleeps are shortened to about a third.
- * That a task is given again after the time-out, and not before, is shown in virtual time.
+ * The labs' seven MapReduce tests on real threads, with sleeps cut to about a third. Tests in
+ * virtual time check that a task is retried after its timeout and not before.
  */
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';

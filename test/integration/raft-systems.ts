@@ -1,4 +1,4 @@
-/** What the tests of Raft on threads share. */
+/** Shared helpers for the tests of Raft on threads. */
 import type { Test } from 'tap';
 import { RaftCluster, type RaftClusterOptions } from '../../src/raft/index.js';
 

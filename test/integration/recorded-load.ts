@@ -1,4 +1,4 @@
-/** Clerks of a store that write, append and read without a pause; all of it is written down. */
+/** Clerks that continuously put, append and get, and record their history. */
 import type { Clerk, KvStore } from '../../src/kv/index.js';
 import type { Operation } from '../../src/linearizability.js';
 

@@ -1,4 +1,4 @@
-/** A writer on a disk, killed in the middle of large writes. */
+/** Kills a writer in the middle of large disk writes. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';

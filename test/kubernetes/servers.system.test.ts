@@ -1,6 +1,6 @@
 /**
- * The unit and the manifest of `docs/servers.md`: read by systemd and by the schema of Kubernetes,
- * and their commands run, with this machine in the place of three.
+ * Validates the systemd unit and the Kubernetes manifest in `docs/servers.md`, and runs their
+ * commands with all three servers on this machine.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

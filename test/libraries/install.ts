@@ -1,6 +1,4 @@
-/**
- * The libraries that programs put on Redis: they are many, and for the tests of this folder only.
- */
+/** Installs the Redis-based libraries that only the tests in this folder need. */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * Libraries from npm that people put on Redis, on a server of ours: each program of `programs/`
- * uses one as its users do, while a leader dies. What came of it is a table in `docs/redis.md`,
- * which `UPDATE=1 node dist/test/libraries/libraries.system.test.js` writes anew.
+ * Runs Redis-based npm libraries against Conclave. Each program in `programs/` uses one library
+ * while a leader is killed. The results form a table in `docs/redis.md`, which `UPDATE=1 node
+ * dist/test/libraries/libraries.system.test.js` regenerates.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -1,4 +1,4 @@
-/** A browser without a page: speaks to the server of the live page as anybody might. */
+/** A raw client for the live visualizer's server, without a browser. */
 import { request } from 'node:http';
 import { WebSocket } from 'ws';
 import type { TraceEvent } from '../../src/trace/record.js';

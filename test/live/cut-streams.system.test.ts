@@ -1,4 +1,4 @@
-/** The sockets of the page, with hundreds of messages under way that arrive cut anywhere. */
+/** The visualizer's sockets with hundreds of messages in flight, split at arbitrary points. */
 import { createServer } from 'node:net';
 import { t as file, test } from 'tap';
 import { CommandClient } from '../../src/live/command-client.js';

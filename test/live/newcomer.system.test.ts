@@ -1,4 +1,4 @@
-/** What README.md promises to somebody who has read nothing else; words lead to the buttons. */
+/** A new user can follow README.md and find the visualizer's buttons by their labels. */
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { test } from 'tap';

@@ -1,4 +1,4 @@
-/** What the page's Unix socket may take the place of. */
+/** Which existing files the visualizer's Unix socket may replace. */
 import { once } from 'node:events';
 import {
   lstatSync,

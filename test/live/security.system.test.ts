@@ -1,4 +1,4 @@
-/** Each kind of attack on a port that can kill nodes. */
+/** Access control of the live visualizer's port, which can kill nodes. */
 
 import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, renameSync, rmSync, statSync } from 'node:fs';

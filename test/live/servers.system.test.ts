@@ -1,4 +1,4 @@
-/** The page of one server shows all, also those that have no page of their own. */
+/** One server's visualizer shows all servers, including those that do not run a visualizer. */
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { readTrace } from '../../src/trace/trace-file.js';

@@ -1,7 +1,6 @@
 /**
- * Walks a chart for pairs of state and event that nobody has thought about. Each state that the
- * machine can rest in must handle every event of the machine, itself or by an ancestor, or say in
- * the chart's `ignored` table why it need not.
+ * Finds unhandled events in a chart. Each stable state must handle every event, directly or through
+ * an ancestor, or list the event with a reason in the chart's `ignored` table.
  */
 import type { AnyStateNode } from 'xstate';
 import type { Chart } from '../../machines/chart.js';

@@ -1,4 +1,4 @@
-/** Attempts on real threads: what user code can do, and what its worker hears of it. */
+/** Attempts on real threads: how user code can misbehave, and what the worker reports. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

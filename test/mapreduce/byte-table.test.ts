@@ -1,4 +1,4 @@
-/** The loops over bytes that counting jobs spend their time in, beside plain ones. */
+/** Compares the optimized byte loops of counting jobs with simple implementations. */
 import { t as file, test } from 'tap';
 import { ByteTable } from '../../src/mapreduce/byte-table.js';
 import { countLineFeeds } from '../../src/mapreduce/split-reader.js';

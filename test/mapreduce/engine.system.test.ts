@@ -1,4 +1,4 @@
-/** The engine's output against a sequential run's, over the inputs that could tell them apart. */
+/** Compares the engine's output with a sequential run's on edge-case inputs. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** What maps leave behind, and files as they are cut for them, through buffers of any size. */
+/** Intermediate files and input splits are read correctly with buffers of any size. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

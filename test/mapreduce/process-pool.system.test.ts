@@ -1,4 +1,4 @@
-/** The pipes of the process that runs a user's module, with much under way on them. */
+/** The pipes to the process that runs user code, with many messages in flight. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -1,4 +1,4 @@
-/** A planned job whose tasks run as on the nodes of a cluster, with the faults of such. */
+/** Runs a planned job's tasks as if on cluster nodes, with typical cluster faults. */
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'tap';
 import { conclave, type RunOptions } from '../cli/child.js';

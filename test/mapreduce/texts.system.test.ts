@@ -1,4 +1,4 @@
-/** Jobs over files as people have them: encodings, compression, files without a size. */
+/** Jobs over real-world files: various encodings, compression and unknown sizes. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The simulator in one file, with all mutants in it: nothing is written into the sources. */
+/** Bundles the simulator and all mutants into one file, without modifying the sources. */
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';

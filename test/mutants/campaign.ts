@@ -1,6 +1,6 @@
 /**
- * Judges many mutants: seed after seed, each with all that are still at large and that run the same
- * scenarios. So a seed that makes no difference to a mutant costs it nothing.
+ * Tests many mutants, one seed at a time. Each seed runs with all surviving mutants that use the
+ * same scenarios, so a seed that does not affect a mutant costs nothing extra.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

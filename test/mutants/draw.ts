@@ -1,4 +1,4 @@
-/** Draws mutants by a seed: from each file as many as its share of all of them is. */
+/** Samples mutants by seed, in proportion to the number of mutants in each file. */
 import { stream } from '../../src/random/prng.js';
 import type { Mutant } from './mutant.js';
 

@@ -1,11 +1,10 @@
 /**
- * Mutants that no run can tell from the product, each with the reason: most change nothing, some
- * only time or memory, which no run measures. They count as not caught. They stand in
- * `explained/` beside the sources of this file, a file for each area:
+ * Mutants that no run can detect, each with a reason. Most change nothing; some change only time or
+ * memory use. They count as not caught. `explained/` has one file per area:
  *
- *     { "machines/raft/append.ts": { "0a1b2c3d": ["the changed line", "why it is as good"] } }
+ *     { "machines/raft/append.ts": { "0a1b2c3d": ["the changed line", "why it is equivalent"] } }
  *
- * An id is of the lines before and after: who changes the line has to look at it again.
+ * An id is a hash of the original and mutated lines, so editing a line invalidates its entry.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

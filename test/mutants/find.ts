@@ -1,4 +1,4 @@
-/** Walks through a file and asks each rule for the wrong changes that it makes there. */
+/** Walks a source file and collects the mutations that each rule generates. */
 import ts from 'typescript';
 import { harmlessKind } from './harmless.js';
 import { type Change, type Found, type Mutant, nameChanges } from './mutant.js';

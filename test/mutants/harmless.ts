@@ -1,6 +1,6 @@
 /**
- * Changes that are no wrong ones, told by their form alone: no run has a say in it. The draw passes
- * over them, and the page of proof counts them. `--harmless` judges them, to test these rules.
+ * Recognizes mutations that are harmless by their syntax alone. Sampling skips them, and the proof
+ * report counts them. `--harmless` runs them, to test these rules.
  */
 import ts from 'typescript';
 import type { Rule } from './mutant.js';

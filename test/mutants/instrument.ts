@@ -1,7 +1,7 @@
 /**
- * One text for many mutants: at each place that some of them change, the text asks which one is
- * chosen. Loops are counted, so that one without an end ends. To be watched the mutants are never
- * chosen: each place tells which of them would have come to something else there.
+ * Rewrites a source file to contain all of its mutants, selected at run time. Loops get counters,
+ * so that an infinite loop terminates. In watch mode no mutant is active, and each site reports
+ * which mutants would have produced a different value.
  */
 import ts from 'typescript';
 import type { Mutant } from './mutant.js';

@@ -1,10 +1,7 @@
 /**
- * One seed of the simulator with many mutants. First it runs as it is, and each place that a mutant
- * changes tells whether that one would have come to something else there. Only those that would
- * have run the seed again, chosen: with all others it would be the same run.
- *
- * Most of the time would go to those that survive seed after seed, so these share a run. Where it
- * fails, its halves run, and theirs: a mutant is caught only by a run that it has for itself.
+ * Runs one seed against many mutants. The seed first runs unmodified and records which mutants
+ * would have changed a value. Only those rerun it. Long-lived survivors share a run to save time. A
+ * failing shared run is bisected, and a mutant counts as caught only when it fails alone.
  */
 import { crc32 } from 'node:zlib';
 import type { SimulateOptions, SimulationResult } from '../../src/sim/simulate.js';

@@ -1,6 +1,6 @@
 /**
- * The mutants of the sources as they are. To find them takes as long as many seeds, so they are
- * kept beside the build until a source or a rule changes.
+ * Caches the list of mutants next to the build, because finding them is slow. The cache is rebuilt
+ * when a source file or a rule changes.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

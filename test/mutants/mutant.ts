@@ -1,4 +1,4 @@
-/** A wrong change of one place in the sources: what it replaces by what, and by which rule. */
+/** A mutant: one source change, with its original text, its replacement and its rule. */
 import { createHash } from 'node:crypto';
 
 export const RULES = {

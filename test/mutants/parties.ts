@@ -1,4 +1,4 @@
-/** Which mutants share a run. Sharing can hide a mutant from a seed; it never has one caught. */
+/** Decides which mutants share a run. Sharing can hide a failure but never causes a false catch. */
 import type { Verdict } from './judging.js';
 
 /** Each has so many runs for itself first. */

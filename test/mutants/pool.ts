@@ -1,4 +1,4 @@
-/** The main thread's side of a thread that runs seeds with mutants. */
+/** The main thread's handle to a worker that runs seeds with mutants. */
 import { Worker } from 'node:worker_threads';
 import type { Outcome, Task, Watched } from './judging.js';
 import type { Said, WorkerData } from './worker.js';

@@ -1,6 +1,6 @@
 /**
- * Whether an expression may be evaluated once more without anybody noticing. Then a run can tell
- * where a changed one would have come to something else, and all other seeds need no run with it.
+ * Decides whether an expression can be evaluated twice without side effects. If so, a run can
+ * detect where a mutant would differ, and seeds in which it never differs can be skipped.
  */
 import ts from 'typescript';
 

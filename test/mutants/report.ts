@@ -1,4 +1,4 @@
-/** What is told of each mutant, and of all together. */
+/** Formats the result of each mutant and the summary. */
 import type { Failure, Run } from './judging.js';
 import type { Mutant } from './mutant.js';
 import type { Conduct } from './parties.js';

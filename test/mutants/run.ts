@@ -1,12 +1,12 @@
 /**
- * Makes wrong changes by rule, runs the simulator on each, and tells which nobody notices:
+ * Mutation testing: changes the source by rule, runs the simulator, and reports the survivors.
  *
- *     npm run mutants -- --count 100 --seed 7      # draws 100 and judges them
- *     npm run mutants -- --mutant 0a1b2c3d         # one of them, with what catches it
+ *     npm run mutants -- --count 100 --seed 7      # sample and test 100 mutants
+ *     npm run mutants -- --mutant 0a1b2c3d         # test one, and show what catches it
  *     npm run mutants -- --only machines/raft --list
  *
- * A survivor shows a missing invariant, a missing scenario, or code that does nothing; or it is as
- * good as the original: then `explained/` says why.
+ * A survivor points to a missing invariant, a missing scenario or dead code. If it is equivalent
+ * to the original, add the reason to `explained/`.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

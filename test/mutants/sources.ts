@@ -1,4 +1,4 @@
-/** The sources that are changed, parsed, with the types of all that is in them. */
+/** Parses and type-checks the source files that are mutated. */
 import { globSync } from 'tinyglobby';
 import ts from 'typescript';
 

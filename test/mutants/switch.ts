@@ -1,4 +1,4 @@
-/** What the changed sources ask, as the text of a module of its own in the bundle. */
+/** The source text of the bundle's run-time module that selects the active mutants. */
 
 /** Its name there. */
 export const SWITCH = 'mutant-switch';

@@ -1,7 +1,7 @@
 /**
- * Who gets the changed sources, and who the right ones. The scenarios judge by functions of the
- * machines (`isQuorum`, `termAt`): a judge that is as wrong as the judged would see nothing. So
- * there are two copies: one for the system under test, and one for whoever judges it.
+ * Decides which files get mutated code and which get the original. Checkers call functions of the
+ * machines (`isQuorum`, `termAt`), and would miss a bug if they shared it. The bundle therefore has
+ * two copies: one for the system under test and one for the checkers.
  */
 
 /**

@@ -1,6 +1,6 @@
 /**
- * A cluster at a table, for scripts: machines without hosts, whose messages wait until the script
- * delivers, drops or keeps them. Disks are at once, unless the script holds one.
+ * A cluster of Raft machines without hosts, for scripted tests. Messages wait until the script
+ * delivers, drops or saves them. Disk writes complete immediately unless the script holds them.
  */
 import type { Configuration } from '../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../machines/raft/effects.js';

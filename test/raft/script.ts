@@ -1,6 +1,6 @@
 /**
- * Runs a script in the manner of etcd's interaction tests: blocks of commands, `----`, and what
- * came of them. Lines that begin with `#` are remarks.
+ * Runs a script in the style of etcd's interaction tests: blocks of commands, `----`, and the
+ * expected output. Lines that start with `#` are comments.
  */
 import { NO_MEMBERS, simpleConfiguration } from '../../machines/raft/configuration.js';
 import { ScriptCluster } from './script-cluster.js';

@@ -1,4 +1,4 @@
-/** `conclave admin` and servers that answer in pieces, or are of another kind. */
+/** `conclave admin` against servers that split their replies or are not Conclave. */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { t as file, test } from 'tap';

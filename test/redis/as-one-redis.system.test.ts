@@ -1,4 +1,4 @@
-/** What clients take for granted of a Redis that is no cluster. */
+/** Behaviour that clients expect from a standalone Redis. */
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { t as file, test } from 'tap';

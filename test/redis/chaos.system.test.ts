@@ -1,7 +1,7 @@
 /**
- * Clients write through the port while leaders die and are cut off, and while the whole process is
- * killed: what they were told must be linearizable, and nothing acknowledged may be lost.
- * `chaos.long.test.ts` kills the process a hundred times.
+ * Clients write while leaders are killed or partitioned, and while the whole process is killed. The
+ * history must be linearizable, and no acknowledged write may be lost. `chaos.long.test.ts` kills
+ * the process a hundred times.
  */
 import { join } from 'node:path';
 import { t as file, test } from 'tap';

@@ -1,7 +1,6 @@
 /**
- * Clients of Redis Cluster on the ports of groups, while shards move and leaders die: they are
- * `ioredis` and `redis-cli -c`, which find their way by themselves. What all of them were told must
- * be linearizable.
+ * Redis Cluster clients (`ioredis` and `redis-cli -c`) follow redirects while shards move and
+ * leaders are killed. Their combined history must be linearizable.
  */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** What the server does about replicas whose disk is damaged. */
+/** How the server handles replicas with a corrupt disk. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';

@@ -1,6 +1,6 @@
 /**
- * Values of any length, around those where the port or the store goes another way, beside a real
- * Redis: in pipelines, transactions and scripts, through snapshots, restarts and moves of shards.
+ * Compares Conclave with Redis for value lengths around each internal size threshold: in pipelines,
+ * transactions and scripts, and across snapshots, restarts and shard moves.
  */
 import { createHash } from 'node:crypto';
 import { Redis } from 'ioredis';

@@ -1,4 +1,4 @@
-/** What the server does before its disk is full. */
+/** How the server behaves when its disk is nearly full. */
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';
 import { WireClient } from './wire-client.js';

@@ -1,4 +1,4 @@
-/** Libraries of functions, and scripts in a store that is full: through the port. */
+/** Function libraries, and scripts on a full store, through the Redis server. */
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';
 import { startServed } from './differential/served.js';

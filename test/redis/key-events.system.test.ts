@@ -1,4 +1,4 @@
-/** Keyspace notifications through the port, as Redis has them. */
+/** Keyspace notifications match those of Redis. */
 import { t as file, test } from 'tap';
 import { stream } from '../../src/random/prng.js';
 import { type RedisServer, startServer } from '../../src/redis/index.js';

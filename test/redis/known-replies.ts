@@ -1,7 +1,6 @@
 /**
- * Random commands of one client on keys of its own, and the bytes of RESP2 that each must be
- * answered with, whatever others do meanwhile. No value is written twice, so that the reply to one
- * command is never right for another that reads.
+ * Generates random commands on a client's private keys, with the exact RESP2 reply expected for
+ * each. No value is written twice, so a reply delivered to the wrong read is always detected.
  */
 import type { Prng } from '../../src/random/prng.js';
 import { asArray } from './wire-client.js';

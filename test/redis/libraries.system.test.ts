@@ -1,6 +1,6 @@
 /**
- * The client libraries that Node programs use, as their users use them: `ioredis`, and `redis`,
- * which is node-redis. Each says what it is, asks what the server is, and pipelines by itself.
+ * Typical use of the Node.js clients `ioredis` and `redis` (node-redis), including their handshakes
+ * and automatic pipelining.
  */
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';

@@ -1,4 +1,4 @@
-/** A long value is read in pieces, and others write between them. */
+/** Reading a long value in chunks while other clients write. */
 import { test } from 'tap';
 import { LIMITS } from '../../actors/redis/errors.js';
 import { PipelineMachine } from '../../actors/redis/pipeline.js';

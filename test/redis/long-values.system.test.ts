@@ -1,4 +1,4 @@
-/** Values that are longer than one entry of the log may be. */
+/** Values that exceed the maximum size of a log entry. */
 import { Redis } from 'ioredis';
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';

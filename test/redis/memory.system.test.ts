@@ -1,4 +1,4 @@
-/** What a server does before its memory is full, and that it opens again. */
+/** How the server behaves when its memory is nearly full, and that it can restart. */
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { served } from '../cli/served.js';

@@ -1,4 +1,4 @@
-/** With one group of replicas, as a new store has it, the server is one Redis. */
+/** With one replica group, the default, the server behaves like a standalone Redis. */
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';

@@ -1,4 +1,4 @@
-/** Publish and subscribe where one store is on several servers. */
+/** Pub/sub on a store that spans several servers. */
 import { t as file, test } from 'tap';
 import { Fleet } from '../founding/fleet.js';
 import { WireClient } from './wire-client.js';

@@ -1,4 +1,4 @@
-/** Publish and subscribe through the port, as Redis has it and as its clients use it. */
+/** Pub/sub matches Redis and works with real clients. */
 import { once } from 'node:events';
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';

@@ -1,4 +1,4 @@
-/** Clients of the Redis port whose operations are written down, for the linearizability checker. */
+/** Redis clients that record their operations for the linearizability checker. */
 import type { Operation } from '../../src/linearizability.js';
 import type { Shown, WireClient } from './wire-client.js';
 

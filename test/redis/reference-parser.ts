@@ -1,6 +1,6 @@
 /**
- * The grammar of requests once more, for small inputs: a parser that is given everything at once,
- * works on strings of a character for each byte, and shares nothing with the one that is tested.
+ * A simple reference parser for small requests. It takes the whole input as a string with one
+ * character per byte, and shares no code with the parser under test.
  */
 
 export interface Parsed {

@@ -1,4 +1,4 @@
-/** Scripts under a short `busy-reply-threshold`: they can be killed, and do what they always do. */
+/** With a short `busy-reply-threshold`, scripts can be killed and still give the same results. */
 import { t as file, type Test, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';

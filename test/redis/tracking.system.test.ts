@@ -1,4 +1,4 @@
-/** `CLIENT TRACKING`: clients that keep what they read, and are told when it changes. */
+/** `CLIENT TRACKING`: clients cache their reads and receive invalidations. */
 import { BasicClientSideCache, createClient } from 'redis';
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';

@@ -1,4 +1,4 @@
-/** What the owner of a state machine hears before its replicas die of their heap's limit. */
+/** The warnings that an application gets before its replicas reach their heap limit. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

@@ -1,4 +1,4 @@
-/** Which checks there are, by the names that they fail by: read from the source. */
+/** Extracts the names of all simulator checks from the source. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

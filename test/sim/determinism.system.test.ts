@@ -1,4 +1,4 @@
-/** The same seeds in other processes, under other conditions, and in a page. */
+/** The same seeds give the same runs in other processes, other environments and a browser. */
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { runInNewContext } from 'node:vm';

@@ -1,4 +1,4 @@
-/** One run of each scenario: its trace hash stands for all that happened in it. */
+/** Computes the trace hash of one run of each scenario. */
 import { SCENARIOS, simulate } from '../../src/sim/index.js';
 
 export const SEEDS = [1];

@@ -1,6 +1,6 @@
 /**
- * A few seeds of every scenario, each for about as long as the others, and one bug of each that
- * they must see. The batches that reach the rare states have files of their own.
+ * Runs a few seeds of every scenario, and checks that each catches one injected bug. The larger
+ * batches that reach the rare states are in separate files.
  */
 import { t as file, test } from 'tap';
 import { SCENARIOS, simulate } from '../../src/sim/index.js';

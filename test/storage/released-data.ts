@@ -1,4 +1,4 @@
-/** What version 0.1.0 has left behind. */
+/** Data written by version 0.1.0. */
 import { mkdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';

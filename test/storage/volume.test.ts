@@ -1,4 +1,4 @@
-/** The top of a mounted volume, which is never quite empty. */
+/** A data directory at the root of a mounted volume, which is never completely empty. */
 import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';

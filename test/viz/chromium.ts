@@ -1,4 +1,4 @@
-/** Debian's Chromium, where it is installed; tests of the page skip themselves where it is not. */
+/** Launches Debian's Chromium. The visualizer tests are skipped if it is not installed. */
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';

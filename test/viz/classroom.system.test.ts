@@ -1,4 +1,4 @@
-/** What a student does in the page, by mouse and by keyboard: a test for each thing that failed. */
+/** Regression tests for using the visualizer with mouse and keyboard. */
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';

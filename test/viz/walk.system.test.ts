@@ -1,6 +1,6 @@
 /**
- * What the page is for, in one go at 1024×768: why a proposal to a cut-off leader does not commit,
- * Figure 8 without its rule up to the contradiction, and that moment for somebody else.
+ * A walkthrough of the visualizer at 1024×768: why a proposal to an isolated leader does not
+ * commit, Figure 8 without the commit rule, and sharing a link to the violation.
  */
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';

@@ -1,6 +1,6 @@
 /**
- * Loaded before a command, for the part of its console: when a file `console-event-N` appears in
- * the current folder it does what Windows does at that event, and starts a thread in `CtrlRoutine`.
+ * Preloaded to emulate the Windows console. When a file `console-event-N` appears in the current
+ * folder, it starts a thread in `CtrlRoutine`, as Windows does for that event.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -1,4 +1,4 @@
-/** Files on Windows: held by others, on drives, under several names. */
+/** Files on Windows: open in other processes, on drives, and with several names. */
 import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -1,4 +1,4 @@
-/** MapReduce on Windows: what users type for their input, and how processes die. */
+/** MapReduce on Windows: input path syntax and process termination. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';

@@ -1,4 +1,4 @@
-/** Logs and snapshots on Windows, where a file that was left open is in the way. */
+/** Logs and snapshots on Windows, where an open file blocks renaming and deletion. */
 import { join } from 'node:path';
 import { test } from 'tap';
 import { startStore } from '../../src/index.js';

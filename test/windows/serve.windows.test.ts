@@ -1,4 +1,4 @@
-/** `serve` on Windows: how it ends, and how it begins again. */
+/** Shutdown and restart of `serve` on Windows. */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';

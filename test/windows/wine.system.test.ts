@@ -1,4 +1,4 @@
-/** What differs on Windows, under Wine. Files `x.windows.test.ts` run there only. */
+/** Windows-specific tests under Wine. Files named `x.windows.test.ts` run only there. */
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';

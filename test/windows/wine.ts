@@ -1,4 +1,4 @@
-/** Node.js for Windows on Linux: Wine runs it, in a Windows of its own that is thrown away. */
+/** Runs Node.js for Windows under Wine, in a temporary Wine prefix. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {

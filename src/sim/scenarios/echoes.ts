@@ -1,6 +1,6 @@
 /**
- * Messages that come once more, each kind as often as any other. Copies drawn from all messages
- * are heartbeats nearly always, and a rare one never meets a rare state.
+ * Redelivers earlier messages, choosing each message kind equally often. A uniform sample would be
+ * almost all heartbeats, so rare messages would never meet rare states.
  */
 import type { Prng } from '../../random/prng.js';
 import type { Simulation } from '../simulation.js';

@@ -1,7 +1,7 @@
 /**
- * Scenario `exactly-once`: clients add numbers at a server over a network that loses, repeats and
- * delays, while everybody crashes and restarts from disk. Every acknowledged addition is on the
- * server's disk, once, in its client's order, and every answer is the right total.
+ * Scenario `exactly-once`: clients add numbers on a server. The network drops, duplicates and
+ * delays messages, and all actors crash and restart. Every acknowledged addition must be on the
+ * server's disk exactly once and in its client's order, and every reply must have the right total.
  */
 import type { Address } from '../../../actors/ports.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';

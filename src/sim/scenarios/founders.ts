@@ -1,7 +1,7 @@
 /**
- * The founding of a cluster, in the scenario `servers`: founders ask each other and act on what
- * `decide` says, as those of `serve --join` do. Answers are late or lost, pairs are divided, lists
- * differ, and a founder may die at any moment and come back with its disk or with an empty one.
+ * Cluster bootstrap in the `servers` scenario. Servers query each other and follow `decide`, as
+ * `serve --join` does. Replies are late or lost, pairs are partitioned, server lists differ, and a
+ * server may crash at any time and restart with its own disk or an empty one.
  */
 import type { Micros } from '../../../actors/ports.js';
 import {

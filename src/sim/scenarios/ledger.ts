@@ -1,11 +1,11 @@
 /**
- * The actors of the scenario `exactly-once`: a server that adds up, and clients whose every
- * addition must count once, whatever is lost, repeated, or killed. The smallest protocol that needs
- * all that a host promises: requests with time-outs, writes before replies, and a disk that
- * outlives a crash.
+ * The actors of the `exactly-once` scenario: a server that keeps a total, and clients whose
+ * additions must count exactly once despite loss, duplication and crashes.
  *
- * A client writes down each acknowledged addition before it sends the next one; the server writes
- * down each addition before it answers, and knows the last one of each client.
+ * This is the smallest protocol that needs every host guarantee: request timeouts, writes before
+ * replies, and a disk that survives crashes. A client persists each acknowledged addition before it
+ * sends the next. The server persists each addition before it replies, and remembers each client's
+ * latest one.
  */
 import { setup } from 'xstate';
 import { decode, encode } from '../../../actors/codec/positional.js';

@@ -1,7 +1,7 @@
 /**
- * The job of the scenario `mapreduce`: inputs, a map and a reduce drawn from the seed, and what a
- * sequential run makes of them. The reference shares nothing with the system but map, reduce and
- * the partition of a key.
+ * The job of the `mapreduce` scenario: random inputs, map and reduce functions, and the expected
+ * output of a sequential run. That run shares only map, reduce and the partition function with the
+ * system under test.
  */
 import type { MapTask, RecordId } from '../../../machines/mapreduce/job-spec.js';
 import type { Prng } from '../../random/prng.js';

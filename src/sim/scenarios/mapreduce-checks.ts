@@ -1,6 +1,6 @@
 /**
- * What must hold of a worker of a job, and of the coordinator's answer to one event. What depends
- * on time or on a call cannot be seen in the state alone.
+ * Invariants of a MapReduce worker and of the coordinator's response to one event. They depend on
+ * time or on a call, so they cannot be checked from the state alone.
  */
 import type { JobSnapshot } from '../../../machines/mapreduce/invariants.js';
 import type { JobContext, JobEvent } from '../../../machines/mapreduce/job-state.js';

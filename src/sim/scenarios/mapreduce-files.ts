@@ -1,6 +1,6 @@
 /**
- * The file system that the workers of the scenario `mapreduce` share: names and contents, a rename
- * that takes no time, and writes that can stop in the middle.
+ * The shared file system of the `mapreduce` scenario. Renames are atomic, and writes can stop
+ * halfway.
  */
 import type { ResultFile } from '../../../machines/mapreduce/job-spec.js';
 

@@ -1,6 +1,6 @@
 /**
- * What the network does to a job beside chaos: calls of long ago come again, also those of lives
- * that are over; and a worker is out of reach for about as long as its patience lasts.
+ * Extra network faults for MapReduce. Old calls are redelivered, even from before a restart, and a
+ * worker is unreachable for about as long as its retry limit allows.
  */
 import type { World } from '../scenario.js';
 import { Echoes } from './echoes.js';

@@ -1,6 +1,6 @@
 /**
- * The coordinator of the simulated job as three replicas, which crash, pause and are cut off like
- * any actor, and the proxy in front of them: the product's `ReplicatedJob` on the product's rsm.
+ * The simulated coordinator as three replicas behind a proxy. The replicas run the production
+ * `ReplicatedJob`, and crash, pause and get partitioned like any other actor.
  */
 import {
   decodeJobReplies,

@@ -1,7 +1,7 @@
 /**
- * The `tasks` port of a simulated worker: runs map and reduce at once and lets virtual time pass,
- * with a fate drawn for each attempt. What an attempt does dies with its worker's life; the files
- * that it made stay.
+ * The `tasks` port of a simulated worker. It runs map and reduce synchronously, then lets virtual
+ * time pass, and picks a random outcome for each attempt. A worker crash ends its attempt but
+ * leaves the attempt's files.
  */
 import {
   TASKS_PORT,

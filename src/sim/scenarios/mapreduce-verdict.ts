@@ -1,4 +1,4 @@
-/** Whether a simulated MapReduce job ended as it should: what the scenario checks last. */
+/** The final check of the `mapreduce` scenario: did the job end with the right result? */
 import type { ClientNews, JobStatusResult } from '../../../machines/mapreduce/messages.js';
 import { badRecords, type SimJob, sequentialRun } from './mapreduce-app.js';
 

@@ -1,4 +1,6 @@
-/** The bugs of the scenario `mapreduce`. Those of the charts leave a job's output as it is. */
+/**
+ * Injected bugs for the `mapreduce` scenario. The statechart bugs do not affect the job's output.
+ */
 import { coordinatorActor } from '../../../actors/mapreduce/coordinator-actor.js';
 import { mrWorkerActor } from '../../../actors/mapreduce/mr-worker-actor.js';
 import type { JobEffect } from '../../../machines/mapreduce/effects.js';

@@ -1,7 +1,8 @@
 /**
- * MapReduce under chaos: one coordinator, workers that crash, stall and are cut off, attempts that
- * throw, hang and tear their files, map output that gets lost, and a client that commits. Whatever
- * happens, the output is that of a sequential run, byte for byte, and nobody sees part of it.
+ * Scenario `mapreduce`: one coordinator, several workers and a client that commits the output.
+ * Workers crash, stall and get partitioned. Attempts throw, hang and leave torn files, and map
+ * output gets lost. The output must equal that of a sequential run byte for byte, and partial
+ * output must never be visible.
  */
 
 import type { Observation } from '../../../actors/actor.js';

@@ -1,4 +1,4 @@
-/** A client of the scenario `pipeline`: proposes one operation after the other until it is told. */
+/** A client of the `pipeline` scenario. It proposes one operation at a time and retries each. */
 import { decode, encode } from '../../../actors/codec/positional.js';
 import type { Address, Input } from '../../../actors/ports.js';
 import type { Prng } from '../../random/prng.js';

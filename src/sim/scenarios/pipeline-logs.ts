@@ -1,4 +1,4 @@
-/** What the disks of the scenario `pipeline` hold, read record by record as they get there. */
+/** Tracks the disk contents of the `pipeline` replicas as each record becomes durable. */
 import { decode } from '../../../actors/codec/positional.js';
 import { unpackEntries } from '../../../actors/log-cache.js';
 import { decodeReplicaRecord } from '../../../actors/pipeline/replica-actor.js';

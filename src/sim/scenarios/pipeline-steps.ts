@@ -1,7 +1,8 @@
 /**
- * Judges each step of a replica of the pipeline: it commits all that it may and applies that once;
- * a follower takes what follows its log and says what it has; a leader believes the best that it
- * was told, and sends each follower all that it lacks, from where their logs agree.
+ * Checks each step of a pipeline replica. It must commit everything it can and apply each entry
+ * once. A follower appends entries that continue its log and reports its last index. A leader keeps
+ * the highest acknowledgement and sends each follower all entries after the point where their logs
+ * agree.
  */
 import type { Observation } from '../../../actors/actor.js';
 import type {

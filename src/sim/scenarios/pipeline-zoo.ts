@@ -1,4 +1,4 @@
-/** Bugs of the replicated log that the scenario `pipeline` must see: one rule broken in each. */
+/** Injected bugs for the `pipeline` scenario. Each breaks one rule of the protocol. */
 
 import { encode } from '../../../actors/codec/positional.js';
 import { replicaActor } from '../../../actors/pipeline/replica-actor.js';

@@ -1,7 +1,7 @@
 /**
- * Scenario `pipeline`: a log that a fixed leader replicates, while every replica crashes and
- * restarts from its disk at any instant. What a client was told stands at its index for ever. The
- * leader is fixed, so that things get done only while it lives: it is never lost for good.
+ * Scenario `pipeline`: a replicated log with a fixed leader, in which any replica can crash and
+ * restart at any time. An acknowledged entry must stay at its index permanently. Progress needs the
+ * leader, so the leader is never lost permanently.
  */
 
 import type { Observation } from '../../../actors/actor.js';

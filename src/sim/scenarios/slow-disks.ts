@@ -1,7 +1,7 @@
 /**
- * Other scenarios on disks of which every sync takes 300 ms to 2 s, from the first to the last: a
- * busy hard disk, a throttled volume. They do not heal with the rest. All that a scenario promises
- * when its faults have stopped must come true while its disks are slow: slowly, but it works.
+ * Variants of other scenarios in which every sync takes 300 ms to 2 s, like a busy hard disk or a
+ * throttled volume. The disks stay slow after the other faults stop, and the scenario must still
+ * reach its liveness goal.
  */
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { FAULT_CLASSES, type Scenario, type World } from '../scenario.js';

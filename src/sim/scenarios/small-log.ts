@@ -1,4 +1,4 @@
-/** A log with little in memory: most of what is asked of it is read from the disk again. */
+/** A log with a tiny cache, so that most reads go to the disk. */
 import { LogCache } from '../../../actors/log-cache.js';
 import type { RecordArchive } from '../../../actors/ports.js';
 import { entriesIn } from '../../../actors/raft/records.js';

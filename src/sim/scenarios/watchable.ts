@@ -1,4 +1,4 @@
-/** A network on which a message can be followed by eye: 12 to 20 ms each way. */
+/** A network slow enough to watch in the visualizer: 12 to 20 ms each way. */
 import type { Scenario } from '../scenario.js';
 
 const MILLI = 1000;

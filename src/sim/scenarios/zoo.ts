@@ -1,4 +1,4 @@
-/** What a scenario says of its zoo: each bug, and the invariants of which one must see it. */
+/** Builds a scenario's list of injected bugs, with the invariants expected to catch each. */
 import type { Scenario } from '../scenario.js';
 
 interface Bug {

@@ -1,4 +1,4 @@
-/** The coordinator as a state machine: the same commands, the same state, also after a restore. */
+/** The replicated coordinator is deterministic, including after a snapshot restore. */
 import { test } from 'tap';
 import {
   decodeJobReplies,

@@ -1,4 +1,4 @@
-/** How fast a group takes shards while it serves. */
+/** The rate at which a group receives shards while it serves clients. */
 import { test } from 'tap';
 import { Pace } from '../../../actors/shards/pace.js';
 

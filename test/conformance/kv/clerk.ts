@@ -1,6 +1,6 @@
 /**
- * A clerk of the labs on the labs' network: the product's client behind a script. It tries until it
- * is answered, one operation at a time, and writes down what it was told.
+ * The labs' clerk, built on the production client. It runs one operation at a time, retries until
+ * it gets a reply, and records the history.
  */
 import {
   decodeFetched,

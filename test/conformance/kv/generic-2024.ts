@@ -1,9 +1,9 @@
 /**
- * The generic test of the first generation, `Put/Append/Get`: clients append to keys of their own
- * and know what they must read; or to keys of all, which the checker judges.
+ * The generic `Put/Append/Get` test of the 2024 labs. Clients append to private keys and verify
+ * their reads, or to shared keys, which the linearizability checker verifies.
  *
- * Mended: the labs' clients go on at once, and a server's speed bounds how many operations there
- * are. Here a hop takes 1 ms, and clients pause so that a test has a thousand or two.
+ * In MIT's version, server speed limits the number of operations. Here servers take no time, so
+ * clients pause to keep a test at one or two thousand operations.
  */
 import type { Pending, Script } from '../script.js';
 import { awaited, sleep } from '../script.js';

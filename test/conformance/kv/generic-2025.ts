@@ -1,6 +1,6 @@
 /**
- * The generic test of the second generation, puts by version: clients put at the version that they
- * saw last and read back; versions count the puts.
+ * The generic versioned-put test of the 2025 labs. Clients put at the last version that they saw
+ * and read back. The version must equal the number of puts.
  */
 import { awaited, type Pending, type Script, sleep } from '../script.js';
 import type { LabClerk } from './clerk.js';

@@ -1,7 +1,6 @@
 /**
- * The bed of the key/value labs in virtual time: replicas (`rsmActor`) of the store, or a single
- * server without Raft, on the labs' network. Replicas are under the invariants of Raft and of the
- * store (`src/sim/scenarios`) after every event.
+ * The simulated fixture for the key/value labs: replicas (`rsmActor`), or a single server without
+ * Raft, on the labs' network. The Raft and store invariants are checked after every event.
  */
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { LogCache } from '../../../actors/log-cache.js';

@@ -1,7 +1,4 @@
-/**
- * The tester of the key/value labs: servers, clerks, partitions, and what must be true at the end
- * of each test.
- */
+/** The test harness for the key/value labs: servers, clerks, partitions and final checks. */
 import type { Address } from '../../../actors/ports.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { checkHistories } from '../../../src/sim/scenarios/kv/kv.js';

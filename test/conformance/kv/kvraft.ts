@@ -1,4 +1,4 @@
-/** The tests of the replicated store, both generations. */
+/** The lab tests of the replicated store, from 2024 and 2025. */
 import type { Clerk } from '../../../src/kv/index.js';
 import { type Script, sleep } from '../script.js';
 import type { LabTest } from '../suite.js';

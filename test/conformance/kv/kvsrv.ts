@@ -1,4 +1,4 @@
-/** The single server, which is the second lab of 2024 and of 2025, and the lock on it. */
+/** The lab tests of the single server (lab 2 in 2024 and 2025) and its lock. */
 import { awaited, type Script, sleep } from '../script.js';
 import type { LabTest } from '../suite.js';
 import type { LabClerk } from './clerk.js';

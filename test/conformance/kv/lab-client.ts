@@ -1,6 +1,6 @@
 /**
- * What a clerk of the labs stands on: the product's client on the labs' network, behind a script.
- * It tries until it is answered, and takes one request at a time.
+ * Adapts the production client for lab scripts. It sends one request at a time and retries until it
+ * gets a reply.
  */
 import type { Address, Input } from '../../../actors/ports.js';
 import type { RsmClientHost, RsmClientSettings } from '../../../actors/rsm/client.js';

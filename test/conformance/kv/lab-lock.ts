@@ -1,7 +1,6 @@
 /**
- * The labs' lock: a key whose value is its owner, nobody's when empty, taken and given back by puts
- * at the version that was seen. A put that may have taken place is looked after: the key says whose
- * the lock is.
+ * The labs' lock: a key that holds its owner, or is empty when free. Versioned puts acquire and
+ * release it. After a put with an unknown outcome, the client reads the key to learn the owner.
  */
 import type { Prng } from '../../../src/random/prng.js';
 import { type Script, sleep } from '../script.js';

@@ -1,7 +1,7 @@
 /**
- * What the single server keeps in memory. The labs measure their process; here the server's state
- * is fed with the entries that its clerks would send, so that nothing but the server is measured:
- * heap and buffers after two collections.
+ * The memory tests of the single server. MIT's tests measure the whole process. These feed the
+ * clerks' entries directly to the server's state, so that only the server is measured: heap and
+ * buffers after two garbage collections.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

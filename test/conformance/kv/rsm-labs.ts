@@ -1,4 +1,4 @@
-/** The replicated state machine of 2025, lab 4A: a counter, to which servers submit operations. */
+/** The replicated state machine tests of lab 4A (2025), which use a counter. */
 
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { type BatchAnswer, decodeAnswer, encodeCommands } from '../../../actors/rsm/wire.js';

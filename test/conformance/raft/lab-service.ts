@@ -1,10 +1,9 @@
 /**
- * The service of the Raft labs: it keeps the commands in the order in which they are applied, and
- * with `snapshotEvery` puts all of them into a snapshot every so many. It tells the tester of
- * everything; what must be right about it the tester knows (`raft-lab.ts`).
+ * The service of the Raft labs. It stores commands in apply order, snapshots them every
+ * `snapshotEvery` commands, and reports to the harness (`raft-lab.ts`), which checks them.
  *
- * Raft's own entries (the no-op at the start of a term) take an index of the log. The labs' indices
- * count commands only, so this counts them.
+ * Raft's own entries, such as the no-op at the start of a term, use log indexes. The labs' indexes
+ * count only commands, so this service keeps its own count.
  */
 import { decode, encode } from '../../../actors/codec/positional.js';
 import type { RaftService } from '../../../actors/raft/raft-actor.js';

@@ -1,7 +1,7 @@
 /**
- * Servers that are wrong in ways that the labs' thresholds are for: too talkative, too forgetful,
- * too sure of themselves. They prove that the tests can fail (`power.system.test.ts`), beside the
- * bugs of the scenario `raft`, which its invariants must see too; some of these break none.
+ * Injected bugs aimed at the labs' thresholds, such as sending too many messages. Together with the
+ * bugs of the `raft` scenario, they show that the lab tests can fail (`power.system.test.ts`). Some
+ * of them violate no invariant.
  */
 import { commitTo } from '../../../machines/raft/append.js';
 import { votersOf } from '../../../machines/raft/configuration.js';

@@ -1,4 +1,4 @@
-/** The Raft labs, part B: agreement on a log (labs 2B and 3B). */
+/** The Raft labs, part B: log replication (labs 2B and 3B). */
 import { ELECTION_MILLIS } from '../lab-cluster.js';
 import type { Script } from '../script.js';
 import type { RaftLab, Started } from './raft-lab.js';

@@ -1,4 +1,4 @@
-/** The Raft labs, part C: what survives crashes (labs 2C and 3C). */
+/** The Raft labs, part C: persistence (labs 2C and 3C). */
 import { ELECTION_MILLIS } from '../lab-cluster.js';
 import { awaited, type Script, sleep } from '../script.js';
 import type { Command } from './lab-service.js';

@@ -1,7 +1,6 @@
 /**
- * The tester of the Raft labs: what it asks of a cluster and what it checks all the time. Every
- * server's service reports what it applies: the indices must be consecutive, and no two servers may
- * have different commands at one index.
+ * The test harness for the Raft labs. Each server's service reports what it applies. Indexes must
+ * be consecutive, and no two servers may apply different commands at the same index.
  */
 import { encode } from '../../../actors/codec/positional.js';
 import type { Address } from '../../../actors/ports.js';

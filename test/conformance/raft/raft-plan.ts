@@ -1,12 +1,10 @@
 /**
- * What a test of the Raft labs needs, and how its servers are set.
+ * The settings of the Raft lab tests. The labs allow at most ten heartbeats per second and require
+ * a leader within 5 s, so heartbeats are 100 ms apart and election timeouts are 400 to 800 ms.
  *
- * The labs allow at most ten heartbeats a second and want a leader within five seconds of a
- * failure: hence a heartbeat every 100 ms, and election time-outs of 400 to 800 ms. The network may
- * lose a fifth of the calls and bring two thirds of the answers 0.2 to 2.2 s late, and an election
- * needs two rounds of answers: with 250 to 400 ms, 6 of 1000 seeds of Figure8Unreliable found no
- * leader in time to agree within ten seconds, with these none. All other options are Raft's
- * defaults.
+ * Shorter timeouts are not enough. The network may drop 20% of calls and delay two thirds of
+ * replies by 0.2 to 2.2 s, and an election needs two round trips. With 250 to 400 ms, 6 of 1,000
+ * Figure8Unreliable seeds missed their 10 s deadline. All other options are Raft's defaults.
  */
 import type { Address } from '../../../actors/ports.js';
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../machines/raft/state.js';

@@ -1,4 +1,4 @@
-/** A test of the Raft labs from its script: in the simulator, and on threads where that is said. */
+/** Builds a Raft lab test from its script, for the simulator and optionally for threads. */
 import type { LabTest } from '../suite.js';
 import type { RaftLabPlan, RaftScript } from './raft-plan.js';
 import { runInSimulator } from './sim-bed.js';

@@ -1,7 +1,7 @@
 /**
- * The bed of the Raft labs in virtual time: real nodes (`raftActor`) on the labs' network, each
- * with the labs' service, under the invariants of Raft (`src/sim/scenarios/raft/oracle.ts`) after
- * every event.
+ * The simulated fixture for the Raft labs: production nodes (`raftActor`) with the labs' service
+ * and network. The Raft invariants (`src/sim/scenarios/raft/oracle.ts`) are checked after every
+ * event.
  */
 
 import { decodeProposeResult } from '../../../actors/raft/clients.js';

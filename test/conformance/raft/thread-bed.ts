@@ -1,4 +1,4 @@
-/** The bed of the Raft labs on worker threads: the same tests, nodes and options, in real time. */
+/** The fixture that runs the same Raft lab tests on worker threads, in real time. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

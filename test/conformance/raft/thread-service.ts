@@ -1,4 +1,4 @@
-/** The labs' service in the thread of a node; what it applies the tester hears from the node. */
+/** The labs' service on a node's worker thread. The node reports applied entries to the harness. */
 import type { CreateService } from '../../../src/raft/index.js';
 import { LabService } from './lab-service.js';
 

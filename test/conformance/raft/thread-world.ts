@@ -1,6 +1,6 @@
 /**
- * The labs' world in real time: a Raft system on worker threads (`RaftCluster`), with the logs on
- * disk. The tester's scripts run in this thread.
+ * The lab host for real time: a `RaftCluster` on worker threads, with logs on disk. The test
+ * scripts run on the calling thread.
  */
 import { decode } from '../../../actors/codec/positional.js';
 import type { Address } from '../../../actors/ports.js';

@@ -1,6 +1,6 @@
 /**
- * The two challenges of the sharded store: groups delete what they have handed over, and go on
- * serving shards that stay.
+ * The two challenge exercises of the sharded store: groups delete shards that they have handed
+ * over, and keep serving unaffected shards during a move.
  */
 import type { Script } from '../script.js';
 import { sleep } from '../script.js';

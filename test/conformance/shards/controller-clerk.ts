@@ -1,4 +1,4 @@
-/** A clerk of the shard controller: it changes configurations, and asks for one by its number. */
+/** A clerk of the shard controller. It changes the configuration and queries one by number. */
 import {
   type ChangeResult,
   decodeChanged,

@@ -1,4 +1,4 @@
-/** The tests of the shard controller: 10 shards, 3 servers, a network that delivers. */
+/** The lab tests of the shard controller: 10 shards, 3 servers and a reliable network. */
 import { ControllerMachine } from '../../../actors/shards/controller-machine.js';
 import type { ShardConfiguration } from '../../../machines/shards/configuration.js';
 import { isBalanced } from '../../../src/sim/scenarios/shards/balance.js';

@@ -1,7 +1,7 @@
 /**
- * A controller of 2025: a program that makes configurations itself and sees to it that they come
- * true. What is half done is finished by the groups' leaders, so it has only to wait; of two that
- * make the same number one is told so.
+ * The controller of the 2025 labs: a client that creates configurations and waits for them to take
+ * effect. Group leaders finish any interrupted moves. If two controllers propose the same
+ * configuration number, one is rejected.
  */
 import type { ShardConfiguration } from '../../../machines/shards/configuration.js';
 import { rebalance } from '../../../machines/shards/rebalance.js';

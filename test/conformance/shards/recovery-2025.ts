@@ -1,4 +1,4 @@
-/** Controllers that stop half-way, are cut off, or are several (labs 5B and 5C). */
+/** Tests with controllers that crash, are partitioned or run concurrently (labs 5B and 5C). */
 import { type Script, sleep } from '../script.js';
 import { isMember, LabController } from './lab-controller.js';
 import type { ShardLab } from './shard-lab.js';

@@ -1,6 +1,6 @@
 /**
- * The bed of the sharded store's labs in virtual time: a controller and groups of three on the
- * labs' network, under the invariants of the scenario `shards` (S15, S18, S20–S23).
+ * The simulated fixture for the sharded store labs: a controller and groups of three on the labs'
+ * network, with the invariants of the `shards` scenario (S15, S18, S20–S23).
  */
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { DEFAULT_RSM_OPTIONS, type RsmOptions } from '../../../actors/rsm/rsm.js';

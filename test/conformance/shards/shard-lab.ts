@@ -1,6 +1,6 @@
 /**
- * The tester of the sharded store's labs: groups that join, leave, are shut down and started, and
- * clerks that must find what they wrote.
+ * The test harness for the sharded store labs. Groups join, leave, stop and start, and clerks must
+ * read back what they wrote.
  */
 import type { Address } from '../../../actors/ports.js';
 import { RsmClient } from '../../../actors/rsm/client.js';

@@ -1,4 +1,4 @@
-/** What most tests of 2025 do: keys that are put once, groups that join and leave, checks. */
+/** Helpers for the 2025 tests: writing keys, joining and removing groups, and checking results. */
 import type { LabClerk } from '../kv/clerk.js';
 import { type Script, sleep } from '../script.js';
 import { isMember, LabController } from './lab-controller.js';

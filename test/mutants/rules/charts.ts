@@ -1,4 +1,4 @@
-/** Statecharts: a transition that has lost its guard or an action, a state its entry. */
+/** Statechart mutations: remove a guard, a transition action or an entry action. */
 import ts from 'typescript';
 import type { Place } from '../find.js';
 

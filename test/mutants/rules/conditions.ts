@@ -1,4 +1,4 @@
-/** Conditions: one that always holds or never does, and one that has lost an operand. */
+/** Condition mutations: always true, always false, or with an operand removed. */
 import ts from 'typescript';
 import type { Place } from '../find.js';
 

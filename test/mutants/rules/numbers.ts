@@ -1,4 +1,4 @@
-/** Numbers: limits, what is off by one, and one figure in the place of another of its kind. */
+/** Numeric mutations: boundaries, off-by-one errors, and one value swapped for a similar one. */
 import ts from 'typescript';
 import type { Place } from '../find.js';
 

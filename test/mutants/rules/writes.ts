@@ -1,4 +1,4 @@
-/** What is not done: a field that stays as it was, an effect less, an answer too early. */
+/** Omission mutations: skip a field update, drop an effect, or reply too early. */
 import ts from 'typescript';
 import type { Place } from '../find.js';
 

@@ -1,7 +1,7 @@
 /**
- * Hundreds of commands of several clients under way at once, sent in pieces of all kinds and read
- * at once or slowly: all bytes that each client is answered. What a client is answered does not
- * depend on the others, so two servers can be compared although nobody keeps them in step.
+ * Several clients pipeline hundreds of commands, split at arbitrary points and read quickly or
+ * slowly. Each client's replies are independent of the other clients, so two servers can be
+ * compared without synchronizing them.
  */
 import type { Duplex } from 'node:stream';
 import { setImmediate as nextRound } from 'node:timers/promises';

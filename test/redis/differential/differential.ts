@@ -1,7 +1,7 @@
 /**
- * The same random commands to a real Redis and to ours; replies are compared byte for byte. What
- * cannot be equal is compared for what it says: times to live within what the servers are apart,
- * KEYS and SCAN as sets, RANDOMKEY as any key that there is.
+ * Sends the same random commands to Redis and Conclave, and compares the replies byte for byte.
+ * Nondeterministic replies are compared by meaning: TTLs within a tolerance, KEYS and SCAN as sets,
+ * and RANDOMKEY as any existing key.
  *
  *     node dist/test/redis/differential/differential.js [commands] [seed] [tcp]
  */

@@ -1,6 +1,6 @@
 /**
- * Faults of a server's way from its sockets to its store and back, put between a client and a
- * server that has none: to see that a test would notice them. Each comes again and again.
+ * A proxy that repeatedly injects typical front-end bugs between a client and a correct server, to
+ * show that the tests would detect them.
  */
 import { Duplex } from 'node:stream';
 import type { SocketServer } from './deep-pipelines.js';

@@ -1,6 +1,6 @@
 /**
- * Random commands on two servers, and what each says that they have done to keys. After each
- * command a key is set that no other touches: what was told before that is what the command did.
+ * Compares the keyspace notifications of two servers for random commands. After each command the
+ * test sets a marker key, so the events before the marker belong to that command.
  */
 
 import { once } from 'node:events';

@@ -1,6 +1,5 @@
 /**
- * The state machine as a server with connections, in this process: what `conclave serve` does, but
- * for the network and the log.
+ * An in-process server around the state machine: `conclave serve` without the network and the log.
  */
 import { databaseIn } from '../../../actors/redis/call.js';
 import { commandOf, hasArity } from '../../../actors/redis/commands.js';

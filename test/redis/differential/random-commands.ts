@@ -1,7 +1,7 @@
 /**
- * Random commands, right ones and wrong ones, as lines of a template: a word in capitals is drawn.
- * Times of expiry are far away or past, but for those of `pause`, so that two servers that are a
- * few milliseconds apart agree on what is there.
+ * Templates for random valid and invalid commands. Words in capitals are replaced by random values.
+ * Expiry times are far in the future or in the past, except in `pause`, so that two servers a few
+ * milliseconds apart agree on which keys exist.
  */
 import { dumpOf } from '../../../actors/redis/keys/dump-format.js';
 import type { Prng } from '../../../src/random/prng.js';

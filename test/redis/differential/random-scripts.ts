@@ -1,7 +1,6 @@
 /**
- * Random scripts, for what two implementations of Lua's libraries are likely to disagree on:
- * formats of numbers, the order of tables, conversions of replies, errors, and data as JSON,
- * MessagePack and structures. Each is an expression or two within a template.
+ * Random Lua scripts that target likely differences between implementations: number formats, table
+ * order, reply conversion, errors, JSON, MessagePack and struct packing.
  */
 import type { Prng } from '../../../src/random/prng.js';
 

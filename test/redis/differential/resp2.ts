@@ -1,4 +1,4 @@
-/** As much of RESP2 as the differential test needs, written apart from the server's own codec. */
+/** A minimal RESP2 codec for the differential test, independent of the server's codec. */
 import type { Reply } from '../../../actors/redis/reply.js';
 import { ReplyWriter } from '../../../src/redis/reply-writer.js';
 

@@ -1,4 +1,4 @@
-/** `conclave serve` in this process, with its port on TCP, for what Redis is sent as well. */
+/** Runs `conclave serve` in this process on a TCP port, for the differential tests. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type RedisServerOptions, startServer } from '../../../src/redis/index.js';

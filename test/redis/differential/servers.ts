@@ -1,4 +1,4 @@
-/** What the same commands are sent to: a real Redis, or any server that speaks as one. */
+/** The targets of the differential tests: a real Redis, or any Redis-compatible server. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

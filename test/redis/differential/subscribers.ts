@@ -1,6 +1,6 @@
 /**
- * Clients that subscribe and publish at random, the same on two servers. After each command every
- * client sends a `PING` with a word of its own: what has come before that word is what it was told.
+ * Clients that subscribe and publish at random, identically on two servers. After each command,
+ * every client sends a `PING` with a unique marker to collect the messages received so far.
  */
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';

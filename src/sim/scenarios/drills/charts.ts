@@ -1,7 +1,7 @@
 /**
- * What takes the steps of every machine, on charts that the seed draws: those of the product use
- * few of the forms that a chart may have. Each step is the one that XState's interpreter takes, and
- * one that only runs reducers is taken without it.
+ * Fuzzes the stepper with random statecharts, because Conclave's own charts use few of XState's
+ * features. Every step must match XState's interpreter, and a step that only runs reducers must
+ * take the fast path.
  */
 import {
   type AnyMachineSnapshot,

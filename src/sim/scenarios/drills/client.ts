@@ -1,6 +1,7 @@
 /**
- * The client of a group, with the drill as its replicas. Each request ends once, and says truly
- * whether a copy of it may have been executed. Until then it is out once, or waits for a reason.
+ * Fuzzes the client of a replica group by playing its replicas. Each request must complete once and
+ * report correctly whether it may have been executed. Until then it is in flight exactly once, or
+ * is waiting for a valid reason.
  */
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import type { Request, RequestKind } from '../../../../actors/rsm/requests.js';

@@ -1,6 +1,6 @@
 /**
- * The controller under hasty operators and groups, before the judges that it has in `shards`. Now
- * and then another replica takes over from a snapshot.
+ * Fuzzes the shard controller with rapid requests from operators and groups, using the checkers of
+ * the `shards` scenario. Occasionally another replica takes over from a snapshot.
  */
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
 import * as wire from '../../../../actors/shards/controller-commands.js';

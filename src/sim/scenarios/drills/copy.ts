@@ -1,6 +1,6 @@
 /**
- * The copy of a shard that is served meanwhile, with limits of a few bytes. Chunks are asked for in
- * any order; who takes them in their own has the content in the end.
+ * Fuzzes the copy of a shard that is still serving writes, with limits of a few bytes. Chunks are
+ * requested in any order. A receiver that applies them in sequence must end up with the shard.
  */
 import { encodeCommand } from '../../../../actors/rsm/wire.js';
 import type { Chunk, StepResult, WantedChunk } from '../../../../actors/shards/group-commands.js';

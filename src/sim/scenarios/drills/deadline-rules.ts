@@ -1,4 +1,4 @@
-/** When the requests of a client of the sharded store must end, and what its timer may cost. */
+/** Checks when a sharded client's requests must time out, and how often it may set its timer. */
 import type { TimeLimit } from '../../../../actors/shards/shard-queue.js';
 import { type Ground, MILLI } from './drill.js';
 import type { ShardRequests } from './shard-requests.js';

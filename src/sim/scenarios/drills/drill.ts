@@ -1,7 +1,7 @@
 /**
- * What a drill is: one part alone. The drill plays all that is around the part, in an
- * order that the seed draws, and says after each move what the part owes. It has a clock of its
- * own, so an hour costs nothing, and a limit is met to the microsecond.
+ * The framework for component fuzzers. A fuzzer plays the environment of one component, makes
+ * random moves, and checks the component after each move. It has its own clock, so it can skip an
+ * hour for free and hit a time limit to the microsecond.
  */
 import type { Prng } from '../../../random/prng.js';
 import type { Simulation } from '../../simulation.js';

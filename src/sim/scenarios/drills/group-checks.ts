@@ -1,4 +1,4 @@
-/** Compares a group's state machine with its rules, and tries it with what makes no sense. */
+/** Compares a group's state machine with its model, and feeds it invalid commands. */
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
 import { encodeCommand, encodeQueries, encodeRefused } from '../../../../actors/rsm/wire.js';
 import * as wire from '../../../../actors/shards/group-commands.js';

@@ -1,6 +1,6 @@
 /**
- * A group's state machine, with the drill as its log. Shards come from groups with other clocks and
- * leave again; steps of moves come early, twice and late.
+ * Fuzzes a group's state machine by playing its log. Shards arrive from groups with different
+ * clocks and leave again. The steps of a move arrive early, twice and late.
  */
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import { decodeAnswer, encodeCommand, encodeQueries } from '../../../../actors/rsm/wire.js';

@@ -1,4 +1,4 @@
-/** What the drill `job` tells of attempts, and what it tries on the chart of one task alone. */
+/** Attempt reports for the `job` fuzzer, and checks of a single task's chart. */
 import type { JobSpec, Progress } from '../../../../machines/mapreduce/job-spec.js';
 import { timingsOf } from '../../../../machines/mapreduce/job-state.js';
 import { stepTask, type TaskEvent, type TaskState } from '../../../../machines/mapreduce/task.js';

@@ -1,7 +1,7 @@
 /**
- * The machine of a job's coordinator, with the drill as its workers. They are slow, fail and find
- * their input gone far more often than a job could bear, and any call of theirs may come again.
- * The judges are those of each step in the scenario `mapreduce`.
+ * Fuzzes the MapReduce coordinator by playing its workers. They are slow, fail and lose their input
+ * far more often than a real job could tolerate, and any call may be duplicated. It uses the step
+ * checkers of the `mapreduce` scenario.
  */
 import type { SnapshotFrom } from 'xstate';
 import { chooseTask } from '../../../../machines/mapreduce/assignment.js';

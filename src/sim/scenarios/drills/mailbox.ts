@@ -1,6 +1,6 @@
 /**
- * What a Raft node makes of its mailbox, in turns that a cluster hardly brings: answers of several
- * terms side by side, and messages with a wrong byte. The judge is that of the scenario `raft`.
+ * Fuzzes a Raft node's mailbox with turns that are rare in a cluster: replies from several terms at
+ * once, and messages with a corrupt byte. It uses the checker of the `raft` scenario.
  */
 import { packEntries } from '../../../../actors/log-cache.js';
 import type { MessageKind } from '../../../../actors/message-kinds.js';

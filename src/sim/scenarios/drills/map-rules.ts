@@ -1,4 +1,4 @@
-/** Where a client of the sharded store must look for a shard, and when it asks the controller. */
+/** Checks where a sharded client looks for a shard, and when it queries the controller. */
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import { type Ground, MILLI } from './drill.js';
 import { PAUSES } from './route-rules.js';

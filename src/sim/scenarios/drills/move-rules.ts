@@ -1,4 +1,4 @@
-/** What the driver of one move must ask and propose, by what it was told and what is committed. */
+/** Checks what a shard move must request and propose, given its replies and the committed log. */
 import type { Chunk, StepResult } from '../../../../actors/shards/group-commands.js';
 import type { ShardState } from '../../../../machines/shards/shard.js';
 import { type Ground, SECOND } from './drill.js';

@@ -1,6 +1,7 @@
 /**
- * The driver of one move, with the drill as the source and as the log: answers overtake each other,
- * the source loses its copy, proposals are lost, and clients write faster than it takes them.
+ * Fuzzes the driver of one shard move by playing the source group and the log. Replies are
+ * reordered, the source loses its copy, proposals are lost, and clients write faster than the move
+ * can copy.
  */
 import * as wire from '../../../../actors/shards/group-commands.js';
 import { type MoveHost, ShardMove } from '../../../../actors/shards/shard-move.js';

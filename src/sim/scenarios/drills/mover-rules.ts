@@ -1,4 +1,4 @@
-/** What the leader of a group must ask the controller, propose, and have moved, in each turn. */
+/** Checks a group leader's controller queries, proposals and shard moves in each turn. */
 import {
   type ControllerCommand,
   type ControllerQuery,

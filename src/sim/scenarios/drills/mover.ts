@@ -1,6 +1,6 @@
 /**
- * The work of a group's leader, with the drill as its group, its moves, the controller and the
- * sources. Offices end, servers change, and questions go unanswered.
+ * Fuzzes a group leader's background work by playing its group, its moves, the controller and the
+ * source groups. The leader steps down, servers change, and requests get no reply.
  */
 import type { Input, Outgoing } from '../../../../actors/ports.js';
 import { encodeResults } from '../../../../actors/rsm/wire.js';

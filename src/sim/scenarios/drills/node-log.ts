@@ -1,6 +1,6 @@
 /**
- * What the drill `node` looks at beside the judges of a step: the answers that its log gives to any
- * question, and that a step copies nothing that it leaves as it is.
+ * Extra checks for the `node` fuzzer: log lookups are correct, and a step does not copy state that
+ * it leaves unchanged.
  */
 
 import { advanceCommit, lacksQuorum } from '../../../../machines/raft/leadership.js';

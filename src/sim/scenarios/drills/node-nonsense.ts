@@ -1,4 +1,4 @@
-/** What no right peer or service ever says to a Raft node. It must stop when it hears it. */
+/** Inputs that no correct peer or service sends. A Raft node must throw on each of them. */
 import type { Membership } from '../../../../machines/raft/configuration.js';
 import type { RaftEvent } from '../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';

@@ -1,7 +1,7 @@
 /**
- * What the peers of a Raft node may say to it: all that some history of theirs allows. They lead
- * terms with logs that have what the node has committed, stand for office, and answer whatever the
- * node has ever sent.
+ * Generates any message that a Raft node's peers could legally send. They lead terms with logs that
+ * contain the node's committed entries, start elections, and reply to any message that the node has
+ * ever sent.
  */
 import {
   afterJoint,

@@ -1,7 +1,7 @@
 /**
- * The machine of one Raft node, with the drill as its peers, its disk, its clock and its clients.
- * Any message may come at any later time, and again; so each meets states that a cluster brings
- * about once in thousands of seeds. The judges are those of each step in the scenario `raft`.
+ * Fuzzes one Raft state machine by playing its peers, disk, clock and clients. Any message can
+ * arrive late or repeatedly, which reaches states that a cluster hits once in thousands of seeds.
+ * It uses the step checkers of the `raft` scenario.
  */
 import type { SnapshotFrom } from 'xstate';
 import { NO_MEMBERS, simpleConfiguration } from '../../../../machines/raft/configuration.js';

@@ -1,6 +1,6 @@
 /**
- * The leader of the pipeline, with the drill as its followers and its disk. Clients propose more
- * than a window holds, which no cluster's run could afford. The judge is that of the scenario.
+ * Fuzzes the pipeline leader by playing its followers and disk. Clients overfill the send window,
+ * which would be too slow in a cluster run. It uses the `pipeline` scenario's checker.
  */
 import type { SnapshotFrom } from 'xstate';
 import { pipelineMachine } from '../../../../machines/pipeline/machine.js';

@@ -1,4 +1,4 @@
-/** The state machine of the drills: it tells what it was given, and its state is a hash of that. */
+/** A state machine for fuzzers. It reports its inputs, and its state is a hash of them. */
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import type { Input, Outgoing } from '../../../../actors/ports.js';
 import { concatenate } from '../../../../actors/raft/snapshot-store.js';

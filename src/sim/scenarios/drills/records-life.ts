@@ -1,4 +1,4 @@
-/** What the drill `records` demands of a life that begins with some records. */
+/** Checks the state that a node recovers from a set of records, for the `records` fuzzer. */
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
 import { LogCache } from '../../../../actors/log-cache.js';
 import { packCommands } from '../../../../actors/raft/entries.js';

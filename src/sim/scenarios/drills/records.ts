@@ -1,7 +1,7 @@
 /**
- * What a node writes, and what a new life makes of it: of any part that a crash or a compaction
- * leaves, and of entries and snapshots of megabytes, which no cluster's run could afford. Records
- * are full and of bounded size, and a life that begins with them has what the last one had.
+ * Fuzzes a node's log records and recovery. It restarts from any subset that a crash or compaction
+ * can leave, and uses entries and snapshots of megabytes, which would be too slow in a cluster run.
+ * Records must be full but bounded in size, and recovery must restore the previous state.
  */
 import { LogCache } from '../../../../actors/log-cache.js';
 import type { StoragePort } from '../../../../actors/ports.js';

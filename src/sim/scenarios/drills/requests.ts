@@ -1,4 +1,4 @@
-/** Requests of the drills' clients: each has a number, by which it is known on the wire. */
+/** Requests for the client fuzzers. Each has a number that identifies it on the wire. */
 import { ByteReader } from '../../../../actors/codec/bytes.js';
 import type { Outcome } from '../../../../actors/rsm/requests.js';
 import { decodeQueries, readEntry } from '../../../../actors/rsm/wire.js';

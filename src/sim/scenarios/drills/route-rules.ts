@@ -1,4 +1,4 @@
-/** Whom a client must ask, and when it must pause (thesis §6.2). */
+/** Checks which node a client sends to, and when it backs off (thesis §6.2). */
 import { type Ground, MILLI } from './drill.js';
 
 export const PAUSES = { pauseMicrosMin: 10 * MILLI, pauseMicrosMax: 70 * MILLI };

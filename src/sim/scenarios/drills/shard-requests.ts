@@ -1,7 +1,7 @@
 /**
- * What a client of the sharded store owes those who ask it: each request ends once and says truly
- * whether it may have been executed, is out once at a time, and keeps its number in its shard's
- * session.
+ * Checks a sharded client's guarantees to its callers. Each request completes once, reports
+ * correctly whether it may have been executed, has at most one copy in flight, and keeps its
+ * sequence number in its shard's session.
  */
 import type { Request, RequestKind } from '../../../../actors/rsm/requests.js';
 import { decodeGroupCommand, decodeGroupQuery } from '../../../../actors/shards/group-commands.js';

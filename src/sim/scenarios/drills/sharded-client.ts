@@ -1,8 +1,8 @@
 /**
- * The client of the sharded store, with the drill as its controller and its groups. A request goes
- * where its shard is said to be, with all others that wait for that group, or waits for a reason.
- * It ends at its deadline, not before. Each group lists one replica, which may name another: the
- * drill `client` shows how a leader is found among more.
+ * Fuzzes the sharded store's client by playing the controller and the groups. A request must go to
+ * its shard's known owner, batched with the others for that group, or wait for a valid reason. It
+ * must time out at its deadline and not earlier. Each group lists one replica, which may redirect
+ * to another. The `client` fuzzer covers leader discovery among several.
  */
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import type { Call, Outcome, RequestKind } from '../../../../actors/rsm/requests.js';

@@ -1,7 +1,7 @@
 /**
- * A service that catches up in slices. While it is behind it answers no read, takes no snapshot and
- * has its next slice ahead: at once, or after a rest while it is new, has never led, and has not
- * executed what it had at first.
+ * Fuzzes a service that catches up in slices. While it lags, it must not answer reads or take
+ * snapshots, and its next slice must be scheduled. The slice may be delayed only if the replica has
+ * just started, has never led, and has not finished replaying its initial log.
  */
 import { LogCache } from '../../../../actors/log-cache.js';
 import type { Input, TimersPort } from '../../../../actors/ports.js';

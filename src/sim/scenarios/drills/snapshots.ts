@@ -1,6 +1,7 @@
 /**
- * A node's store of snapshots, with the drill as its machine and its files. A file is open while
- * it is the latest or being sent, is there while the log or a follower may need it, and no longer.
+ * Fuzzes a node's snapshot store by playing its machine and its files. A file must stay open while
+ * it is the latest or is being sent. It must exist exactly as long as the log or a follower may
+ * need it.
  */
 import {
   concatenate,

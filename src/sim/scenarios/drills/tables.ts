@@ -1,4 +1,4 @@
-/** The tables of large states against a `Map`, with blocks and parts of a few entries. */
+/** Compares the tables that hold large states with a `Map`, using very small blocks and parts. */
 import { type ClosingIterator, closing } from '../../../../actors/rsm/closing.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
 import { StepwiseMap } from '../../../../actors/rsm/stepwise-map.js';

@@ -1,6 +1,6 @@
 /**
- * What a client of the sharded store must not waste: messages, flushes and memory. No outcome shows
- * that, so these rules look at its queues and messages.
+ * Checks that a sharded client does not waste messages, flushes or memory. Results do not reveal
+ * waste, so these checks inspect the client's queues and messages.
  */
 import type { Group, GroupMessage } from '../../../../actors/shards/group-message.js';
 import type { ShardQueue } from '../../../../actors/shards/shard-queue.js';

@@ -1,4 +1,4 @@
-/** When what a client has gathered for a group leaves, with the drill as the client. */
+/** Fuzzes the batching policy, which decides when a client sends its queued requests to a group. */
 import { Traffic } from '../../../../actors/shards/traffic.js';
 import { type Drill, type Ground, MILLI, type Move, sumOf } from './drill.js';
 

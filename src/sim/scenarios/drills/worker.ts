@@ -1,6 +1,6 @@
 /**
- * The machine of a job's worker, with the drill as its coordinator and its attempts. Its host drops
- * most of what comes late; here all of it comes, under the judge of the scenario `mapreduce`.
+ * Fuzzes a MapReduce worker by playing its coordinator and its attempts. The real host drops most
+ * late events, but this fuzzer delivers them all. It uses the `mapreduce` scenario's checker.
  */
 import type { SnapshotFrom } from 'xstate';
 import type { MrWorkerEffect } from '../../../../machines/mapreduce/effects.js';

@@ -1,6 +1,6 @@
 /**
- * The load on the simulated store: clients that do several operations at a time, often a burst of
- * them at once, wait no longer for some, and tell the oracle what they were told.
+ * The workload of the simulated store. Clients run concurrent operations, often in bursts, abandon
+ * some of them, and report their results to the checker.
  */
 import type { Input } from '../../../../actors/ports.js';
 import {

@@ -1,7 +1,7 @@
 /**
- * Listens to a state machine: what it makes of the commands that it is given, as one number, which
- * is the same wherever the same was executed, also where nobody waits for an answer; and whether it
- * is called as `actors/rsm/state-machine.ts` promises.
+ * Observes a state machine. It hashes the results of all commands, including those that no client
+ * waits for, so that replicas can be compared. It also checks that the machine is called as
+ * `actors/rsm/state-machine.ts` specifies.
  */
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import { foldEntry } from '../raft/state-hash.js';

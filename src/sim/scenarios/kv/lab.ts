@@ -1,7 +1,7 @@
 /**
- * Scenario `kv-lab`: the replicated store, calm and on a network slow enough to be watched. What
- * its clients ask and are told can be seen, and checked, while somebody breaks the replicas. The
- * same replicas and oracles as in the scenario `kv`.
+ * Scenario `kv-lab`: the replicated store for the visualizer, with a slow network and no random
+ * faults. The user injects faults and can inspect and check the client history. It has the same
+ * replicas and checkers as `kv`.
  */
 import type { Scenario } from '../../scenario.js';
 import { WATCHABLE } from '../watchable.js';

@@ -1,4 +1,4 @@
-/** What a run of a replicated store draws for its replicas. */
+/** Picks random replica options for a run of a replicated store. */
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/state.js';
 import type { Prng } from '../../../random/prng.js';
 

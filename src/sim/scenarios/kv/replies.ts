@@ -1,8 +1,8 @@
 /**
- * What a replica tells those who ask it, judged as it leaves: the answer to a command is that of
- * the entry that was just executed, and the entry is what was asked; an answer to a read knows all
- * that was committed when the read came; whoever is told that nothing was done has nothing in the
- * log; and nobody is forgotten.
+ * Checks a replica's replies as they are sent. A command's reply must come from the entry just
+ * executed, and that entry must match the request. A read must reflect everything committed before
+ * it arrived. A command reported as not executed must not be in the log. No request may be
+ * forgotten.
  */
 import type { Envelope, Outgoing } from '../../../../actors/ports.js';
 import type { Caller } from '../../../../actors/raft/clients.js';

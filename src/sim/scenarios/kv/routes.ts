@@ -1,6 +1,7 @@
 /**
- * S51: a client asks who answered last, or whom that one names; it leaves a node that is silent or
- * refuses, and no other; and each of its batches is out, or waits for a pause to end (thesis §6.2).
+ * S51: a client sends to the node that replied last, or to the leader that this node names. It
+ * switches node only after a timeout or a rejection. Each batch is either in flight or waiting for
+ * the backoff to end (thesis §6.2).
  */
 import type { Address } from '../../../../actors/ports.js';
 import type { RsmClient } from '../../../../actors/rsm/client.js';

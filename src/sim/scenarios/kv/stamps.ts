@@ -1,6 +1,6 @@
 /**
- * S46: once all that a leader has proposed is applied it knows the log's time, and from then on its
- * stamps keep pace with its own clock: a time to live does not stand still.
+ * S46: once a leader has applied all of its proposals, it knows the log time. From then on its
+ * timestamps must advance with its own clock, so that TTLs keep running.
  */
 import { ByteReader } from '../../../../actors/codec/bytes.js';
 import { PACKED_HEAD_BYTES } from '../../../../actors/rsm/proposals.js';

@@ -1,6 +1,6 @@
 /**
- * Somebody who drives a run of the replicated store: a client, and an operator of its Raft nodes,
- * who do nothing by themselves. What becomes of a request stands in the trace.
+ * The client and operator for manual actions on the replicated store. They act only on request, and
+ * record each result in the trace.
  */
 import type { ScenarioRequest } from '../../scenario.js';
 import type { Simulation } from '../../simulation.js';

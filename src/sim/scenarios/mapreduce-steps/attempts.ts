@@ -1,7 +1,7 @@
 /**
- * S48: an attempt begins and ends for a reason (MapReduce §3.3, §3.6). Nobody waits while a task
- * needs a worker, and no task gets a second one that does not need it; work is thrown away only
- * when it is lost, late or void; a task is blamed for its own failures alone.
+ * S48: every attempt starts and ends for a valid reason (MapReduce §3.3, §3.6). No worker idles
+ * while a task needs one, and no task gets an unnecessary backup attempt. Work is discarded only if
+ * it is lost, late or obsolete. A task is charged only for its own failures.
  */
 import type { AttemptFailure } from '../../../../machines/mapreduce/job-spec.js';
 import type { JobContext } from '../../../../machines/mapreduce/job-state.js';

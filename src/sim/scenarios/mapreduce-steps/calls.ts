@@ -1,7 +1,7 @@
 /**
- * S47: what a call means is decided by the life and the number that it carries. One of a life that
- * is over, or that was overtaken, changes nothing; every other is answered with the truth, at once
- * or when it has waited its time.
+ * S47: the coordinator interprets a call by its incarnation and sequence number. A stale or
+ * superseded call changes nothing. Every other call gets a correct reply, immediately or when its
+ * wait expires.
  */
 import type { WorkerId } from '../../../../machines/mapreduce/messages.js';
 import { answerTo, attemptOf, counted, type EventOf, type JobStep, workerOf } from './step.js';

@@ -1,7 +1,7 @@
 /**
- * S48: the worker who has waited longest gets the task that needs it most: the first that is idle,
- * else the one that has stood still for longest, else the oldest that is slow. A reduce is told all
- * sections with something in them, and no other.
+ * S48: the worker that has waited longest gets the most urgent task. That is the first idle task,
+ * else the one stalled longest, else the oldest slow one. A reduce receives exactly the non-empty
+ * sections.
  */
 import type { Assignment } from '../../../../machines/mapreduce/job-spec.js';
 import type { JobContext } from '../../../../machines/mapreduce/job-state.js';

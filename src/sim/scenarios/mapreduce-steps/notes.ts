@@ -1,6 +1,6 @@
 /**
- * S47: the user is told the truth, too. Each attempt that comes to nothing has a note that says
- * which, where and why; a record that is skipped is named with its file.
+ * S47: reports to the user are correct. Each failed attempt gets a note with its id, location and
+ * cause, and each skipped record is reported with its file.
  */
 import type { LiveAttempt, TaskContext, TaskState } from '../../../../machines/mapreduce/task.js';
 import { counted, type JobStep, tasksOf } from './step.js';

@@ -1,4 +1,4 @@
-/** Has each step of a job's coordinator and workers judged by itself. */
+/** Connects the step checkers to a job's coordinator and workers. */
 import type { Observation } from '../../../../actors/actor.js';
 import type { JobSnapshot } from '../../../../machines/mapreduce/invariants.js';
 import type { Simulation } from '../../simulation.js';

@@ -1,4 +1,4 @@
-/** A step of a job's coordinator, as its judges see it. */
+/** One step of the coordinator, as passed to the step checkers. */
 import type { Answer, JobEffect, ReplyTo } from '../../../../machines/mapreduce/effects.js';
 import type { JobContext, JobEvent } from '../../../../machines/mapreduce/job-state.js';
 import type { WorkerId } from '../../../../machines/mapreduce/messages.js';

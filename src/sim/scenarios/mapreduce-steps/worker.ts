@@ -1,7 +1,7 @@
 /**
- * S49: a worker of a job, judged by what it has said and heard. It reports what became of its own
- * attempt and nothing else, until that is heard; it ends what is of no use; it gives up
- * after so many calls in vain; and it always waits for something: a call, or its one timer.
+ * S49: checks a worker against the messages that it has sent and received. It reports only its own
+ * attempt, until the report is acknowledged. It cancels obsolete work, and exits after too many
+ * failed calls. It always has a pending call or its timer set.
  */
 import type { Observation } from '../../../../actors/actor.js';
 import type { MrWorkerEffect } from '../../../../machines/mapreduce/effects.js';

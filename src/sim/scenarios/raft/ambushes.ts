@@ -1,8 +1,8 @@
 /**
- * Ambushes: faults that wait for a state of the protocol, not for a time. Uniform chance takes a
- * million runs to crash a leader in the one step between two entries; a fault that waits for that
- * step gets there in a few. A seed draws some of them; each strikes now and then, and what it
- * breaks is mended after a while.
+ * Targeted faults, which trigger on a protocol state instead of at a random time. Random timing
+ * needs a million runs to crash a leader in the single step between two entries; a targeted fault
+ * needs a few. Each seed enables some of them. Each fires occasionally and is repaired after a
+ * delay.
  */
 import type { Micros } from '../../../../actors/ports.js';
 import { type RaftSnapshot, roleOf } from '../../../../machines/raft/invariants.js';

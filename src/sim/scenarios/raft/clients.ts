@@ -1,6 +1,6 @@
 /**
- * The load on a simulated Raft system: clients that propose and read, each at a node of its choice,
- * and an operator who moves the leadership about and changes the members.
+ * The workload of the Raft scenarios. Clients propose and read at nodes of their choice, and an
+ * operator transfers leadership and changes the membership.
  */
 import type { Input } from '../../../../actors/ports.js';
 import {

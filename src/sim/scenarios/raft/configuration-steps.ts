@@ -1,7 +1,7 @@
 /**
- * S17: configurations follow each other so that quorums of neighbours meet, a leader appends one
- * only when the one before and an entry of its own term are committed, and every node has the one
- * in force that its log says. The truth is what leaders append.
+ * S17: quorums of consecutive configurations overlap. A leader appends a configuration only after
+ * the previous one and an entry of its own term are committed. Every node uses the latest
+ * configuration in its log. The entries that leaders append are the reference.
  */
 import { fromConfiguration } from '../../../../actors/raft/entries.js';
 import { type Configuration, isJoint, votersOf } from '../../../../machines/raft/configuration.js';

@@ -1,6 +1,6 @@
 /**
- * What a node's disk holds, read from the disk itself record by record as they become durable: the
- * oracle's ground truth, independent of what the node believes and of how it recovers.
+ * Tracks a node's disk contents as each record becomes durable. This is the checker's ground truth,
+ * independent of the node's own state and of its recovery code.
  */
 import { array } from '../../../../actors/codec/fields.js';
 import { forEachPacked } from '../../../../actors/log-cache.js';

@@ -1,7 +1,7 @@
 /**
- * Scenario `raft-lab`: Raft as it is set in use, on a network slow enough to be watched, with the
- * load, the options and the bug that a run chooses. The same nodes and the same oracle as in the
- * scenario `raft`, without its surprises: what goes wrong here, somebody has made go wrong.
+ * Scenario `raft-lab`: Raft for the visualizer, with production settings and a slow network. The
+ * user chooses the load, the options and an injected bug. It has the same nodes and checker as
+ * `raft`, but no targeted faults.
  */
 import { DEFAULT_OPTIONS } from '../../../../machines/raft/state.js';
 import type { Scenario, World } from '../../scenario.js';

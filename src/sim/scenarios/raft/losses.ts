@@ -1,7 +1,7 @@
 /**
- * What a run may lose for good: nodes, or one direction of a link. Without changes of members it
- * may be any minority. While the members change nobody knows who will be needed: so it is drawn
- * before the run begins, and the operator asks for no members who could not do without.
+ * Chooses the permanent failures of a run: nodes, or one direction of a link. With a fixed
+ * membership, any minority may be lost. With membership changes, the losses are chosen before the
+ * run, and the operator only requests configurations that can tolerate them.
  */
 import type { Prng } from '../../../random/prng.js';
 import type { Simulation } from '../../simulation.js';

@@ -1,6 +1,7 @@
 /**
- * What a node hears beside the protocol: echoes, after a new role or a piece of a snapshot;
- * a stranger, who speaks another protocol or none; and requests in the first moment of an office.
+ * Extra traffic for a Raft node: redelivered messages after a role change or a snapshot chunk,
+ * malformed messages and messages of other protocols, and requests that arrive just as it becomes
+ * leader.
  */
 import { roleOf } from '../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../random/prng.js';

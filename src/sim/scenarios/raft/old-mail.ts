@@ -1,7 +1,7 @@
 /**
- * Old messages that come once more: not a moment later, as the network's copies do, but when their
- * receiver has gone on since, by a compaction, an installation, a new term, an office or a crash.
- * The first appends of a leader are always among what is kept.
+ * Redelivers stale messages. Network duplicates arrive soon after the original; these arrive after
+ * the receiver has compacted, installed a snapshot, changed term, become leader or crashed. A
+ * leader's first appends are always among the saved messages.
  */
 import type { Prng } from '../../../random/prng.js';
 import type { Simulation } from '../../simulation.js';

@@ -1,8 +1,7 @@
 /**
- * The oracle of the Raft scenarios: it stands outside the system, sees every step, every message
- * that leaves, every record that becomes durable and every entry that is applied, and keeps one
- * ledger of what is committed. Each check names its invariant, and looks only at what the step has
- * changed.
+ * The cluster checker of the Raft scenarios. It observes every step, sent message, durable record
+ * and applied entry, and keeps its own list of committed entries (the ledger). Each check names its
+ * invariant and examines only what the step changed.
  */
 import type { Observation } from '../../../../actors/actor.js';
 import { type Configuration, isQuorum, votersOf } from '../../../../machines/raft/configuration.js';

@@ -1,7 +1,6 @@
 /**
- * What a seed draws before the run begins: how large the system is, how it is set, what load it
- * bears, and which ambushes wait for it. Every feature is off in a good part of the seeds: runs
- * with everything on at once find less.
+ * Picks a run's cluster size, settings, workload and targeted faults from its seed. Each feature is
+ * off in many seeds, because runs with everything enabled find fewer bugs.
  */
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/state.js';
 import type { Prng } from '../../../random/prng.js';

@@ -1,8 +1,7 @@
 /**
- * Plots: worlds that take several moments in a row, each of which seldom follows the one before by
- * chance. A plot waits for a state of the protocol, spoils something, waits for what comes of that,
- * and strikes again; it is written down as it happens, one act after another. A seed has one plot
- * or none, and the settings without which it could not happen (`worlds.ts`).
+ * Fault scripts: sequences of targeted faults that would rarely occur by chance. A script waits for
+ * a protocol state, injects a fault, waits for the consequence and injects the next. A seed has at
+ * most one script, along with the settings that the script needs (`worlds.ts`).
  */
 import { isJoint } from '../../../../machines/raft/configuration.js';
 import { canCampaign } from '../../../../machines/raft/election.js';

@@ -1,8 +1,8 @@
 /**
- * Scenario `raft`: a system of one to seven nodes, under every fault and under ambushes, while
- * clients propose and read and an operator moves the leadership and changes the members. After each
- * step the oracle checks the safety of Raft; when the faults have stopped, a leader must come and
- * stay, and everybody must have the same log.
+ * Scenario `raft`: one to seven nodes under random and targeted faults. Clients propose and read,
+ * and an operator transfers leadership and changes the membership. Raft's safety properties are
+ * checked after each step. After the faults stop, a stable leader must emerge and all logs must
+ * converge.
  */
 import { NO_MEMBERS, simpleConfiguration } from '../../../../machines/raft/configuration.js';
 import { roleOf } from '../../../../machines/raft/invariants.js';

@@ -1,6 +1,6 @@
 /**
- * States that a batch of seeds should reach sometimes: one that it never reaches is dead code or a
- * weak test. The oracle shows every step, message and loss; this file counts them.
+ * Counts the rare states that a batch of seeds should reach. A state that is never reached points
+ * to dead code or a weak test. The checker passes every step, message and loss to this file.
  */
 import { isJoint, isVoter } from '../../../../machines/raft/configuration.js';
 import { isLoyal } from '../../../../machines/raft/election.js';

@@ -1,10 +1,11 @@
 /**
- * What must come true once the faults have stopped: a leader, progress, one configuration, equal
- * logs, all clients answered; then the same leader for a long while, no more messages than
- * heartbeats, and everything back where it was. Each has its own time, counted from the moment when
- * the last message from before has arrived, for such a one may still ask somebody to campaign; or
- * from when a leader has gone because a change of members, begun before, took its vote (Raft §6):
- * the others learn of that by silence.
+ * The liveness checks that run after the faults stop. First there must be a leader, progress, a
+ * single configuration, identical logs and a reply for every client. Then the leader must stay
+ * stable, only heartbeats may be sent, and all state must return to its idle size.
+ *
+ * Each check has its own deadline. Deadlines count from the arrival of the last message sent during
+ * the faults, because that message can still trigger an election. They restart if an earlier
+ * membership change removes the leader (Raft §6), which the followers detect only by timeout.
  */
 import { isJoint, membersOf } from '../../../../machines/raft/configuration.js';
 import { roleOf } from '../../../../machines/raft/invariants.js';

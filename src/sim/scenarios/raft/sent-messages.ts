@@ -1,7 +1,7 @@
 /**
- * What may leave a node: nothing that its disk does not bear out (S12), nothing that no leader has
- * said (S30), one vote a term in all its lives (S8); and no answer to a read that may be stale
- * (S16). Judged at the moment of sending, before the network has its turn.
+ * Checks each message as a node sends it, before the network can drop it. The node's disk must back
+ * what it says (S12), its content must come from a leader (S30), the node votes once per term even
+ * across restarts (S8), and a read reply is never stale (S16).
  */
 import type { Envelope } from '../../../../actors/ports.js';
 import { decodeReadResult } from '../../../../actors/raft/clients.js';

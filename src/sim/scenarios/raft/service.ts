@@ -1,6 +1,6 @@
 /**
- * The state machine of the Raft scenarios: a hash over all that was applied, and a snapshot of it
- * every so many entries. The oracle hears of everything.
+ * The state machine of the Raft scenarios. Its state is a hash of all applied entries. It takes
+ * periodic snapshots and reports everything to the checker.
  */
 import { decode, encode } from '../../../../actors/codec/positional.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';

@@ -1,4 +1,4 @@
-/** What must hold after every step of a node, by what is known from outside: S7, S13, S29. */
+/** Invariants checked after every step of a node against the checker's own data: S7, S13, S29. */
 import { checkDelta, checkState, type RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import { holdsLease } from '../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';

@@ -1,9 +1,9 @@
 /**
- * L5: a follower that lags catches up with few snapshots. A transfer that is begun brings the
- * follower on before another is begun: one that starts over for each newer snapshot never ends
- * (F11, F14). And when nothing new is committed, few are begun. While entries are being committed
- * there may be one for each: a leader may compact what a quorum has, at once (Raft §7), and whoever
- * is slower than the quorum is then sent the next snapshot, as far along as the others each time.
+ * L5: a lagging follower catches up with few snapshots. A transfer must advance the follower before
+ * another starts, because one that restarts for each newer snapshot never ends (F11, F14). When no
+ * entries are being committed, only a few transfers may start. Under load there may be one per
+ * entry: a leader may compact as soon as a quorum has an entry (Raft §7), so a slower follower
+ * keeps needing the next snapshot.
  */
 import type { Configuration } from '../../../../machines/raft/configuration.js';
 import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';

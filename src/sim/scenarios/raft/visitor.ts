@@ -1,6 +1,6 @@
 /**
- * Somebody who drives a run of Raft: a client and operator that does nothing by itself. What it
- * asks for goes over the network as any request does; what becomes of it stands in the trace.
+ * The client and operator for manual actions on Raft. It acts only on request. Its requests go over
+ * the simulated network, and it records each result in the trace.
  */
 import type { Input } from '../../../../actors/ports.js';
 import {

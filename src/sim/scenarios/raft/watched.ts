@@ -1,4 +1,4 @@
-/** What the oracle of the Raft scenarios knows of a node, and of what is committed. */
+/** The Raft checker's data about each node and about the committed entries. */
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { DurableView } from './durable-view.js';
 import type { StepJudge } from './steps/judge.js';

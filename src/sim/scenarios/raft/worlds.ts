@@ -1,6 +1,6 @@
 /**
- * Which world a seed lives in, beside what its plan draws: whether it has a plot, whether old
- * messages come again, and whether one direction of a link is cut for good.
+ * Picks a seed's special conditions: a fault script, stale message redelivery, and a permanent
+ * one-way link failure.
  */
 import type { FaultClass, World } from '../../scenario.js';
 import type { RaftPlan } from './plan.js';

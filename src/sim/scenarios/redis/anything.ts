@@ -1,6 +1,6 @@
 /**
- * Whatever else there is, on keys that nobody judges: replicas must agree on it. A word in capitals
- * of one letter is drawn.
+ * Templates for miscellaneous commands. Their replies are not checked against a model, but all
+ * replicas must agree on them. A single capital letter is replaced by a random value.
  */
 import type { RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';

@@ -1,7 +1,7 @@
 /**
- * What the simulated Redis must be: one machine that executes the ledger without a pause, a
- * snapshot or a crash. Each replica answers as it does and has its state. What the commands mean is
- * judged by the differential test against Redis, and by what the clients are told.
+ * The reference for the `redis` scenario: one state machine that executes the committed log without
+ * pauses, snapshots or crashes. Every replica must match its replies and its state. Command
+ * semantics are covered by the differential test against Redis and by the client checks.
  */
 
 import { concatenate } from '../../../../actors/raft/snapshot-store.js';

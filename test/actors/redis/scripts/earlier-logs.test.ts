@@ -1,6 +1,7 @@
 /**
- * A log has scripts, not what they wrote: a later version must write the same. The values here are
- * those of the first version that had scripts. If one differs, the change is wrong, not the value.
+ * The log stores scripts, not their writes, so later versions must produce the same writes. The
+ * expected values come from the first version that had scripts. If one differs, fix the code and
+ * not the value.
  */
 import { test } from 'tap';
 import { encodePart, PARTS_DATABASE } from '../../../../actors/redis/request.js';

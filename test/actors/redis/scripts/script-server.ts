@@ -1,4 +1,4 @@
-/** A keyspace that executes scripts, in this process. */
+/** An in-process keyspace that executes scripts. */
 import { RedisMachine, type RedisMachineOptions } from '../../../../actors/redis/redis-machine.js';
 import { decodeReply, isError, type Reply } from '../../../../actors/redis/reply.js';
 import { encodeCommand, encodeTransaction } from '../../../../actors/redis/request.js';

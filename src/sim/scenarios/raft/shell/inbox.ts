@@ -1,7 +1,7 @@
 /**
- * S53, the way in: a machine hears all that its mailbox holds, once and in order, in as few events
- * as say the same. What is of another protocol it does not hear; nor what does not decode, and of
- * that the log tells.
+ * S53, input: the machine receives every mailbox message once and in order, merged into as few
+ * events as possible. Messages of other protocols are dropped. Malformed messages are dropped and
+ * logged.
  */
 import { forEachPacked } from '../../../../../actors/log-cache.js';
 import type { Envelope, Input } from '../../../../../actors/ports.js';

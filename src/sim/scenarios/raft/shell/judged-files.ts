@@ -1,6 +1,6 @@
 /**
- * The files of a life's snapshots: none is read once it is closed or removed (S53), and none stays
- * that nobody needs, whole or begun (L12).
+ * Checks a node's snapshot files. None is read after it is closed or removed (S53), and no unneeded
+ * file remains, whether complete or partial (L12).
  */
 import type { SnapshotFiles, SnapshotWriter } from '../../../../../actors/raft/snapshot-store.js';
 

@@ -1,4 +1,4 @@
-/** A node with judges between its machine and its ports: those of its steps see neither side. */
+/** A node with checkers between its machine and its ports, which the step checkers do not see. */
 import type { Outgoing } from '../../../../../actors/ports.js';
 import type { RaftPorts } from '../../../../../actors/raft/raft-actor.js';
 import type { RaftOracle } from '../oracle.js';

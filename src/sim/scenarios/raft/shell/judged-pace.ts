@@ -1,7 +1,7 @@
 /**
- * S53, the way to the service: behind the product's `PacedService` it gets what is committed, in
- * order and with its terms; at once while it is not behind and the turn has room, else in slices
- * that are full and no more.
+ * S53, applying: `PacedService` passes committed entries to the service in order and with their
+ * terms. It does so immediately if the service is not lagging and the turn has capacity, and
+ * otherwise in full slices.
  */
 import type { LogCache } from '../../../../../actors/log-cache.js';
 import {

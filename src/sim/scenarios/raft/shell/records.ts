@@ -1,4 +1,4 @@
-/** S53, the way to the disk: a snapshot and the tail behind it fill records of bounded size. */
+/** S53, disk output: a snapshot and the log tail after it fill records of bounded size. */
 import { forEachPacked } from '../../../../../actors/log-cache.js';
 import { splitHeader } from '../../../../../actors/raft/framing.js';
 

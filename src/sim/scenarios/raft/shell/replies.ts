@@ -1,4 +1,4 @@
-/** S53, the way out: each client and operator reads just what the machine has decided for it. */
+/** S53, replies: each client and operator receives exactly the result that the machine produced. */
 import type { Outgoing } from '../../../../../actors/ports.js';
 import {
   type Caller,

@@ -1,4 +1,4 @@
-/** Whether two pieces of plain data are equal. Of bytes only the length counts: hashes see more. */
+/** Deep equality for plain data. Byte arrays are compared by length only; hashes check content. */
 export function isSameData(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;

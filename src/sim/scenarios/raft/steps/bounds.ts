@@ -1,6 +1,6 @@
 /**
- * S26: what a node keeps to know its bounds is true, and a leader refuses work when a bound is
- * reached, and only then.
+ * S26: a node's size counters are accurate, and a leader rejects work exactly when a limit is
+ * reached.
  */
 import { bytesOf, type JudgedStep, ROUNDING_BYTES } from './step.js';
 

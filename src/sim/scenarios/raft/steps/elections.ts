@@ -1,10 +1,12 @@
 /**
- * Votes and campaigns, judged by what the rules give (thesis §3.4, §3.6.1, §4.2.3, §9.6).
+ * Checks votes and campaigns (thesis §3.4, §3.6.1, §4.2.3, §9.6).
  *
- * S32: nobody campaigns, or votes, who has heard its leader within the shortest time-out, but for a
- * transfer; whoever has waited for the whole of its own time-out does campaign.
- * S33: a vote is given whenever, and only if, the candidate's log is as complete as the own one and
- * no other has the vote of that term; each vote is counted, and a quorum of them is an office.
+ * S32: a node that has heard from its leader within the minimum election timeout neither campaigns
+ * nor votes, except in a leadership transfer. A node whose election timeout expires does campaign.
+ *
+ * S33: a node grants a vote exactly when the candidate's log is at least as up to date as its own
+ * and it has not voted for another node in that term. Every vote is counted, and a quorum makes the
+ * candidate leader.
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';

@@ -1,10 +1,11 @@
 /**
- * What a follower makes of what its leader sends (thesis §3.5, §3.6.2, §7).
+ * Checks how a follower handles its leader's messages (thesis §3.5, §3.6.2, §7).
  *
- * S36: its log is the leader's as far as the message goes, and only an entry that conflicts is
- * replaced; it commits what is verified and committed, and acknowledges all that is verified, or
- * says where the logs may still agree.
- * S41: the pieces of a snapshot are kept in order, from the first to the last of one snapshot.
+ * S36: its log matches the leader's up to the end of the message, and only conflicting entries are
+ * replaced. It commits the verified entries that the leader has committed. It acknowledges all
+ * verified entries, or reports where the logs may still agree.
+ *
+ * S41: it stores the chunks of a single snapshot in order, from first to last.
  */
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';
 import type { Memory } from './memory.js';

@@ -1,6 +1,6 @@
 /**
- * Judges each step of a node by itself: a wrong decision is seen when it is made, not when it has
- * done harm. Each file here has the rules of one subject, and names its invariants.
+ * Checks each step of a node in isolation, so that a wrong decision is detected when it is made and
+ * not only when it causes harm. Each file in this folder covers one topic and names its invariants.
  */
 import type { Observation } from '../../../../../actors/actor.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';

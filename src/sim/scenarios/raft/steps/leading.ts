@@ -1,9 +1,9 @@
 /**
- * A leader that stays one, judged by what its followers have said to it (thesis §3.5, §3.6, §6.2).
+ * Checks a leader against its followers' replies (thesis §3.5, §3.6, §6.2).
  *
- * S27: what it takes a follower to have is what that follower has answered, and never less again.
- * S34: it keeps its office while a quorum of voters answers it, and for no longer.
- * S37: it commits at once all that a quorum has, up to an entry of its own term; nothing else.
+ * S27: a follower's match index is what that follower acknowledged, and never decreases. S34: the
+ * leader stays leader exactly as long as a quorum of voters replies. S37: it immediately commits
+ * exactly what a quorum has stored, up to an entry of its own term.
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';

@@ -1,6 +1,7 @@
 /**
- * What a node must remember of its life so far, kept from outside: when it heard its leader, which
- * timers it has armed, what its followers have answered, which reads it owes. By its own clock.
+ * The checker's own record of a node's incarnation: when it last heard from its leader, which
+ * timers it set, what its followers replied, and which reads are pending. Times use the node's
+ * clock.
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';

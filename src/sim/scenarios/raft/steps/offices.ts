@@ -1,10 +1,11 @@
 /**
- * What an operator asks for, and what clients are told.
+ * Checks operator commands and their replies.
  *
- * S42: office is handed only to a voter who has the whole log, who is told as soon as it has; no
- * proposal is taken meanwhile, for no longer than an election time-out (thesis §3.10).
- * S43: a change of members goes through the right configurations, and new voters have caught up
- * before they count (thesis §4.2.1, §4.3); whoever asked for it hears the truth.
+ * S42: leadership is transferred only to a voter that has the whole log, and as soon as it does.
+ * Proposals are blocked meanwhile, for at most one election timeout (thesis §3.10).
+ *
+ * S43: a membership change goes through the right configurations, new voters catch up before they
+ * count (thesis §4.2.1, §4.3), and the operator gets the correct result.
  */
 import type { Configuration, NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';

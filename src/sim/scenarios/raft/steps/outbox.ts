@@ -1,6 +1,6 @@
 /**
- * S30: what leaves a node is what its machine has asked for, field by field and in that order:
- * first what need not wait for the disk, then what does. So who judges a step has judged its
+ * S30: a node sends exactly the messages that its machine emitted, field by field and in order.
+ * Messages that need not wait for the disk go first. Checking a step therefore also checks its
  * messages.
  */
 import type { PlainMessage, RaftEffect } from '../../../../../machines/raft/effects.js';

@@ -1,7 +1,7 @@
 /**
- * S41, the leader's side: a follower is sent the next piece of a snapshot when it says that it has
- * more, or has lost all; the same piece again at each heartbeat, and at no other time. A snapshot
- * is kept for it for just as long as it is being sent (thesis §5.1).
+ * S41, on the leader: it sends the next snapshot chunk when the follower reports progress or has
+ * lost everything. It resends a chunk only on a heartbeat. It keeps a snapshot for a follower only
+ * while sending it (thesis §5.1).
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { Progress } from '../../../../../machines/raft/state.js';

@@ -1,8 +1,8 @@
 /**
- * S35: a linearizable read is answered with an index that was committed when it was asked for, or
- * later; not before an entry of the leader's own term is committed; and, without a lease, not
- * before a quorum of voters has answered a round that began after the question (thesis §6.4). Who
- * leaves office owes nobody an answer.
+ * S35: a linearizable read returns an index at least as high as the commit index when it arrived.
+ * It waits until an entry of the leader's own term is committed. Without a lease, it also waits for
+ * a quorum of voters to answer a later heartbeat round (thesis §6.4). A leader that steps down has
+ * no pending reads.
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { LeaderState, RaftContext } from '../../../../../machines/raft/state.js';

@@ -1,4 +1,4 @@
-/** S43: an operator is told the truth, and is refused for a reason and with that reason. */
+/** S43: an operator gets correct replies, and each rejection has a valid, accurate reason. */
 import type { Membership } from '../../../../../machines/raft/configuration.js';
 import type { EventOf } from '../../../../../machines/raft/messages.js';
 import { isSameData } from '../shell/same-data.js';

@@ -1,8 +1,8 @@
 /**
- * S40: what a leader sends (thesis §3.5, §10.2). Each message is a part of its log, as it is;
- * everybody hears every heartbeat; and nobody who lacks something waits for it in vain: it is on
- * its way, or an answer is, or the window is full, or (in reserve) a timer runs.
- * S26: what is on its way is within the window.
+ * S40: checks what a leader sends (thesis §3.5, §10.2). Each message is an exact part of its log,
+ * and every follower gets every heartbeat. If a follower lacks entries, then they or a reply are in
+ * flight, the window is full, or a timer is set for that deferred follower. S26: the entries in
+ * flight fit the window.
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';

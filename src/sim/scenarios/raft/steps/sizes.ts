@@ -1,6 +1,6 @@
 /**
- * S26: a node knows how large its log is, and where on the disk, by few marks. So it writes a short
- * tail again behind a snapshot, and leaves a long one where it is.
+ * S26: a node tracks its log's size and disk positions with a few marks. After a snapshot it
+ * rewrites a short log tail and leaves a long one in place.
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { LogMetadata } from '../../../../../machines/raft/log-metadata.js';

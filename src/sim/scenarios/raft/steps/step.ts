@@ -1,7 +1,7 @@
 /**
- * A step of a node as its judges see it: what it was, what it heard, what it is then, and what it
- * asks for. The rules that they share are written anew from the dissertation, as plainly as it
- * goes: a judge that asks the judged finds nothing.
+ * One step of a node, as passed to the step checkers: old state, event, new state and effects. The
+ * shared rules are reimplemented from the Raft thesis, because a checker that called the code under
+ * test would share its bugs.
  */
 import type { Configuration, NodeId } from '../../../../../machines/raft/configuration.js';
 import type { PlainMessage, RaftEffect } from '../../../../../machines/raft/effects.js';

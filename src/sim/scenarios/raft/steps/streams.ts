@@ -1,7 +1,7 @@
 /**
- * S40: what a leader notes as sent has left in that step. A follower that keeps up is sent each
- * entry once and in order; one whose log may differ is asked at once where the leader looks now.
- * S27, S34, S35: it knows nothing of a follower but what that one has answered.
+ * S40: entries that a leader marks as sent were sent in that step. A follower that keeps up gets
+ * each entry once and in order. A follower whose log may differ is probed immediately. S27, S34,
+ * S35: the leader's knowledge of a follower comes only from that follower's replies.
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { Progress } from '../../../../../machines/raft/state.js';

@@ -1,7 +1,7 @@
 /**
- * S31: terms. A message of a term that is over changes nothing at all; one of a later term makes a
- * follower of whoever hears it (thesis §3.3); nothing else but a campaign leads into a new term. An
- * answer to a question that the node does not ask any more is no news either.
+ * S31: terms. A message from an older term changes nothing. A message from a newer term makes its
+ * receiver a follower (thesis §3.3). Otherwise only a campaign starts a new term. A reply to an
+ * obsolete request is ignored.
  */
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';

@@ -1,6 +1,7 @@
 /**
- * S54: a node does no needless work. It sets no timer that runs already or has nothing to wait for,
- * and lets go only of what it has. The drill `node` sees whether it needs XState's interpreter.
+ * S54: a node does no unnecessary work. It does not set a timer that is already running or has no
+ * purpose, and it releases only resources that it holds. The `node` fuzzer also checks whether a
+ * step needs XState's interpreter.
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { Memory } from './memory.js';

@@ -1,7 +1,7 @@
 /**
- * S39: each role has its timers, whatever it was before: without one for elections a follower
- * would follow a dead leader for ever, without one for heartbeats a leader would be deposed; and
- * who is no leader keeps none of a leader's (thesis §3.4).
+ * S39: each role has exactly its own timers, whatever the previous role was. A follower without an
+ * election timer would never replace a dead leader, and a leader without a heartbeat timer would be
+ * deposed (thesis §3.4).
  */
 
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';

@@ -1,7 +1,7 @@
 /**
- * S38: what a step changes of term, vote and log it writes, all of it and as it is then (thesis
- * §3.8, Figure 3.1); what a node takes to be on its disk is there; and once a snapshot is there
- * too, the records before it go, but for those that hold something that it does not cover.
+ * S38: a step persists every change to term, vote and log (thesis §3.8, Figure 3.1). Whatever a
+ * node considers durable is on its disk. Once a snapshot is durable, earlier records are deleted
+ * unless they hold data that the snapshot does not cover.
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { Index, TermCount } from '../../../../../machines/raft/log-metadata.js';

@@ -1,4 +1,4 @@
-/** Bugs that lose nothing: a node's own state shows them, or something never comes to its end. */
+/** Injected bugs that lose no data. They show in a node's own state, or as a liveness failure. */
 import { isJoint } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';

@@ -1,6 +1,6 @@
 /**
- * Wrong decisions that do harm late, or never: a node is slow, asks once more, or is lucky. Only
- * who judges each step sees them.
+ * Injected bugs that cause harm late or never, such as a slow node or an extra request. Only the
+ * step checkers catch them.
  */
 import { isJoint } from '../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';

@@ -1,4 +1,4 @@
-/** Bugs of terms, votes and elections. */
+/** Injected bugs in terms, votes and elections. */
 import { effectiveConfiguration } from '../../../../../machines/raft/log-metadata.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import { everywhere, hasty, inOffice, right, without, type Zoo } from './mutant.js';

@@ -1,4 +1,4 @@
-/** Bugs of membership, snapshots and reads. */
+/** Injected bugs in membership changes, snapshots and reads. */
 import { splitHeader } from '../../../../../actors/raft/framing.js';
 import {
   effectiveConfiguration,

@@ -1,4 +1,4 @@
-/** What a bug of the zoo is, and what several of them are made of. */
+/** The type of an injected Raft bug, and helpers that several bugs share. */
 import type { defineRaftActor } from '../../../../../actors/raft/raft-actor.js';
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';

@@ -1,4 +1,4 @@
-/** Bugs of replication, commit and durability. */
+/** Injected bugs in replication, commit and durability. */
 import { commandOf } from '../../../../../actors/raft/entries.js';
 import type { RaftPorts } from '../../../../../actors/raft/raft-actor.js';
 import { commitTo } from '../../../../../machines/raft/append.js';

@@ -1,7 +1,4 @@
-/**
- * Bugs that only a world of several moments shows, or a message that is older than what its
- * receiver has been through since.
- */
+/** Injected bugs that only a fault script or a stale message can expose. */
 import { inOffice, right, type Zoo } from './mutant.js';
 
 export const WORLD_BUGS: Zoo = {

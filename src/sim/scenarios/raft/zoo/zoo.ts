@@ -1,7 +1,6 @@
 /**
- * The zoo: wrong reducers, rows and disks that the scenario can put in the place of right ones, a
- * few lines each, to prove that the invariants see them. They live here, so that the product holds
- * no trace of them.
+ * All injected Raft bugs. Each replaces a reducer, an effect handler or a disk with a faulty one,
+ * to test that the invariants catch it.
  */
 import { defineRaftActor } from '../../../../../actors/raft/raft-actor.js';
 import { createRaftMachine } from '../../../../../machines/raft/machine.js';

@@ -1,6 +1,6 @@
 /**
- * What the clients of the simulated port do, and what they make of its replies. They know no more
- * than any client: the words of the commands, and the bytes that come back.
+ * The tasks of the simulated Redis clients and the checks on their replies. Like real clients, they
+ * see only the commands that they send and the bytes that they receive.
  */
 import type { HistoryOperation } from '../../../history.js';
 import type { Simulation } from '../../../simulation.js';

@@ -1,6 +1,6 @@
 /**
- * A machine with a port on it: one process after the other, each with the connections of its life.
- * It is also who tells the port which replicas have died, late or never.
+ * A machine that runs the Redis front end. It restarts the process, each time with new connections,
+ * and reports dead replicas to it late or never.
  */
 import type { Micros } from '../../../../../actors/ports.js';
 import type { Prng } from '../../../../random/prng.js';

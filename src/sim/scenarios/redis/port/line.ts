@@ -1,7 +1,7 @@
 /**
- * A connection between a simulated client and the port. What is sent arrives in order and whole, or
- * the connection is over; but it arrives late, cut anywhere, and a slow client lets replies wait.
- * For the port it is a socket, with the ways of Node's.
+ * A simulated TCP connection between a client and the Redis front end. Bytes arrive in order unless
+ * the connection breaks, but they are delayed and split anywhere, and a slow client causes
+ * backpressure. To the front end it behaves like a Node.js socket.
  */
 import type { Micros } from '../../../../../actors/ports.js';
 import type { Prng } from '../../../../random/prng.js';

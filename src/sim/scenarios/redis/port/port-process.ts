@@ -1,6 +1,6 @@
 /**
- * The Redis port as the simulated world knows it: clients' sockets go in, requests to replicas come
- * out. This file alone knows what the port is made of; the rest judges bytes.
+ * Runs the Redis front end in the simulator, between client sockets and replicas. Only this file
+ * knows the front end's internals; the other files check bytes.
  */
 import type { Micros } from '../../../../../actors/ports.js';
 import type { ClientSocket } from '../../../../redis/client-socket.js';

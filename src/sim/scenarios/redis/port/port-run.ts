@@ -1,7 +1,7 @@
 /**
- * A run of the scenario `redis` with the port: the product's own way from the bytes of a client to
- * the bytes of its reply, while connections break, the port dies, replicas die, shards move, and
- * requests time out that are still under way.
+ * Runs the `redis` scenario through the production Redis front end, from request bytes to reply
+ * bytes. Connections break, the front end and replicas crash, shards move, and requests time out
+ * while still in flight.
  */
 import type { ScenarioRun, World } from '../../../scenario.js';
 import { checkHistories } from '../../kv/kv.js';

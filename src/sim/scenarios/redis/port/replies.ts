@@ -1,6 +1,6 @@
 /**
- * What a client of Redis reads, as RESP2 has it, out of a stream that is cut anywhere. It shares
- * nothing with the port. Statuses begin with `+`, errors with `-`.
+ * A streaming RESP2 reply parser for simulated clients. It shares no code with the server. Status
+ * replies start with `+` and errors with `-`.
  */
 import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import type { PlainReply } from '../words.js';

@@ -1,6 +1,6 @@
 /**
- * Commands on keys that nobody else uses, in one go: the client knows every reply before it asks.
- * So it sees what is lost, done twice, taken from another part, or given to another command.
+ * A pipeline of commands on private keys, so the client knows every reply in advance. It detects
+ * replies that are lost, duplicated, or delivered to the wrong command.
  */
 import type { Prng } from '../../../../random/prng.js';
 import type { PlainReply } from '../words.js';

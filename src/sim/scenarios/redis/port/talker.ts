@@ -1,7 +1,6 @@
 /**
- * A client of the simulated port, at the level of bytes: it sends commands in bursts, and matches
- * what it reads with what it sent, in order, one for one. What it sends, and what it makes of the
- * replies, is in `chores.ts`.
+ * A byte-level Redis client. It sends commands in bursts and matches replies to them in order.
+ * `chores.ts` decides what it sends and checks the replies.
  */
 import { bytesOf } from '../../../../../actors/codec/byte-strings.js';
 import type { Micros } from '../../../../../actors/ports.js';

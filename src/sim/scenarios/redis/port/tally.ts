@@ -1,7 +1,7 @@
 /**
- * Counters that tell which commands have raised them, and how often: each command adds another
- * power of four. So any value that anybody reads says of every command before whether it took
- * effect, and a command that did so twice is seen at once, whoever sent it.
+ * Counters that reveal which commands incremented them. Each command adds a different power of
+ * four, so any value that is read shows whether each command took effect, and whether it did so
+ * twice.
  */
 import type { PlainReply } from '../words.js';
 

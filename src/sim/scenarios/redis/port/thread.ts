@@ -1,6 +1,6 @@
 /**
- * The thread that a simulated port runs on: its event loop, its clocks, its chance, and its
- * endpoint on the network of the replicas. It dies as a whole: nothing of it happens afterwards.
+ * The simulated thread of a Redis front end: its event loop, clocks, randomness and network
+ * endpoint. When it crashes, none of its pending callbacks run.
  */
 import type { Envelope, Input, Micros } from '../../../../../actors/ports.js';
 import { firstCorrelation } from '../../../../../machines/correlation.js';

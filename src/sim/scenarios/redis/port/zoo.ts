@@ -1,7 +1,4 @@
-/**
- * The zoo of the port: wrong parts around right ones, or in their places, to prove that clients see
- * it. They live here, so that the product holds no trace of them.
- */
+/** Injected bugs for the Redis front end. Each wraps or replaces a component. */
 import { ByteWriter } from '../../../../../actors/codec/bytes.js';
 import { IN_PORTIONS, pipelinedBytes, repliesIn } from '../../../../../actors/redis/pipeline.js';
 import type { Done, Outcome, RequestKind } from '../../../../../actors/rsm/requests.js';
