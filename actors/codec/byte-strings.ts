@@ -1,9 +1,10 @@
 /**
- * Bytes as a string with one character for each: V8 keeps it in one byte each, it can be the key of
- * a map, and a small one takes a sixth of what an array of bytes does.
+ * Converts bytes to and from a string with one character per byte. V8 stores such a string in one
+ * byte per character. It can be a map key, and a short one takes a sixth of the memory of a
+ * `Uint8Array`.
  */
 
-/** Above this a call with as many arguments would not fit the stack. */
+/** The most arguments per `fromCharCode` call, to avoid overflowing the stack. */
 const PIECE = 4096;
 
 export function stringOf(bytes: Uint8Array): string {
@@ -15,7 +16,7 @@ export function stringOf(bytes: Uint8Array): string {
   return text;
 }
 
-/** `apply` takes any array-like, and five times less than spreading one. */
+/** `apply` accepts any array-like value, and is five times as fast as spreading. */
 function pieceOf(bytes: Uint8Array): string {
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }

@@ -1,27 +1,28 @@
 /**
- * Binary fields one after the other, for what is encoded too often for MessagePack: commands,
- * results, snapshots. Little-endian; lengths before what they measure.
+ * A writer and a reader for plain binary fields. They encode commands, results and snapshots, for
+ * which MessagePack is too slow. Numbers are little-endian, and variable fields are
+ * length-prefixed.
  *
- * On the way of a request, ask bytes for their `length`: V8 calls a function for `byteLength`.
+ * On hot paths use `length` instead of `byteLength`, which costs a function call in V8.
  */
 import { FieldCutOff, MalformedMessage } from './fields.js';
 
 const TEXT_ENCODER = new TextEncoder();
-/** A mark of the byte order is a character like any other: what was written is what is read. */
+/** `ignoreBOM` keeps a leading byte order mark, so that every string round-trips. */
 const TEXT_DECODER = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** For one number on its way: a view for each writer and reader would cost more than all else. */
+/** Scratch space for one float. Creating a view per writer or reader would dominate their cost. */
 const NUMBER = new DataView(new ArrayBuffer(8));
 
 const SLAB_BYTES = 64 * 1024;
-/** What is larger has a buffer of its own. */
+/** Larger allocations get their own buffer. */
 const BRIEF_BYTES_MAX = 4096;
 const SLAB = { buffer: new ArrayBuffer(0), used: 0 };
 
 /**
- * Memory for what is soon forgotten, such as a request on its way: many share a buffer, which costs
- * a fifth of one for each. Whoever kept a part of it would keep all; what was there before is not
- * cleared.
+ * Allocates short-lived memory, such as for a request in flight, from a shared slab. That costs a
+ * fifth of allocating a separate buffer. Do not keep the result for long, because it keeps the
+ * whole slab alive.
  */
 export function briefBytes(sizeBytes: number): Uint8Array {
   if (sizeBytes > BRIEF_BYTES_MAX) return new Uint8Array(sizeBytes);
@@ -34,20 +35,20 @@ export function briefBytes(sizeBytes: number): Uint8Array {
   return bytes;
 }
 
-/** Longer texts are left to the engine's encoder, which takes a while to begin. */
+/** Longer strings use `TextEncoder`, which has a higher fixed cost per call. */
 const SHORT_TEXT = 64;
 
-/** Grows as needed; `finish()` gives the bytes and ends it. */
+/** A buffer that grows as needed. `finish()` returns the bytes; do not write after that. */
 export class ByteWriter {
   #bytes: Uint8Array;
   #at = 0;
 
-  /** Begins with so many bytes, or with those, which are overwritten. */
+  /** `memory` is either the initial capacity or a buffer to overwrite. */
   constructor(memory: number | Uint8Array = 256) {
     this.#bytes = typeof memory === 'number' ? new Uint8Array(memory) : memory;
   }
 
-  /** Writes over all the memory behind `free`, which nobody needs any more; without it, in new. */
+  /** Reuses the whole underlying buffer of `free` if it is given, or else allocates `sizeBytes`. */
   static in(free: Uint8Array | undefined, sizeBytes: number): ByteWriter {
     return new ByteWriter(free === undefined ? sizeBytes : new Uint8Array(free.buffer));
   }
@@ -74,13 +75,13 @@ export class ByteWriter {
     return this;
   }
 
-  /** Any number; an integer below 2^53 is kept exactly. */
+  /** Writes a 64-bit float, which represents integers below 2^53 exactly. */
   number(value: number): this {
     NUMBER.setFloat64(0, value, true);
     return this.u32(NUMBER.getInt32(0, true)).u32(NUMBER.getInt32(4, true));
   }
 
-  /** With its length before it. */
+  /** Writes a length prefix and the bytes. */
   bytes(value: Uint8Array): this {
     this.u32(value.length);
     return this.raw(value);
@@ -94,7 +95,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Writes it behind the place of its length; false: it has other characters. */
+  /** Writes an ASCII string after the space for its length. Returns false if it is not ASCII. */
   #ascii(value: string): boolean {
     this.#room(4 + value.length);
     const bytes = this.#bytes;
@@ -107,7 +108,7 @@ export class ByteWriter {
     return true;
   }
 
-  /** As it is: the reader must know where it ends. */
+  /** Writes bytes without a length prefix, so the reader must know their length. */
   raw(value: Uint8Array): this {
     this.#room(value.length);
     this.#bytes.set(value, this.#at);
@@ -120,7 +121,7 @@ export class ByteWriter {
     return this.#at === length ? this.#bytes : this.#bytes.slice(0, this.#at);
   }
 
-  /** The same as a view of the writer's memory, which may be larger. */
+  /** Like `finish`, but returns a view of the writer's buffer, which may be larger. */
   finishInPlace(): Uint8Array {
     return this.#bytes.subarray(0, this.#at);
   }
@@ -142,7 +143,7 @@ function wordAt(bytes: Uint8Array, at: number): number {
   return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
 }
 
-/** Throws `MalformedMessage` when a field is cut off. Binary fields are views. */
+/** Throws `MalformedMessage` if a field is truncated. Binary fields are views of the input. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -151,7 +152,7 @@ export class ByteReader {
     this.#bytes = bytes;
   }
 
-  /** How many bytes have been read. */
+  /** The number of bytes read so far. */
   get at(): number {
     return this.#at;
   }
@@ -175,7 +176,7 @@ export class ByteReader {
     return NUMBER.getFloat64(0, true);
   }
 
-  /** An integer that is not negative. */
+  /** Reads a non-negative integer. */
   count(): number {
     const value = this.number();
     if (Number.isSafeInteger(value) && value >= 0) return value;
@@ -186,13 +187,13 @@ export class ByteReader {
     return this.raw(this.u32());
   }
 
-  /** So many bytes, as they are. */
+  /** Reads `length` bytes that have no length prefix. */
   raw(length: number): Uint8Array {
     const start = this.#take(length);
     return this.#bytes.subarray(start, start + length);
   }
 
-  /** Passes over bytes with their length before them. */
+  /** Skips a length-prefixed field. */
   skip(): void {
     this.#take(this.u32());
   }
@@ -202,7 +203,7 @@ export class ByteReader {
       return TEXT_DECODER.decode(this.bytes());
     } catch (error) {
       if (error instanceof MalformedMessage) throw error;
-      throw new MalformedMessage('these bytes are no text');
+      throw new MalformedMessage('invalid UTF-8');
     }
   }
 

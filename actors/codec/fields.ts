@@ -1,10 +1,10 @@
 /**
- * What decoders are made of: each takes one field of a message and throws `MalformedMessage` unless
- * it is what the machines rely on. An actor drops such a message with a log line.
+ * Building blocks for decoders. Each function checks one field of a message and throws
+ * `MalformedMessage` if it has the wrong type. An actor logs and drops such a message.
  */
 import { decodePart } from './positional.js';
 
-/** A payload that no version of this program has sent. */
+/** A payload that is not valid in any version of the protocol. */
 export class MalformedMessage extends Error {
   constructor(what: string) {
     super(`malformed message: ${what}`);
@@ -12,9 +12,9 @@ export class MalformedMessage extends Error {
   }
 }
 
-/** Its end is missing; perhaps it comes later. */
+/** The input ends inside a field. In a stream, the rest may still arrive. */
 export class FieldCutOff extends MalformedMessage {
-  /** So many at least. */
+  /** The minimum number of bytes that are still needed. */
   readonly missingBytes: number;
 
   constructor(missingBytes: number) {
@@ -31,21 +31,21 @@ export function unpackPart(bytes: Uint8Array, start: number, end: number): unkno
   try {
     return decodePart(bytes, start, end);
   } catch {
-    throw new MalformedMessage('these bytes are no message');
+    throw new MalformedMessage('invalid MessagePack');
   }
 }
 
 export function array(value: unknown, lengthMin: number): readonly unknown[] {
   if (Array.isArray(value) && value.length >= lengthMin) return value;
-  throw new MalformedMessage(`a list of at least ${lengthMin} is expected`);
+  throw new MalformedMessage(`a list of at least ${lengthMin} items is expected`);
 }
 
 export function text(value: unknown): string {
   if (typeof value === 'string') return value;
-  throw new MalformedMessage('a text is expected');
+  throw new MalformedMessage('a string is expected');
 }
 
-/** An integer that is not negative. */
+/** Checks for a non-negative integer. */
 export function count(value: unknown): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
   throw new MalformedMessage('a whole number is expected');

@@ -1,4 +1,4 @@
-/** msgpackr ships its build without `eval` untyped; it has the types of the main build. */
+/** msgpackr's build without `eval` ships no types. They are the same as the main build's. */
 declare module 'msgpackr/index-no-eval' {
   export { Packr } from 'msgpackr';
 }

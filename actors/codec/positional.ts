@@ -1,8 +1,8 @@
 /**
- * Messages and records as positional msgpack arrays: `[kind, term, …]`. No records and no shared
- * structures: a hostile message can replace a decoder's shared structures for good (msgpackr), and
- * positions are smaller and faster. msgpackr's build without `eval` works in a page with a strict
- * content-security policy.
+ * Encodes messages and records as positional MessagePack arrays: `[kind, term, …]`. msgpackr's
+ * records and shared structures are off, because a malicious message could permanently replace a
+ * decoder's shared structures, and positional arrays are smaller and faster. The build without
+ * `eval` is used because it works under the visualizer's content security policy.
  */
 import { Packr } from 'msgpackr/index-no-eval';
 import { SmallLists } from './small-lists.js';
@@ -12,7 +12,7 @@ const packr = new Packr(FORMAT);
 const smallLists = new SmallLists();
 const copying = new Packr({ ...FORMAT, copyBuffers: true });
 
-/** Plain data that survives the wire; `undefined` becomes null. */
+/** Plain data that can be encoded and decoded without loss. */
 export type Encodable =
   | null
   | boolean
@@ -22,14 +22,12 @@ export type Encodable =
   | readonly Encodable[]
   | { readonly [key: string]: Encodable };
 
-/**
- * Encodes into a buffer of its own (msgpackr packs into a shared pool, which must not leak out).
- */
+/** Encodes into a new buffer. msgpackr packs into a shared pool, which must not be exposed. */
 export function encode(value: Encodable): Uint8Array {
   return encodeBehind(0, value);
 }
 
-/** The same, behind `free` bytes that are left to the caller. */
+/** Like `encode`, but leaves `free` bytes at the start for the caller to fill. */
 export function encodeBehind(free: number, value: Encodable): Uint8Array {
   const small = smallLists.encode(value, free);
   if (small !== undefined) return small;
@@ -41,14 +39,15 @@ export function encodeBehind(free: number, value: Encodable): Uint8Array {
 }
 
 /**
- * Decodes what `encode` made. Binary fields are views of `bytes`. Throws on what is no MessagePack;
- * what is, may be anything, so check it. No bytes change how later ones are decoded.
+ * Decodes the output of `encode`. Binary fields are views of `bytes`. Throws on invalid
+ * MessagePack. Valid input may decode to any value, so the caller must check the result. No input
+ * affects how later inputs are decoded.
  */
 export function decode(bytes: Uint8Array): unknown {
   return decodePart(bytes, 0, bytes.length);
 }
 
-/** The same, of what stands from `start` to `end`. */
+/** Like `decode`, for the range from `start` to `end`. */
 export function decodePart(bytes: Uint8Array, start: number, end: number): unknown {
   const small = smallLists.decode(bytes, start, end);
   if (small !== undefined) return small;
@@ -56,9 +55,9 @@ export function decodePart(bytes: Uint8Array, start: number, end: number): unkno
   return packr.unpack(isWhole ? bytes : bytes.subarray(start, end));
 }
 
-/** The same; each binary field has a buffer of its own. */
+/** Like `decode`, but copies each binary field into its own buffer. */
 export function decodeCopying(bytes: Uint8Array): unknown {
   const { buffer, byteOffset, length } = bytes;
-  // The fields of a `Buffer` would be such, too.
+  // Use a plain `Uint8Array`, because the fields of a `Buffer` would be `Buffer`s too.
   return copying.unpack(new Uint8Array(buffer, byteOffset, length));
 }

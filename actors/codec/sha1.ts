@@ -1,6 +1,6 @@
 /**
- * SHA-1 (FIPS 180-4, 6.1), by which Redis names scripts. It protects nothing here; the engine's own
- * is a module of Node's, which this code cannot reach.
+ * SHA-1 (FIPS 180-4, 6.1), which Redis uses to name scripts. It is not used for security. It is
+ * implemented here because `actors/` may not import `node:crypto`.
  */
 
 const BLOCK_BYTES = 64;
@@ -13,7 +13,7 @@ function rotated(word: number, count: number): number {
   return (word << count) | (word >>> (32 - count));
 }
 
-/** 40 hexadecimal digits. */
+/** Returns the digest as 40 hexadecimal digits. */
 export function sha1(bytes: Uint8Array): string {
   const state = Int32Array.from(START);
   const whole = bytes.length - (bytes.length % BLOCK_BYTES);
@@ -59,7 +59,7 @@ function addBlock(state: Int32Array, bytes: Uint8Array, start: number): void {
   state[4] = (state[4] as number) + e;
 }
 
-/** The function of a round, and its constant. */
+/** The round function plus the round constant. */
 function mixed(round: number, b: number, c: number, d: number): number {
   if (round < 20) return ((b & c) | (~b & d)) + 0x5a827999;
   if (round < 40) return (b ^ c ^ d) + 0x6ed9eba1;

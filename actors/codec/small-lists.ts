@@ -1,20 +1,22 @@
 /**
- * Lists of whole numbers, flags and other such lists: what nearly every message and record of a
- * Raft node is, or begins with. They are written as msgpackr writes them, to the byte, and read as
- * it reads them, without all that it prepares for more than that.
+ * A fast path for small lists of unsigned integers, booleans and nested lists. Nearly every Raft
+ * message and record is such a list or starts with one. The encoding is byte for byte the same as
+ * msgpackr's, without that library's setup cost per call.
  */
 
-/** Longer ones, and lists in lists in lists, are left to msgpackr. */
+/** Longer or more deeply nested lists are left to msgpackr. */
 const SCRATCH_BYTES = 128;
 const ITEMS_MAX = 15;
 const DEPTH_MAX = 3;
 
 export class SmallLists {
   readonly #scratch = new Uint8Array(SCRATCH_BYTES);
-  /** The next byte to write, or to read. */
+  /** The index of the next byte to write or read. */
   #at = 0;
 
-  /** In a buffer of its own, behind `free` bytes; undefined when it is no such list. */
+  /**
+   * Encodes into a new buffer after `free` bytes. Returns undefined if `value` is not a small list.
+   */
   encode(value: unknown, free: number): Uint8Array | undefined {
     this.#at = 0;
     if (!Array.isArray(value) || !this.#writeList(value, 1) || this.#at > SCRATCH_BYTES)
@@ -52,7 +54,7 @@ export class SmallLists {
     return true;
   }
 
-  /** What stands from `start` to `end`, and nowhere beyond; undefined when it is no such list. */
+  /** Returns undefined unless the range from `start` to `end` is exactly one small list. */
   decode(bytes: Uint8Array, start: number, end: number): unknown[] | undefined {
     this.#at = start;
     const list = this.#readList(bytes, 1);
@@ -71,7 +73,10 @@ export class SmallLists {
     return list;
   }
 
-  /** Behind the last byte all is undefined, or 0: then the list does not end where it must. */
+  /**
+   * Needs no bounds check: after a read past the end, `decode` finds that the position is not
+   * `end`.
+   */
   #readItem(bytes: Uint8Array, depth: number): unknown {
     const kind = bytes[this.#at++] as number;
     if (kind < 0x80) return kind;

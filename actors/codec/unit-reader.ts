@@ -1,18 +1,18 @@
-/** Units of binary fields, read from pieces that are cut anywhere. */
+/** Reads units (groups of binary fields) from a stream whose chunks may split a unit anywhere. */
 import { ByteReader } from './bytes.js';
 import { FieldCutOff } from './fields.js';
 
-/** So much of a piece is copied at first to complete a unit that the one before has begun. */
+/** How much of a new chunk is copied at first to complete a unit from the previous chunk. */
 const SEAM_BYTES = 1024;
 
 export class UnitReader {
   #begun: Uint8Array = new Uint8Array(0);
-  /** Pieces behind it, while they are too few for the unit: a long one is joined once. */
+  /** Chunks after `#begun` that do not yet complete the unit. A long unit is joined only once. */
   #pieces: Uint8Array[] = [];
-  /** So many at least, before there is a whole unit. */
+  /** The minimum number of bytes needed to complete the unit. */
   #missingBytes = 0;
 
-  /** What was not read: the beginning of a unit, or what stands behind the last. */
+  /** The unread bytes: the start of an incomplete unit, or the data after the last unit read. */
   get rest(): Uint8Array {
     if (this.#pieces.length > 0) this.#begun = joined([this.#begun, ...this.#pieces]);
     this.#pieces = [];
@@ -20,8 +20,8 @@ export class UnitReader {
   }
 
   /**
-   * Calls `read` for each unit that is whole, until it returns false. Of a unit that is cut off it
-   * has read a part: it is called for it again when the rest has come.
+   * Calls `read` for each unit until it returns false. On an incomplete unit, `read` is interrupted
+   * by an exception and is called again from that unit's start when more data has arrived.
    */
   take(piece: Uint8Array, read: (reader: ByteReader) => boolean): void {
     if (piece.length < this.#missingBytes) {
@@ -48,7 +48,9 @@ export class UnitReader {
     } else this.#begun = joined([begun, piece]).subarray(at);
   }
 
-  /** Reads the units that begin before `limit`. Returns where the next begins, if it is wanted. */
+  /**
+   * Reads the units that start before `limit`. Returns the next position and whether to continue.
+   */
   #readUnits(
     bytes: Uint8Array,
     from: number,

@@ -1,15 +1,15 @@
 /**
- * The numbers that stand for names on the wire and in shared tables. An id is a slot of the
- * directory and the generation of that slot: when a slot gets another name it gets a new
- * generation, so the id of a name that is gone never means the name that follows it. Ids stay
- * below 2^30, where V8 keeps numbers without a box.
+ * The numeric ids that represent names in frames and shared tables. An id combines a directory slot
+ * with that slot's generation. Reusing a slot for another name increments the generation, so a
+ * stale id never refers to the new name. Ids stay below 2^30, so V8 stores them as small integers
+ * without allocating.
  */
 
 const SLOT_BITS = 12;
 const GENERATION_BITS = 18;
-/** A directory has at most so many slots. */
+/** The maximum number of slots in a directory. */
 export const SLOTS_MAX = 2 ** SLOT_BITS;
-/** Generations wrap around: by then no message of that long ago is on the wire. */
+/** Generations wrap around at this value. No message stays in flight for that many reuses. */
 export const GENERATIONS = 2 ** GENERATION_BITS;
 const SLOT_MASK = SLOTS_MAX - 1;
 

@@ -1,15 +1,15 @@
 /**
- * Envelopes on the wire between threads: many frames packed into one buffer, one buffer for each
- * (turn, destination thread). A frame is seven little-endian words and the payload, padded to
- * four bytes:
+ * The format of messages between threads. All frames that one turn sends to one thread are packed
+ * into one buffer. A frame is seven little-endian words followed by the payload, padded to a
+ * multiple of four bytes:
  *
  *     payload length | from id | to id | kind, flags, incarnation |
  *     correlation (two words) | delay µs
  *
- * and, only while somebody observes, two more words with the message's number. Behind them stands
- * the name of a sender or receiver on another server, after its length, when there is one.
- * Names (`address-id.ts`) and kinds are small integers here; the directory and the kind table give
- * them back.
+ * While the system is being traced, two more words hold the message's number. If the sender or
+ * receiver is on another server, its length-prefixed name comes next, before the payload. Names
+ * (`address-id.ts`) and kinds are small integers, which the directory and the table of kinds
+ * translate back.
  */
 import { codeOfKind, knownKind, type MessageKind } from '../../actors/message-kinds.js';
 import type { Address, Micros, Rpc } from '../../actors/ports.js';
@@ -17,38 +17,40 @@ import { payloadBytes } from './payload.js';
 
 const HEADER_WORDS = 7;
 const TWO_32 = 2 ** 32;
-/** A delay fits one unsigned word: 71 minutes. Longer ones, of a choked link, are cut to it. */
+/**
+ * A delay must fit in one unsigned word (71 minutes). Longer delays on a congested link are capped.
+ */
 const DELAY_MICROS_MAX = TWO_32 - 1;
 export const FRAME_HEADER_BYTES = HEADER_WORDS * 4;
 const FIRST_CAPACITY_BYTES = 64 * 1024;
-/** What grew beyond this for one big message leaves with that message. */
+/** A buffer that has grown beyond this size for one large message is not reused. */
 const KEPT_CAPACITY_BYTES = 1024 * 1024;
 
 const RPCS: readonly Rpc[] = ['none', 'request', 'reply'];
 const RPC_MASK = 0b11;
-/** The frame carries no message: it tells a requester that its request or the reply was lost. */
+/** The frame is not a message. It notifies a requester that its request or the reply was lost. */
 const LOST_FLAG = 0b100;
 const IN_ORDER_FLAG = 0b1000;
-/** Two more words follow the header. */
+/** Two more words with the message's number follow the header. */
 const NUMBERED_FLAG = 0b1_0000;
 const NUMBER_BYTES = 8;
-/** A name on another server stands before the payload. */
+/** The name of an actor on another server precedes the payload. */
 const ELSEWHERE_FLAG = 0b10_0000;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /**
- * Up to this size a buffer is copied by `postMessage`, which costs less than to transfer it, and it
- * can be used again; the turning point was measured at 3 KiB.
+ * Buffers up to this size are copied by `postMessage` instead of transferred. That is cheaper (the
+ * measured break-even point is 3 KiB) and lets the sender reuse them.
  */
 export const COPIED_BYTES_MAX = 1024;
 
-/** Buffers that are used again: one of each length, because `postMessage` copies a view whole. */
+/** Reusable buffers, one per length, because `postMessage` copies a view's whole buffer. */
 export class CopiedBuffers {
   readonly #buffers: (CopiedBuffer | undefined)[] = [];
 
-  /** One of that many words, with whatever was last in it. */
+  /** Returns the buffer of `length` words. Its previous contents are not cleared. */
   ofWords(length: number): CopiedBuffer {
     let buffer = this.#buffers[length];
     if (buffer === undefined) {
@@ -61,7 +63,7 @@ export class CopiedBuffers {
 
 interface CopiedBuffer {
   readonly words: Int32Array<ArrayBuffer>;
-  /** The same memory. */
+  /** A view of the same memory as `words`. */
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
@@ -70,35 +72,40 @@ function makeBuffer(length: number): CopiedBuffer {
   return { words, bytes: new Uint8Array(words.buffer) };
 }
 
-/** What is in a frame beside the payload. */
+/** The fields of a frame other than its payload. */
 export interface FrameHeader {
   readonly from: number;
   readonly to: number;
   readonly kind: MessageKind;
   readonly rpc: Rpc;
-  /** A notice of loss in place of a message (networks that report losses; see `presets.ts`). */
+  /**
+   * This is a loss notice instead of a message. Only the labs' networks send them (`presets.ts`).
+   */
   readonly lost: boolean;
-  /** It must not overtake what was sent before it on its link. */
+  /** The frame must not overtake earlier frames on its link. */
   readonly inOrder: boolean;
-  /** Modulo 2^16. */
+  /** The sender's incarnation, modulo 2^16. */
   readonly incarnation: number;
   /** Unsigned, below 2^53. */
   readonly correlation: number;
-  /** How long the receiver's host holds the message before it delivers it. */
+  /** How long the receiving thread holds the message before delivering it. */
   readonly delayMicros: Micros;
-  /** Its number in the event record; 0 while nobody observes. */
+  /** The message's number in the trace, or 0 if the system is not being traced. */
   readonly message: number;
   /**
-   * For an actor on another server: `from` or `to`, whichever is the id of that server, is not the
-   * whole address. '' when both are here.
+   * The name of the sender or receiver if that actor is on another server. `from` or `to` is then
+   * only the id of its server. Empty if both are local.
    */
   readonly elsewhere: Address;
 }
 
-/** So many names of other servers are kept as bytes: to encode one costs more than all the rest. */
+/**
+ * The size of the cache of encoded remote names. Encoding a name costs more than the rest of a
+ * frame.
+ */
 const KNOWN_NAMES_MAX = 1024;
 
-/** Gathers the frames of a turn for one destination. */
+/** Collects the frames of one turn for one destination thread. */
 export class FramePacker {
   #words = new Int32Array(FIRST_CAPACITY_BYTES / 4);
   #bytes = new Uint8Array(this.#words.buffer);
@@ -106,7 +113,7 @@ export class FramePacker {
   readonly #copied: CopiedBuffers;
   readonly #names = new Map<Address, Uint8Array>();
 
-  /** Packers of one thread may share their buffers. */
+  /** The packers of one thread may share `copied`. */
   constructor(copied = new CopiedBuffers()) {
     this.#copied = copied;
   }
@@ -153,8 +160,8 @@ export class FramePacker {
   }
 
   /**
-   * The gathered frames; the packer is empty again. Up to `COPIED_BYTES_MAX` they are valid until
-   * the next call and must not be transferred, beyond that they have a buffer of their own.
+   * Returns the collected frames and empties the packer. A result of up to `COPIED_BYTES_MAX` is
+   * valid only until the next call and must not be transferred. A larger result has its own buffer.
    */
   take(): Uint8Array<ArrayBuffer> {
     const size = this.#used;
@@ -212,7 +219,7 @@ export class FramePacker {
 
 /**
  * Calls `deliver` for each frame of a packed buffer, in order. Payloads are views of `packed`.
- * Returns how many were of a kind that this version does not know: nobody is given those.
+ * Skips frames of a kind that this version does not know, and returns their number.
  */
 export function unpackFrames(
   packed: Uint8Array,
@@ -258,7 +265,7 @@ export function unpackFrames(
   return unknown;
 }
 
-/** What a name and its length take in a frame. */
+/** The size in a frame of a name and its length prefix. */
 function nameBytes(length: number): number {
   return 4 + ((length + 3) & ~3);
 }

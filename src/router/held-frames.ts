@@ -1,7 +1,8 @@
 /**
- * What is on the wire, at the receiver: frames whose time has not come. A link that keeps its
- * order keeps it here too: the sender's delays are whole from its own clock, and what it sends at
- * two moments may arrive in one buffer, so delays alone would let the later message overtake.
+ * Delayed frames, held by the receiver until they are due. The order of an ordered link is enforced
+ * here as well as at the sender. A delay is relative to the moment of sending, but frames sent at
+ * different moments can arrive in one buffer, so delays alone would let a later frame overtake an
+ * earlier one.
  */
 
 import { BinaryHeap } from '../../actors/binary-heap.js';
@@ -19,15 +20,15 @@ interface HeldFrame extends Frame {
   readonly sequence: number;
 }
 
-/** As a switch drops what its buffers do not hold, a wire with more than this drops the newest. */
+/** Beyond this many held frames, new ones are dropped, as by a switch with full buffers. */
 export const HELD_FRAMES_MAX = 262_144;
 
-/** `now`: deliver it. `held`: `takeDue` gives it back in time. `full`: it is lost. */
+/** `now`: deliver the frame. `held`: `takeDue` returns it when it is due. `full`: it is dropped. */
 export type Admission = 'now' | 'held' | 'full';
 
 export class HeldFrames {
   readonly #heap = new BinaryHeap<HeldFrame>(isBefore);
-  /** By slots: the last message in order. Forgotten when nothing is held. */
+  /** The last ordered frame of each link, keyed by slots. Cleared when no frames are held. */
   readonly #lastInOrder = new Map<number, HeldFrame>();
   readonly #limit: number;
   #sequence = 0;
@@ -36,7 +37,7 @@ export class HeldFrames {
     this.#limit = limit;
   }
 
-  /** Takes a frame that arrives at `now`; all that was due by then has been taken. */
+  /** Accepts a frame that arrives at `now`. The caller must first take all frames due by then. */
   admit(header: FrameHeader, payload: Uint8Array, now: Micros): Admission {
     const { from, to, delayMicros, inOrder } = header;
     if (this.#heap.size === 0) {
@@ -55,12 +56,12 @@ export class HeldFrames {
     return 'held';
   }
 
-  /** When the next frame is due, if there is one. */
+  /** The time at which the next frame is due, if any. */
   nextDeadline(): Micros | undefined {
     return this.#heap.peek()?.deadline;
   }
 
-  /** The next frame that is due at `now`; it is held no longer. */
+  /** Removes and returns the next frame that is due at `now`, if any. */
   takeDue(now: Micros): Frame | undefined {
     const deadline = this.nextDeadline();
     return deadline === undefined || deadline > now ? undefined : this.#heap.pop();

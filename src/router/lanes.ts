@@ -1,7 +1,7 @@
 /**
- * Three ways from one server to another, so that nothing waits behind what may wait itself: eight
- * megabytes of entries fill a link of 100 Mbit/s for longer than an election time-out. Messages of
- * one lane arrive in the order sent, those of two lanes in any.
+ * Servers are connected by three lanes, to avoid head-of-line blocking: 8 MB of log entries occupy
+ * a 100 Mbit/s link for longer than an election timeout. Messages on one lane arrive in order.
+ * There is no order between lanes.
  */
 import type { MessageKind } from '../../actors/message-kinds.js';
 
@@ -9,8 +9,8 @@ export const LANES = ['control', 'log', 'bulk'] as const;
 export type Lane = (typeof LANES)[number];
 
 /**
- * All others take `log`. So do the heartbeats of Raft: they are appends, and one that overtook the
- * entries before it would be refused.
+ * All other kinds use `log`. That includes Raft's heartbeats, because they are appends and a
+ * follower would reject one that overtook earlier entries.
  */
 const LANE_OF_KIND: Readonly<Partial<Record<MessageKind, Lane>>> = {
   raftPreVote: 'control',

@@ -1,9 +1,11 @@
 /**
- * Decides what becomes of each message. The sender draws; the receiver's host holds the delay and
- * re-checks the cut at delivery, so that what is on the wire survives the sender. The fate of the
- * n-th message of a link depends on the seed, the link's name, n and the link's settings: neither
- * other links nor the order of events change it. A link is of two ids: of a name that was forgotten
- * and comes back, n counts anew.
+ * Decides whether each message is delivered, delayed, duplicated or lost. The sender makes the
+ * random choice. The receiver's host holds the message for its delay and checks again at delivery
+ * that the link is up, so messages in flight survive the sender's death.
+ *
+ * The fate of a link's n-th message depends only on the seed, the link's name, n and the link's
+ * settings. Other links and the order of events do not affect it. A link is a pair of ids, so n
+ * restarts from 0 when a name is released and registered again.
  */
 import { isAnswer, type MessageKind } from '../../actors/message-kinds.js';
 import type { Micros, Rpc } from '../../actors/ports.js';
@@ -14,16 +16,16 @@ import type { LinkTable } from './link-table.js';
 import { type LabFate, labDown, labReply, labRequest } from './presets.js';
 
 export interface Fate {
-  /** 0: lost. 2: a duplicate. */
+  /** 0 means that the message is lost, and 2 that it is duplicated. */
   readonly copies: 0 | 1 | 2;
-  /** From now until delivery, or, for a loss that is reported, until the caller hears of it. */
+  /** The time until delivery or, for a reported loss, until the caller is notified. */
   readonly delayMicros: Micros;
   readonly duplicateDelayMicros: Micros;
-  /** It arrives after all that was sent in order before it; a duplicate never has to. */
+  /** The message arrives after all earlier ordered messages. This never applies to a duplicate. */
   readonly inOrder: boolean;
   /**
-   * The caller is told of the loss (the labs' network): a `noReply` input for the request. The
-   * caller is the sender of a request and the receiver of a reply.
+   * The caller is notified of the loss by a `noReply` input, as on the labs' network. The caller is
+   * the sender of a request, or the receiver of a reply.
    */
   readonly reported: boolean;
 }
@@ -37,25 +39,25 @@ const PLAIN: Fate = Object.freeze({
 });
 const LOST: Fate = Object.freeze({ ...PLAIN, copies: 0, inOrder: false });
 
-/** What a sender remembers of its link. */
+/** The sender's state for one link. */
 interface Wire {
-  /** Whose it is: slots change hands. */
+  /** The ids of the link's two ends, stored because slots are reused. */
   readonly from: number;
   readonly to: number;
   readonly key0: number;
   readonly key1: number;
-  /** When the last message of a link in order arrives. */
+  /** The arrival time of the last message, which a later ordered message must not precede. */
   arrival: Micros;
-  /** When the last byte of earlier messages has left. */
+  /** The time at which the last byte of earlier messages has been transmitted. */
   idleAt: Micros;
 }
 
 export interface LinkPolicyOptions {
   readonly table: LinkTable;
   readonly seed: Seed;
-  /** The name of an id; the name, not the id, selects the link's stream. */
+  /** Returns the name of an id. A link's random stream is derived from names, not ids. */
   readonly nameOf: (id: number) => string;
-  /** Told of every raw draw, for a trace hash. */
+  /** Receives every raw random value, for the trace hash. */
   readonly tap?: DrawTap;
 }
 
@@ -65,7 +67,7 @@ export class LinkPolicy {
   readonly #nameOf: (id: number) => string;
   readonly #random: Prng;
   readonly #wires = new Map<number, Wire>();
-  /** No message that this policy has delayed arrives later. */
+  /** The latest arrival time of any message that this policy has delayed. */
   #lastArrival: Micros = 0;
 
   constructor(options: LinkPolicyOptions) {
@@ -76,9 +78,10 @@ export class LinkPolicy {
   }
 
   /**
-   * Decides and counts one message. Allocates nothing while the link is plain. To somebody who is
-   * not there (`isThere`), a link is as good as down. The labs' network takes a one-way message for
-   * a call or for its answer, by its kind; nobody hears of its loss.
+   * Decides the fate of one message and counts it. Allocates nothing on a link without faults. If
+   * the receiver does not exist (`isThere` is false), the link counts as down. The labs' network
+   * treats a one-way message as a request or a reply according to its kind, but does not report its
+   * loss.
    */
   fate(
     from: number,
@@ -101,29 +104,29 @@ export class LinkPolicy {
     return fate;
   }
 
-  /** Whether the link is still up at delivery; the receiver asks. Counts a refusal. */
+  /** Called by the receiver: whether the link is still up at delivery. If not, counts a refusal. */
   admits(from: number, to: number): boolean {
     if (this.#table.isUp(from, to)) return true;
     this.refused(from, to);
     return false;
   }
 
-  /** Whether a link is up, now. */
+  /** Whether a link is currently up. */
   isUp(from: number, to: number): boolean {
     return this.#table.isUp(from, to);
   }
 
-  /** Whether a caller is told when a message of this link is lost. */
+  /** Whether the caller is notified when a message on this link is lost. */
   reportsLoss(from: number, to: number): boolean {
     return this.#table.reportsLoss(from, to);
   }
 
-  /** Counts a message that arrived and that nobody took. */
+  /** Counts a message that arrived but was not accepted. */
   refused(from: number, to: number): void {
     this.#table.countRefused(from, to);
   }
 
-  /** Counts a message that reached its mailbox; the receiver calls it. */
+  /** Called by the receiver: counts a message that reached its mailbox. */
   delivered(from: number, to: number, sizeBytes: number, rpc: Rpc): void {
     this.#table.countDelivered(from, to, sizeBytes, rpc);
   }
@@ -153,9 +156,9 @@ export class LinkPolicy {
     return this.#delayed(settings, wire, sizeBytes, now);
   }
 
-  /** Calls of the labs' network run in threads of their own: nothing keeps them in order. */
+  /** The labs' network runs each call in its own thread, so calls are never ordered. */
   #lab(lab: LabSettings, isUp: boolean, isReply: boolean): LabFate {
-    // A reply over a cut link is lost without a wait: the caller has waited for the handler.
+    // A reply on a cut link is lost without delay: the caller has already waited for the handler.
     if (!isUp) return isReply ? LOST_AT_ONCE : labDown(this.#random, lab);
     return isReply ? labReply(this.#random, lab) : labRequest(this.#random, lab);
   }
@@ -168,7 +171,7 @@ export class LinkPolicy {
     wire.arrival = Math.max(wire.arrival, now + delayMicros);
     this.#lastArrival = Math.max(this.#lastArrival, wire.arrival);
     if (!hasCopy) return { ...PLAIN, delayMicros, inOrder };
-    // A copy is a ghost: it keeps no order and delays nobody behind it.
+    // A duplicate is unordered and does not delay later messages.
     const spread = this.#random.uniform(0, settings.duplicateSpreadMicros);
     const duplicateDelayMicros = this.#delay(settings) + spread;
     return { copies: 2, delayMicros, duplicateDelayMicros, inOrder, reported: false };
@@ -194,7 +197,7 @@ export class LinkPolicy {
 
 const LOST_AT_ONCE: LabFate = Object.freeze({ isLost: true, delayMicros: 0 });
 
-/** Queues the message behind those that still leave, and returns when its last byte has left. */
+/** Queues the message behind earlier ones, and returns the time until its last byte is sent. */
 function transmit(wire: Wire, settings: LinkSettings, sizeBytes: number, now: Micros): Micros {
   if (settings.bytesPerSecond === 0) return 0;
   const duration = Math.ceil((sizeBytes * 1_000_000) / settings.bytesPerSecond);

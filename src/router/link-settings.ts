@@ -1,13 +1,19 @@
-/** What a link can be told to do: the vocabulary of the network, shared by all hosts. */
+/** The settings of a network link, shared by the thread host and the simulator. */
 import type { Micros } from '../../actors/ports.js';
 
-/** How long a message takes beyond the host's own time. All times in whole microseconds. */
+/**
+ * The latency that a link adds to each message. All times are whole microseconds.
+ *
+ * @example
+ * const delay: Delay = { kind: 'uniform', minMicros: 1_000, maxMicros: 5_000 };
+ * system.network.setLink('a', 'b', { delay });
+ */
 export type Delay =
   | { readonly kind: 'none' }
   | { readonly kind: 'constant'; readonly micros: Micros }
-  /** Both ends included. */
+  /** Both bounds are inclusive. */
   | { readonly kind: 'uniform'; readonly minMicros: Micros; readonly maxMicros: Micros }
-  /** `minMicros` plus an exponential of that mean, together at most `maxMicros`. */
+  /** `minMicros` plus an exponentially distributed time with that mean, capped at `maxMicros`. */
   | {
       readonly kind: 'exponential';
       readonly minMicros: Micros;
@@ -15,32 +21,41 @@ export type Delay =
       readonly maxMicros: Micros;
     };
 
-/** One direction between two actors. Probabilities are parts per million. */
+/**
+ * The behaviour of the link from one actor to another. Probabilities are in parts per million.
+ *
+ * @example
+ * // Lose 10% of the messages from a to b, and limit the link to 1 MB/s.
+ * const settings: Partial<LinkSettings> = { dropPpm: 100_000, bytesPerSecond: 1_000_000 };
+ * system.network.setLink('a', 'b', settings);
+ */
 export interface LinkSettings {
+  /** The probability that a message is lost. */
   readonly dropPpm: number;
+  /** The probability that a message is delivered twice. */
   readonly duplicatePpm: number;
-  /** A copy comes up to this much later than a second draw of the delay would have it. */
+  /** A duplicate gets its own sample of `delay`, plus a random time of up to this much. */
   readonly duplicateSpreadMicros: Micros;
   readonly delay: Delay;
-  /** This share of the messages takes a uniform 0 … `tailMicros` longer. */
+  /** The share of messages that get an extra, uniformly random delay of up to `tailMicros`. */
   readonly tailPpm: number;
   readonly tailMicros: Micros;
-  /** False: messages arrive in the order sent (copies excepted), as on a TCP connection. */
+  /** If false, messages other than duplicates arrive in the order sent, as over TCP. */
   readonly reorder: boolean;
-  /** Messages queue for the wire; 0 is unlimited. */
+  /** The bandwidth. Messages queue when it is exceeded. 0 means unlimited. */
   readonly bytesPerSecond: number;
-  /** The labs' network (`presets.ts`), instead of all the above but `bytesPerSecond`. */
+  /** Use the labs' network (`presets.ts`), which overrides all other settings but the bandwidth. */
   readonly lab: LabSettings | undefined;
 }
 
-/** The three switches of the labs' network; each is a feature of requests, replies or cuts. */
+/** The three switches of the labs' network, as in labrpc. */
 export interface LabSettings {
   readonly unreliable: boolean;
   readonly longReordering: boolean;
   readonly longDelays: boolean;
 }
 
-/** A link that only delivers. */
+/** A link without faults or delay. */
 export const PLAIN_LINK: LinkSettings = Object.freeze({
   dropPpm: 0,
   duplicatePpm: 0,

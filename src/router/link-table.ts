@@ -1,28 +1,28 @@
 /**
- * The state of every link, as numbers in one buffer. On worker threads it is one SharedArrayBuffer:
- * the controlling thread writes settings, every thread reads them, and each counter is written by
- * one side only (the sender's or the receiver's thread), so that counting needs no atomics. A
- * buffer of zeros is a network where all links are up and plain, and links that nobody has touched
- * take address space but no memory.
+ * The settings and counters of every link, stored as numbers in one buffer. On worker threads this
+ * is a SharedArrayBuffer. The controlling thread writes the settings, and every thread reads them.
+ * Each counter has a single writer (the sender's or the receiver's thread), so counting needs no
+ * atomics. A zeroed buffer is a network in which every link is up and has no faults, so unused
+ * links take address space but no memory.
  *
- * Rows belong to slots, which change hands (`address-id.ts`); ids say whose they are. A counter row
- * names the pair of generations that it counts for. Its writer is the only one, so the writer
- * itself starts it anew when it counts for another pair: nobody clears what another thread writes.
+ * Rows are indexed by slots, which are reused (`address-id.ts`). Each counter row therefore stores
+ * the generations of the two ids that it counts for. The row's writer resets it when they change,
+ * so no thread ever clears another thread's counters.
  *
- * The state word is written and read without `Atomics`: a cut takes effect at some message soon
- * after, as a real one does, and the check costs one load.
+ * The state word is read and written without `Atomics`. A cut takes effect shortly afterwards, as
+ * on a real network, and checking for it costs one load.
  */
 import { GENERATIONS, generationOf, slotOf } from './address-id.js';
 import { type Delay, type LabSettings, type LinkSettings, PLAIN_LINK } from './link-settings.js';
 
-/** Why a link is down; it is up when no bit of these is set. */
+/** The reasons for which a link can be down. A link is up if neither bit is set. */
 export const DOWN_CUT = 1;
 export const DOWN_DISCONNECTED = 2;
 /** Set when any setting differs from `PLAIN_LINK`. */
 const FAULTY = 4;
-/** Set on links with the labs' rules, where a caller is told of a loss. */
+/** Set on links that follow the labs' rules, which report losses to the caller. */
 const LAB = 8;
-/** Set once settings were written: without it they are all zeros, and those of a plain link. */
+/** Set once settings have been written. Until then they are zeros, which mean a plain link. */
 const WRITTEN = 16;
 const DOWN = DOWN_CUT | DOWN_DISCONNECTED;
 
@@ -41,9 +41,9 @@ const BANDWIDTH = 10;
 const LAB_SWITCHES = 11;
 const DELAY_KINDS = ['none', 'constant', 'uniform', 'exponential'] as const;
 
-/** Seven counters and their owner, of 8 bytes: a row is a cache line, which one thread writes. */
+/** A row is seven counters and their owner, 8 bytes each: one cache line with a single writer. */
 const COUNTERS = 8;
-/** The generations of the link's two ids. */
+/** The field that holds the generations of the link's two ids. */
 const OWNER = 7;
 const SENT = 0;
 const SENT_BYTES = 1;
@@ -58,23 +58,25 @@ const DELIVERED_REPLIES = 3;
 const REFUSED = 4;
 const DELIVERED_REPLY_BYTES = 5;
 
-/** What passed one link, or a sum over links. */
+/** The traffic counters of one link, or their sum over several links. */
 export interface LinkCounters {
-  /** All messages handed to the network, those included that it lost. */
+  /** All messages sent, including those that were lost. */
   readonly sent: number;
   readonly sentBytes: number;
   readonly sentRequests: number;
   readonly sentReplies: number;
-  /** Lost where they were sent: by chance, or because the link was down. */
+  /** Messages lost at the sender, either at random or because the link was down. */
   readonly dropped: number;
   readonly duplicated: number;
-  /** Given to a receiver's mailbox, copies included. */
+  /** Messages put in the receiver's mailbox, including duplicates. */
   readonly delivered: number;
   readonly deliveredBytes: number;
   readonly deliveredRequests: number;
   readonly deliveredReplies: number;
   readonly deliveredReplyBytes: number;
-  /** Lost at the receiver: the link was cut while they were on the wire, or nobody was there. */
+  /**
+   * Messages lost at the receiver: the link was cut in flight, or the receiver did not take them.
+   */
   readonly refused: number;
 }
 
@@ -93,7 +95,7 @@ export const NOTHING_COUNTED: LinkCounters = Object.freeze({
   refused: 0,
 });
 
-/** What a message is, for the counters. */
+/** The role of a message in a request and reply, for the counters. */
 export type RpcKind = 'none' | 'request' | 'reply';
 
 export class LinkTable {
@@ -103,7 +105,7 @@ export class LinkTable {
   readonly #sender: Float64Array;
   readonly #receiver: Float64Array;
 
-  /** `buffer` is `LinkTable.bytes(capacity)` long, and zeros at first. */
+  /** `buffer` must be `LinkTable.bytes(capacity)` long and start out zeroed. */
   constructor(buffer: ArrayBuffer | SharedArrayBuffer, capacity: number) {
     if (buffer.byteLength !== LinkTable.bytes(capacity)) {
       throw new RangeError(
@@ -118,12 +120,12 @@ export class LinkTable {
     this.#state = new Int32Array(buffer, links * (COUNTERS * 16 + SETTINGS * 4), links);
   }
 
-  /** The size of the buffer for that many actors (slots 0 … capacity-1). */
+  /** The size of the buffer for `capacity` slots. */
   static bytes(capacity: number): number {
     return capacity * capacity * (COUNTERS * 16 + SETTINGS * 4 + 4);
   }
 
-  /** Up and without any fault: the fast path. */
+  /** Whether the link is up and has no faults, which is the fast path. */
   isPlain(from: number, to: number): boolean {
     return ((this.#state[this.#link(from, to)] as number) & ~WRITTEN) === 0;
   }
@@ -132,7 +134,7 @@ export class LinkTable {
     return ((this.#state[this.#link(from, to)] as number) & DOWN) === 0;
   }
 
-  /** Whether the caller is told when a message is lost, as in the labs' network. */
+  /** Whether the caller is notified of a lost message, as on the labs' network. */
   reportsLoss(from: number, to: number): boolean {
     return ((this.#state[this.#link(from, to)] as number) & LAB) !== 0;
   }
@@ -161,13 +163,13 @@ export class LinkTable {
     };
   }
 
-  /** Replaces the settings; being up or down stays. Throws on a value out of range. */
+  /** Replaces a link's settings but not whether it is up. Throws on a value out of range. */
   set(from: number, to: number, settings: LinkSettings): void {
     this.#checkedLink(from, to);
     this.setAmong([from], [to], settings);
   }
 
-  /** `set` for all links from some ids to some. */
+  /** Applies `set` to every link from one of `fromIds` to one of `toIds`. */
   setAmong(fromIds: readonly number[], toIds: readonly number[], settings: LinkSettings): void {
     const row = encodeSettings(settings);
     const faults = (isPlain(settings) ? 0 : FAULTY) | (settings.lab === undefined ? 0 : LAB);
@@ -216,7 +218,7 @@ export class LinkTable {
     (this.#receiver[this.#ownRow(this.#receiver, to, from) + REFUSED] as number)++;
   }
 
-  /** How many messages this link has been given: the n of the next one's fate. */
+  /** The number of messages sent on this link, which selects the next message's random values. */
   sentCount(from: number, to: number): number {
     const row = this.#link(from, to) * COUNTERS;
     return this.#sender[row + OWNER] === ownerOf(from, to) ? (this.#sender[row] as number) : 0;
@@ -235,8 +237,8 @@ export class LinkTable {
   }
 
   /**
-   * The sums over all links from some ids to some. Each side's rows are read in the order in which
-   * they lie, and those that nobody wrote by their owner word alone: there may be a million.
+   * Sums the counters of every link from one of `fromIds` to one of `toIds`. There may be a
+   * million, so rows are read in memory order, and an unused row costs only a read of its owner.
    */
   sum(fromIds: readonly number[], toIds: readonly number[]): LinkCounters {
     const sent = this.#sumRows(this.#sender, fromIds, toIds);
@@ -261,7 +263,9 @@ export class LinkTable {
     return sums;
   }
 
-  /** The row of a link's counters, begun anew if another pair has had it. Only for its writer. */
+  /**
+   * Returns a link's counter row, reset if it belonged to other ids. Only its writer may call this.
+   */
   #ownRow(counters: Float64Array, mine: number, others: number): number {
     const row = this.#link(mine, others) * COUNTERS;
     const owner = ownerOf(mine, others);

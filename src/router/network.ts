@@ -1,8 +1,9 @@
 /**
- * The network as its operator sees it: links by the names of the actors. Both hosts offer it as
- * `system.network`; it writes the link table, which the senders and receivers read.
+ * Controls the network by actor names. The thread host and the simulator both expose it as
+ * `network`. It writes the link table, which senders and receivers read.
  *
- * A name may be used before its actor exists: settings, cuts and groups wait for it.
+ * A name may be used before its actor exists. Settings, cuts and partitions then apply when the
+ * actor starts.
  */
 import type { Address } from '../../actors/ports.js';
 import type { LinkSettings } from './link-settings.js';
@@ -16,21 +17,37 @@ import {
 } from './link-table.js';
 import { PRESETS, type PresetName } from './presets.js';
 
-/** Gives each name its id, made when first asked for. */
+/** Maps names to ids. `idOf` assigns an id on first use. */
 export interface Directory {
   idOf(name: Address): number;
-  /** The id that it has already: asking about a name gives it none. */
+  /** Returns the name's id without assigning one. */
   find(name: Address): number | undefined;
   /** All names that have an id, in the order of their ids. */
   names(): readonly Address[];
 }
 
-/** Told of what the operator does to the network; `actor` is '' when it concerns no single one. */
+/** Called for each change to the network. `actor` is empty unless the change is about one actor. */
 export type FaultListener = (fault: string, actor: Address, detail?: unknown) => void;
 
-/** Sums over all links. The labs count requests sent, and bytes of requests and of replies got. */
+/**
+ * Traffic counters summed over several links. The labs' RPC count is `sentRequests`.
+ *
+ * @example
+ * const totals: NetworkTotals = system.network.totals();
+ * console.log(`${totals.dropped} of ${totals.sent} messages were lost`);
+ */
 export type NetworkTotals = LinkCounters;
 
+/**
+ * Injects network faults between actors (partitions, loss, delay) and counts their traffic. Get
+ * one from the `network` property of a system, store or simulation.
+ *
+ * @example
+ * const store = await startStore({ replicas: 3 });
+ * store.network.disconnect(await store.leader());
+ * store.network.preset('lossy');
+ * store.network.heal();
+ */
 export class Network {
   readonly #table: LinkTable;
   readonly #directory: Directory;
@@ -45,19 +62,19 @@ export class Network {
     this.#directory = directory;
   }
 
-  /** All names that it knows, in the order in which it met them. */
+  /** All known names, in the order of their ids. */
   get names(): readonly Address[] {
     return this.#directory.names();
   }
 
-  /** How often a link was changed through this network: who shows links looks again then. */
+  /** Increases whenever a link is changed through this object, so that a view knows to refresh. */
   get changes(): number {
     return this.#changes;
   }
 
   /**
-   * The same links as seen by somebody who knows only some of the names: what applies to all links
-   * applies to those between them. Whoever hands it out tells it of later names by `added`.
+   * Returns a view of this network in which operations on all links affect only the links between
+   * `names`. The caller must report later names to the view with `added`.
    */
   among(names: () => readonly Address[]): Network {
     const directory = this.#directory;
@@ -69,7 +86,7 @@ export class Network {
     return new Network(this.#table, known, this.#onFault);
   }
 
-  /** The host calls this once for each new name: the preset in force applies to its links. */
+  /** The host calls this once for each new name, to apply the current defaults to its links. */
   added(name: Address): void {
     const id = this.#directory.idOf(name);
     const others = this.#ids();
@@ -79,7 +96,9 @@ export class Network {
     for (const other of this.#directory.names()) this.#showDisconnected(name, other);
   }
 
-  /** A name is about to lose its id: what was set for it is void. */
+  /**
+   * The host calls this before it releases a name's id, to clear the cuts that involve the name.
+   */
   forgotten(name: Address): void {
     this.#disconnected.delete(name);
     const id = this.#directory.idOf(name);
@@ -91,8 +110,11 @@ export class Network {
   }
 
   /**
-   * Cuts every link between different groups, and heals those within a group. Links of actors that
-   * no group names stay as they are. Throws when a name is in two groups.
+   * Cuts every link between different groups and restores the cut links within each group. Links of
+   * actors that are in no group do not change. Throws if a name is in two groups.
+   *
+   * @example
+   * network.partition([['n1'], ['n2', 'n3']]);
    */
   partition(groups: readonly (readonly Address[])[]): void {
     const groupOf = new Map<Address, number>();
@@ -112,19 +134,21 @@ export class Network {
     );
   }
 
-  /** Cuts one direction. */
+  /** Cuts the link from one actor to another. The opposite direction does not change. */
   cut(from: Address, to: Address): void {
     this.#cut(from, to, true);
     this.#onFault('cut', '', { from, to });
   }
 
-  /** Restores one direction. */
+  /** Undoes `cut` for one direction. */
   mend(from: Address, to: Address): void {
     this.#cut(from, to, false);
     this.#onFault('mended', '', { from, to });
   }
 
-  /** All links are up and all actors connected. Settings such as loss and delay stay. */
+  /**
+   * Restores all links and reconnects all actors. Settings such as loss and delay do not change.
+   */
   heal(): void {
     this.#changes++;
     this.#disconnected.clear();
@@ -135,7 +159,7 @@ export class Network {
     this.#onFault('healed', '');
   }
 
-  /** Takes an actor off the network, its link to itself too. It goes on running. */
+  /** Cuts all of an actor's links, including the one to itself. The actor keeps running. */
   disconnect(name: Address): void {
     this.#disconnected.add(name);
     this.#directory.idOf(name);
@@ -143,7 +167,7 @@ export class Network {
     this.#onFault('disconnected', name);
   }
 
-  /** Puts it back; its links to actors that are themselves disconnected stay down. */
+  /** Undoes `disconnect`. Links to actors that are still disconnected stay down. */
   connect(name: Address): void {
     this.#disconnected.delete(name);
     this.#directory.idOf(name);
@@ -151,18 +175,20 @@ export class Network {
     this.#onFault('connected', name);
   }
 
+  /** Returns false between `disconnect` and `connect` or `heal`. */
   isConnected(name: Address): boolean {
     return !this.#disconnected.has(name);
   }
 
+  /** Whether the link is neither cut nor down because one end is disconnected. */
   isUp(from: Address, to: Address): boolean {
     const link = this.#find(from, to);
-    // What nobody has spoken of is on no link that could be cut, but for those of the taken off.
+    // A name without an id has no cut links, so only a disconnect can apply.
     if (link === undefined) return this.isConnected(from) && this.isConnected(to);
     return this.#table.isUp(...link);
   }
 
-  /** Changes some settings of one direction; the others stay. */
+  /** Changes the given settings of the link from one actor to another, and keeps the rest. */
   setLink(from: Address, to: Address, settings: Partial<LinkSettings>): void {
     this.#changes++;
     const fromId = this.#directory.idOf(from);
@@ -171,12 +197,13 @@ export class Network {
     this.#onFault('link', '', { from, to, settings });
   }
 
+  /** Returns the current settings of the link from one actor to another. */
   link(from: Address, to: Address): LinkSettings {
     const link = this.#find(from, to);
     return link === undefined ? this.#defaults : this.#table.get(...link);
   }
 
-  /** Gives all links these settings, those of later actors too. Cuts stay. */
+  /** Applies these settings to all links, including those of future actors. Cuts remain. */
   setAll(settings: LinkSettings): void {
     this.#changes++;
     this.#defaults = settings;
@@ -185,7 +212,7 @@ export class Network {
     this.#onFault('links', '', { settings });
   }
 
-  /** `setAll` with the settings of that name. */
+  /** Applies a named preset to all links, like `setAll`. */
   preset(name: PresetName): void {
     const settings = PRESETS[name];
     if (settings === undefined) {
@@ -194,18 +221,19 @@ export class Network {
     this.setAll(settings);
   }
 
+  /** Returns the counters of the link from one actor to another. */
   counters(from: Address, to: Address): LinkCounters {
     const link = this.#find(from, to);
     return link === undefined ? NOTHING_COUNTED : this.#table.counters(...link);
   }
 
-  /** Sums over all links that carried anything. */
+  /** Returns the counters summed over all links. */
   totals(): NetworkTotals {
     const ids = this.#ids();
     return this.#table.sum(ids, ids);
   }
 
-  /** Sums over all links into one actor: the labs count the calls that reach a server. */
+  /** Returns the counters summed over all links into one actor, like the labs' per-server count. */
   totalsInto(name: Address): NetworkTotals {
     const to = this.#directory.find(name);
     return to === undefined ? NOTHING_COUNTED : this.#table.sum(this.#ids(), [to]);

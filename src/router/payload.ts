@@ -1,29 +1,29 @@
-/** Payloads as senders give them: whole, or in parts that belong together. */
+/** Helpers for payloads, which a sender may pass whole or as a list of parts. */
 
 /**
- * The length of a payload in parts. Throws a `TypeError` for anything else: another kind of view
- * would arrive as so many cut numbers.
+ * Returns the total length of a payload. Throws a `TypeError` if a part is not a `Uint8Array`,
+ * because the elements of another typed array would be truncated to bytes.
  */
 export function payloadBytes(payload: Uint8Array | readonly Uint8Array[]): number {
   if (payload instanceof Uint8Array) return payload.length;
   let length = 0;
   for (const part of payload) {
-    if (!(part instanceof Uint8Array)) throw new TypeError('a payload is a Uint8Array, or several');
+    if (!(part instanceof Uint8Array)) throw new TypeError('a payload must be a Uint8Array or an array of them');
     length += part.length;
   }
   return length;
 }
 
-/** A payload in one piece of its own: nothing that the sender does to its parts changes it. */
+/** Copies a payload into one new buffer, so that the sender may reuse its own. */
 export function payloadCopy(payload: Uint8Array | readonly Uint8Array[]): Uint8Array {
-  // The `slice` of a `Buffer` would be a view.
+  // Not `slice`, which returns a view when the payload is a `Buffer`.
   if (payload instanceof Uint8Array) return new Uint8Array(payload);
   const copy = new Uint8Array(payloadBytes(payload));
   copyPayload(payload, copy, 0);
   return copy;
 }
 
-/** Puts it there, where there must be room; returns the place behind it. */
+/** Copies a payload into `target` at index `at`, where it must fit. Returns the index after it. */
 export function copyPayload(
   payload: Uint8Array | readonly Uint8Array[],
   target: Uint8Array,

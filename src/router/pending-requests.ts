@@ -1,9 +1,10 @@
 /**
- * Request and reply on top of messages: which requests of one actor or endpoint still wait, and
- * when each gives up. Pure: the host keeps one alarm at `nextDeadline()`. A request ends once, by
- * its reply, its time-out or a reported loss; what comes after that is a stray, which the host
- * drops. A host opens every request, those without a time-out at deadline `Infinity`: such a one
- * waits forever when its message is lost, so a sender on a network that loses gives time-outs.
+ * Tracks the pending requests of one actor or endpoint, and their timeouts. This code is pure: the
+ * host keeps one timer at `nextDeadline()`. A request ends exactly once, by its reply, its timeout
+ * or a reported loss. The host drops any later reply as a stray.
+ *
+ * The host registers every request, using the deadline `Infinity` if it has no timeout. Such a
+ * request waits forever if its message is lost, so senders on a lossy network must set timeouts.
  */
 
 import { BinaryHeap } from '../../actors/binary-heap.js';
@@ -17,22 +18,22 @@ export interface Pending {
   readonly to: Address;
   readonly kind: MessageKind;
   readonly correlation: number;
-  /** `Infinity`: it waits until it is answered. */
+  /** `Infinity` if the request has no timeout. */
   readonly deadline: Micros;
 }
 
-/** `P`: what its host notes of a request, beside that. */
+/** `P` lets the host store extra fields with each request. */
 export class PendingRequests<P extends Pending = Pending> {
   readonly #open = new NumberTable<P>();
-  /** Closed ones stay until they surface, or are swept when they outnumber the open ones. */
+  /** Closed requests stay in the heap until they reach the top, or outnumber the open ones. */
   readonly #deadlines = new BinaryHeap<P>(isBefore);
 
-  /** How many wait. */
+  /** The number of pending requests. */
   get size(): number {
     return this.#open.size;
   }
 
-  /** Notes a request that was sent. Throws when its correlation is in use. */
+  /** Registers a request that was sent. Throws if its correlation number is in use. */
   open(request: P): void {
     if (this.#open.has(request.correlation)) {
       throw new RangeError(`correlation ${request.correlation} is already waiting for a reply`);
@@ -45,30 +46,32 @@ export class PendingRequests<P extends Pending = Pending> {
     }
   }
 
-  /** A reply came for this request. Undefined when nobody waits for it (any more): drop it. */
+  /** Ends a request on its reply. Returns undefined if it is not pending: drop the reply then. */
   close(correlation: number): P | undefined {
     const pending = this.#open.get(correlation);
     if (pending === undefined) return undefined;
     this.#open.delete(correlation);
-    // Replies come mostly in the order of the deadlines: then nothing that has ended is kept.
+    // Replies mostly arrive in deadline order, so this usually removes the request from the heap.
     this.nextDeadline();
     return pending;
   }
 
-  /** Ends those that were sent to that address, or all. */
+  /** Ends all requests to the address `to`, or all requests if it is omitted. */
   closeAll(to?: Address): readonly P[] {
     const closed = this.#open.values().filter((pending) => to === undefined || pending.to === to);
     for (const { correlation } of closed) this.#open.delete(correlation);
     return closed;
   }
 
-  /** A loss was reported; the input to give to the requester, if it still waits. */
+  /**
+   * Ends a request that was reported lost. Returns the input for the requester if it was pending.
+   */
   lose(correlation: number): NoReply | undefined {
     const pending = this.close(correlation);
     return pending && noReply(pending);
   }
 
-  /** When the next request gives up; undefined when none waits. */
+  /** The earliest deadline, or undefined if no pending request has one. */
   nextDeadline(): Micros | undefined {
     for (;;) {
       const first = this.#deadlines.peek();
@@ -77,12 +80,12 @@ export class PendingRequests<P extends Pending = Pending> {
     }
   }
 
-  /** Ends all requests whose deadline is at most `now`: one input each, in deadline order. */
+  /** Ends the requests that are due at `now`, and returns an input for each in deadline order. */
   expire(now: Micros): NoReply[] {
     return this.closeDue(now).map(noReply);
   }
 
-  /** The same, as they were opened. */
+  /** Like `expire`, but returns the requests as they were registered. */
   closeDue(now: Micros): P[] {
     const expired: P[] = [];
     for (;;) {

@@ -1,6 +1,6 @@
 /**
- * Networks by name. The labs' network (MIT 6.824, package labrpc) is reproduced with its own
- * integer arithmetic, so that its probabilities are exact; see `labRequest` and `labReply`.
+ * Named network settings. The labs' network (MIT 6.824, package labrpc) is reproduced with the same
+ * integer arithmetic, so its probabilities are exact; see `labRequest` and `labReply`.
  */
 import type { Micros } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
@@ -13,25 +13,31 @@ function link(settings: Partial<LinkSettings>): LinkSettings {
   return Object.freeze({ ...PLAIN_LINK, ...settings });
 }
 
+/**
+ * The link settings behind each name that `Network.preset` accepts.
+ *
+ * @example
+ * system.network.setAll({ ...PRESETS.wan, dropPpm: 0 });
+ */
 export const PRESETS = {
-  /** Every message arrives, in order, at once. */
+  /** Every message arrives immediately and in order. */
   reliable: PLAIN_LINK,
-  /** The labs' network as the tests find it; a call over a cut link fails after 0 … 99 ms. */
+  /** The labs' default network. A call over a cut link fails after 0–99 ms. */
   labs: link({ lab: LAB }),
-  /** 0 … 26 ms for a request; a tenth of the requests and a tenth of the replies lost. */
+  /** Requests take 0–26 ms. 10% of the requests and 10% of the replies are lost. */
   'labs-unreliable': link({ lab: { ...LAB, unreliable: true } }),
-  /** Two thirds of the replies come 200 … 2199 ms late. */
+  /** Two thirds of the replies are delayed by 200–2,199 ms. */
   'labs-long-reordering': link({ lab: { ...LAB, longReordering: true } }),
-  /** A call over a cut link fails after 0 … 6999 ms. */
+  /** A call over a cut link fails after 0–6,999 ms. */
   'labs-long-delays': link({ lab: { ...LAB, longDelays: true } }),
-  /** All three, as the labs' last tests of each part have it. */
+  /** All three of the labs' faults together. */
   'labs-chaos': link({ lab: { unreliable: true, longReordering: true, longDelays: true } }),
-  /** One switch: 0.1 … 0.5 ms, 1 Gbit/s. */
+  /** A local network: 0.1–0.5 ms latency, 1 Gbit/s. */
   lan: link({
     delay: { kind: 'exponential', minMicros: 100, meanMicros: 100, maxMicros: 500 },
     bytesPerSecond: 125_000_000,
   }),
-  /** Between continents: 40 ms and a tail, a message in a thousand lost, 100 Mbit/s. */
+  /** An intercontinental link: at least 40 ms latency with a long tail, 0.1% loss, 100 Mbit/s. */
   wan: link({
     dropPpm: 1000,
     delay: {
@@ -44,7 +50,7 @@ export const PRESETS = {
     tailMicros: 1000 * MILLIS,
     bytesPerSecond: 12_500_000,
   }),
-  /** A datagram network on a bad day: a tenth lost, a twentieth twice, out of order. */
+  /** A bad datagram network: 10% loss, 5% duplicates, and reordering. */
   lossy: link({
     dropPpm: 100_000,
     duplicatePpm: 50_000,
@@ -59,16 +65,23 @@ export const PRESETS = {
   }),
 } as const satisfies Readonly<Record<string, LinkSettings>>;
 
+/**
+ * The name of a network preset.
+ *
+ * @example
+ * const name: PresetName = 'labs-unreliable';
+ * system.network.preset(name);
+ */
 export type PresetName = keyof typeof PRESETS;
 
-/** What the labs' network does to one message. */
+/** The outcome of one message on the labs' network. */
 export interface LabFate {
   readonly isLost: boolean;
-  /** Until it arrives, or until the caller hears of its loss. */
+  /** The time until the message arrives, or until the caller is notified of its loss. */
   readonly delayMicros: Micros;
 }
 
-/** labrpc: a short sleep of `rand % 27` ms, and then `rand % 1000 < 100` loses the request. */
+/** As in labrpc: sleeps `rand % 27` ms, then loses the request if `rand % 1000 < 100`. */
 export function labRequest(random: Prng, lab: LabSettings): LabFate {
   if (!lab.unreliable) return { isLost: false, delayMicros: 0 };
   const delayMicros = random.below(27) * MILLIS;
@@ -76,8 +89,8 @@ export function labRequest(random: Prng, lab: LabSettings): LabFate {
 }
 
 /**
- * labrpc: `rand % 1000 < 100` loses the reply, at once; else, with long reordering,
- * `rand % 900 < 600` delays it by `200 + rand(1 + rand(2000))` ms.
+ * As in labrpc: loses the reply immediately if `rand % 1000 < 100`. Otherwise, with long
+ * reordering, delays it by `200 + rand(1 + rand(2000))` ms if `rand % 900 < 600`.
  */
 export function labReply(random: Prng, lab: LabSettings): LabFate {
   if (lab.unreliable && random.below(1000) < 100) return { isLost: true, delayMicros: 0 };
@@ -86,7 +99,7 @@ export function labReply(random: Prng, lab: LabSettings): LabFate {
   return { isLost: false, delayMicros: millis * MILLIS };
 }
 
-/** labrpc: how long a call over a link that is down waits before it fails. */
+/** As in labrpc: a call over a link that is down fails after a random delay. */
 export function labDown(random: Prng, lab: LabSettings): LabFate {
   const millis = random.below(lab.longDelays ? 7000 : 100);
   return { isLost: true, delayMicros: millis * MILLIS };

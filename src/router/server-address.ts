@@ -1,13 +1,14 @@
 /**
- * Addresses beyond this server. An actor or endpoint `counter` of server `b` is `counter@b` to all
- * other servers. In the directory a server stands as `@b`, in the thread of the gateway, and has
- * links like every name; who lives there takes no room here.
+ * Addresses of actors on other servers. The actor or endpoint `counter` on server `b` is
+ * `counter@b` to all other servers. The local directory has a single entry `@b` for the whole
+ * server. That entry is placed in the gateway's thread and has links like any other name, so remote
+ * actors use no directory slots.
  */
 import type { Address } from '../../actors/ports.js';
 
 const AT = '@';
 
-/** The name of a server in the directory. */
+/** Returns the name under which the directory lists a server. */
 export function serverAddress(server: string): Address {
   return AT + server;
 }
@@ -16,15 +17,15 @@ export function isServerAddress(address: Address): boolean {
   return address.startsWith(AT);
 }
 
-/** An address beyond this server, in its two parts. */
+/** The two parts of a remote address. */
 export interface ServerAddress {
-  /** As its own server knows it. */
+  /** The actor's name on its own server. */
   readonly name: Address;
-  /** As the directory has it: `@b`. */
+  /** The server's name in the directory, such as `@b`. */
   readonly server: Address;
 }
 
-/** The parts of `counter@b`; undefined when the address names no server. */
+/** Splits an address such as `counter@b`. Returns undefined if it has no server part. */
 export function splitAddress(address: Address): ServerAddress | undefined {
   const at = address.lastIndexOf(AT);
   if (at < 1 || at === address.length - 1) return undefined;
@@ -32,8 +33,8 @@ export function splitAddress(address: Address): ServerAddress | undefined {
 }
 
 /**
- * A message's sender and receiver as this server's actors know them. `elsewhere` is what the
- * directory has not: the name of the one who lives on another server.
+ * Returns a message's sender and receiver as local actors address them. `elsewhere` is the name of
+ * the remote actor, which is not in the directory, or empty if both are local.
  */
 export function wholeAddresses(
   from: Address,

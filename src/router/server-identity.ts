@@ -1,39 +1,42 @@
 /**
- * By what the others know a server again. A replica that has forgotten its vote, or entries that it
- * had acknowledged, must not take part any more: a server whose disk is another one, or an older
- * copy of its own, is refused until an operator says that it is to begin anew.
+ * How servers recognize each other after a restart. A replica that has forgotten its vote or
+ * acknowledged entries must not rejoin its group. A server with a different disk, or with an older
+ * copy of its own, is therefore refused until an operator replaces it.
  */
 
-/** What a server's disk says of it. */
+/** The identity that a server stores on its disk. */
 export interface ServerIdentity {
-  /** Drawn once, for the disk. */
+  /** A random id, generated once per disk. */
   readonly id: string;
-  /** How often it has started on that disk: written there before it speaks to anybody. */
+  /** The incarnation: the number of starts on this disk. Persisted before the server connects. */
   readonly life: number;
   /**
-   * What each of its latest lives has drawn, this one's last. A copy counts lives as the original
-   * does, and draws others.
+   * A random mark for each recent incarnation, newest last. A copy of the disk counts incarnations
+   * like the original, but generates different marks.
    */
   readonly marks?: readonly string[];
-  /** Known to the others only: marks of copies that have run beside this life. */
+  /** Stored only by peers: the marks of copies that ran at the same time as this incarnation. */
   readonly twins?: readonly string[];
 }
 
-/** Who starts more often without meeting anybody is known by its id and the count alone. */
+/** After more restarts than this without contact, only the id and the incarnation are checked. */
 const MARKS_MAX = 64;
 
-/** What the disk says after one more start, which has drawn `mark`. */
+/** Returns the identity after one more start, with the new random `mark`. */
 export function nextLife({ id, life, marks = [] }: ServerIdentity, mark: string): ServerIdentity {
   return { id, life: life + 1, marks: [...marks, mark].slice(-MARKS_MAX) };
 }
 
-/** A copy has run beside the one that is `known`: it stays out, also when that one is gone. */
+/** Records a copy that ran alongside `known`, so that it is refused even after `known` stops. */
 export function withTwin(known: ServerIdentity, { marks = [] }: ServerIdentity): ServerIdentity {
   const own = marks.filter((mark) => known.marks?.includes(mark) !== true);
   return { ...known, twins: [...(known.twins ?? []), ...own].slice(-MARKS_MAX) };
 }
 
-/** Why whoever says `claimed` is not the server that was `known`; undefined: it may be. */
+/**
+ * Compares a claimed identity with the known one. Returns `disk` for a different disk, `copy` for
+ * an older or diverged copy, and undefined if it may be the same server.
+ */
 export function whyAnother(
   known: ServerIdentity | undefined,
   claimed: ServerIdentity | undefined,

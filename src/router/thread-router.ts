@@ -1,8 +1,8 @@
 /**
- * The router of one thread. A message to an actor of another thread is framed into that thread's
- * buffer and leaves at `flush`; one to an actor of this thread waits for `flush` too, so that a
- * send never runs its receiver inline. The sender draws a message's fate; the receiver's router
- * holds the delay and checks the cut again when it delivers.
+ * The router of one thread. A message for another thread is framed into that thread's buffer and
+ * sent at `flush`. A message for this thread also waits for `flush`, so a send never runs its
+ * receiver inline. The sender decides a message's fate. The receiver's router holds it for its
+ * delay, and checks again at delivery that the link is up.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
@@ -20,21 +20,21 @@ import type { LinkPolicy } from './link-policy.js';
 import { payloadBytes, payloadCopy } from './payload.js';
 import { splitAddress, wholeAddresses } from './server-address.js';
 
-/** What a mailbox of this thread is told, between turns. */
+/** A mailbox on this thread. The router calls it between turns. */
 export interface Mailbox {
-  /** Takes a message, or says why not. */
+  /** Accepts a message, or returns the reason for dropping it. */
   deliver(envelope: Envelope): DropReason | undefined;
-  /** A request, or the reply to it, is known to be lost (networks that report losses). */
+  /** Reports that a request or its reply was lost. Only the labs' networks do this. */
   lost(correlation: number): void;
 }
 
-/** Sees what becomes of messages. */
+/** Observes each message, for tracing. */
 export interface MessageObserver {
-  /** A number for a message that leaves; unique in the system. */
+  /** Returns a number for the next message that is unique in the system. */
   numberOfNext(): number;
   sent(header: FrameHeader, sizeBytes: number, payload: Outgoing['payload']): void;
   delivered(header: FrameHeader, sizeBytes: number): void;
-  /** `isSender`: it was lost where it was sent. */
+  /** `isSender` is true if the message was lost at the sender. */
   dropped(header: FrameHeader, sizeBytes: number, reason: DropReason, isSender: boolean): void;
 }
 
@@ -44,28 +44,30 @@ export interface ThreadRouterOptions {
   readonly directory: Directory;
   readonly policy: LinkPolicy;
   readonly now: () => Micros;
-  /** Messages have arrived from other threads: a turn can run at once. */
+  /** Called when messages have arrived from other threads, so that a turn can run immediately. */
   readonly arrived: () => void;
-  /** `deliverDue` has something to do, now or later: the loop must look. */
+  /** Called when `deliverDue` has work, now or later, so that the loop reschedules. */
   readonly wake: () => void;
   /** Default `HELD_FRAMES_MAX`. */
   readonly heldMax?: number;
 }
 
 /**
- * A turn that sends more than this to one thread posts it in several buffers, so that the receiver
- * begins while the rest is being sent.
+ * A turn that sends more than this to one thread posts several buffers, so that the receiver can
+ * start while the rest is still being sent.
  */
 const POST_EARLY_BYTES = 64 * 1024;
-/** A flood is taken in portions, so that turns and timers come between. */
+/** The most buffers received at once, so that turns and timers still run during a flood. */
 const BUFFERS_AT_ONCE = 64;
-/** Frames for a thread whose port has not come yet are kept up to this many bytes, then dropped. */
+/**
+ * Frames for a thread whose port has not arrived yet are buffered up to this size, then dropped.
+ */
 const UNCONNECTED_BYTES_MAX = 16 * 1024 * 1024;
 
 export class ThreadRouter {
-  /** Undefined while nobody observes. */
+  /** Undefined unless the system is being traced. */
   observer: MessageObserver | undefined;
-  /** Takes what is for other servers: of the gateway's thread only. */
+  /** Receives the messages for other servers. Set only on the gateway's thread. */
   gateway: Mailbox | undefined;
   readonly #options: ThreadRouterOptions;
   readonly #thread: number;
@@ -75,13 +77,13 @@ export class ThreadRouter {
   readonly #ports = new Map<number, MessagePort>();
   readonly #packers = new Map<number, FramePacker>();
   readonly #copied = new CopiedBuffers();
-  /** Threads are introduced in the order of their numbers, which are never reused. */
+  /** Threads are connected in the order of their numbers, which are never reused. */
   #lastConnected = -1;
-  /** Threads whose packer has frames since the last flush. */
+  /** The threads whose packers have received frames since the last flush. */
   #dirty: number[] = [];
   #local: Frame[] = [];
   readonly #held: HeldFrames;
-  /** When what now arrives does. */
+  /** The arrival time of the frames that are being processed. */
   #now: Micros = 0;
   #unknownCount = 0;
   #isOpen = false;
@@ -96,15 +98,15 @@ export class ThreadRouter {
   }
 
   /**
-   * Begins to receive: all mailboxes are attached. What came before waits in the ports, so that
-   * nothing is lost on an actor that is about to boot.
+   * Starts receiving. Call it once all mailboxes are attached. Earlier messages wait in the ports,
+   * so an actor that is about to boot loses none.
    */
   open(): void {
     this.#isOpen = true;
     for (const port of this.#ports.values()) this.#listen(port);
   }
 
-  /** Gives this router the port to another thread; it is the router's to read and to close. */
+  /** Adds the port to another thread. The router takes ownership of the port. */
   connect(thread: number, port: MessagePort): void {
     this.#ports.set(thread, port);
     this.#lastConnected = thread;
@@ -124,22 +126,22 @@ export class ThreadRouter {
     this.#mailboxes.delete(id);
   }
 
-  /** Closes the ports; what was not flushed is lost. */
+  /** Closes the ports. Messages that were not flushed are lost. */
   close(): void {
     for (const port of this.#ports.values()) port.close();
   }
 
-  /** How many messages were lost because nobody has the name of their receiver or sender. */
+  /** The number of messages dropped because their sender, receiver or kind is unknown. */
   get unknownCount(): number {
     return this.#unknownCount;
   }
 
-  /** What is sent now leaves without another `flush`: it answers what is being received. */
+  /** True while messages are being received. Anything sent then is flushed automatically. */
   get isReceiving(): boolean {
     return this.#isReceiving;
   }
 
-  /** Decides a message's fate and gathers it for `flush`. */
+  /** Decides a message's fate and queues it for `flush`. */
   send(from: number, incarnation: number, message: Outgoing): void {
     const to = this.#directory.idOf(message.to);
     if (to !== undefined) this.#send(from, to, incarnation, message, '');
@@ -147,8 +149,8 @@ export class ThreadRouter {
   }
 
   /**
-   * Sends what somebody of another server wrote, which the directory knows as `server`. Names are
-   * as their own servers know them.
+   * Delivers a message from another server, whose directory entry is `server`. The sender's and
+   * receiver's names have no server part.
    */
   forward(server: Address, message: Envelope): void {
     const from = this.#directory.idOf(server);
@@ -157,7 +159,7 @@ export class ThreadRouter {
     else this.#send(from, to, message.incarnation, message, message.from);
   }
 
-  /** To somebody of another server, or of this one by the whole address. */
+  /** Sends to an address with a server part, which may be another server or this one. */
   #sendElsewhere(from: number, incarnation: number, message: Outgoing): void {
     const address = splitAddress(message.to);
     const server = address && this.#directory.idOf(address.server);
@@ -213,7 +215,7 @@ export class ThreadRouter {
     this.observer?.dropped(header, size, isThere ? (isUp ? 'loss' : 'cut') : 'gone', true);
   }
 
-  /** Lets everything leave that was sent since the last flush. */
+  /** Sends everything that was queued since the last flush. */
   flush(): void {
     if (this.#dirty.length > 0) {
       const threads = this.#dirty;
@@ -223,12 +225,12 @@ export class ThreadRouter {
     if (this.#local.length > 0) this.#options.wake();
   }
 
-  /** When the next delayed message is due, if there is one. */
+  /** The time at which the next delayed message is due, if any. */
   nextDeadline(): Micros | undefined {
     return this.#held.nextDeadline();
   }
 
-  /** Delivers the delayed messages that are due, and what this thread has sent to itself. */
+  /** Delivers the delayed messages that are due, and the messages from this thread to itself. */
   deliverDue(now: Micros): void {
     this.#release(now);
     if (this.#local.length > 0) {
@@ -239,7 +241,7 @@ export class ThreadRouter {
     this.flush();
   }
 
-  /** Delivers what is due before anything else arrives: else that would overtake it. */
+  /** Delivers the frames that are due. Runs before new frames are admitted, to keep their order. */
   #release(now: Micros): void {
     this.#now = now;
     for (;;) {
@@ -250,8 +252,8 @@ export class ThreadRouter {
   }
 
   /**
-   * A lost request comes back to its own sender; a lost reply is reported to the requester by a
-   * frame in its place. Either takes as long as the fate says.
+   * Sends a loss notice to the requester: back to the sender for a lost request, and on to the
+   * receiver for a lost reply. The notice has the delay of the lost message.
    */
   #reportLoss(header: FrameHeader): void {
     const notice = { ...header, lost: true, inOrder: false };
@@ -283,7 +285,7 @@ export class ThreadRouter {
     port.on('message', (packed: Uint8Array) => this.#receive(packed));
   }
 
-  /** Not dead, as far as this thread knows: a thread whose port has not come yet is alive. */
+  /** Whether a thread is alive as far as this one knows. One that is not yet connected counts. */
   #isAlive(thread: number): boolean {
     if (thread === NOWHERE) return false;
     return thread > this.#lastConnected || this.#ports.has(thread) || thread === this.#thread;
@@ -302,13 +304,13 @@ export class ThreadRouter {
     }
   }
 
-  /** Empties all ports, so that what came while a turn ran is in the mailboxes of one next turn. */
+  /** Drains all ports, so that the next turn sees everything that arrived during the last one. */
   #receive(first: Uint8Array): void {
     this.#isReceiving = true;
     try {
       this.#takeIn(first);
     } finally {
-      // Also when a handler has thrown: what was sent before counts on it.
+      // Flush even if a handler threw, because earlier sends rely on this flush.
       this.#isReceiving = false;
       this.flush();
     }
@@ -342,7 +344,10 @@ export class ThreadRouter {
     }
   };
 
-  /** The wire is full. The row of a link whose names have changed hands counts for others. */
+  /**
+   * Counts a frame dropped because too many are held. If an id is stale, its link's counters
+   * already belong to other names.
+   */
   #overflowed(header: FrameHeader, payload: Uint8Array): void {
     const { from, to } = header;
     const isTheirs = this.#directory.isCurrent(to) && this.#directory.isCurrent(from);
@@ -358,11 +363,11 @@ export class ThreadRouter {
       mailbox?.lost(header.correlation);
       return;
     }
-    // Once: the main thread may give the slots away between two looks.
+    // Look each name up only once, because the main thread may reassign a slot at any time.
     const fromName = this.#directory.nameOf(from);
     const toName = this.#directory.nameOf(to);
     if (fromName === undefined || toName === undefined) {
-      // Both ids' slots may have other names by now, and the link's counters are theirs.
+      // A slot has been released, so the link's counters may already belong to other names.
       this.#unknownCount++;
       this.observer?.dropped(header, payload.byteLength, 'gone', false);
       return;
@@ -375,9 +380,9 @@ export class ThreadRouter {
       return;
     }
     this.observer?.dropped(header, payload.byteLength, reason, false);
-    // `admits` has counted a cut.
+    // `admits` has already counted a cut.
     if (reason !== 'cut') this.#policy.refused(from, to);
-    // A stray reply has ended its request already.
+    // The request of a stray reply has already ended, so there is nothing to report.
     if (reason !== 'stray' && this.#policy.reportsLoss(from, to)) {
       this.#reportLoss({ ...header, delayMicros: 0 });
     }

@@ -1,36 +1,37 @@
 /**
- * The log under `StoragePort`: what one actor wrote, in order, and gets back after a restart. Three
- * implementations share this contract: disk, memory, and the simulated disk with faults.
+ * The write-ahead log behind `StoragePort`. It stores an actor's records in order and returns them
+ * after a restart. There are three implementations: on disk, in memory, and on a simulated disk
+ * with faults.
  *
- * A turn of an actor appends any number of records and then syncs once: the records of one sync
- * are a batch, written by one write and made durable by one sync. A crash keeps a prefix of the
- * batches that holds every batch whose sync returned.
+ * In one turn an actor appends any number of records and then syncs once. Those records form a
+ * batch, which takes one write and one sync. After a crash the log holds a prefix of the batches
+ * that includes every batch whose sync returned.
  */
 
-/** A record is at most this long; longer ones are a programmer error. */
+/** The maximum size of a record. Appending a larger one is a programmer error. */
 export const RECORD_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Whether a sync waits for the disk. `never`: a power failure may leave any part of what was
- * written last; the next start cuts the log where its sound part ends (`log-mending.ts`).
+ * Whether `sync` waits for the disk. With `never`, a power failure may lose any part of the latest
+ * writes, and the next start truncates the log after its valid prefix (`log-repair.ts`).
  */
 export type FsyncPolicy = 'always' | 'never';
 
-/** What a log has done since it was opened. */
+/** Counters since the log was opened. */
 export interface LogStats {
-  /** Records appended, written or not. */
+  /** Records appended, including those not yet written. */
   readonly recordCount: number;
   /** Batches written. */
   readonly batchCount: number;
-  /** Bytes written, with all headers, without the zeros of preallocation. */
+  /** Bytes written, including headers but not the zeros of preallocation. */
   readonly writtenBytes: number;
   readonly syncCount: number;
-  /** The longest sync, without its write; 0 in memory. */
+  /** The duration of the longest sync, excluding its write. Always 0 in memory. */
   readonly syncMicrosMax: number;
   readonly syncMicrosTotal: number;
 }
 
-/** The figures of a log that has done nothing yet. */
+/** The counters of a log that has just been opened. */
 export const NO_STATS: LogStats = {
   recordCount: 0,
   batchCount: 0,
@@ -42,57 +43,59 @@ export const NO_STATS: LogStats = {
 
 export interface ActorLog {
   /**
-   * What earlier lives wrote and the disk still has, oldest first; may be asked for once, before
-   * the first append. Read lazily: memory is bounded by one batch. Records are views of buffers
-   * that are never reused. Throws `DATA_CORRUPT` at damage that no torn write explains, having
-   * changed nothing. What is left unread is checked by the first `append`.
+   * Returns the records of earlier incarnations, oldest first. May be called once, before the first
+   * append. Reading is lazy and holds one batch at a time. Records are views of buffers that are
+   * never reused.
+   *
+   * Throws `DATA_CORRUPT`, without changing the log, on corruption that a torn write cannot
+   * explain. The first `append` checks any records that the caller did not read.
    */
   records(): Iterable<Uint8Array>;
   /**
-   * Adds a record, given whole or in parts, which are copied. `token` is whatever the caller
-   * counts by, and increases. Returns the record's sequence number: 1 for the first record of the
-   * log, one more for each.
+   * Copies a record into the log, given whole or in parts. `token` is an increasing number of the
+   * caller's choice. Returns the record's sequence number, which starts at 1.
    */
   append(record: Uint8Array | readonly Uint8Array[], token: number): number;
   /**
-   * Makes all that was appended durable; returns the token of the last record that is. Throws
-   * `STORAGE` if it cannot: then, and for good, every method throws; only a new life that reads
-   * the disk again knows what it holds.
+   * Makes all appended records durable and returns the token of the last one. Throws `STORAGE` on
+   * failure. After that every method throws, because the contents of the disk are unknown until a
+   * new incarnation reads them.
    */
   sync(): number;
   /**
-   * Lets go of records with a sequence below `sequence`, as far as whole segments hold nothing
-   * else. Call it only when what replaces them is durable, and after writing again (and syncing)
-   * whatever in them is still valid. At most `segmentsMax` go at once; true: more could.
+   * Deletes the segments that hold only records with a sequence number below `sequence`. The caller
+   * must first make their replacement durable, and append and sync again any of those records that
+   * it still needs. Deletes at most `segmentsMax` segments, and returns true if more could be
+   * deleted.
    */
   truncateBefore(sequence: number, segmentsMax?: number): boolean;
   /**
-   * Has what earlier syncs returned for on the disk, also where they do not wait for it: for what
-   * others are to rely on after a power failure. Throws `STORAGE`.
+   * Forces everything passed to `sync` so far onto the disk, even with the policy `never`. Use it
+   * for records that other actors rely on after a power failure. Throws `STORAGE`.
    */
   secure?(): void;
-  /** The sequence of the oldest record that the log still has, or will have. */
+  /** The sequence number of the oldest record, or of the next record if the log is empty. */
   firstSequence(): number;
   stats(): LogStats;
-  /** Makes what was appended durable, unless the log has failed, and lets go of all files. */
+  /** Syncs the appended records, unless the log has failed, and closes all files. */
   close(): void;
 }
 
 /**
- * The length of a record in parts. Throws a `TypeError` for anything else: another kind of view
- * would be written as so many cut numbers.
+ * Returns the total length of a record's parts. Throws a `TypeError` if a part is not a
+ * `Uint8Array`, because the elements of another typed array would be truncated to bytes.
  */
 export function recordBytes(record: Uint8Array | readonly Uint8Array[]): number {
   if (record instanceof Uint8Array) return record.length;
   let length = 0;
   for (const part of record) {
-    if (!(part instanceof Uint8Array)) throw new TypeError('a record is a Uint8Array, or several');
+    if (!(part instanceof Uint8Array)) throw new TypeError('a record must be a Uint8Array or an array of them');
     length += part.length;
   }
   return length;
 }
 
-/** Throws on a record that no log takes. */
+/** Throws a `RangeError` if the record is too large. */
 export function assertRecordBytes(length: number): void {
   if (length > RECORD_BYTES_MAX) {
     throw new RangeError(`a record of ${length} bytes exceeds the limit of ${RECORD_BYTES_MAX}`);

@@ -1,6 +1,6 @@
 /**
- * Files that are there whole or not at all: written under another name, synced, renamed, and the
- * directory synced too, without which the rename may be lost.
+ * Atomic file replacement: write to a temporary file, sync it, rename it, and sync the directory.
+ * Without the last step a power failure could undo the rename.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -11,13 +11,13 @@ import { SYNCS_DIRECTORIES, SYNCS_WRITERS_ONLY } from '../system.js';
 import { queueMicrotask } from '../timers.js';
 import { removeFile, renameFile } from './held-files.js';
 
-/** The temporary files of `writeFileAtomic` end so; whoever owns the directory may remove them. */
+/** The suffix of `writeFileAtomic`'s temporary files. The directory's owner may delete them. */
 export const TEMPORARY_SUFFIX = '.atomic.tmp';
 
 /**
- * Makes `path` hold exactly the bytes of `chunks`, durably; what it held before stays until then.
- * Leaves nothing behind if it throws (the operating system's own error). `mode`: who may do what
- * with it; default: what the process gives to new files.
+ * Atomically and durably replaces the contents of `path` with `chunks`. If writing fails, it
+ * removes the temporary file and throws the system's error. `mode` sets the permissions, subject to
+ * the umask.
  */
 export function writeFileAtomic(path: string, chunks: Iterable<Uint8Array>, mode?: number): void {
   const name = `.${basename(path)}-${randomBytes(6).toString('hex')}${TEMPORARY_SUFFIX}`;
@@ -39,8 +39,8 @@ export function writeFileAtomic(path: string, chunks: Iterable<Uint8Array>, mode
 }
 
 /**
- * What file systems say that have no sync of directories, such as shared folders of a virtual
- * machine: there is nothing that anybody could do about it. A disk that fails says something else.
+ * Error codes of file systems that cannot sync a directory, such as a virtual machine's shared
+ * folders. These are ignored because there is no alternative. A failing disk reports other codes.
  */
 const HAS_NO_SYNC = ['EINVAL', 'EBADF', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS'];
 
@@ -48,7 +48,7 @@ function hasNoSync(error: unknown): boolean {
   return HAS_NO_SYNC.includes(codeOf(error) ?? '');
 }
 
-/** Makes what was created, renamed or removed in a directory durable, where that can be had. */
+/** Makes changes to a directory's entries durable, if the file system supports that. */
 export function syncDirectory(path: string): void {
   if (!SYNCS_DIRECTORIES) return;
   try {
@@ -58,7 +58,7 @@ export function syncDirectory(path: string): void {
   }
 }
 
-/** Makes what was written to a file durable, by whomever. */
+/** Makes a file's contents durable, including writes through other descriptors. */
 export function syncFile(path: string): void {
   const fd = openSync(path, SYNCS_WRITERS_ONLY ? 'r+' : 'r');
   try {
@@ -68,7 +68,7 @@ export function syncFile(path: string): void {
   }
 }
 
-/** As `syncDirectory`, by the thread pool: calls `done` once, later, with what went wrong. */
+/** Like `syncDirectory`, but on the thread pool. Calls `done` once, asynchronously. */
 export function syncDirectorySoon(path: string, done: (error: Error | null) => void): void {
   if (!SYNCS_DIRECTORIES) {
     queueMicrotask(() => done(null));

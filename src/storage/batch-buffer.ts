@@ -1,6 +1,6 @@
 /**
- * The batch that a log is gathering: its records, one behind the other in a reusable buffer, with
- * room before and after them for what `sealBatch` adds.
+ * Collects the records of one batch in a reusable buffer, leaving space for the header and trailer
+ * that `sealBatch` adds.
  */
 import {
   BATCH_HEADER_BYTES,
@@ -10,13 +10,13 @@ import {
 } from './log-format.js';
 
 const BUFFER_BYTES_FIRST = 64 * 1024;
-/** A buffer that one huge turn has made larger than this is let go after it. */
+/** A buffer that has grown beyond this size is released after its batch is written. */
 const BUFFER_BYTES_KEPT = 4 * 1024 * 1024;
 
 export class BatchBuffer {
   #buffer = new Uint8Array(BUFFER_BYTES_FIRST);
   #view = new DataView(this.#buffer.buffer);
-  /** Where the next record goes. */
+  /** The offset of the next record. */
   #at = BATCH_HEADER_BYTES;
   #count = 0;
 
@@ -24,17 +24,17 @@ export class BatchBuffer {
     return this.#count;
   }
 
-  /** What the records take with their headers. */
+  /** The size of the records, including their headers. */
   get recordsBytes(): number {
     return this.#at - BATCH_HEADER_BYTES;
   }
 
-  /** Whether a batch may hold a record of this length besides what is there. */
+  /** Whether one more record of this length fits in the batch. */
   hasRoomFor(length: number): boolean {
     return this.recordsBytes + RECORD_HEADER_BYTES + length <= BODY_BYTES_MAX;
   }
 
-  /** `length` is that of all parts together; there must be room for it. */
+  /** `length` is the total of all parts. The caller must have checked that the record fits. */
   append(record: Uint8Array | readonly Uint8Array[], length: number): void {
     this.#reserve(RECORD_HEADER_BYTES + length);
     this.#view.setUint32(this.#at, length, true);
@@ -44,7 +44,7 @@ export class BatchBuffer {
     this.#count++;
   }
 
-  /** The whole batch, still to be sealed; valid until the next `append`. */
+  /** The whole batch, not yet sealed. Valid until the next `append`. */
   bytes(): Uint8Array {
     return this.#buffer.subarray(0, batchBytes(this.recordsBytes));
   }
@@ -60,7 +60,7 @@ export class BatchBuffer {
     this.#at += part.length;
   }
 
-  /** Room for `length` more bytes and a trailer. */
+  /** Grows the buffer to hold `length` more bytes and the trailer. */
   #reserve(length: number): void {
     const needed = batchBytes(this.recordsBytes + length);
     if (needed <= this.#buffer.length) return;

@@ -1,9 +1,9 @@
 /**
- * CRC-32 (IEEE 802.3, the polynomial of zlib) without `node:`, for the simulator and the page. On
- * Node the log is given `zlib.crc32`, which is several times as fast and gives the same numbers.
+ * CRC-32 (IEEE 802.3, as in zlib) in plain JavaScript, for the simulator and the visualizer. On
+ * Node the log uses `zlib.crc32`, which returns the same values several times faster.
  */
 
-/** The checksum of `bytes`, continued from `seed` (0, or the checksum of what came before). */
+/** Returns the checksum of `bytes`. To continue a checksum, pass the previous result as `seed`. */
 export type Crc32 = (bytes: Uint8Array, seed?: number) => number;
 
 const TABLE = makeTable();

@@ -1,7 +1,7 @@
 /**
- * The directory that a system keeps its data in: a version file, a lock against a second process,
- * and a sub-directory for every actor. The main thread opens it; worker threads are given the
- * paths of their actors.
+ * The data directory of an actor system. It holds a version file, a lock that keeps other processes
+ * out, and a subdirectory for each actor. The main thread opens it and gives each worker thread the
+ * paths of its actors.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -20,11 +20,11 @@ export const DATA_VERSION = 1;
 
 const VERSION_FILE = 'conclave-data.json';
 export const ACTORS = 'actors';
-/** Encoded names up to this length are used as they are; file systems allow 255 bytes. */
+/** Longer encoded names are shortened with a hash. File systems allow 255 bytes. */
 const NAME_LENGTH_MAX = 160;
-/** Most programs of Windows can neither copy nor remove what has such a name. */
+/** Reserved device names. Most Windows programs cannot copy or delete a file with such a name. */
 const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/;
-/** A directory with nothing else is empty. */
+/** Entries that the operating system creates. A directory with only these counts as empty. */
 const OF_SYSTEM = [...OF_VOLUME, ...OF_DESKTOP];
 
 export class DataDirectory {
@@ -38,9 +38,9 @@ export class DataDirectory {
   }
 
   /**
-   * Opens a data directory, or makes one of a path that is empty or does not exist. Rejects with
-   * `DATA_LOCKED` if a living process uses it, `DATA_VERSION` if another version wrote it or it
-   * holds something else, `STORAGE` if it cannot be made or written.
+   * Opens a data directory, and initializes it if the path is empty or missing. Rejects with
+   * `DATA_LOCKED` if a running process uses it, with `DATA_VERSION` if it has an unsupported format
+   * version or holds unrelated files, and with `STORAGE` if it cannot be created or written.
    */
   static async open(path: string): Promise<DataDirectory> {
     const absolute = resolve(path);
@@ -60,13 +60,14 @@ export class DataDirectory {
     }
   }
 
-  /** The directory of one actor, made if need be. Different names have different directories. */
+  /** Returns an actor's directory, creating it if needed. Each name has its own directory. */
   actorDirectory(name: Address): string {
     if (!this.#isOpen) throw new ConclaveError('CLOSED', `${this.path} has been closed`);
     const path = actorPath(this.path, name);
     try {
       makeDirectory(dirname(path));
-      // Whoever opens the log in it makes it durable: many actors begin at once, on slow disks too.
+      // No sync here: `openDiskLog` does it on the actor's thread, so that actors start in parallel
+      // even on a slow disk.
       makeDirectories(path, undefined, PRIVATE_DIRECTORY);
     } catch (error) {
       throw asStorageError(path, error);
@@ -74,7 +75,7 @@ export class DataDirectory {
     return path;
   }
 
-  /** Lets another process have it. No actor may use its directory any more. */
+  /** Releases the lock. All actors must have stopped using their directories. */
   close(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
@@ -82,22 +83,23 @@ export class DataDirectory {
   }
 }
 
-/** Where an actor has what it keeps, if it has been started. */
+/** The path of an actor's directory, which exists once the actor has been started. */
 export function actorPath(dataDir: string, name: Address): string {
   const plain = join(dataDir, ACTORS, name);
-  // Version 0.1.0 took the names of devices as they are.
+  // Version 0.1.0 did not escape device names.
   if (DEVICE.test(name) && existsSync(plain)) return plain;
   return join(dataDir, ACTORS, directoryNameOf(name));
 }
 
-/** Removes what an actor that will have no other life has in a data directory that is open. */
+/** Deletes the data of an actor that will never restart. The data directory must be open. */
 export function removeActorDirectory(dataDir: string, name: Address): void {
   removeTree(actorPath(dataDir, name));
 }
 
 /**
- * A name that every file system takes, and tells from all others even if it ignores case. Letters
- * other than a–z and all signs are written `%xx` by their UTF-8 bytes; long names end in a hash.
+ * Encodes an actor's name so that it is valid and unique on every file system, including those that
+ * ignore case. Every UTF-8 byte other than a–z, 0–9, `_` and `-` becomes `%xx`. Long names end in a
+ * hash.
  */
 export function directoryNameOf(name: Address): string {
   if (DEVICE.test(name)) return `${name}%`;
@@ -147,7 +149,7 @@ function readVersion(path: string): unknown {
   }
 }
 
-/** Makes a directory and those above it, durably. */
+/** Durably creates a directory and its missing parents. */
 function makeDirectory(path: string): void {
   makeDirectories(path, (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
 }

@@ -1,4 +1,4 @@
-/** The log and the snapshots on a real disk, as worker threads use them. */
+/** Opens an actor's log and snapshots on a real disk. Worker threads use this. */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -17,7 +17,7 @@ import { UnsyncedFiles } from './unsynced-files.js';
 import { WriteBehind } from './write-behind.js';
 
 export interface DiskLogOptions {
-  /** An existing directory of the actor's own (`DataDirectory.actorDirectory`). */
+  /** The actor's own directory, which must exist (`DataDirectory.actorDirectory`). */
   readonly directory: string;
   /** Default `always`. */
   readonly fsync?: FsyncPolicy;
@@ -25,8 +25,8 @@ export interface DiskLogOptions {
 }
 
 /**
- * Opens the log in a directory, or begins one. An actor's earlier life must be over: two writers
- * destroy a log. Throws `DATA_CORRUPT`, `DATA_VERSION`, `STORAGE`.
+ * Opens the log in a directory, or creates one. The actor's previous incarnation must have ended,
+ * because two writers would corrupt the log. Throws `DATA_CORRUPT`, `DATA_VERSION` or `STORAGE`.
  */
 export function openDiskLog(options: DiskLogOptions): SegmentedLog {
   const { directory, ...rest } = options;
@@ -41,7 +41,7 @@ export function openDiskLog(options: DiskLogOptions): SegmentedLog {
   });
 }
 
-/** The directory itself is durable before there is a log in it. */
+/** Makes the directory's own entry durable before the first segment is created in it. */
 function syncEntry(directory: string): void {
   try {
     if (!readdirSync(directory).some((name) => name.endsWith('.log'))) {
@@ -55,18 +55,18 @@ function syncEntry(directory: string): void {
 
 const SNAPSHOTS = 'snapshots';
 const SNAPSHOT_ID_BYTES = 8;
-/** A disk of 40 MB/s has it in 6 ms. */
+/** Takes about 6 ms to sync on a disk that writes 40 MB/s. */
 const SNAPSHOT_SYNC_BYTES = 256 * 1024;
 
 /**
- * Opens the large snapshots of an actor in its directory. `isLogAhead`: a log there that waits for
- * its disk is yet to be recovered, which makes the directory durable. Throws `STORAGE`.
+ * Opens the snapshot files in an actor's directory. Pass `isLogAhead` if a log with fsync is about
+ * to be recovered there: recovery syncs the directory, so this function need not. Throws `STORAGE`.
  */
 export function openDiskSnapshots(directory: string, isLogAhead = false): StoredSnapshots {
   const path = join(directory, SNAPSHOTS);
   try {
     mkdirSync(path, { recursive: true, mode: PRIVATE_DIRECTORY });
-    // Always: the life that made it may have been over before it could sync this.
+    // Sync even if it existed: the incarnation that created it may have died before syncing.
     if (!isLogAhead) syncDirectory(directory);
   } catch (cause) {
     const message = `${path} cannot be used: ${messageOf(cause)}`;

@@ -1,8 +1,8 @@
 /**
- * Whether the disk has all that an actor's log was given: a small file beside the segments. A log
- * that does not wait for its disk says `unsynced` before its first write, and `synced` once it has
- * been closed and all of it is on the disk. So the next start knows whether a power failure may
- * have left holes in it. A log that always waits says nothing.
+ * A small file next to the segments that records whether the whole log is on disk. A log without
+ * fsync writes `unsynced` before its first write, and `synced` after it has been closed and fully
+ * synced. The next start then knows whether a power failure may have left holes in the log. A log
+ * with fsync does not write the file.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import type { SyncMark } from './unsynced-files.js';
 
-/** The name of the file. */
+/** The file's name. */
 export const SYNC_MARK = 'sync-state';
 const [SYNCED, UNSYNCED] = ['synced', 'unsynced'];
 
@@ -37,8 +37,8 @@ export function syncMarkOf(directory: string): SyncMark {
 }
 
 /**
- * Whether a power failure may have left anything of the log in that directory, or nothing. Of a log
- * that says nothing the policy decides under which it is opened: older releases left no mark.
+ * Whether a power failure may have lost any part of the log in this directory. Older releases wrote
+ * no mark, so for a log without one the current fsync policy decides.
  */
 export function isInDoubt(directory: string, fsync: FsyncPolicy): boolean {
   const isSynced = syncMarkOf(directory).read();

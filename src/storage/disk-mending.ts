@@ -1,4 +1,4 @@
-/** `log-mending.ts` on a real disk. */
+/** Applies `log-repair.ts` to a real disk. */
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { FsyncPolicy } from './actor-log.js';
@@ -7,7 +7,7 @@ import { LOG_ID_BYTES } from './log-format.js';
 import { type MendedLog, type MendingOptions, mendLog } from './log-mending.js';
 import { NodeFiles } from './node-files.js';
 
-/** As `mendLog`, in the directory of an actor. */
+/** Runs `repairLog` on an actor's directory. */
 export function mendDiskLog(directory: string, read?: MendingOptions['read']): MendedLog {
   return mendLog({
     files: () => new NodeFiles(directory),
@@ -18,8 +18,8 @@ export function mendDiskLog(directory: string, read?: MendingOptions['read']): M
 }
 
 /**
- * Before an actor's first life: mends its log if a power failure may have hurt it, and notes that
- * the disk has all that is left. Returns where it was cut, if it was.
+ * Call before an actor's first incarnation. Repairs the log if a power failure may have corrupted
+ * it, and then marks it as synced. Returns the position at which the log was truncated, if any.
  */
 export function mendIfInDoubt(directory: string, fsync: FsyncPolicy): string | undefined {
   if (!isInDoubt(directory, fsync)) return undefined;

@@ -1,16 +1,18 @@
 /**
- * How much room a file system says it has. `statfs` counts blocks, and Node.js does not give the
- * size of those (`f_frsize`) but what suits transfers (`f_bsize`). On most file systems both
- * are the same. Where they may differ (FUSE, as under Docker Desktop, network mounts, ZFS) `df` is
- * asked once, which knows. Some mounts have numbers that cannot be true, and quotas are in none:
- * whoever reads this must do without it, and believe a write that fails.
+ * Reads the free space of a file system. `statfs` counts blocks, but Node exposes only the
+ * preferred transfer size (`f_bsize`), not the block size (`f_frsize`). The two are equal on most
+ * file systems. Where they may differ (FUSE as in Docker Desktop, network mounts, ZFS), `df` is run
+ * once to find the block size.
+ *
+ * Some mounts report impossible numbers, and none reflect quotas. Callers must cope with an unknown
+ * result, and treat a failed write as the final word.
  */
 import { execFile } from 'node:child_process';
 import { type StatsFs, statfsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 
 const FUSE = 0x65735546;
-/** The blocks of a local file system are not larger. */
+/** The largest block size of a local file system. */
 const BLOCK_BYTES_MAX = 64 * 1024;
 const DF_TIMEOUT_MS = 5_000;
 
@@ -18,14 +20,14 @@ export type Numbers = Pick<StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail'>;
 
 export interface RoomSource {
   readonly statfs: (path: string) => Promise<Numbers>;
-  /** The bytes of the whole file system; undefined: nobody knows. */
+  /** The size of the whole file system, or undefined if it is unknown. */
   readonly totalBytes: (path: string) => Promise<number | undefined>;
 }
 
-/** This machine. */
+/** The real file system. Tests substitute their own source. */
 export const SYSTEM: RoomSource = { statfs, totalBytes: askDf };
 
-/** Blocks of that many bytes; undefined: the numbers cannot be true. */
+/** The free bytes for the given block size, or undefined if the numbers are impossible. */
 export function freeBytesIn({ blocks, bavail }: Numbers, blockBytes: number): number | undefined {
   const isTrue = blocks > 0 && bavail >= 0 && bavail <= blocks && blockBytes > 0;
   const freeBytes = bavail * blockBytes;
@@ -36,13 +38,13 @@ function isPlain({ type, bsize }: Numbers): boolean {
   return type !== FUSE && bsize <= BLOCK_BYTES_MAX;
 }
 
-/** At once; undefined also where somebody else would have to be asked. */
+/** Reads the free bytes synchronously. Returns undefined if unknown, or if it would need `df`. */
 export function freeBytesNow(path: string): number | undefined {
   const numbers = statfsSync(path);
   return isPlain(numbers) ? freeBytesIn(numbers, numbers.bsize) : undefined;
 }
 
-/** Reads the free bytes of the file system that has `path`, again and again; undefined: unknown. */
+/** Returns a function that reads the free bytes at `path`, or undefined if they are unknown. */
 export function freeBytesReader(
   path: string,
   source: RoomSource = SYSTEM,
@@ -51,13 +53,13 @@ export function freeBytesReader(
   return async () => {
     const numbers = await source.statfs(path);
     if (isPlain(numbers)) return freeBytesIn(numbers, numbers.bsize);
-    // 0: it was asked, and does not know.
+    // 0 records that `df` did not know, so it is not run again.
     blockBytes ??= Math.round(((await source.totalBytes(path)) ?? 0) / Math.max(1, numbers.blocks));
     return freeBytesIn(numbers, blockBytes);
   };
 }
 
-/** POSIX has the format: a line of titles, then name, size in KiB, used, available, … */
+/** Parses the POSIX format: a header line, then name, size in KiB, used, available and so on. */
 function askDf(path: string): Promise<number | undefined> {
   return new Promise((resolve) => {
     execFile('df', ['-P', '-k', path], { timeout: DF_TIMEOUT_MS }, (error, stdout) => {

@@ -1,18 +1,19 @@
 /**
- * What a log has been given and has not written: one batch, as long as the disk keeps up. While the
- * thread pool syncs, more than a batch may hold can come together: then there is a row of them.
+ * The records that have been appended to a log but not yet written. They normally form one batch.
+ * During a slow background sync more may arrive than one batch can hold, and the batches then queue
+ * up.
  */
 import { BatchBuffer } from './batch-buffer.js';
 
-/** A batch that may be written next. */
+/** A batch that is ready to be written. */
 export interface Gathered {
   readonly recordCount: number;
-  /** What the records take with their headers. */
+  /** The size of the records, including their headers. */
   readonly recordsBytes: number;
   readonly firstSequence: number;
-  /** The token of its last record. */
+  /** The token of the batch's last record. */
   readonly upTo: number;
-  /** The whole batch, still to be sealed; valid until the next `append` or `drop`. */
+  /** The whole batch, not yet sealed. Valid until the next `append` or `drop`. */
   readonly bytes: Uint8Array;
 }
 
@@ -26,10 +27,10 @@ export class GatheredBatches {
   #batch = new BatchBuffer();
   #nextSequence = 0;
   #appended = 0;
-  /** Oldest first; all of them before `#batch`. */
+  /** Full batches, oldest first. All of them precede `#batch`. */
   readonly #full: Full[] = [];
 
-  /** The number that the next record gets. */
+  /** Sets the sequence number of the next record. */
   begin(sequence: number): void {
     this.#nextSequence = sequence;
   }
@@ -38,26 +39,26 @@ export class GatheredBatches {
     return this.#full.length === 0 && this.#batch.recordCount === 0;
   }
 
-  /** Whether a record of this length has room in the latest batch. */
+  /** Whether a record of this length fits in the newest batch. */
   hasRoomFor(length: number): boolean {
     return this.#batch.hasRoomFor(length);
   }
 
-  /** What comes now is another batch's. */
+  /** Ends the newest batch and starts another. */
   cut(): void {
     const endSequence = this.#nextSequence;
     this.#full.push({ batch: this.#batch, endSequence, upTo: this.#appended });
     this.#batch = new BatchBuffer();
   }
 
-  /** As `ActorLog.append`; `length` is that of all parts together. */
+  /** See `ActorLog.append`. `length` is the total of all parts. */
   append(record: Uint8Array | readonly Uint8Array[], length: number, token: number): number {
     this.#batch.append(record, length);
     this.#appended = token;
     return this.#nextSequence++;
   }
 
-  /** The batch that is to be written before the others; it may have no records. */
+  /** The next batch to write. It may be empty. */
   get oldest(): Gathered {
     const [full] = this.#full;
     const batch = full?.batch ?? this.#batch;
@@ -71,7 +72,7 @@ export class GatheredBatches {
     };
   }
 
-  /** The oldest has been written. */
+  /** Discards the oldest batch after it has been written. */
   drop(): void {
     if (this.#full.shift() === undefined) this.#batch.clear();
   }

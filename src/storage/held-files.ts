@@ -1,38 +1,38 @@
 /**
- * Renaming and removing, also where somebody else has the file open for a moment: on Windows virus
- * scanners and indexers look at each new file, and meanwhile neither it nor its directory can lose
- * its name.
+ * Rename and delete operations that retry while another process has the file open. On Windows,
+ * virus scanners and indexers briefly open each new file, and during that time neither the file nor
+ * its directory can be renamed or deleted.
  */
 import { existsSync, renameSync, rmSync, unlinkSync } from 'node:fs';
 import { codeOf } from '../errors.js';
 import { RENAMES_OPEN_FILES } from '../system.js';
 
-/** The last: a file that was removed may stay in its directory until all have closed it. */
+/** `ENOTEMPTY` is included because a deleted file stays listed until every handle is closed. */
 const HELD = ['EPERM', 'EACCES', 'EBUSY', 'ENOTEMPTY'];
-/** Each pause is twice the one before; together they take five seconds. */
+/** Exponential backoff between retries, about five seconds in total. */
 const PAUSE_MS = 5;
 const PAUSE_MS_MAX = 2_560;
 const NOTHING = new Int32Array(new SharedArrayBuffer(4));
 
-/** As `renameSync`: replaces a file that is there. */
+/** Like `renameSync`, this replaces an existing file. */
 export function renameFile(from: string, to: string): void {
   whenFree(() => renameSync(from, to));
 }
 
-/** Throws `EEXIST` or `ENOTEMPTY` where a directory with files has that name, on every system. */
+/** Throws `EEXIST` or `ENOTEMPTY` on every system if `to` is a directory that is not empty. */
 export function renameDirectory(from: string, to: string): void {
   whenFree(() => {
     try {
       renameSync(from, to);
     } catch (error) {
-      // Windows has one word for that and for a file that is held.
+      // Windows reports `EPERM` both for an existing target and for a file that is open.
       const isTaken = codeOf(error) === 'EPERM' && existsSync(to);
       throw isTaken ? Object.assign(error as Error, { code: 'EEXIST' }) : error;
     }
   });
 }
 
-/** Removes a file, if it is there. */
+/** Deletes a file if it exists. */
 export function removeFile(path: string): void {
   try {
     whenFree(() => unlinkSync(path));
@@ -41,12 +41,12 @@ export function removeFile(path: string): void {
   }
 }
 
-/** Removes a file, or a directory with all in it, if it is there. */
+/** Deletes a file or a whole directory tree if it exists. */
 export function removeTree(path: string): void {
   whenFree(() => rmSync(path, { recursive: true, force: true }));
 }
 
-/** Does it again for as long as a file may be held for a moment. The options are for tests. */
+/** Runs `change`, and retries while the file may be open elsewhere. The options are for tests. */
 export function whenFree(
   change: () => void,
   { isPatient = !RENAMES_OPEN_FILES, pause = standStill } = {},

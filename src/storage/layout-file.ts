@@ -1,14 +1,11 @@
-/**
- * A small JSON file of a data directory that says what the directory is laid out for. It is there
- * whole or not at all.
- */
+/** Reads and atomically writes the small JSON files that describe a data directory's contents. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ConclaveError, messageOf } from '../errors.js';
 import { writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 
-/** The file of a directory, by the kind of system that is in it. */
+/** The name of the layout file for each kind of system. */
 export const LAYOUT_FILES = { group: 'raft.json', shards: 'shards.json' } as const;
 export type LayoutKind = keyof typeof LAYOUT_FILES;
 
@@ -21,7 +18,7 @@ export function hasLayout(dataDir: string, kind: LayoutKind): boolean {
   return existsSync(join(dataDir, LAYOUT_FILES[kind]));
 }
 
-/** Throws `USAGE` when a system of another kind is in the directory. */
+/** Throws `USAGE` if the directory holds another kind of system. */
 export function assertLayoutKind(dataDir: string, kind: LayoutKind): void {
   const other = kind === 'group' ? 'shards' : 'group';
   if (!hasLayout(dataDir, other)) return;
@@ -34,8 +31,8 @@ export interface Versioned {
 }
 
 /**
- * What the file holds, or undefined when there is none. `check` throws on what is missing. Throws
- * `DATA_CORRUPT`, `DATA_VERSION`, `STORAGE`.
+ * Returns the file's contents, or undefined if it does not exist. `check` must throw if a field is
+ * missing. Throws `DATA_CORRUPT`, `DATA_VERSION` or `STORAGE`.
  */
 export function readLayoutFile<T extends Versioned>(
   path: string,
@@ -62,7 +59,7 @@ export function readLayoutFile<T extends Versioned>(
   }
 }
 
-/** The directory must be this process's. Throws `STORAGE`. */
+/** This process must hold the directory's lock. Throws `STORAGE`. */
 export function writeLayoutFile(path: string, layout: Versioned): void {
   try {
     writeFileAtomic(path, [new TextEncoder().encode(`${JSON.stringify(layout)}\n`)], PRIVATE_FILE);

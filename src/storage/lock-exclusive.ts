@@ -1,6 +1,6 @@
 /**
- * A lock of a directory by a file that only one process can have open, which Windows keeps for as
- * long as its holder lives, also between machines that share the directory.
+ * The directory lock on Windows: a file that only one process can have open. Windows holds the lock
+ * until that process exits, and enforces it between machines that share the directory.
  */
 import { closeSync, constants, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { codeOf } from '../errors.js';
 
 export const EXCLUSIVE_NAME = 'lock-open';
 
-/** Returns what releases it; undefined: somebody has it. `flag` asks for the file exclusively. */
+/** Returns a release function, or undefined if the lock is held. `flag` is the exclusive flag. */
 export function lockExclusively(directory: string, flag: number): (() => void) | undefined {
   const path = join(directory, EXCLUSIVE_NAME);
   let fd: number;
@@ -23,7 +23,7 @@ export function lockExclusively(directory: string, flag: number): (() => void) |
     try {
       rmSync(path, { force: true });
     } catch (error) {
-      // Somebody else has the lock already.
+      // `EBUSY` means that another process has already taken the lock.
       if (codeOf(error) !== 'EBUSY') throw error;
     }
   };

@@ -1,12 +1,12 @@
 /**
- * A lock of a directory that the kernel keeps for as long as any thread of its holder lives: a Unix
- * socket in the directory, at which the holder listens. Who wants the lock connects to the sockets
- * that are there: a refused connection is a dead one's. That holds between containers that share
- * the directory, too; and the copy of a socket is nobody's.
+ * A directory lock that the kernel holds for as long as any thread of the holder is alive. The
+ * holder listens on a Unix socket in the directory. A process that wants the lock connects to each
+ * socket there, and a refused connection means that the socket's owner is dead. This also works
+ * between containers that share the directory, and a copy of the directory is not locked.
  *
- * Each has a socket of its own name, so that nobody ever removes a living one by mistake. Who wants
- * the lock listens first and then looks for others, so never two have it; of two that see each
- * other the one with the greater name withdraws, so one of them gets it.
+ * Each process uses a unique socket name, so a live socket is never deleted by mistake. A process
+ * listens first and then looks for others, so two processes never hold the lock together. If two
+ * see each other, the one with the greater name withdraws and the other gets the lock.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -20,30 +20,30 @@ import { clearTimeout, setTimeout } from '../timers.js';
 import { removeFile, renameFile } from './held-files.js';
 
 const SOCKET_NAME = /^lock-(\d+)-[0-9a-f]+\.sock$/;
-/** Linux takes 108 bytes for the path of a socket, macOS 104; Node.js cuts off what is longer. */
+/** A socket path may have 108 bytes on Linux and 104 on macOS. Node truncates longer paths. */
 const PATH_BYTES_MAX = 100;
 /**
- * A process that is killed lives until the disk has answered its last request, one that is stopped
- * or busy does not answer: after so long it is taken for the holder.
+ * How long to wait for an answer before assuming that the other process holds the lock. A killed
+ * process lingers until its last disk request completes, and a stopped or busy one does not answer.
  */
 const SILENCE_MS_MAX = 5_000;
-/** What keeps a socket from being made now, and says nothing about the file system. */
+/** Transient errors, which do not mean that the file system lacks sockets. */
 const PASSING = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', 'EAGAIN', 'ENOSPC', 'EDQUOT']);
 /**
- * Nobody listens any more; or the socket has been removed in the meantime, or has become a file
- * when the directory was copied.
+ * Errors that mean there is no listener: the owner is dead, the socket has been deleted, or copying
+ * the directory turned it into a regular file.
  */
 const NOBODY = new Set(['ECONNREFUSED', 'ENOENT', 'ECONNRESET', 'EPIPE', 'ENOTSOCK']);
 
-/** Somebody else has the lock. */
+/** Another process holds the lock. */
 export class HeldError extends Error {
-  /** What it says about itself, if it answers. */
+  /** The holder's description of itself, if it answered. */
   readonly about: string | undefined;
-  /** In the holder's own process namespace, if its socket tells. */
+  /** The holder's pid in its own pid namespace, taken from the socket's name. */
   readonly pid: number | undefined;
 
   constructor(about: string | undefined, socket = '') {
-    super('somebody listens');
+    super('another process holds the lock');
     this.about = about;
     const [, pid] = SOCKET_NAME.exec(socket) ?? [];
     this.pid = pid === undefined ? undefined : Number(pid);
@@ -55,8 +55,9 @@ export function isSocketName(name: string): boolean {
 }
 
 /**
- * Takes the lock of an existing directory and resolves with what releases it, or with undefined
- * where no socket can be. Rejects with a `HeldError`. `about` is for those who come later.
+ * Locks an existing directory. Resolves with a release function, or with undefined if the directory
+ * cannot hold sockets. Rejects with a `HeldError`. `about` describes this process to others that
+ * want the lock.
  */
 export async function lockBySocket(
   directory: string,
@@ -87,8 +88,9 @@ export async function lockBySocket(
 }
 
 /**
- * Whether there can be no sockets. File systems and sandboxes have many names for that, some of
- * which Node.js does not know, and a directory that other releases open is not refused for one.
+ * Whether an error means that sockets are unsupported here. File systems and sandboxes use many
+ * codes for that, some unknown to Node. Any system error that is not transient counts, so that a
+ * directory that earlier releases could open still opens.
  */
 export function saysNoSockets(error: unknown): boolean {
   const isOfSystem = typeof (error as { errno?: unknown } | null)?.errno === 'number';
@@ -100,7 +102,7 @@ interface Place {
   close(): void;
 }
 
-/** A way to the directory that is short enough for a socket in it, if there is one. */
+/** Returns a path to the directory that is short enough for a socket, if there is one. */
 function openPlace(directory: string): Place | undefined {
   const longest = join(directory, `new-lock-${process.pid}-${'0'.repeat(16)}.sock`);
   if (Buffer.byteLength(longest) <= PATH_BYTES_MAX) return { path: directory, close: () => {} };
@@ -109,7 +111,7 @@ function openPlace(directory: string): Place | undefined {
   return { path: `/proc/self/fd/${fd}`, close: () => closeSync(fd) };
 }
 
-/** Not in the user's own folder for temporary files, whose path on macOS leaves too few bytes. */
+/** Uses /tmp because the path of the user's temporary directory is too long on macOS. */
 function linkTo(directory: string): Place | undefined {
   const path = `/tmp/conclave-${randomBytes(8).toString('hex')}`;
   try {
@@ -126,7 +128,7 @@ class LockSocket {
   readonly #path: string;
   readonly #about: string;
   readonly #server: Server;
-  /** They wait to hear who gets the lock. */
+  /** Connections from processes that are waiting to learn which one gets the lock. */
   readonly #visitors = new Set<Socket>();
   #isHolder = false;
 
@@ -160,7 +162,7 @@ class LockSocket {
     for (const visitor of this.#visitors) visitor.destroy();
   }
 
-  /** It appears when it is listened at: before that it would be taken for a dead one's. */
+  /** Publishes the socket only once it is listening. Until then it would look like a dead one. */
   async #listen(directory: string, place: string): Promise<void> {
     const unpublished = `new-${this.name}`;
     const all = { readableAll: true, writableAll: true };
@@ -183,7 +185,7 @@ class LockSocket {
   }
 }
 
-/** The first other socket at which somebody listens; removes those of the dead. */
+/** Returns the first other socket that has a listener, and deletes dead sockets on the way. */
 async function findRival(
   directory: string,
   place: string,
@@ -196,7 +198,7 @@ async function findRival(
       await once(socket, 'connect');
       return { name, socket };
     } catch (error) {
-      // A full queue, for one, is somebody's.
+      // Any other error, such as a full backlog, means that the owner is alive.
       if (!NOBODY.has(codeOf(error) ?? '')) throw new HeldError(undefined, name);
       removeFile(join(directory, name));
     }
@@ -204,7 +206,9 @@ async function findRival(
   return undefined;
 }
 
-/** What the other says when it has the lock; `gone` when it will not have it; else undefined. */
+/**
+ * Resolves with the holder's description, `gone` if it withdrew or died, or undefined on timeout.
+ */
 function answerOf(socket: Socket): Promise<{ about: string } | 'gone' | undefined> {
   return new Promise((resolve) => {
     let about = '';

@@ -1,54 +1,56 @@
 /**
- * What a segmented log needs of a disk: a directory of segment files. Implemented by
- * `node-files.ts` and, with faults, by `simulated-disk.ts`; the log above is the same code on both.
+ * The interface between a segmented log and its disk: a directory of segment files. `node-files.ts`
+ * implements it for real disks and `simulated-disk.ts` with faults, so both run the same log code.
  */
 
 export interface SegmentFile {
-  /** How messages name the file. */
+  /** The path to use in messages. */
   readonly path: string;
-  /** Its present length. */
+  /** The file's current length. */
   sizeBytes(): number;
-  /** A buffer of its own with `length` bytes from `offset`; beyond the end of the file, zeros. */
+  /**
+   * Reads `length` bytes at `offset` into a new buffer. Bytes past the end of the file are zero.
+   */
   read(offset: number, length: number): Uint8Array;
-  /** Writes all of `bytes` or throws. They are copied or written before it returns. */
+  /** Writes all of `bytes` or throws. The caller may reuse `bytes` afterwards. */
   write(offset: number, bytes: Uint8Array): void;
-  /** Makes what was written durable, or throws; after a throw nobody knows what the disk holds. */
+  /** Makes earlier writes durable. If it throws, the contents of the disk are unknown. */
   sync(): void;
-  /** As `sync`, behind the caller's back; `done` hears once, later, what `sync` would throw. */
+  /** Like `sync`, but in the background. Calls `done` once, asynchronously. */
   syncSoon?(done: (error: Error | null) => void): void;
-  /** Lets go of the zeros from there on, some time soon: the next life need not read them. */
+  /** Truncates trailing zeros so that the next start need not read them. Not synced. */
   shorten?(sizeBytes: number): void;
   close(): void;
 }
 
 export interface LogFiles {
-  /** How messages name the directory. */
+  /** The directory's path, to use in messages. */
   readonly path: string;
-  /** The names of all published segments, sorted; removes files that were never published. */
+  /** Returns the sorted names of the published segments, and deletes unpublished files. */
   list(): readonly string[];
   open(name: string): SegmentFile;
-  /** Whether the disk has it to spare, as far as it says. */
+  /** Whether the disk reports that it can easily spare this many bytes. */
   hasRoomFor(sizeBytes: number): boolean;
-  /** A new file that reads as zeros, at least `sizeBytes` long, without a name yet. */
+  /** Creates an unpublished file of which at least `sizeBytes` read as zeros. */
   create(sizeBytes: number): SegmentFile;
-  /** A created file is not wanted; it must not have been published. */
+  /** Deletes a file that was created but not published. */
   discard(file: SegmentFile): void;
-  /** Gives a created and synced file its name, durably. */
+  /** Durably gives a created and synced file its final name. */
   publish(file: SegmentFile, name: string): void;
-  /** As `publish`, behind the caller's back; see `SegmentFile.syncSoon`. */
+  /** Like `publish`, but in the background; see `SegmentFile.syncSoon`. */
   publishSoon?(file: SegmentFile, name: string, done: (error: Error | null) => void): void;
-  /** Removes a published file, durably. */
+  /** Durably deletes a published file. */
   remove(name: string): void;
   /**
-   * Removes a published file some time soon, without waiting for the disk, which takes a third of a
-   * second for a gigabyte. A crash may leave it.
+   * Deletes a published file in the background, because that takes about 300 ms per gigabyte. The
+   * file may still exist after a crash.
    */
   removeSoon(name: string): void;
-  /** Makes earlier publishing and removing durable. */
+  /** Makes earlier renames and deletions durable. */
   syncDirectory(): void;
   /** A hint that `create` will soon be called with this size. */
   prepare(sizeBytes: number): void;
   close(): void;
-  /** Microseconds on a clock that never goes back, for the statistics. */
+  /** A monotonic clock in microseconds, for the statistics. */
   nowMicros(): number;
 }

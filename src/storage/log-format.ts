@@ -1,37 +1,38 @@
 /**
- * The bytes of a log on disk, and the rule that tells a torn tail from damage. Pure: disk and
- * simulator share it.
+ * The on-disk format of the log, and the rule that distinguishes a torn write from corruption. This
+ * code is pure, and shared by the real disk and the simulator.
  *
- * A log is a row of segment files. A segment is preallocated with zeros, begins with one sector of
- * header, and holds batches: what one turn wrote with one write and one sync. All integers are
- * little-endian.
+ * A log is a sequence of segment files. A segment is preallocated with zeros, starts with a header
+ * of one sector, and holds batches. A batch is the records of one turn, written with one write and
+ * one sync. All integers are little-endian.
  *
  *     segment  magic 8 · version 4 · number 4 · first sequence 8 · log id 8 · capacity 4 · 0… ·
  *              crc 4
  *     batch    magic 4 · length 4 · first sequence 8 · record count 4 · body crc 4 · header crc 4
- *              then `length` bytes: (record length 4 · record)…, and 1 to 8 bytes 0xA5 that bring
- *              the end of the batch to a multiple of 8
+ *              then `length` bytes: (record length 4 · record)…, and 1 to 8 bytes 0xA5 that pad
+ *              the batch to a multiple of 8
  *
- * Differs from a checksum per record: a batch is acknowledged as a whole, so it is checked as a
- * whole, and a turn of a thousand records costs one checksum call. The header's checksum starts
- * from the log's id, the segment's number and the batch's offset: a batch of another log, of an
- * earlier use of the file or of another place never passes.
+ * Checksums cover batches, not records. A batch is acknowledged as a whole, so it can be checked as
+ * a whole, and a turn of 1,000 records needs only one checksum of its body. The header's checksum
+ * is seeded with the log's id, the segment's number and the batch's offset. A batch from another
+ * log, from an earlier use of the file or from another offset therefore fails the check.
  *
- * The rule. A batch is written only after the sync of the one before has returned, and a segment
- * gets its name only after its first batch is synced. So a crash can hurt one batch only: the last
- * of the last segment; and each of its 512-byte sectors is either written or still zero, or the
- * batch is cut at some byte and zero from there. Where no valid batch begins, and not all that
- * follows is zero, the tail is *torn* only if one write cut short explains it:
+ * The torn-write rule: a batch is written only after the previous batch's sync has returned, and a
+ * new segment gets its name only after its first batch is synced. A crash can therefore affect only
+ * the last batch of the last segment. Either each of that batch's 512-byte sectors is written or
+ * still zero, or the batch stops at some byte and is zero from there on. If the last valid batch is
+ * followed by anything but zeros, that tail counts as torn only if one interrupted write explains
+ * it:
  *
- * - the header is sound, nothing follows the batch, and its last byte (never zero) is missing or
- *   one of its sectors is all zero; or
- * - the header is lost: its first byte is zero, or its part in the second of two sectors is, or
- *   the file holds nothing beyond it; and no sound header of a batch follows, and nothing lies
- *   further on than one batch can reach.
+ * - The header is valid, nothing follows the batch, and either its last byte (which is never
+ *   zero) is missing or one of its sectors is all zeros.
+ * - Or the header is lost: its first byte is zero, its part in the second of two sectors is zero,
+ *   or the data ends inside it. In addition no valid batch header follows, and the tail is no
+ *   longer than the largest batch.
  *
- * Everything else is damage: what had been synced is broken, and cutting it would lose it. Bits
- * that rot in the last batch are thereby told from a torn write too, except where its payload has
- * a whole sector of zeros, or where rot turned a whole sector into zeros.
+ * Anything else is corruption of synced data, and truncating there would lose that data. The rule
+ * also detects bit rot in the last batch, unless the payload contains a whole sector of zeros or
+ * the rot has zeroed a whole sector.
  */
 import { RECORD_BYTES_MAX } from './actor-log.js';
 import type { Crc32 } from './crc32.js';
@@ -41,27 +42,27 @@ export const SECTOR_BYTES = 512;
 export const SEGMENT_HEADER_BYTES = SECTOR_BYTES;
 export const BATCH_HEADER_BYTES = 28;
 export const RECORD_HEADER_BYTES = 4;
-/** A batch's `length` is at most this; a turn that writes more is cut into several batches. */
+/** The maximum size of a batch's records. A turn that writes more is split into several batches. */
 export const BODY_BYTES_MAX = 2 * RECORD_BYTES_MAX;
 export const LOG_ID_BYTES = 8;
 
-/** "CONCLOG" and a byte that a transfer as text would spoil. */
+/** "CONCLOG" and a non-ASCII byte, which a transfer in text mode would alter. */
 const SEGMENT_MAGIC = Uint8Array.of(0x43, 0x4f, 0x4e, 0x43, 0x4c, 0x4f, 0x47, 0x8a);
-/** Its first byte on disk, 0xC5, is not one flipped bit away from zero. */
+/** The first byte on disk is 0xC5, which a single bit flip cannot turn into zero. */
 const BATCH_MAGIC = 0x1d6ba7c5;
 const TRAILER = 0xa5;
 const ALIGNMENT = 8;
-/** No batch is longer, with its header. */
+/** The maximum size of a batch, including its header. */
 export const BATCH_BYTES_MAX = BATCH_HEADER_BYTES + BODY_BYTES_MAX + ALIGNMENT;
 
 export interface SegmentHeader {
-  /** 1 for the first segment of a log, one more for each; equals the number in the file's name. */
+  /** Segments are numbered from 1. The file's name contains the same number. */
   readonly number: number;
-  /** The sequence of the first record that the segment holds or will hold. */
+  /** The sequence number of the first record that the segment holds or will hold. */
   readonly firstSequence: number;
-  /** Random, the same in all segments of a log. */
+  /** A random id shared by all segments of one log. */
   readonly logId: Uint8Array;
-  /** Bytes that the segment may fill, its header included. */
+  /** The maximum size of the segment, including its header. */
   readonly capacityBytes: number;
 }
 
@@ -73,9 +74,9 @@ export interface BatchHeader {
   readonly bodyCrc: number;
 }
 
-/** Where a batch stands; enters its checksum. */
+/** The position of a batch, which seeds its header checksum. */
 export interface BatchPlace {
-  /** `segmentSeed()` of its segment. */
+  /** The `segmentSeed()` of the batch's segment. */
   readonly seed: number;
   /** Offset in the segment file. */
   readonly offset: number;
@@ -96,8 +97,8 @@ export function encodeSegmentHeader(header: SegmentHeader, crc: Crc32): Uint8Arr
 }
 
 /**
- * Reads a segment's header; `damaged`, or `version` for a sound one of another version. Magic,
- * version and checksum keep their places in every version.
+ * Decodes a segment header. Returns `damaged` if it is invalid, and `version` if it is valid but
+ * has another format version. The magic, version and checksum keep their offsets in all versions.
  */
 export function decodeSegmentHeader(
   bytes: Uint8Array,
@@ -116,22 +117,22 @@ export function decodeSegmentHeader(
   };
 }
 
-/** What the checksums of all batches of a segment start from. */
+/** The seed for the header checksums of all batches in a segment. */
 export function segmentSeed(header: SegmentHeader, crc: Crc32): number {
   const number = new Uint8Array(4);
   viewOf(number).setUint32(0, header.number, true);
   return crc(number, crc(header.logId));
 }
 
-/** The bytes of a batch on disk whose records, with their lengths, take `recordsBytes`. */
+/** The size on disk of a batch whose records, including their lengths, take `recordsBytes`. */
 export function batchBytes(recordsBytes: number): number {
   const bare = BATCH_HEADER_BYTES + recordsBytes;
   return bare + ALIGNMENT - (bare % ALIGNMENT);
 }
 
 /**
- * Completes a batch in place: `bytes` has room for the header, then the records, and is exactly
- * `batchBytes()` long.
+ * Fills in a batch's header and trailer in place. `bytes` must be exactly `batchBytes()` long, and
+ * hold the records after the space for the header.
  */
 export function sealBatch(
   bytes: Uint8Array,
@@ -148,7 +149,7 @@ export function sealBatch(
   view.setUint32(24, headerCrc(bytes, 0, batch, crc), true);
 }
 
-/** The header at `at` of `bytes`, or undefined if there is no sound one that belongs there. */
+/** Reads the batch header at index `at`. Returns undefined unless it is valid for `place`. */
 export function readBatchHeader(
   bytes: Uint8Array,
   at: number,
@@ -170,8 +171,8 @@ export function readBatchHeader(
 }
 
 /**
- * The records in a body whose checksum is right, as views of it; undefined if their lengths do not
- * fill it exactly, which a sound writer never leaves.
+ * Splits a batch body with a valid checksum into views of its records. Returns undefined if the
+ * record lengths do not add up to the body, which a correct writer never produces.
  */
 export function splitBody(body: Uint8Array, recordCount: number): Uint8Array[] | undefined {
   const view = viewOf(body);
@@ -189,15 +190,15 @@ export function splitBody(body: Uint8Array, recordCount: number): Uint8Array[] |
   return rest >= 1 && rest <= ALIGNMENT ? records : undefined;
 }
 
-/** The end of a segment, where no valid batch begins. */
+/** The data after the last valid batch of a segment. */
 export interface Tail extends BatchPlace {
-  /** From `offset` to the last byte of the file that is not zero; not empty. */
+  /** The bytes from `offset` through the file's last nonzero byte. Never empty. */
   readonly bytes: Uint8Array;
 }
 
 /**
- * Applies the rule of this file's header to the end of the last segment. Undefined: the tail is
- * torn and may be cut; a text says why it is damage.
+ * Applies the torn-write rule at the top of this file to the end of the last segment. Returns
+ * undefined if the tail is torn and may be discarded, or else describes the corruption.
  */
 export function damageOfTail(tail: Tail, crc: Crc32): string | undefined {
   const { bytes, offset } = tail;
@@ -205,19 +206,19 @@ export function damageOfTail(tail: Tail, crc: Crc32): string | undefined {
   if (header !== undefined) {
     const end = BATCH_HEADER_BYTES + header.length;
     if (bytes.length > end) return 'a batch fails its checksum, and more follows it';
-    // `bytes` ends with its last byte that is not zero, and a batch's last byte is not zero.
+    // `bytes` ends at the last nonzero byte, and a complete batch ends with a nonzero byte.
     if (bytes.length < end || hasZeroSector(bytes, offset)) return undefined;
     return 'a batch fails its checksum, and no torn write explains it';
   }
   if (bytes.length > BATCH_BYTES_MAX) {
-    return 'there is data further after the end than one write reaches';
+    return 'more data follows the last valid batch than one write could leave';
   }
   if (!isHeaderLost(bytes, offset)) return 'the header of a batch is damaged';
-  if (hasLaterHeader(tail, crc)) return 'no batch begins here, yet one follows';
+  if (hasLaterHeader(tail, crc)) return 'this batch is missing, but a later one exists';
   return undefined;
 }
 
-/** A header can lose its bytes to a torn write only in the ways that the rule lists. */
+/** Whether the header is incomplete in one of the ways that a torn write can cause. */
 function isHeaderLost(bytes: Uint8Array, offset: number): boolean {
   if (bytes[0] === 0 || bytes.length < BATCH_HEADER_BYTES) return true;
   const boundary = SECTOR_BYTES - (offset % SECTOR_BYTES);
@@ -248,7 +249,7 @@ export function isZero(bytes: Uint8Array, from: number, to: number): boolean {
   return true;
 }
 
-/** A header that the end of the file or a run of zeros cuts short reads as if zeros followed. */
+/** Pads a partial header with zeros to its full length. */
 function padded(bytes: Uint8Array): Uint8Array {
   if (bytes.length >= BATCH_HEADER_BYTES) return bytes;
   const whole = new Uint8Array(BATCH_HEADER_BYTES);
@@ -256,7 +257,7 @@ function padded(bytes: Uint8Array): Uint8Array {
   return whole;
 }
 
-/** A CRC is a bijection of what it starts from, so mixing in the offset loses nothing. */
+/** A CRC is a bijection of its seed, so two different offsets never give the same checksum. */
 function headerCrc(bytes: Uint8Array, at: number, place: BatchPlace, crc: Crc32): number {
   return crc(bytes.subarray(at + 4, at + 24), (place.seed ^ place.offset) >>> 0);
 }
@@ -265,7 +266,7 @@ function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** Integers up to 2^53, in 8 bytes. */
+/** Stores an integer up to 2^53 in 8 bytes. */
 function setUint53(view: DataView, at: number, value: number): void {
   view.setUint32(at, value % 2 ** 32, true);
   view.setUint32(at + 4, Math.floor(value / 2 ** 32), true);

@@ -1,40 +1,43 @@
 /**
- * What a power failure has left of a log that did not wait for its disk. Any of its blocks may be
- * missing, also from the middle, from a header or from a whole segment with others behind it. The
- * log keeps what is sound from its beginning on, which is what it held at some moment, and loses
- * the rest. Where a log waits for its disk such damage says that the disk is bad: it is refused.
+ * Repairs a log without fsync after a power failure. Any block may be missing: in the middle of a
+ * segment, in a header, or a whole segment that has others after it. Repair keeps the valid prefix,
+ * which is a state that the log once had, and discards the rest. In a log with fsync the same
+ * corruption means a bad disk, and is an error.
  *
- * Only for a system that begins: after a power failure all of it has lost its latest writes. One
- * replica that cut its log while the others run would forget what it has promised to them.
+ * Use this only when a whole system starts, because then all its replicas have lost their latest
+ * writes together. A replica that truncated its log while the others kept running would forget
+ * votes and acknowledgements that they rely on.
  */
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { DamagedLog } from './log-recovery.js';
 import { SegmentedLog } from './segmented-log.js';
 
-/** What an operator is told, before where that was. */
+/** The warning for the operator. The position of the truncation is appended to it. */
 export const CUT_LOG =
-  'a power failure has taken a part of the log, which did not wait for its disk; it was cut at';
+  'a power failure lost part of the log because fsync was off; the log was truncated at';
 
 const ZEROS_BYTES = 1024 * 1024;
 
 export interface MendingOptions {
-  /** Made anew for each attempt: a log closes its files. */
+  /** Called for each attempt, because a log closes its files. */
   readonly files: () => LogFiles;
   readonly crc: Crc32;
   readonly logId: Uint8Array;
-  /** Reads all records, from the first one on each time that something was cut. */
+  /** Receives all records. Called again from the first record after each truncation. */
   readonly read?: ((records: Iterable<Uint8Array>) => void) | undefined;
 }
 
 export interface MendedLog {
-  /** All of it has been read, and is on the disk; what is appended waits for the disk. */
+  /** The repaired log, fully read and synced. It uses fsync for further appends. */
   readonly log: SegmentedLog;
-  /** Where it was cut; undefined if it was sound. */
+  /** The position of the truncation, or undefined if the log was valid. */
   readonly cutAt: string | undefined;
 }
 
-/** Cuts the log where its sound part ends. Throws `DATA_VERSION`, `STORAGE`, what `read` throws. */
+/**
+ * Truncates the log after its valid prefix. Throws `DATA_VERSION`, `STORAGE`, or `read`'s error.
+ */
 export function mendLog(options: MendingOptions): MendedLog {
   let cutAt: string | undefined;
   for (;;) {
@@ -43,7 +46,7 @@ export function mendLog(options: MendingOptions): MendedLog {
     } catch (error) {
       if (!(error instanceof DamagedLog)) throw error;
       const where = `byte ${error.offset} of ${error.path}`;
-      // A disk that does not take the cut is not one that has lost its power.
+      // Truncating did not help, so the disk is faulty and this was not just a power failure.
       if (where === cutAt) throw error;
       cutAt = where;
       const files = options.files();
@@ -72,7 +75,7 @@ function readAll({ files: make, crc, logId, read }: MendingOptions): SegmentedLo
   }
 }
 
-/** What is behind goes first, the last before the others: a crash leaves a log to be cut again. */
+/** Deletes later segments first, newest first, so that repair can resume after a crash. */
 function cut(files: LogFiles, { path, offset }: DamagedLog): void {
   const names = files.list();
   const at = names.findIndex((name) => path.endsWith(name));

@@ -1,7 +1,6 @@
 /**
- * Reads a log back: checks every batch, hands out the records, and finds and mends the end. It
- * writes nothing before the whole log has been read and found sound, so that damage is reported
- * with everything as it was.
+ * Log recovery: verifies every batch, yields the records, and finds and repairs the end of the log.
+ * It writes nothing until the whole log has been verified, so a corrupt log is left unchanged.
  */
 import { ConclaveError, isDiskFull } from '../errors.js';
 import type { Crc32 } from './crc32.js';
@@ -21,9 +20,9 @@ import {
   splitBody,
 } from './log-format.js';
 
-/** How much is read at once where batches are small. */
+/** The read-ahead size, which matters when batches are small. */
 const WINDOW_BYTES = 256 * 1024;
-/** How much is cleared at once. */
+/** The size of each write that zeroes part of a segment. */
 const ZEROS_BYTES = 1024 * 1024;
 
 export interface OpenSegment {
@@ -32,16 +31,16 @@ export interface OpenSegment {
   readonly seed: number;
 }
 
-/** Where the next batch goes. */
+/** The position for the next batch. */
 export interface LogEnd {
   /** Offset in the last segment. */
   readonly offset: number;
-  /** Where the last batch of that segment begins; equals `offset` if it has none. */
+  /** The offset of that segment's last batch. Equals `offset` if the segment is empty. */
   readonly lastOffset: number;
   readonly nextSequence: number;
-  /** How much of a torn tail was cut. */
+  /** The size of the torn tail that was discarded. */
   readonly tornBytes: number;
-  /** No batch may follow in that segment. */
+  /** The next batch must start a new segment. */
   readonly isClosed: boolean;
 }
 
@@ -85,7 +84,7 @@ function readHeader(file: SegmentFile, crc: Crc32): SegmentHeader {
   return header;
 }
 
-/** A segment must carry the number of its name and continue the one before. */
+/** Checks that a segment's number matches its name and follows the previous segment's. */
 function checkRow(
   file: SegmentFile,
   name: string,
@@ -93,7 +92,7 @@ function checkRow(
   before: SegmentHeader | undefined,
 ): void {
   if (segmentName(header.number) !== name) {
-    throw corrupt(file, 0, `the segment has number ${header.number}, which is not its name's`);
+    throw corrupt(file, 0, `the segment number ${header.number} does not match the file name`);
   }
   if (before === undefined) return;
   if (header.number !== before.number + 1) {
@@ -105,17 +104,17 @@ function checkRow(
 }
 
 export interface RecoveryOptions {
-  /** Whether to sync what recovery writes. */
+  /** Whether recovery syncs its writes. */
   readonly durable: boolean;
-  /** This life has begun the log: nothing about it is in doubt. */
+  /** This incarnation has just created the log, so there is nothing to repair. */
   readonly isNew: boolean;
-  /** A segment with more room than this is not written on, if there is room for another. */
+  /** If more than this is unused in the last segment, start a new one instead of zeroing it. */
   readonly clearedBytesMax: number;
 }
 
 /**
- * Hands out all records, then makes the end fit to be written on and returns where it is. The
- * segments are not empty.
+ * Yields all records, then prepares the end of the log for writing and returns its position.
+ * `segments` must not be empty.
  */
 export function* recoverRecords(
   disk: Disk,
@@ -132,7 +131,8 @@ export function* recoverRecords(
         throw corrupt(file, 0, `the segment begins at record ${first}, not ${sequence}`);
       }
       const reader = new SegmentReader(file, segment, disk.crc);
-      // What was cut off from a segment may come back behind its end, but not into the log.
+      // A segment ends where the next one starts. A tail that an earlier recovery discarded may
+      // reappear after a power failure, and must not be read.
       const end = segments[index + 1]?.header.firstSequence ?? Number.POSITIVE_INFINITY;
       yield* reader.records(end);
       sequence = reader.nextSequence;
@@ -151,13 +151,14 @@ export function* recoverRecords(
 }
 
 /**
- * Cuts a torn tail, and makes sure that what was read is on the disk, not only in the cache of the
- * operating system: after a sync that failed, a cache may show what the disk never got, and call
- * it clean. At most the last batch can be in that state, so it is written once more; and so are
- * the zeros behind it, as far as a batch reaches, because the cut of an earlier recovery may have
- * failed so: a part of the tail would come back behind the next batch (fsyncgate). Where that would
- * be much, the next batch begins a segment instead. A crash in the middle of this leaves a torn
- * tail again.
+ * Discards a torn tail, and makes sure that the recovered data is on disk and not only in the page
+ * cache. After a failed sync the cache can hold data that never reached the disk and still be
+ * marked clean (fsyncgate). Only the last batch can be in that state, so it is written again.
+ *
+ * The zeros after that batch are written again too, for the length of the largest batch. An earlier
+ * recovery may have failed to zero them in the same way, and part of the old tail would then
+ * reappear after the next batch. If that is too much to zero, the next batch starts a new segment
+ * instead. A crash during this repair leaves another torn tail.
  */
 function mendEnd(
   files: LogFiles,
@@ -165,7 +166,7 @@ function mendEnd(
   { durable, isNew, clearedBytesMax }: RecoveryOptions,
 ): Pick<LogEnd, 'tornBytes' | 'isClosed'> {
   if (isNew) {
-    // Others have made directories beside it, which a power failure must not take.
+    // Subdirectories created next to the log must survive a power failure too.
     if (durable) files.syncDirectory();
     return { tornBytes: 0, isClosed: false };
   }
@@ -195,16 +196,16 @@ function clear(file: SegmentFile, from: number, length: number): void {
 }
 
 /**
- * A segment with no batch or one may owe its name to a sync of the directory that failed: the
- * directory shows the name, the disk may not have it, and a further sync finds nothing to do. So
- * the segment is made anew and takes the place of the old one.
+ * Replaces a segment of at most one batch with a copy. The directory sync that published the
+ * segment may have failed. The name is then visible but perhaps not on disk, and another sync would
+ * find nothing to write.
  */
 function remake(files: LogFiles, { file, segment, offset }: SegmentReader): void {
   const copy = files.create(segment.header.capacityBytes);
   try {
     copy.write(0, file.read(0, offset));
     copy.sync();
-    // Windows replaces no file that is open.
+    // Windows cannot replace an open file.
     file.close();
     files.publish(copy, segment.name);
   } finally {
@@ -213,11 +214,13 @@ function remake(files: LogFiles, { file, segment, offset }: SegmentReader): void
 }
 
 /**
- * Before a life removes its first segment. An earlier life's removal may have failed in the sync of
- * the directory: then the directory shows that segment no more, the disk may still have it, and a
- * further sync finds nothing to do (fsyncgate). With the next removal a power failure would leave a
- * gap in the row. So an empty segment takes its name once more, and is removed for good. A full
- * disk has no room for that, and needs the removal more.
+ * Call before an incarnation deletes its first segment. The directory sync of an earlier deletion
+ * may have failed. That segment is then invisible but perhaps still on disk, and another sync would
+ * find nothing to write (fsyncgate). After the next deletion, a power failure could leave a gap in
+ * the segment numbers.
+ *
+ * To prevent that, this creates an empty segment with the old name and deletes it durably. It skips
+ * the step on a full disk, where freeing space matters more.
  */
 export function layGhost({ files, crc }: Disk, { header }: OpenSegment): void {
   if (header.number === 1) return;
@@ -239,19 +242,19 @@ export function layGhost({ files, crc }: Disk, { header }: OpenSegment): void {
   files.remove(segmentName(ghost.number));
 }
 
-/** Reads the batches of a segment, from the first on unless `beginAt` says another. */
+/** Reads a segment's batches, starting at the first one or at the position given to `beginAt`. */
 export class SegmentReader {
   readonly file: SegmentFile;
   readonly segment: OpenSegment;
   readonly #crc: Crc32;
-  /** Asked for once: there are a hundred thousand batches. */
+  /** Cached, because a segment can hold 100,000 batches. */
   readonly #sizeBytes: number;
-  /** Where the next batch begins; at last, where the sound part ends. */
+  /** The offset of the next batch. After reading, this is the end of the valid data. */
   offset = SEGMENT_HEADER_BYTES;
-  /** Where the last sound batch begins; equals `offset` if there is none. */
+  /** The offset of the last valid batch. Equals `offset` if there is none. */
   lastOffset = SEGMENT_HEADER_BYTES;
   nextSequence: number;
-  /** Sound batches read. */
+  /** The number of valid batches read. */
   batchCount = 0;
   #window: Uint8Array = new Uint8Array(0);
   #windowAt = 0;
@@ -264,13 +267,13 @@ export class SegmentReader {
     this.nextSequence = segment.header.firstSequence;
   }
 
-  /** `sequence`: of the first record in the batch that begins there. */
+  /** `sequence` is the sequence number of the first record in the batch at `offset`. */
   beginAt(offset: number, sequence: number): void {
     this.offset = offset;
     this.nextSequence = sequence;
   }
 
-  /** Those before the record `end`. */
+  /** Yields the records with a sequence number below `end`. */
   *records(end: number): Generator<Uint8Array, void> {
     for (const records of this.batches(end)) yield* records;
   }
@@ -288,7 +291,7 @@ export class SegmentReader {
     const place = { seed: this.segment.seed, offset };
     const header = readBatchHeader(this.#read(offset, BATCH_HEADER_BYTES), 0, place, this.#crc);
     if (header === undefined) return undefined;
-    // A length that leads out of the file is a torn tail's or damage: nothing is allocated for it.
+    // A batch that extends past the end of the file is torn or corrupt. Do not allocate for it.
     const bodyAt = offset + BATCH_HEADER_BYTES;
     if (bodyAt + header.length > this.#sizeBytes) return undefined;
     const body = this.#read(bodyAt, header.length);
@@ -320,11 +323,11 @@ export class SegmentReader {
   assertNothingFollows(): void {
     const end = this.#lastByteEnd();
     if (end > this.offset) {
-      throw corrupt(this.file, this.offset, 'no valid batch begins here, yet the log goes on');
+      throw corrupt(this.file, this.offset, 'this batch is invalid, but later segments exist');
     }
   }
 
-  /** The bytes of a torn tail, 0 if the log ends cleanly. Throws `DATA_CORRUPT` at damage. */
+  /** The size of the torn tail, or 0 if there is none. Throws `DATA_CORRUPT` on corruption. */
   tornBytes(): number {
     const { offset, file } = this;
     const length = this.#lastByteEnd() - offset;
@@ -335,7 +338,7 @@ export class SegmentReader {
     return length;
   }
 
-  /** One past the last byte of the file that is not zero, but at least `offset`. */
+  /** The position after the file's last nonzero byte, but at least `offset`. */
   #lastByteEnd(): number {
     let to = this.#sizeBytes;
     while (to > this.offset) {
@@ -349,10 +352,11 @@ export class SegmentReader {
   }
 }
 
-/** The length of `bytes` without the zeros at its end. */
+/** The length of `bytes` without trailing zeros. */
 function lengthWithoutZeros(bytes: Uint8Array): number {
   let length = bytes.length;
-  // By words first: a fresh segment is megabytes of zeros. The buffer is its own, so aligned.
+  // Scan by words first, because a new segment is megabytes of zeros. `bytes` has its own buffer,
+  // so it is aligned.
   const words = new Int32Array(bytes.buffer, bytes.byteOffset, length >>> 2);
   if (isZero(bytes, words.length * 4, length)) {
     let word = words.length;
@@ -363,11 +367,11 @@ function lengthWithoutZeros(bytes: Uint8Array): number {
   return length;
 }
 
-/** Damage that no torn write explains, and where the sound part of the log ends. */
+/** Corruption that a torn write cannot explain, with the position at which the valid data ends. */
 export class DamagedLog extends ConclaveError {
   /** The segment's path. */
   readonly path: string;
-  /** In it; 0: nothing of it is sound. */
+  /** The offset in the segment. 0 means that the whole segment is invalid. */
   readonly offset: number;
 
   constructor(path: string, offset: number, what: string) {

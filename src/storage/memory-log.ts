@@ -1,10 +1,10 @@
 /**
- * The log in memory, with the labs' persister's byte counts. It outlives an actor's life if its
- * owner keeps it and passes `survivors()` to the next one; un-synced records die with their life.
+ * The log in memory, with the same byte counts as the labs' persister. To keep it across a restart,
+ * the owner passes `survivors()` to the next incarnation. Records that were not synced are lost.
  */
 import { type ActorLog, assertRecordBytes, type LogStats, recordBytes } from './actor-log.js';
 
-/** What a life leaves to the next. */
+/** The records that one incarnation passes to the next. */
 export interface MemoryContents {
   readonly firstSequence: number;
   readonly records: readonly Uint8Array[];
@@ -31,7 +31,7 @@ export class MemoryLog implements ActorLog {
     return this.#bytes;
   }
 
-  /** What a crash at this instant leaves. */
+  /** The contents that would survive a crash right now. */
   survivors(): MemoryContents {
     const records = this.#records.slice(0, this.#syncedCount);
     return { firstSequence: this.#firstSequence, records };

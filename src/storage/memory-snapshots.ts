@@ -1,6 +1,7 @@
 /**
- * Large snapshots of an actor that has no directory. They stay in the pieces that they were written
- * in: to join them, and to copy them into the log, would stop the actor beyond an election's time.
+ * Large snapshots of an actor without a data directory. They are kept in the chunks in which they
+ * were written. Joining the chunks and copying them into the log could block the actor for longer
+ * than an election timeout.
  */
 import {
   concatenate,

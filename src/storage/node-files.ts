@@ -1,8 +1,9 @@
 /**
- * Segment files on a real disk. Writes and syncs are synchronous: a turn of an actor waits for its
- * disk anyway, and the thread pool would add 0.06–0.08 ms to each. Only the next segment is filled
- * with zeros behind the actor's back: overwriting allocated blocks and syncing is 1.7 times as fast
- * as growing a file, because no metadata changes.
+ * Segment files on a real disk. Writes and syncs are normally synchronous, because an actor's turn
+ * has to wait for the disk anyway and the thread pool would add 0.06–0.08 ms to each call.
+ *
+ * The next segment is preallocated with zeros in the background. Overwriting allocated blocks and
+ * syncing is 1.7× as fast as growing a file, because no metadata changes.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -33,25 +34,27 @@ import { SyncThread } from './sync-thread.js';
 const SEGMENT_NAME = /^\d{8,}\.log$/;
 const UNNAMED = /^segment-[0-9a-f]+\.tmp$/;
 /**
- * A piece of zeros, and how many times as long as it took the next one waits. Three replicas begin
- * a segment at the same moment: filled at once, 32 MiB each kept two cores busy for a tenth of a
- * second, and clients waited.
+ * Preallocation writes chunks of this size, and after each pauses `PAUSE_FACTOR` times as long as
+ * the chunk took. Three replicas start a segment at the same moment. Without pauses, their 32 MiB
+ * each kept two cores busy for 100 ms and delayed clients.
  */
 const ZEROS_BYTES = 128 * 1024;
 const PAUSE_FACTOR = 2;
-/** Where a piece takes so long the thread pool is for others. */
+/** A chunk slower than this causes a longer pause, to leave the thread pool free for other work. */
 const SLOW_PIECE_MS = 50;
 const SLOW_PAUSE_FACTOR = 20;
 
-/** Files up to this size are filled with zeros at once, larger ones only when prepared ahead. */
+/** `create` zeroes a file up to this size immediately. Larger ones need `prepare` for that. */
 const FILL_NOW_BYTES = 1024 * 1024;
-/** A file that is not filled grows by so much with a write that is not larger than the other. */
+/**
+ * A file that is not preallocated grows by this much after a write of `GROWN_BY_BYTES_MAX` or less.
+ */
 const GROWTH_BYTES = 256 * 1024;
 const GROWN_BY_BYTES_MAX = 32 * 1024;
 
 /**
- * A prepared segment takes at most this part of what is free: it is a hint, and snapshots are not
- * to lack the room. Many actors prepare theirs at the same time.
+ * The largest share of the free space that a preallocated segment may take. Preallocation is
+ * optional and must leave space for snapshots, even when many actors do it at the same time.
  */
 const SPARE_OF_FREE_MAX = 1 / 16;
 
@@ -106,8 +109,8 @@ class NodeFile implements SegmentFile {
 }
 
 /**
- * A file that was not filled with zeros. Small writes have it grow ahead of them: one in hundreds
- * then waits for the disk's metadata, and the others overwrite allocated blocks.
+ * A file that was not preallocated. Small writes extend it in large steps, so only one write in
+ * hundreds waits for a metadata update and the others overwrite allocated blocks.
  */
 class GrowingFile extends NodeFile {
   readonly #sizeBytes: number;
@@ -127,7 +130,7 @@ class GrowingFile extends NodeFile {
     this.#endBytes = end + this.#grow(end, Math.min(growth, GROWTH_BYTES));
   }
 
-  /** A full disk may still have room for what must be written. */
+  /** Ignores a full disk, which may still have space for the actual data. */
   #grow(from: number, length: number): number {
     if (length <= 0) return 0;
     try {
@@ -140,7 +143,7 @@ class GrowingFile extends NodeFile {
   }
 }
 
-/** A file that is being filled with zeros by the thread pool. */
+/** A file that the thread pool is preallocating. */
 interface Spare {
   readonly path: string;
   readonly sizeBytes: number;
@@ -156,8 +159,8 @@ export class NodeFiles implements LogFiles {
   #zeros: Uint8Array | undefined;
 
   /**
-   * The directory exists, durably, and nobody else uses it. `names` are those of published files;
-   * they begin with a number.
+   * The directory must exist durably and have no other user. `names` matches the names of published
+   * files, which must start with a number.
    */
   constructor(path: string, names: RegExp = SEGMENT_NAME) {
     this.path = path;
@@ -188,10 +191,10 @@ export class NodeFiles implements LogFiles {
     const path = this.#unnamedPath();
     const fd = openSync(path, 'wx+', PRIVATE_FILE);
     try {
-      // A larger one grows as it is written: filling it now would stop the actor, and writing into
-      // a hole was measured to be slower than growing.
+      // A larger file grows as it is written. Zeroing it now would block the actor, and writing
+      // into a sparse file measured slower than growing one.
       const isFilled = sizeBytes <= FILL_NOW_BYTES;
-      // Its size and its blocks become durable with its first batch, before it has a name.
+      // The size and blocks become durable with the first batch, before the file is published.
       if (isFilled) writeFully(fd, new Uint8Array(sizeBytes), 0);
       if (isFilled) return new NodeFile(path, fd, this.#syncs);
       return new GrowingFile(path, fd, this.#syncs, sizeBytes);
@@ -223,7 +226,7 @@ export class NodeFiles implements LogFiles {
   }
 
   remove(name: string): void {
-    // To free the blocks of a large file takes long: it loses its name now, and the rest later.
+    // Freeing the blocks of a large file is slow, so rename it now and delete it in the background.
     const unnamed = this.#unnamedPath();
     renameFile(join(this.path, name), unnamed);
     this.syncDirectory();
@@ -231,7 +234,7 @@ export class NodeFiles implements LogFiles {
   }
 
   removeSoon(name: string): void {
-    // What cannot be removed is met again by the next life.
+    // If this fails, the next incarnation finds the file and tries again.
     unlink(join(this.path, name), () => {});
   }
 
@@ -251,7 +254,7 @@ export class NodeFiles implements LogFiles {
       const fd = openSync(path, 'wx+', PRIVATE_FILE);
       this.#spare = { path, sizeBytes, fd, state: 'filling' };
     } catch {
-      // Preparing is only a hint: `create` will meet the error, and report it.
+      // Preallocation is optional. `create` will get the same error and report it.
       return;
     }
     this.#zeros ??= new Uint8Array(ZEROS_BYTES);
@@ -279,8 +282,8 @@ export class NodeFiles implements LogFiles {
   }
 
   /**
-   * One piece after the other, each synced before the next: zeros that pile up in the cache would
-   * make a batch's sync wait for all of them.
+   * Writes and syncs one chunk at a time. If zeros piled up in the page cache, the sync of a batch
+   * would have to wait for all of them.
    */
   #fill(spare: Spare, from: number): void {
     const zeros = this.#zeros as Uint8Array;
@@ -305,14 +308,14 @@ export class NodeFiles implements LogFiles {
       setTimeout(() => this.#unless(null, spare, () => this.#fill(spare, from)), pauseMs).unref();
   }
 
-  /** Goes on, if nothing has failed and the file is still wanted. */
+  /** Calls `then` unless an error has occurred or the file has been abandoned. */
   #unless(error: NodeJS.ErrnoException | null, spare: Spare, then: () => void): void {
     if (error !== null && spare.state !== 'abandoned') this.#abandon(spare);
     if (spare.state === 'abandoned') close(spare.fd, () => {});
     else then();
   }
 
-  /** Gives the file up; its descriptor is closed here, or by the call that still uses it. */
+  /** Deletes the file. If it is still being filled, the pending callback closes its descriptor. */
   #abandon(spare: Spare): void {
     const wasReady = spare.state === 'ready';
     spare.state = 'abandoned';

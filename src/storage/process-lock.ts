@@ -1,16 +1,16 @@
 /**
- * One process at a time. The kernel keeps the lock where a directory can have sockets
- * (`lock-socket.ts`), and on Windows by an open file (`lock-exclusive.ts`). Elsewhere, and beside
- * processes that know neither, a process is told by its id, the time it started and the boot of the
- * machine, so that an id that is in use again is not taken for the process that died.
+ * Ensures that only one process uses a directory. The kernel holds the lock through a socket where
+ * the directory supports one (`lock-socket.ts`), and on Windows through an open file
+ * (`lock-exclusive.ts`). Lock files cover all other cases, including processes of older releases. A
+ * lock file identifies its process by pid, start time and boot id, so a reused pid is not mistaken
+ * for the process that died.
  *
- * Every holder has a lock file of its own name. Who wants the lock publishes its file first and
- * then looks for others: of two that start at once, at least one sees the other and gives way, so
- * never two hold it (both may give way). A file of a process that is gone is removed at once.
+ * Each process writes a lock file with a unique name and then looks for others. If two start at
+ * once, at least one sees the other and gives up, so they never both hold the lock (both may give
+ * up). The lock file of a dead process is deleted immediately.
  *
- * Limits without sockets: processes that cannot see each other (other machines, other process
- * namespaces) are not kept apart; without /proc, an id that is in use again counts as the process
- * that died.
+ * Without sockets there are two limits. Processes on different machines or in different pid
+ * namespaces are not kept apart. And without /proc, a reused pid counts as the process that died.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -31,26 +31,26 @@ import { HeldError, isSocketName, lockBySocket } from './lock-socket.js';
 
 interface Owner {
   readonly pid: number;
-  /** In clock ticks since the boot; null where there is no /proc. */
+  /** In clock ticks since boot. Null without /proc. */
   readonly startTime: string | null;
-  /** Null where there is no /proc. */
+  /** Null without /proc. */
   readonly bootId: string | null;
-  /** It has a socket, too, which tells better whether it lives. */
+  /** The process also holds a kernel lock, which shows more reliably whether it is alive. */
   readonly hasSocket?: boolean;
 }
 
 const LOCK_NAME = /^lock-\d+-[0-9a-f]+$/;
 const UNPUBLISHED = /^new-lock-/;
 
-/** Whether a directory's entry belongs to its lock. */
+/** Whether a directory entry is part of the lock. */
 export function isLockName(name: string): boolean {
   const isFile = LOCK_NAME.test(name) || UNPUBLISHED.test(name) || name === EXCLUSIVE_NAME;
   return isFile || isSocketName(name);
 }
 
 /**
- * Takes the lock of an existing directory and resolves with what releases it. Rejects with
- * `DATA_LOCKED` if a living process holds it, this one included.
+ * Locks an existing directory and resolves with a release function. Rejects with `DATA_LOCKED` if a
+ * running process holds the lock, including this one.
  */
 export async function holdDirectory(directory: string): Promise<() => void> {
   if (EXCLUSIVE_OPEN !== undefined) return holdExclusively(directory, EXCLUSIVE_OPEN);
@@ -70,7 +70,9 @@ export async function holdDirectory(directory: string): Promise<() => void> {
   }
 }
 
-/** The kernel keeps the lock; the file with the process's id is for who finds it taken. */
+/**
+ * The kernel holds the lock. The lock file supplies the pid for other processes' error messages.
+ */
 function holdExclusively(directory: string, flag: number): () => void {
   const unlock = lockExclusively(directory, flag);
   if (unlock === undefined) throw lockedError(directory, newestHolder(directory));
@@ -100,8 +102,9 @@ function newestHolder(directory: string): string {
 }
 
 /**
- * The same at once, by process ids alone. With `hasSocket` this process has the lock among all that
- * have sockets: files of others of them are left from dead ones, or have come with a copy.
+ * Locks a directory synchronously, with lock files only. `hasSocket` says that this process holds
+ * the kernel lock. Any other lock file with `hasSocket` must then be from a dead process, or have
+ * been copied with the directory.
  */
 export function lockDirectory(directory: string, hasSocket = false): () => void {
   const name = `lock-${process.pid}-${randomBytes(8).toString('hex')}`;
@@ -125,7 +128,7 @@ export function lockDirectory(directory: string, hasSocket = false): () => void 
   return release;
 }
 
-/** A lock file appears whole: whoever reads half of one would take its owner for dead. */
+/** Writes the lock file atomically, because a reader would treat a partial file as stale. */
 function publish(directory: string, name: string, owner: Owner): void {
   const unpublished = join(directory, `new-${name}`);
   writeFileSync(unpublished, `${JSON.stringify(owner)}\n`);
@@ -145,14 +148,14 @@ function holderOf(error: HeldError): string {
   const { about } = error;
   if (about === undefined) return `process ${error.pid ?? '?'}, which does not answer; stop it`;
   const { pid, startTime, host } = JSON.parse(about) as Owner & { host: string };
-  // Each container counts its processes from 1.
+  // Containers have separate pid namespaces, so the pid alone would mislead.
   if (host !== hostname()) return `process ${pid} of the container or machine '${host}'; stop it`;
   return whoIs(pid, pid === process.pid && startTime === ownerOf(pid).startTime);
 }
 
 /**
- * Whether a living process wrote that lock file, but into another directory, of which this one is a
- * copy: it has files of actors open there.
+ * Whether a live process wrote this lock file into another directory, of which this one is a copy.
+ * The evidence is that the process has actor files open in the other directory.
  */
 function isOfCopy(directory: string, lock: string, pid: number): boolean {
   const inode = (path: string): number | undefined => {
@@ -177,7 +180,7 @@ function readlinkOf(path: string): string {
   }
 }
 
-/** Undefined: no process wrote this, or it has been released in the meantime. */
+/** Returns undefined if the file is invalid or has been deleted in the meantime. */
 function readOwner(path: string): Owner | undefined {
   try {
     const owner = JSON.parse(readFileSync(path, 'utf8')) as Partial<Owner> | null;
@@ -203,12 +206,12 @@ function isAlive(owner: Owner): boolean {
     process.kill(owner.pid, 0);
     return true;
   } catch (error) {
-    // EPERM: it lives, and belongs to somebody else.
+    // `EPERM` means that the process exists but belongs to another user.
     return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
 }
 
-/** The process that has this id now; its start time is null if there is none, or no /proc. */
+/** Describes the process with this pid. The start time is null without the process or /proc. */
 function ownerOf(pid: number): Owner {
   return { pid, startTime: startTimeOf(pid), bootId: readText('/proc/sys/kernel/random/boot_id') };
 }
@@ -216,8 +219,7 @@ function ownerOf(pid: number): Owner {
 function startTimeOf(pid: number): string | null {
   const [state, startTime] = statOf(`/proc/${pid}`);
   if (state === undefined || startTime === undefined) return null;
-  // A zombie has let go of all that it held, and only waits for its parent to notice; unless others
-  // of its threads go on.
+  // A zombie has released everything and counts as dead, unless some of its threads still run.
   return isOver(state) && !hasLivingThread(pid) ? null : startTime;
 }
 
@@ -236,7 +238,8 @@ function isOver(state: string): boolean {
 
 /** The state and the start time of a process or thread. */
 function statOf(path: string): readonly [string | undefined, string | undefined] {
-  // "pid (name) state …": the name may hold anything, so count from its last parenthesis.
+  // The format is "pid (name) state …". The name may contain anything, so count fields from the
+  // last parenthesis.
   const fields = readText(`${path}/stat`)
     ?.replace(/^.*\)\s*/s, '')
     .split(/\s+/);

@@ -1,6 +1,6 @@
-/** How large the files of a log are. */
+/** The sizes of a log's segment files. */
 
-/** Segments double in size from the first to the last of these: a small actor stays small. */
+/** Each segment is twice the size of the last, up to `maxBytes`, so small logs use little space. */
 export interface SegmentSizes {
   readonly firstBytes: number;
   readonly maxBytes: number;

@@ -1,12 +1,12 @@
 /**
- * The log on files: gathers a turn's records in one reusable buffer, writes them as one batch, and
- * moves to a new segment when one is full. Pure: `disk-log.ts` gives it Node's files, the simulator
- * a disk with faults.
+ * The write-ahead log on segment files. It collects a turn's records in a reusable buffer, writes
+ * them as one batch, and starts a new segment when the current one is full. The code is pure:
+ * `disk-log.ts` gives it real files, and the simulator gives it a disk with faults.
  *
- * `sync()` is `flush()` (the write) and `settle()` (the sync). A host whose disk takes time calls
- * them apart; between them records may be appended, but not flushed: a batch is written only after
- * the sync of the one before, which is what recovery relies on (`log-format.ts`). With
- * `settleSoon()` between them the thread pool waits for the disk, and nobody else does.
+ * `sync()` is `flush()` (the write) followed by `settle()` (the fsync). A host with a slow disk
+ * calls the two separately. Records may be appended in between but not flushed, because recovery
+ * relies on each batch being written only after the previous one is synced (`log-format.ts`).
+ * Calling `settleSoon()` in between runs the fsync in the background.
  */
 import { ConclaveError } from '../errors.js';
 import {
@@ -41,19 +41,19 @@ import { StoredRecords } from './stored-records.js';
 import { type SyncedAway, syncAway, syncNow } from './sync-away.js';
 
 /**
- * A log whose batches are larger than this does not prepare segments: a large batch gains little
- * from allocated blocks, and filling them with zeros doubles what the disk has to write.
+ * Segments are not preallocated when batches are this large. Large batches gain little from it, and
+ * writing the zeros would double the disk traffic.
  */
 const PREPARE_BELOW_BYTES = 32 * 1024;
-/** A log that has just been opened has the disk for itself until it has grown to so much. */
+/** Preallocation waits until the segment has this much data, so that it does not slow startup. */
 const PREPARE_FROM_BYTES = 64 * 1024;
 
 export interface SegmentedLogOptions {
   readonly files: LogFiles;
   readonly crc: Crc32;
-  /** Eight random bytes; used only if the log is new. */
+  /** Eight random bytes, used only if the log is new. */
   readonly logId: Uint8Array;
-  /** Default `always`. With `never`, `files` are `UnsyncedFiles`. */
+  /** Default `always`. With `never`, `files` must be an `UnsyncedFiles`. */
   readonly fsync?: FsyncPolicy;
   /** Default `SEGMENT_SIZES`. */
   readonly segmentSizes?: SegmentSizes;
@@ -64,38 +64,38 @@ export class SegmentedLog implements ActorLog {
   readonly #crc: Crc32;
   readonly #durable: boolean;
   readonly #sizes: SegmentSizes;
-  /** Oldest first, at least one; the last is written to. */
+  /** Oldest first, and never empty. Writes go to the last one. */
   readonly #segments: OpenSegment[];
   #recovery: Generator<Uint8Array, LogEnd> | undefined;
   #recordsTaken = false;
-  /** The last segment; undefined until recovery has found its end. */
+  /** The last segment's file. Undefined until recovery has found the end of the log. */
   #file: SegmentFile | undefined;
   #offset = 0;
-  /** The next batch begins another segment, however much room there is in the last. */
+  /** The next batch must start a new segment, even if it would fit in the last one. */
   #isClosed = false;
-  /** Where the last batch known to be durable begins in it. */
+  /** The offset of the last durable batch in the last segment. */
   #lastOffset = SEGMENT_HEADER_BYTES;
   #tornBytes = 0;
-  /** A segment that holds a flushed first batch and has no name yet. */
+  /** A new segment whose first batch is flushed, and which is not yet published. */
   #unnamed: { file: SegmentFile; segment: OpenSegment } | undefined;
   readonly #gathered = new GatheredBatches();
-  /** What it has written, and what earlier lives have. */
+  /** Reads back the durable records, including those of earlier incarnations. */
   readonly archive: StoredRecords;
   #flushed = 0;
   #settled = 0;
-  /** A batch is flushed and not settled. */
+  /** A batch has been flushed but not yet settled. */
   #inFlight = false;
-  /** That batch's sync, if the thread pool has it; `syncing` until it has said how that ended. */
+  /** That batch's background sync, if any: `syncing` while it runs, then its result. */
   #away: 'syncing' | SyncedAway | undefined;
-  /** This life has made sure that the segment before the oldest is gone. */
+  /** This incarnation has made sure that the segment before the oldest one is durably deleted. */
   #isRowSure = false;
-  /** Batches written before the present segment. */
+  /** The number of batches written before the current segment. */
   #batchesBefore = 0;
   #flushedBytes = 0;
   #failure: ConclaveError | undefined;
   readonly #stats = { ...(NO_STATS as { -readonly [K in keyof LogStats]: number }) };
 
-  /** Opens or begins the log. Throws `DATA_CORRUPT`, `DATA_VERSION`, `STORAGE`. */
+  /** Opens or creates the log. Throws `DATA_CORRUPT`, `DATA_VERSION` or `STORAGE`. */
   constructor(options: SegmentedLogOptions) {
     this.#files = options.files;
     this.#crc = options.crc;
@@ -119,7 +119,7 @@ export class SegmentedLog implements ActorLog {
       throw new Error('the records of a log can be read once, before the first append');
     }
     this.#recordsTaken = true;
-    // Not the generator itself: a loop that breaks off would end it before the log's end is found.
+    // Wrap the generator, because a `break` in the caller's loop would end recovery early.
     return { [Symbol.iterator]: () => ({ next: () => this.#nextRecord() }) };
   }
 
@@ -127,7 +127,7 @@ export class SegmentedLog implements ActorLog {
     if (this.#file === undefined || this.#failure !== undefined) this.#ready();
     const length = recordBytes(record);
     assertRecordBytes(length);
-    // A turn that writes more than one batch may hold is cut: no record is in two batches.
+    // Split a turn that overflows a batch. A record never spans two batches.
     if (!this.#gathered.hasRoomFor(length)) {
       if (this.#away === undefined) this.sync();
       else this.#gathered.cut();
@@ -143,8 +143,8 @@ export class SegmentedLog implements ActorLog {
   }
 
   /**
-   * Writes what was appended, as a batch. Returns false if that was nothing, or if the batch before
-   * still waits for `settle()`. Throws `STORAGE`.
+   * Writes the appended records as a batch. Returns false if there are none, or if the previous
+   * batch still needs `settle()`. Throws `STORAGE`.
    */
   flush(): boolean {
     this.#ready();
@@ -161,8 +161,8 @@ export class SegmentedLog implements ActorLog {
   }
 
   /**
-   * Has the flushed batch synced by the thread pool. Calls `done` once, soon: then `settle()` says
-   * what has come of it, without waiting, and not before.
+   * Syncs the flushed batch in the background and calls `done` once. After that, and not earlier,
+   * `settle()` returns the result without blocking.
    */
   settleSoon(done: () => void): void {
     this.#assertUsable();
@@ -175,11 +175,11 @@ export class SegmentedLog implements ActorLog {
     });
   }
 
-  /** Makes the flushed batch durable; returns the last token that is. Throws `STORAGE`. */
+  /** Makes the flushed batch durable and returns the last durable token. Throws `STORAGE`. */
   settle(): number {
     this.#assertUsable();
     if (!this.#inFlight) return this.#settled;
-    if (this.#away === 'syncing') throw new Error('the disk has not said what became of a batch');
+    if (this.#away === 'syncing') throw new Error('settle() was called during a background sync');
     this.#attempt('sync', () => this.#settle());
     this.#inFlight = false;
     this.#away = undefined;
@@ -200,7 +200,7 @@ export class SegmentedLog implements ActorLog {
           layGhost({ files: this.#files, crc: this.#crc }, oldest);
         }
         this.#isRowSure = true;
-        // Each removal is durable before the next: a crash must not leave a gap in the row.
+        // Each deletion is durable before the next, so a crash cannot leave a gap between segments.
         this.#files.remove(oldest.name);
         this.#segments.shift();
       }
@@ -216,19 +216,19 @@ export class SegmentedLog implements ActorLog {
     return (this.#segments[0] as OpenSegment).header.firstSequence;
   }
 
-  /** Where the last durable batch begins: damage before it is no torn write. For tests. */
+  /** For tests: the offset of the last durable batch. Errors before it cannot be torn writes. */
   lastBatchOffset(): number {
     this.#ready();
     return this.#lastOffset;
   }
 
-  /** How many bytes of a torn tail recovery has cut. */
+  /** The size of the torn tail that recovery discarded. */
   tornBytes(): number {
     this.#ready();
     return this.#tornBytes;
   }
 
-  /** Whether recovery has left something of a torn tail where the log goes on. For tests. */
+  /** For tests: whether recovery left part of a torn tail at the write position. */
   hasDebris(): boolean {
     return this.#file?.read(this.#offset, this.#tornBytes).some(Boolean) === true;
   }
@@ -251,7 +251,7 @@ export class SegmentedLog implements ActorLog {
     }
   }
 
-  /** The first segment: its header is durable before it gets its name. */
+  /** Creates the first segment. Its header is synced before the file is published. */
   #begin(logId: Uint8Array): void {
     const header = { number: 1, firstSequence: 1, logId, capacityBytes: this.#sizes.firstBytes };
     const file = this.#files.create(header.capacityBytes);
@@ -284,7 +284,7 @@ export class SegmentedLog implements ActorLog {
     return { done: true, value: undefined };
   }
 
-  /** Throws if the log has failed; reads what recovery has left. */
+  /** Throws if the log has failed, and finishes recovery if the caller did not read all records. */
   #ready(): void {
     this.#assertUsable();
     while (this.#recovery !== undefined) this.#nextRecord();
@@ -294,7 +294,7 @@ export class SegmentedLog implements ActorLog {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** The oldest batch, completed for the place where it will stand. */
+  /** Seals the oldest pending batch for the position at which it will be written. */
   #sealed(): Uint8Array {
     const { recordsBytes, recordCount, firstSequence, bytes } = this.#gathered.oldest;
     let segment = this.#segments.at(-1) as OpenSegment;
@@ -309,7 +309,7 @@ export class SegmentedLog implements ActorLog {
     return bytes;
   }
 
-  /** Begins a segment, which gets its name only once its first batch is durable. */
+  /** Starts a new segment, which is published only once its first batch is durable. */
   #turnOver(last: OpenSegment, bytesNeeded: number): OpenSegment {
     const size = Math.max(this.#sizeAfter(last), SEGMENT_HEADER_BYTES + bytesNeeded);
     const header = {
@@ -388,7 +388,7 @@ export class SegmentedLog implements ActorLog {
     if (micros > this.#stats.syncMicrosMax) this.#stats.syncMicrosMax = micros;
   }
 
-  /** Whatever fails in here ends the log for good: nobody knows any more what the disk holds. */
+  /** Any error in `run` fails the log permanently, because the disk's contents are then unknown. */
   #attempt<T>(what: string, run: () => T): T {
     try {
       return run();

@@ -1,12 +1,14 @@
 /**
- * The disk of one actor in the simulator: it outlives the actor's lives, and fails in the ways that
- * `DiskFaults` names. The log on it is the real one, so that the simulator tests the real recovery.
+ * One actor's disk in the simulator. It survives the actor's restarts and fails as `DiskFaults`
+ * describes. It runs the real log, so the simulator tests the real recovery code.
  *
- * The model has two layers. A write changes the cache; a sync carries it to the platter. A crash of
- * the process loses neither; a power failure leaves what was synced and a random part of the rest:
- * nothing, all up to some byte, or any subset of 512-byte sectors. A sync that fails carries such a
- * part over and forgets the rest, while the cache goes on showing all of it and the next sync
- * succeeds (fsyncgate). All chance comes from the stream given at construction.
+ * The model has two layers. A write changes the cache, and a sync copies it to the platter. A
+ * process crash loses neither layer. A power failure keeps the synced data and a random part of the
+ * rest: nothing, a prefix, or any subset of the 512-byte sectors.
+ *
+ * A failed sync persists such a random part and drops the rest, but the cache still shows all the
+ * data and the next sync succeeds (fsyncgate). All randomness comes from the stream passed to the
+ * constructor.
  */
 import type { Micros } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
@@ -23,22 +25,21 @@ import { StoredSnapshots } from './snapshot-files.js';
 import { type SyncMark, UnsyncedFiles } from './unsynced-files.js';
 
 /**
- * How often and how the disk misbehaves by itself; chances in millionths. May be changed any
- * time.
+ * The disk's latency and random faults. Probabilities are in millionths. May change at any time.
  */
 export interface DiskFaults {
-  /** A sync takes this long at least. */
+  /** The minimum duration of a sync. */
   syncMicrosMin: Micros;
-  /** The mean of what it takes beyond that, exponentially distributed. */
+  /** The mean of an exponentially distributed extra duration. */
   syncMicrosMean: Micros;
-  /** Chance that a sync takes `stallMicros` more. */
+  /** The probability that a sync takes `stallMicros` longer. */
   stallChance: number;
   stallMicros: Micros;
-  /** Chance that a sync fails. */
+  /** The probability that a sync fails. */
   syncFailureChance: number;
-  /** Chance that a write fails, having done a part of it. */
+  /** The probability that a write fails after writing only a prefix. */
   writeFailureChance: number;
-  /** No new segment can be made. Segments that are there can be written: they are allocated. */
+  /** Creating a file fails. Existing segments stay writable, because they are preallocated. */
   isFull: boolean;
 }
 
@@ -52,29 +53,29 @@ export const SOUND_DISK: Readonly<DiskFaults> = {
   isFull: false,
 };
 
-/** What ends a life: the process alone, or the machine's power. */
+/** What ends an incarnation: a crash of the process, or a power failure. */
 export type Crash = 'process' | 'power';
 
-/** What can be made to fail: a write, the sync of a file, or of the directory. */
+/** The operations that can fail: a write, the sync of a file, or the sync of the directory. */
 export type Failure = 'write' | 'sync' | 'directory';
 
 export interface SimulatedDiskOptions {
-  /** How messages name the disk. */
+  /** The disk's name in messages. */
   readonly name: string;
   readonly random: Prng;
   readonly faults?: Partial<DiskFaults>;
   readonly fsync?: FsyncPolicy;
-  /** Small by default, so that logs pass through several. */
+  /** Small by default, so that a simulated log spans several segments. */
   readonly segmentSizes?: SegmentSizes;
-  /** On Node `zlib.crc32` is faster, and the same. */
+  /** On Node, pass `zlib.crc32`, which gives the same values faster. */
   readonly crc?: Crc32;
-  /** Comes between the log and the disk, in every life. */
+  /** Wraps the files between the log and the disk, in every incarnation. */
   readonly files?: (right: LogFiles) => LogFiles;
-  /** Told of a mistake that a log would take for a bad disk. */
+  /** Called on a programming error that the log would otherwise report as a disk failure. */
   readonly misused?: (what: string) => void;
 }
 
-/** What a failing disk throws; the log makes a `ConclaveError` of it. */
+/** A simulated I/O error. The log converts it to a `ConclaveError`. */
 class DiskError extends Error {
   readonly code: 'EIO' | 'ENOSPC';
 
@@ -90,12 +91,12 @@ export class SimulatedDisk {
   readonly #options: SimulatedDiskOptions;
   readonly #random: Prng;
   #directory = new Directory();
-  /** Large snapshots. */
+  /** The directory of snapshot files. */
   #snapshots = new Directory();
   #life: Life | undefined;
   #snapshotLife: Life | undefined;
   #willFail: Failure | undefined;
-  /** What a log with the policy `never` says of itself. */
+  /** The sync mark of a log with the policy `never`. */
   #isSynced: boolean | undefined;
 
   constructor(options: SimulatedDiskOptions) {
@@ -105,7 +106,7 @@ export class SimulatedDisk {
     this.faults = { ...SOUND_DISK, ...options.faults };
   }
 
-  /** Begins a life on this disk; the one before must have crashed or been closed. */
+  /** Opens the log for a new incarnation. The previous one must have crashed or been closed. */
   open(): SimulatedLog {
     if (this.#life?.isOver === false) throw new Error(`disk ${this.name} has a writer already`);
     const life = new Life(this, this.#directory);
@@ -125,8 +126,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * What the start of a system does first with a log that did not wait for its disk. Returns where
-   * it was cut, if it was.
+   * Repairs a log without fsync, as a system does when it starts. Returns the position at which the
+   * log was truncated, if any.
    */
   mend(): string | undefined {
     if (this.#isSynced !== false) return undefined;
@@ -140,7 +141,7 @@ export class SimulatedDisk {
     return cutAt;
   }
 
-  /** The large snapshots of the life that is open; they are real files under the same faults. */
+  /** Opens the current incarnation's snapshot files, which get the same faults as the log. */
   openSnapshots(blockBytes: number): StoredSnapshots {
     const life = new Life(this, this.#snapshots);
     this.#snapshotLife = life;
@@ -158,14 +159,14 @@ export class SimulatedDisk {
     throw new Error(what);
   }
 
-  /** How many files of snapshots the life has open. */
+  /** The number of snapshot files that the current incarnation has open. */
   get openSnapshotFiles(): number {
     return this.#snapshotLife?.openFiles ?? 0;
   }
 
   /**
-   * Ends the life, at this instant; what the disk holds is what the next one finds. A life whose
-   * log has thrown must be ended so too, as `process`, before the next one opens the disk.
+   * Ends the current incarnation immediately. If its log has thrown, the caller must also end it
+   * this way, with `process`, before opening the disk again.
    */
   crash(kind: Crash): void {
     this.#willFail = undefined;
@@ -176,7 +177,7 @@ export class SimulatedDisk {
     this.#snapshots.losePower(this.#random);
   }
 
-  /** Another disk with what is synced on this one, as a backup has it. */
+  /** Returns a new disk with the synced contents of this one, like a backup. */
   copy(): SimulatedDisk {
     const copy = new SimulatedDisk(this.#options);
     copy.#directory = this.#directory.copy();
@@ -185,14 +186,14 @@ export class SimulatedDisk {
     return copy;
   }
 
-  /** The next one of this life fails, whatever the chances say. */
+  /** Makes this incarnation's next such operation fail, regardless of the probabilities. */
   failNext(what: Failure): void {
     this.#willFail = what;
   }
 
   /**
-   * Flips a random bit of what is on the platter. Says where; undefined if the disk is empty.
-   * `before`: only in bytes before this offset of the last segment.
+   * Flips a random bit on the disk and returns its position, or undefined if there is no data. In
+   * the last segment, only bytes before the offset `before` are candidates.
    */
   rot(before = Number.POSITIVE_INFINITY): { path: string; offset: number } | undefined {
     const names = this.#directory.names();
@@ -207,7 +208,7 @@ export class SimulatedDisk {
     return { path: `${this.name}/${name}`, offset };
   }
 
-  /** For the life's files: whether this operation fails. */
+  /** Decides whether an operation on this disk's files fails. */
   drawFailure(what: Failure): boolean {
     if (this.#willFail === what) {
       this.#willFail = undefined;
@@ -217,7 +218,7 @@ export class SimulatedDisk {
     return this.#chance(what === 'write' ? writeFailureChance : syncFailureChance);
   }
 
-  /** For the life's files: the source of all chance. */
+  /** The random stream, for this disk's files. */
   get random(): Prng {
     return this.#random;
   }
@@ -241,15 +242,16 @@ export class SimulatedDisk {
     return syncMicrosMin + usual + (this.#chance(stallChance) ? stallMicros : 0);
   }
 
-  /** Draws nothing where nothing can happen: a fault switched off must not shift the stream. */
+  /** Takes no sample for a probability of 0, so that a disabled fault does not shift the stream. */
   #chance(millionths: number): boolean {
     return millionths > 0 && this.#random.chance(millionths);
   }
 }
 
 /**
- * The log of one life, for a host whose syncs take time. Per turn: `append` for each record, then
- * `begin()`; that long afterwards `complete()`, and `begin()` again for what came meanwhile.
+ * One incarnation's log, for a host in which syncs take virtual time. In each turn the host calls
+ * `append` for each record and then `begin()`. After the returned delay it calls `complete()`, and
+ * `begin()` again for the records appended in the meantime.
  */
 export class SimulatedLog {
   /** For reading, truncating and statistics. */
@@ -261,32 +263,32 @@ export class SimulatedLog {
     this.#draw = draw;
   }
 
-  /** As `ActorLog.records`. */
+  /** See `ActorLog.records`. */
   records(): Iterable<Uint8Array> {
     return this.log.records();
   }
 
-  /** As `ActorLog.append`. */
+  /** See `ActorLog.append`. */
   append(record: Uint8Array | readonly Uint8Array[], token: number): number {
     return this.log.append(record, token);
   }
 
   /**
-   * Writes what was appended and begins its sync. Returns the microseconds after which the host
-   * calls `complete()`; undefined if there is nothing to do, or a sync is under way. Throws
-   * `STORAGE` when the write fails: the life is over.
+   * Writes the appended records and starts their sync. Returns the microseconds after which the
+   * host must call `complete()`, or undefined if there is nothing to write or a sync is in flight.
+   * Throws `STORAGE` if the write fails, which ends the incarnation.
    */
   begin(): Micros | undefined {
     return this.log.flush() ? this.#draw() : undefined;
   }
 
-  /** Ends the sync; returns the last token that is durable. Throws `STORAGE`: the life is over. */
+  /** Finishes the sync and returns the last durable token. Throws `STORAGE`, like `begin`. */
   complete(): number {
     return this.log.settle();
   }
 }
 
-/** The files as one life sees them; none of its handles works after it. */
+/** One incarnation's view of the files. Its handles stop working when the incarnation ends. */
 class Life implements LogFiles, HandleOwner {
   readonly path: string;
   readonly #disk: SimulatedDisk;
@@ -357,7 +359,7 @@ class Life implements LogFiles, HandleOwner {
     this.isOver = true;
   }
 
-  /** Syncs take virtual time, which their host knows. */
+  /** Syncs take virtual time, which the host tracks. */
   nowMicros(): number {
     return 0;
   }
@@ -392,6 +394,6 @@ class Life implements LogFiles, HandleOwner {
   }
 
   #assertAlive(): void {
-    if (this.isOver) throw new Error(`a life that is over uses the disk ${this.path}`);
+    if (this.isOver) throw new Error(`a stopped incarnation used the disk ${this.path}`);
   }
 }

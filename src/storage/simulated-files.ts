@@ -1,15 +1,15 @@
 /**
- * Files in two layers, for the simulated disk: the cache, which reads and writes see, and the
- * platter, which a power failure leaves. A sync carries the one to the other.
+ * Files for the simulated disk, in two layers. Reads and writes use the cache, a sync copies the
+ * cache to the platter, and only the platter survives a power failure.
  */
 import type { Prng } from '../random/prng.js';
 import { SECTOR_BYTES } from './log-format.js';
 
-/** A directory in the cache and on the platter. */
+/** A directory's entries, in the cache and on the platter. */
 export class Directory {
   #cache = new Map<string, Image>();
   #platter = new Map<string, Image>();
-  /** Not synced yet, in order; an undefined image is a removal. */
+  /** Unsynced changes, in order. An undefined image is a deletion. */
   #changes: { readonly name: string; readonly image: Image | undefined }[] = [];
 
   names(): string[] {
@@ -43,7 +43,7 @@ export class Directory {
     for (const name of this.names()) this.find(name).losePower(random);
   }
 
-  /** Another one with what the platter has. */
+  /** Returns a new directory with the contents of the platter. */
   copy(): Directory {
     const copy = new Directory();
     for (const [name, image] of this.#platter) copy.change({ name, image: image.copy() });
@@ -61,16 +61,16 @@ function apply(
 }
 
 const PENDING_BYTES_FIRST = 512;
-/** Room behind a file's end: a buffer costs more than the many small writes that fill it. */
+/** Extra capacity after a file's end, because allocating costs more than many small writes. */
 const SPARE_BYTES = 2048;
 
 /** A file's content in the cache and on the platter. */
 export class Image {
   #cache = new Uint8Array(0);
   #platter = new Uint8Array(0);
-  /** Not synced yet, in order; their bytes are views of `#pending`. */
+  /** Unsynced writes, in order. Their bytes are views of `#pending`. */
   #writes: { readonly offset: number; readonly bytes: Uint8Array }[] = [];
-  /** Used anew after each sync: a buffer for each write would be most of what a run allocates. */
+  /** Reused after each sync. A buffer per write would dominate a simulation's allocations. */
   #pending = new Uint8Array(0);
   #pendingBytes = 0;
 
@@ -94,7 +94,7 @@ export class Image {
     this.#forgetWrites();
   }
 
-  /** A part of what is not synced reaches the platter; the cache goes on showing all of it. */
+  /** Copies a random part of the unsynced writes to the platter. The cache keeps all of them. */
   loseChanges(random: Prng): void {
     const kind = random.below(3);
     let left = 0;
@@ -147,7 +147,9 @@ export class Image {
     this.#platter = written(this.#platter, offset, bytes);
   }
 
-  /** Any subset of the sectors that were written to; a sector goes whole, as the cache has it. */
+  /**
+   * Copies a random subset of the dirty sectors, each as a whole, from the cache to the platter.
+   */
   #carrySectors(random: Prng): void {
     const sectors = new Set<number>();
     for (const { offset, bytes } of this.#writes) {
@@ -160,12 +162,12 @@ export class Image {
   }
 }
 
-/** `image` with `bytes` at `offset`, in place where there is room. */
+/** Returns `image` with `bytes` written at `offset`, in place if they fit. */
 function written(image: Uint8Array, offset: number, bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   const end = offset + bytes.length;
   let result = image as Uint8Array<ArrayBuffer>;
   if (end > image.length) {
-    // Grows by doubling; the length counts as the file's, and what is beyond the log reads as
+    // Grow by doubling. The new length becomes the file's size, and the unwritten part reads as
     // zeros.
     const length = Math.max(end, 2 * image.length);
     const hasRoom = length <= result.buffer.byteLength;

@@ -1,13 +1,13 @@
-/** A file that a life of a simulated disk has open, until it is closed or the life is over. */
+/** An open file on a simulated disk. Valid until it is closed or its incarnation ends. */
 import type { SegmentFile } from './log-files.js';
 import type { Image } from './simulated-files.js';
 
-/** The life that has it open. */
+/** The incarnation that opened the file. */
 export interface HandleOwner {
   openFiles: number;
   write(image: Image, offset: number, bytes: Uint8Array): void;
   sync(image: Image): void;
-  /** Throws. */
+  /** Reports a programming error and throws. */
   misused(what: string): void;
 }
 

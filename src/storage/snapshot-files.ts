@@ -1,15 +1,16 @@
 /**
- * Large snapshots as files of their own: written under no name, synced piece by piece, published by
- * a rename and a sync of the directory. A log that names one names a file that is whole. Pure: the
- * disk and the simulator share it.
+ * Stores large snapshots in separate files. A file is written under a temporary name, synced in
+ * chunks, and published by a rename and a directory sync. The log therefore only ever refers to
+ * complete files. This code is pure, and shared by the real disk and the simulator.
  *
- * A file is a header and blocks; all integers are little-endian.
+ * A file is a header followed by blocks. All integers are little-endian.
  *
  *     header  magic 8 · version 4 · block size 4 · id 8 · 0 4 · crc 4
- *     block   length 4 · crc 4 · `length` bytes; all but the last are of the block size
+ *     block   length 4 · crc 4 · `length` bytes; all but the last have the block size
  *
- * The checksum of a block starts from the header's and the block's number: a block of another file,
- * or in another place, never passes. How long the whole is says who names it.
+ * A block's checksum is seeded with the header's checksum and the block's number, so a block from
+ * another file or position fails the check. The snapshot's total size is stored in the log record
+ * that refers to the file.
  */
 import type {
   SnapshotFile,
@@ -25,33 +26,33 @@ export const SNAPSHOT_NAME = /^\d{8,}\.snapshot$/;
 const VERSION = 1;
 const HEADER_BYTES = 32;
 const BLOCK_HEADER_BYTES = 8;
-/** As much as a turn restores: a block is read as a whole. */
+/** A block is read as a whole, so this is also how much one turn restores. */
 const BLOCK_BYTES = 128 * 1024;
 const SYNC_BYTES = 512 * 1024;
-/** "CONCSNP" and a byte that a transfer as text would spoil. */
+/** "CONCSNP" and a non-ASCII byte, which a transfer in text mode would alter. */
 const MAGIC = Uint8Array.of(0x43, 0x4f, 0x4e, 0x43, 0x53, 0x4e, 0x50, 0x8a);
 
 export interface StoredSnapshotsOptions {
-  /** A directory for nothing else, of which `LogFiles.list` knows the names by `SNAPSHOT_NAME`. */
+  /** A directory for snapshots only. Its `list` must match names with `SNAPSHOT_NAME`. */
   readonly files: LogFiles;
   readonly crc: Crc32;
-  /** Eight random bytes for each file. */
+  /** Returns eight random bytes as the id of a new file. */
   readonly drawId: () => Uint8Array;
   /** Default 128 KiB. */
   readonly blockBytes?: number;
-  /** What is written between two syncs, and so what a turn may wait for; default 512 KiB. */
+  /** Bytes written between two syncs, which bounds how long a turn blocks. Default 512 KiB. */
   readonly syncBytes?: number;
-  /** Writes the file of that name behind the back of who can wait for it. */
+  /** Opens a background writer for the file, for callers that can wait asynchronously. */
   readonly writeBehind?: (path: string) => BlockDisk;
 }
 
-/** Takes the blocks of a file to the disk. */
+/** Writes the blocks of a file to disk. */
 export interface BlockDisk {
-  /** Returns memory of that length for the next block: these bytes may be needed for a while. */
+  /** Takes ownership of `block` and returns a buffer for the next block. */
   write(offset: number, block: Uint8Array): Uint8Array;
-  /** As `SnapshotWriter.whenWritten`. */
+  /** See `SnapshotWriter.whenWritten`. */
   whenWritten?(then: () => void): boolean;
-  /** Nothing more is written. */
+  /** Called after the last write. */
   close?(): void;
 }
 
@@ -65,7 +66,7 @@ export class StoredSnapshots implements SnapshotFiles {
   #names: string[];
   #number: number;
 
-  /** Removes what was never published. Throws `STORAGE`. */
+  /** Deletes unpublished files. Throws `STORAGE`. */
   constructor(options: StoredSnapshotsOptions) {
     this.#files = options.files;
     this.#crc = options.crc;
@@ -97,7 +98,7 @@ export class StoredSnapshots implements SnapshotFiles {
       finish: () => {
         this.#guard('write', () => blocks.end());
         const isEarly = this.#guard('write', () => disk.whenWritten?.(() => {}) === true);
-        if (isEarly) throw new Error('a snapshot is finished before all of it is written');
+        if (isEarly) throw new Error('finish() was called before the snapshot was fully written');
         disk.close?.();
         return this.#publish(file, blocks.sizeBytes);
       },
@@ -108,7 +109,7 @@ export class StoredSnapshots implements SnapshotFiles {
     };
   }
 
-  /** Syncs now and then, so that no sync takes long. */
+  /** A synchronous writer. It syncs every `#syncBytes`, so that no single sync takes long. */
   #atOnce(file: SegmentFile): BlockDisk {
     let unsynced = 0;
     return {
@@ -132,7 +133,7 @@ export class StoredSnapshots implements SnapshotFiles {
     try {
       return this.#sourceOf(file, sizeBytes);
     } catch (error) {
-      // Windows sets aside no directory in which a file is open.
+      // Windows cannot rename a directory while a file in it is open.
       file.close();
       throw error;
     }
@@ -155,7 +156,7 @@ export class StoredSnapshots implements SnapshotFiles {
       const isSound =
         view.getUint32(0, true) === length &&
         view.getUint32(4, true) === blockCrc(this.#crc, seedOf(header), number, bytes);
-      if (!isSound) throw damaged(path, at, `block ${number} has another checksum`);
+      if (!isSound) throw damaged(path, at, `block ${number} fails its checksum`);
       return bytes;
     };
     return {
@@ -195,12 +196,12 @@ export class StoredSnapshots implements SnapshotFiles {
   }
 }
 
-/** Gathers bytes in blocks, and gives each its checksum. */
+/** Splits a stream of bytes into blocks and checksums each one. */
 class BlockWriter {
   readonly #disk: BlockDisk;
   readonly #seed: number;
   readonly #crc: Crc32;
-  /** With room for its header. */
+  /** The current block, including space for its header. */
   #block: Uint8Array;
   #used = BLOCK_HEADER_BYTES;
   #offset = HEADER_BYTES;
@@ -225,7 +226,7 @@ class BlockWriter {
     this.sizeBytes += bytes.byteLength;
   }
 
-  /** The last block is shorter than the others. */
+  /** Writes the last block, which may be shorter than the others. */
   end(): void {
     if (this.#used > BLOCK_HEADER_BYTES) this.#flush();
   }
@@ -284,7 +285,7 @@ function checkHeader(path: string, header: Uint8Array, crc: Crc32): number {
   const isSound =
     MAGIC.every((byte, at) => header[at] === byte) &&
     view.getUint32(HEADER_BYTES - 4, true) === crc(header.subarray(0, HEADER_BYTES - 4));
-  if (!isSound) throw damaged(path, 0, 'its header has another checksum');
+  if (!isSound) throw damaged(path, 0, 'its header fails its checksum');
   const version = view.getUint32(8, true);
   if (version === VERSION) return view.getUint32(12, true);
   const message = `${path} was written by version ${version} of the format, this is ${VERSION}`;

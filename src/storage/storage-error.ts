@@ -1,7 +1,7 @@
-/** What a log says when its files fail it. */
+/** Converts a file error into the error that a log throws. */
 import { ConclaveError, isDiskFull, messageOf } from '../errors.js';
 
-/** Damage and versions keep their own codes; everything else is `STORAGE`. */
+/** Returns a `ConclaveError` such as `DATA_CORRUPT` unchanged, and wraps the rest as `STORAGE`. */
 export function storageError(path: string, what: string, cause: unknown): ConclaveError {
   if (cause instanceof ConclaveError) return cause;
   const advice = isDiskFull(cause)

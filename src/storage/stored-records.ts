@@ -1,31 +1,31 @@
 /**
- * The records of an open log that are on its disk, to be read again: what an actor need not keep in
- * memory. Where some batches begin is noted, so that a record is found without reading all.
+ * Reads the durable records of an open log back from disk, so that an actor need not keep them in
+ * memory. A sparse index of batch offsets finds a record without scanning the whole log.
  */
 import type { RecordArchive } from '../../actors/ports.js';
 import type { Gathered } from './gathered-batches.js';
 import { SEGMENT_HEADER_BYTES } from './log-format.js';
 import { type Disk, type OpenSegment, SegmentReader } from './log-recovery.js';
 
-/** A place at which a batch begins. */
+/** An index entry: the position of a batch. */
 interface BatchMark {
   readonly segment: OpenSegment;
   readonly offset: number;
-  /** The number of its first record. */
+  /** The sequence number of the batch's first record. */
   readonly sequence: number;
 }
 
-/** Between two marks of a segment there are at least so many bytes. */
+/** The minimum distance between two index entries in one segment. */
 const APART_BYTES = 256 * 1024;
 
 export class StoredRecords implements RecordArchive {
   readonly #disk: Disk;
-  /** The log's own, oldest first. */
+  /** The log's own array of segments, oldest first. */
   readonly #segments: readonly OpenSegment[];
-  /** By sequence. */
+  /** The index, sorted by sequence number. */
   #marks: BatchMark[] = [];
   #position: number;
-  /** The first record that is not known to be on the disk, and the one behind what is flushed. */
+  /** The first record that is not known to be durable. `#flushedEnd` is the first unwritten one. */
   #end: number;
   #flushedEnd = 0;
 
@@ -40,7 +40,7 @@ export class StoredRecords implements RecordArchive {
     return this.#position;
   }
 
-  /** How many places it remembers. For tests. */
+  /** For tests: the number of index entries. */
   get markCount(): number {
     return this.#marks.length;
   }
@@ -49,14 +49,14 @@ export class StoredRecords implements RecordArchive {
     return position < this.#end;
   }
 
-  /** The actor is given one more record of earlier lives. */
+  /** Called for each record that recovery passes to the actor. */
   given<T>(record: T): T {
     this.#position++;
     this.#end = this.#position + 1;
     return record;
   }
 
-  /** Those were all: the next one gets this number. */
+  /** Called when recovery ends, with the sequence number of the next record. */
   recovered(next: number): void {
     this.#position = next;
     this.#end = next;
@@ -67,12 +67,12 @@ export class StoredRecords implements RecordArchive {
     return sequence;
   }
 
-  /** A batch has been written. */
+  /** Called when a batch has been written. */
   flushed({ firstSequence, recordCount }: Gathered): void {
     this.#flushedEnd = firstSequence + recordCount;
   }
 
-  /** That batch, which begins at `offset`, is on the disk. */
+  /** Called when that batch, which starts at `offset`, is durable. */
   settled(offset: number): void {
     const segment = this.#segments.at(-1) as OpenSegment;
     this.#forgetDropped();
@@ -108,7 +108,7 @@ export class StoredRecords implements RecordArchive {
     if (isApart(before, mark) && isApart(after, mark)) this.#marks.splice(at, 0, mark);
   }
 
-  /** The last batch known that begins with that record or before it. */
+  /** Returns the last known batch position at or before the given record. */
   #markBefore(sequence: number): BatchMark {
     const oldest = this.#segments[0] as OpenSegment;
     const last = this.#segments.findLast(({ header }) => header.firstSequence <= sequence);
@@ -120,11 +120,11 @@ export class StoredRecords implements RecordArchive {
   }
 
   #countUpTo(sequence: number): number {
-    // From the end: that is where each sync asks.
+    // Search from the end, because every sync looks up the newest record.
     return 1 + this.#marks.findLastIndex((mark) => mark.sequence <= sequence);
   }
 
-  /** Marks go with their segments, also in a log that nobody ever reads again. */
+  /** Drops the entries of deleted segments, so that the index does not grow without bound. */
   #forgetDropped(): void {
     const { firstSequence } = (this.#segments[0] as OpenSegment).header;
     if ((this.#marks[0]?.sequence ?? firstSequence) >= firstSequence) return;

@@ -1,31 +1,31 @@
-/** The sync of a batch: at once, or by the thread pool while its writer goes on. */
+/** Syncs a batch, either synchronously or in the background while the actor continues. */
 import type { LogFiles, SegmentFile } from './log-files.js';
 
-/** How a sync has ended that somebody else waited for. */
+/** The result of a background sync. */
 export interface SyncedAway {
   readonly error: Error | null;
-  /** How long it took. */
+  /** The duration of the sync. */
   readonly micros: number;
-  /** The file has got its name, durably. */
+  /** The file was also published. That is durable unless `error` is set. */
   readonly isPublished: boolean;
 }
 
 export interface Flushed {
   readonly file: SegmentFile;
-  /** The name that the file gets once it is synced, if it has none yet. */
+  /** The name under which to publish the file after the sync, if it is a new segment. */
   readonly name: string | undefined;
-  /** The log waits for its disk. */
+  /** The log uses fsync. */
   readonly isDurable: boolean;
 }
 
-/** Returns how long it took, in microseconds. */
+/** Returns the duration of the sync in microseconds. */
 export function syncNow(files: LogFiles, file: SegmentFile): number {
   const started = files.nowMicros();
   file.sync();
   return files.nowMicros() - started;
 }
 
-/** Calls `done` once: later, or at once if there is nothing to wait for. */
+/** Calls `done` once: asynchronously, or immediately if there is nothing to wait for. */
 export function syncAway(
   files: LogFiles,
   { file, name, isDurable }: Flushed,

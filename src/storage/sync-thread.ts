@@ -1,7 +1,7 @@
 /**
- * Syncs that nobody waits for. The thread pool has four threads for the whole process, which the
- * replicas of a slow disk would keep busy for each other and for everybody else: a log that meets
- * one gets a thread that does nothing but wait.
+ * Runs syncs in the background. They start on Node's thread pool, which has only four threads for
+ * the whole process. Replicas on a slow disk would occupy all four, so a log whose syncs stay slow
+ * gets a dedicated thread.
  */
 
 import { fdatasync } from 'node:fs';
@@ -11,21 +11,21 @@ import type { SyncedMessage } from './sync-worker.js';
 
 type Done = (error: Error | null) => void;
 
-/** Where they take so long, and have for a while, a thread of its own costs less than the pool. */
+/** The log gets its thread once consecutive syncs slower than this add up to `SLOW_MS_TOTAL`. */
 const SLOW_MS = 5;
 const SLOW_MS_TOTAL = 300;
-/** A thread that has had nothing to do for so long ends. */
+/** The thread exits after being idle for this long. */
 const IDLE_MS = 10_000;
 const ENTRY = new URL('./sync-worker.js', import.meta.url);
 
 export class SyncThread {
   #worker: Worker | undefined;
-  /** What the latest syncs took, if all of them were slow. */
+  /** The total duration of the current run of slow syncs. */
   #slowMs = 0;
   #idle: NodeJS.Timeout | undefined;
   readonly #waiting: Done[] = [];
 
-  /** Calls `done` once, later, with what went wrong. */
+  /** Calls `done` once, asynchronously, with the error or null. */
   sync(fd: number, done: Done): void {
     if (this.#slowMs > SLOW_MS_TOTAL) {
       clearTimeout(this.#idle);
@@ -42,7 +42,7 @@ export class SyncThread {
     });
   }
 
-  /** Nothing is under way. */
+  /** No sync may be in flight. */
   close(): void {
     clearTimeout(this.#idle);
     void this.#worker?.terminate();
@@ -58,7 +58,7 @@ export class SyncThread {
       this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
       this.#waiting.shift()?.(error);
     });
-    // Nobody knows what became of a sync whose thread is gone.
+    // If the thread dies, the outcome of its pending syncs is unknown, so they fail.
     worker.on('error', (error) => {
       for (const done of this.#waiting.splice(0)) done(error);
     });

@@ -1,8 +1,8 @@
-/** The thread of `sync-thread.ts`: syncs the files that it is told of, in their order. */
+/** The worker of `sync-thread.ts`. It syncs the file descriptors that it receives, in order. */
 import { fdatasyncSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
 
-/** Null: it is durable. */
+/** The error of a sync, or null on success. */
 export type SyncedMessage = { readonly message: string; readonly code: string | undefined } | null;
 
 parentPort?.on('message', (fd: number) => {

@@ -1,6 +1,6 @@
 /**
- * Which record of a log carries which token. Tokens usually go up by one with each record, so that
- * only the places where they do not are kept.
+ * Maps tokens to the sequence numbers of their log records. Both usually increase by one per
+ * record, so only the points where they diverge are stored.
  */
 
 interface Run {
@@ -11,7 +11,7 @@ interface Run {
 export class TokenSequences {
   #runs: Run[] = [];
 
-  /** The record of that sequence was written with that token; both increase. */
+  /** Records that the record `sequence` was appended with `token`. Both must increase. */
   note(token: number, sequence: number): void {
     const last = this.#runs.at(-1);
     if (last !== undefined && token - last.token === sequence - last.sequence) return;
@@ -19,8 +19,9 @@ export class TokenSequences {
   }
 
   /**
-   * The sequence of the first record whose token is at least `token`, and forgets what is before
-   * it; undefined when every noted record has a smaller token, or none was noted.
+   * Returns the sequence number of the first record whose token is at least `token`, and forgets
+   * earlier records. A token beyond the last record is extrapolated. Returns undefined if nothing
+   * has been recorded.
    */
   takeFrom(token: number): number | undefined {
     const after = this.#runs.findIndex((run) => run.token > token);

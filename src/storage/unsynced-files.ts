@@ -1,20 +1,20 @@
 /**
- * The files of a log that does not wait for its disk (`FsyncPolicy` `never`). Batches are written
- * and not synced, so a power failure leaves any part of them. Four things wait all the same: they
- * are rare, and without them it would take more than the latest writes.
+ * The files of a log with the fsync policy `never`. Batches are written but not synced, so a power
+ * failure may lose any part of them. The log still syncs in four rare cases, in which skipping the
+ * sync could lose more than the latest writes:
  *
- * - a segment has its header and its first batch on the disk before it has a name;
- * - nothing is removed before all that replaces it is on the disk;
- * - so is all that the log was given when its owner asks for it (`syncDirectory`);
- * - and when it is closed, which the log's mark then says.
+ * - A segment's header and first batch are synced before the segment is published.
+ * - The whole log is synced before a segment is deleted.
+ * - The whole log is synced when its owner asks for that (`syncDirectory`).
+ * - The whole log is synced when it is closed, and the sync mark then records that.
  */
 import type { LogFiles, SegmentFile } from './log-files.js';
 
-/** What a log that does not wait for its disk says of itself. */
+/** Records whether a log without fsync is completely on disk. */
 export interface SyncMark {
-  /** Undefined: it has never said anything. */
+  /** Returns undefined if the mark has never been written. */
   read(): boolean | undefined;
-  /** Durable when it returns. */
+  /** The mark is durable when this returns. */
   write(isSynced: boolean): void;
 }
 
@@ -22,7 +22,7 @@ export class UnsyncedFiles implements LogFiles {
   readonly path: string;
   readonly #files: LogFiles;
   readonly #mark: SyncMark;
-  /** Names of files of which the disk may lack something. */
+  /** The names of the files that may have unsynced writes. */
   readonly #unsynced: Set<string>;
   #isMarked: boolean;
 
@@ -31,7 +31,7 @@ export class UnsyncedFiles implements LogFiles {
     this.#files = files;
     this.#mark = mark;
     this.#isMarked = mark.read() === false;
-    // An earlier life of this process may have left them so.
+    // An earlier incarnation in this process may have left unsynced writes in any file.
     this.#unsynced = new Set(this.#isMarked ? files.list() : []);
   }
 
@@ -87,7 +87,7 @@ export class UnsyncedFiles implements LogFiles {
       this.syncDirectory();
       this.#mark.write(true);
     } catch {
-      // The mark goes on saying what is true: the next start looks at all of the log.
+      // The mark stays `unsynced`, which is correct: the next start repairs the log if needed.
     } finally {
       this.#files.close();
     }
@@ -97,7 +97,7 @@ export class UnsyncedFiles implements LogFiles {
     return this.#files.nowMicros();
   }
 
-  /** Before anything is written to the file of that name. */
+  /** Must be called before each write to the named file. */
   willWrite(name: string | undefined): void {
     if (!this.#isMarked) this.#mark.write(false);
     this.#isMarked = true;
@@ -119,7 +119,7 @@ export class UnsyncedFiles implements LogFiles {
 
 class UnsyncedFile implements SegmentFile {
   readonly right: SegmentFile;
-  /** Undefined: it has none yet. */
+  /** Undefined until the file is published. */
   name: string | undefined;
   readonly #owner: UnsyncedFiles;
 

@@ -1,7 +1,8 @@
 /**
- * Writes the blocks of a file on the thread pool, so that no turn waits for its disk. What was
- * given meanwhile is written in one go, and is durable before more is begun: dirty pages that pile
- * up are written all at once one day, and every other sync of that disk waits for them.
+ * Writes the blocks of a file on the thread pool, so that the actor's turns do not wait for the
+ * disk. Queued blocks are written together, and each write is durable before the next one starts.
+ * Otherwise dirty pages would pile up and be flushed all at once, delaying every other sync on the
+ * disk.
  */
 import { close, constants, openSync, writev } from 'node:fs';
 import { WRITE_THROUGH } from '../system.js';
@@ -10,21 +11,21 @@ import type { BlockDisk } from './snapshot-files.js';
 interface Piece {
   readonly offset: number;
   readonly bytes: Uint8Array;
-  /** The memory that it is in, of which a part may have been written. */
+  /** The block's whole buffer. After a short write, `bytes` is only the unwritten part of it. */
   readonly memory: ArrayBufferLike;
 }
 
 export class WriteBehind implements BlockDisk {
   readonly #fd: number;
   readonly #queue: Piece[] = [];
-  /** Memory of blocks that have been written. */
+  /** The buffers of written blocks, for reuse. */
   readonly #free: ArrayBufferLike[] = [];
   #isWriting = false;
   #isClosed = false;
   #failure: Error | undefined;
   #then: (() => void) | undefined;
 
-  /** A file that is there. */
+  /** The file must exist. */
   constructor(path: string) {
     this.#fd = openSync(path, constants.O_WRONLY | WRITE_THROUGH);
   }
@@ -49,7 +50,7 @@ export class WriteBehind implements BlockDisk {
     if (!this.#isWriting) close(this.#fd, () => {});
   }
 
-  /** After a write that failed nobody knows what the disk holds. */
+  /** A failed write is permanent, because the disk's contents are then unknown. */
   #check(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
@@ -67,7 +68,7 @@ export class WriteBehind implements BlockDisk {
     then?.();
   }
 
-  /** What waits and stands in a row in the file. */
+  /** Takes the longest run of queued blocks that are contiguous in the file. */
   #takeRow(): Piece[] {
     let [end, count] = [this.#queue[0]?.offset, 0];
     for (const { offset, bytes } of this.#queue) {
@@ -90,7 +91,7 @@ export class WriteBehind implements BlockDisk {
     });
   }
 
-  /** The file has everything before `end`; what is left of a piece is written next. */
+  /** Handles a write that ended at `end`, and requeues whatever it did not write. */
   #written(pieces: readonly Piece[], end: number): void {
     const left: Piece[] = [];
     for (const { offset, bytes, memory } of pieces) {
