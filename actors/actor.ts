@@ -1,11 +1,15 @@
 /**
- * One life of an actor: the only loop that runs one. Every host drives it, synchronously, so that
- * the simulator needs no microtasks.
+ * The loop that runs one incarnation of an actor. Every host drives this same loop. It is
+ * synchronous, so the simulator needs no microtasks.
  *
- * A turn, in an order that is a promise: the messages of the mailbox, then the timers
- * that are still due (a heartbeat that waits in the mailbox is heard before the election time-out
- * that it pushes back); `now` sends leave; one write and sync for the whole turn; what waited for
- * it leaves, and the machine hears `persisted`.
+ * The steps of a turn have a guaranteed order:
+ *
+ * 1. The actor handles the messages in its mailbox.
+ * 2. It handles the timers that are still due. A heartbeat in the mailbox therefore resets the
+ *    election timeout before that timeout can fire.
+ * 3. Messages with `after: 'now'` are sent.
+ * 4. All of the turn's records are written and synced once.
+ * 5. Messages with `after: 'durable'` are sent, and the actor receives `persisted`.
  */
 import type { AnyStateMachine, SnapshotFrom } from 'xstate';
 import { createStepper, type Stepper } from '../machines/step.js';
@@ -24,37 +28,57 @@ import type {
 } from './ports.js';
 import { TimerSet } from './timer-set.js';
 
-/** What an observer is told of one step. `before` is undefined when the actor boots. */
+/**
+ * One step of an actor's machine, as passed to `ActorHost.observe`. `before` is undefined at boot.
+ *
+ * @example
+ * const observe = ({ now, event, effects }: Observation) =>
+ *   console.log(now, event.type, effects.map(({ type }) => type));
+ */
 export interface Observation {
   readonly now: Micros;
   readonly before: unknown;
   readonly event: { readonly type: string };
   readonly after: unknown;
-  /** What the machine asks for, in order; it is performed next. */
+  /** The effects that the machine emitted, in order. They are performed after this observation. */
   readonly effects: readonly { readonly type: string }[];
 }
 
-/** What a host gives to the actor that it drives. */
+/**
+ * The services that a host provides to an `Actor`. Implement it only to write your own host:
+ * `ActorSystem` and the simulator have theirs.
+ *
+ * @example
+ * const host: ActorHost<ActorPorts> = {
+ *   ports: { router, storage, logger },
+ *   clock: { now: () => 0 },
+ *   random: { uint32: () => 4 },
+ *   commit: () => true, // Writes are durable immediately.
+ *   wakeAt: () => {},
+ * };
+ */
 export interface ActorHost<P extends ActorPorts> {
-  /** All ports but the timers, which the actor keeps itself (see `wakeAt`). */
+  /** All ports except the timers, which the actor manages itself (see `wakeAt`). */
   readonly ports: Omit<P, 'timers'>;
   readonly clock: ClockPort;
   readonly random: RandomPort;
   /**
-   * Ends a phase of a turn: what `router.send` gathered must leave, and then what `storage.write`
-   * gathered must be made durable. Returns true when it is durable on return, or nothing was
-   * written; false when the host will call `durable(upTo)` later.
+   * Ends a phase of a turn. The host must send the messages passed to `router.send`, and then make
+   * the records passed to `storage.write` durable. Returns true if they are durable on return or
+   * there were none. Returns false if the host will call `durable(upTo)` later.
    */
   commit(upTo: number): boolean;
-  /** What a sync takes here, as far as is known: the machine hears it with `persisted`. */
+  /** The recent duration of a sync on this host. The actor receives it with `persisted`. */
   readonly syncMicros?: (() => Micros) | undefined;
-  /** The earliest deadline has changed: call `turn([])` then. Undefined: no timer is armed. */
+  /**
+   * Asks the host to call `turn([])` at the new earliest deadline. Undefined means no timer is set.
+   */
   wakeAt(deadline: Micros | undefined): void;
-  /** Sees every batch that enters, with the time it entered: a recording replays an actor. */
+  /** Receives every batch of inputs with its time, so that the actor can be replayed. */
   readonly record?: ((now: Micros, inputs: readonly Input[]) => void) | undefined;
-  /** Sees every arming (with its deadline) and disarming (undefined) of a timer. */
+  /** Called whenever a timer is set (with its deadline) or cancelled (with undefined). */
   readonly watchTimer?: (timer: string, deadline: Micros | undefined) => void;
-  /** Sees every step; for traces, invariants and drawings. */
+  /** Called for every step of the machine. Traces, invariants and the visualizer use it. */
   readonly observe?: ((observation: Observation) => void) | undefined;
 }
 
@@ -64,8 +88,15 @@ interface Held {
 }
 
 /**
- * Not re-entrant: a host calls `turn` and `durable` from its own loop only. Whatever they throw is
- * fatal to this life; the host must not call it again.
+ * One running incarnation of an actor. It is not re-entrant, so a host must call `turn` and
+ * `durable` only from its own loop. If either throws, the incarnation has crashed and the host must
+ * not call it again.
+ *
+ * @example
+ * const actor = new Actor(definition, host);
+ * actor.start({ name: 'counter', incarnation: 1, input: undefined, records: [] });
+ * actor.turn([{ type: 'message', envelope }]);
+ * console.log(actor.state.context);
  */
 export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   readonly #definition: ActorDefinition<M, P, In>;
@@ -76,14 +107,14 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   #state!: SnapshotFrom<M>;
   #now: Micros = 0;
   #alarm: Micros | undefined;
-  /** The highest token written, and the highest known to be durable. */
+  /** The highest token written. `#durable` is the highest token known to be on disk. */
   #written = 0;
   #durable = 0;
-  /** Something was written since the last commit. */
+  /** A record has been written since the last commit. */
   #dirty = false;
-  /** Messages of this turn that wait for this turn's writes. */
+  /** This turn's messages that must wait until its writes are durable. */
   #waiting: Outgoing[] = [];
-  /** Messages of earlier turns that wait for the disk, oldest first. */
+  /** Messages from earlier turns that are still waiting for the disk, oldest first. */
   #held: Held[] = [];
 
   constructor(definition: ActorDefinition<M, P, In>, host: ActorHost<P>) {
@@ -98,17 +129,19 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     } as unknown as P;
   }
 
-  /** The machine's snapshot; read-only. */
+  /** The machine's current snapshot. Do not modify it. */
   get state(): SnapshotFrom<M> {
     return this.#state;
   }
 
-  /** How many messages wait for the disk. */
+  /** The number of messages that are waiting for the disk. */
   get heldCount(): number {
     return this.#held.length;
   }
 
-  /** Begins this life: the machine's initial state, with its entry effects as a first turn. */
+  /**
+   * Starts the incarnation: enters the initial state and performs its effects as the first turn.
+   */
   start(boot: Omit<Boot<In>, 'now' | 'draw'>): void {
     this.#now = this.#host.clock.now();
     const input = this.#definition.boot({ ...boot, now: this.#now, draw: this.#draw }, this.#ports);
@@ -119,7 +152,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     this.#finish();
   }
 
-  /** Handles the mailbox's inputs and all timers that are due, as far as the disk allows. */
+  /** Runs one turn: handles `inputs`, then the timers that are due, and then commits. */
   turn(inputs: readonly Input[]): void {
     this.#now = this.#host.clock.now();
     if (inputs.length > 0) this.#advance(inputs);
@@ -131,7 +164,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     this.#finish();
   }
 
-  /** The host reports that every write with a token up to `upTo` is on disk. */
+  /** The host calls this when every write with a token up to `upTo` is on disk. */
   durable(upTo: number): void {
     if (upTo <= this.#durable) return;
     this.#settle(upTo);
@@ -154,11 +187,12 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   #perform(effect: { readonly type: string }): void {
     const table = this.#definition.perform as Record<string, (effect: unknown, ports: P) => void>;
     const row = table[effect.type];
-    if (row === undefined) throw new Error(`no row performs the effect '${effect.type}'`);
+    if (row === undefined)
+      throw new Error(`'perform' has no handler for the effect '${effect.type}'`);
     row(effect, this.#ports);
   }
 
-  /** Commits, and goes round again for as long as `persisted` makes the machine write more. */
+  /** Commits, and repeats for as long as the machine writes more in response to `persisted`. */
   #finish(): void {
     for (;;) {
       const wrote = this.#dirty;
@@ -174,7 +208,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     }
   }
 
-  /** Sends what needs no disk, and queues what does behind the writes made so far. */
+  /** Sends the waiting messages if all writes are durable, or else holds them until they are. */
   #hold(): void {
     const isDurable = this.#written === this.#durable;
     for (const message of this.#waiting) {
@@ -195,7 +229,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     }
     if (released > 0) {
       this.#held = this.#held.slice(released);
-      // They have waited for the disk; they do not wait for the machine too.
+      // Send them now, so that they do not also wait for the machine to handle `persisted`.
       this.#host.commit(this.#written);
     }
     const syncMicros = this.#host.syncMicros?.();
@@ -214,7 +248,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
 
   readonly #draw = (): number => this.#host.random.uint32();
 
-  /** The timer set itself, unless somebody watches: no cost when nobody does. */
+  /** Wraps the timers only if the host watches them, so that there is no overhead otherwise. */
   #timersPort(): TimersPort {
     const watch = this.#host.watchTimer;
     if (watch === undefined) return this.#timers;
@@ -251,7 +285,9 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       },
       forget: (before) => {
         if (before > this.#durable) {
-          throw new RangeError(`records up to ${before} are not replaced on disk yet`);
+          throw new RangeError(
+            `cannot forget records before token ${before}, which is not durable yet`,
+          );
         }
         this.#host.ports.storage.forget(before);
       },

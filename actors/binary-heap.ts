@@ -1,9 +1,9 @@
-/** A binary heap, for what is due next: events of the simulator, deadlines of requests. */
+/** A binary min-heap, used for the simulator's events and for request deadlines. */
 export class BinaryHeap<T> {
   readonly #isBefore: (a: T, b: T) => boolean;
   #items: T[] = [];
 
-  /** `isBefore` must be a strict total order where the order of removal matters. */
+  /** `isBefore` must be a strict total order if the order of equal items matters. */
   constructor(isBefore: (a: T, b: T) => boolean) {
     this.#isBefore = isBefore;
   }
@@ -12,7 +12,7 @@ export class BinaryHeap<T> {
     return this.#items.length;
   }
 
-  /** The first item, which stays; undefined when empty. */
+  /** Returns the first item without removing it, or undefined if the heap is empty. */
   peek(): T | undefined {
     return this.#items[0];
   }
@@ -31,7 +31,7 @@ export class BinaryHeap<T> {
     items[index] = item;
   }
 
-  /** Removes and returns the first item; undefined when empty. */
+  /** Removes and returns the first item, or undefined if the heap is empty. */
   pop(): T | undefined {
     const items = this.#items;
     const first = items[0];
@@ -40,7 +40,7 @@ export class BinaryHeap<T> {
     return first;
   }
 
-  /** Keeps only what `keep` accepts. */
+  /** Removes the items for which `keep` returns false. */
   filter(keep: (item: T) => boolean): void {
     const kept = this.#items.filter(keep);
     this.#items = [];

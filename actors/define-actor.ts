@@ -1,11 +1,18 @@
 /**
- * An actor is a machine, a way to read its mailbox, and a table effect → port. This file is the
- * table; `actor.ts` is the loop that runs it.
+ * Defines an actor: a machine, a function that turns its inputs into events, and a handler for each
+ * effect. `actor.ts` has the loop that runs it.
  */
 import type { AnyStateMachine, EmittedFrom, EventFromLogic, InputFrom } from 'xstate';
 import type { ActorPorts, Boot, Input, Turn } from './ports.js';
 
-/** One row per effect of the machine; a missing row does not compile. */
+/**
+ * A handler for each effect that the machine emits. A missing handler is a compile error.
+ *
+ * @example
+ * const perform: EffectTable<typeof machine, ActorPorts> = {
+ *   persist: ({ record, token }, { storage }) => storage.write(record, token),
+ * };
+ */
 export type EffectTable<M extends AnyStateMachine, P> = {
   readonly [T in EmittedFrom<M>['type']]: (
     effect: Extract<EmittedFrom<M>, { type: T }>,
@@ -13,25 +20,43 @@ export type EffectTable<M extends AnyStateMachine, P> = {
   ) => void;
 };
 
+/**
+ * The second argument of `defineActor`: how an actor boots, reads its inputs and performs effects.
+ *
+ * @example
+ * const behaviour: ActorBehaviour<typeof machine, ActorPorts, undefined> = {
+ *   boot: ({ records }) => ({ count: [...records].length }),
+ *   receive: (inputs) => inputs.map(() => ({ type: 'poked' })),
+ *   perform: { say: ({ text }, { logger }) => logger.log('info', text) },
+ * };
+ */
 export interface ActorBehaviour<M extends AnyStateMachine, P extends ActorPorts, In> {
   /**
-   * Makes the machine's input from the spawn data and what the disk has. Ports that keep what the
-   * disk has (a log's entries) are filled here.
+   * Builds the machine's input from the spawn input and the stored records. This is also the place
+   * to load ports that cache stored data, such as a log's entries.
    */
   readonly boot: (boot: Boot<In>, ports: P) => InputFrom<M>;
   /**
-   * Turns what the mailbox holds into events, in order: decode, and gather what belongs together
-   * into one batch event (XState's cost is per batch). A message that does not decode is dropped
-   * here, with a log line (`logger`); it never reaches the machine.
+   * Decodes the mailbox's inputs into machine events, in order. Combine related inputs into one
+   * event where possible, because XState's overhead is per event. Log and drop a message that does
+   * not decode, so that it never reaches the machine.
    */
   readonly receive: (
     inputs: readonly Input[],
     turn: Turn,
     ports: P,
   ) => readonly EventFromLogic<M>[];
+  /** Performs each effect that the machine emits, using the ports. */
   readonly perform: EffectTable<M, P>;
 }
 
+/**
+ * A machine together with its behaviour, as returned by `defineActor`.
+ *
+ * @example
+ * // The module that is passed to `system.spawn` exports the definition.
+ * export const actor = { definition: defineActor(machine, behaviour) };
+ */
 export interface ActorDefinition<M extends AnyStateMachine, P extends ActorPorts, In>
   extends ActorBehaviour<M, P, In> {
   readonly machine: M;
@@ -40,7 +65,17 @@ export interface ActorDefinition<M extends AnyStateMachine, P extends ActorPorts
 // biome-ignore lint/suspicious/noExplicitAny: a host runs actors of every type.
 export type AnyActorDefinition = ActorDefinition<any, any, any>;
 
-/** Binds a machine to ports. Pure data: nothing runs until a host makes an `Actor` of it. */
+/**
+ * Connects a machine to the outside world. The result is plain data: nothing runs until a host,
+ * such as an `ActorSystem` or the simulator, spawns it.
+ *
+ * @example
+ * const definition = defineActor(machine, {
+ *   boot: ({ input }) => input,
+ *   receive: (inputs) => inputs.flatMap(({ type }) => (type === 'timer' ? [{ type }] : [])),
+ *   perform: { wait: ({ micros }, { timers }) => timers.set('tick', micros) },
+ * });
+ */
 export function defineActor<M extends AnyStateMachine, P extends ActorPorts, In>(
   machine: M,
   behaviour: ActorBehaviour<M, P, In>,

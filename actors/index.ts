@@ -1,6 +1,6 @@
 /**
- * `conclave/actors`: what an actor is made of. `defineActor` binds a machine to ports; a host (an
- * `ActorSystem` on threads, the simulator) makes an `Actor` of it and drives it.
+ * `conclave/actors`: the building blocks of an actor. `defineActor` connects a machine to ports. A
+ * host (an `ActorSystem` on threads, or the simulator) creates an `Actor` from that and runs it.
  */
 export { Actor, type ActorHost, type Observation } from './actor.js';
 export {

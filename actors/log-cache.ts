@@ -1,88 +1,86 @@
 /**
- * The entries of a replicated log, encoded once and never decoded on the way: machines know the
- * log's metadata only, effects and messages name ranges of it. Entries come and go in packed
- * blocks: for each entry its length as four little-endian bytes, then its bytes.
+ * Stores the entries of a replicated log in encoded form. They are never decoded in transit:
+ * machines see only the log's metadata, and effects and messages refer to ranges of indexes.
+ * Entries are passed in packed blocks, in which each entry is a four-byte little-endian length
+ * followed by its bytes.
  *
- * They are in memory. Where an archive can give them back, only the latest are: who lags by more
- * than that is served from the disk.
+ * Without an archive all entries stay in memory. With one, only the recent entries do, and a
+ * follower that lags further behind is served from disk.
  */
 
-/** Position of an entry, from 1. */
+/** The index of an entry, starting at 1. */
 type Index = number;
 
 const LENGTH_BYTES = 4;
 
 /**
- * By default. Large, so that an entry costs no object of its own; a log that is short, or that has
- * just been compacted, begins with little: a simulated run makes thousands of them.
+ * The default maximum size of a chunk. Large chunks avoid an object per entry. A new or freshly
+ * compacted log starts with a small chunk, because a simulation creates thousands of logs.
  */
 const CHUNK_BYTES = 256 * 1024;
 const CHUNK_BYTES_FIRST = 4096;
 const CHUNK_GROWTH = 4;
-/** Their ends fit into V8's own heap, where a list costs a tenth. */
+/** Small enough for V8 to allocate `ends` on its own heap, which costs a tenth as much. */
 const CHUNK_ENTRIES_FIRST = 16;
 
-/** What the disk has of the entries: records that can be read again. */
+/** Reads entries back from the log's records on disk. */
 export interface LogArchive {
-  /**
-   * The number of the record that is written next or, while the actor boots, of the one that it
-   * was given last.
-   */
+  /** The number of the next record to be written or, during boot, of the last record read. */
   readonly position: number;
-  /** Whether the disk has that record, and all before it. */
+  /** Whether this record and all earlier ones are on disk. */
   has(position: number): boolean;
-  /** The entries in those records, in their order, each block with the index of its first. */
+  /** Yields the packed entries of these records in order, each block with its first index. */
   read(from: number, to: number): Iterable<readonly [first: Index, packed: Uint8Array]>;
 }
 
 export interface LogCacheOptions {
-  /** Entries are copied into chunks that grow up to this size, or to what one append brings. */
+  /** The maximum size of a chunk, unless a single append is larger. */
   readonly chunkBytes?: number;
   readonly archive?: LogArchive | undefined;
-  /** So much stays in memory where there is an archive, about. */
+  /** With an archive, roughly this many bytes of recent entries stay in memory. */
   readonly recentBytes?: number;
   /**
-   * What goes from memory is written over, so that the collector of garbage need not find it first:
-   * nobody may keep a view of an entry beyond the turn in which it was given.
+   * Reuse the buffers of evicted chunks, to reduce garbage collection. Callers must then not keep a
+   * view of an entry beyond the turn in which they got it.
    */
   readonly isReused?: boolean;
 }
 
-/** Chunks that wait to be written over. */
+/** The maximum number of buffers kept for reuse. */
 const FREE_CHUNKS_MAX = 4;
 
 const RECENT_BYTES = 4 * 1024 * 1024;
 
-/** A run of entries, back to back. */
+/** Consecutive entries in one buffer. */
 interface Chunk {
   readonly first: Index;
-  /** Undefined: the archive has them. */
+  /** Undefined if the chunk has been evicted and must be read from the archive. */
   bytes: Uint8Array | undefined;
-  /** The records of the archive that they are in; it is not asked for them when `isHeld`. */
+  /** The range of archive records that hold these entries. Unused if `isHeld` pins the chunk. */
   readonly from: number;
   to: number;
   isHeld: boolean;
-  /** Where each entry ends in `bytes`; only the first `count` are meant. */
+  /** The end offset of each entry in `bytes`. Only the first `count` are valid. */
   ends: Uint32Array;
   count: number;
   usedBytes: number;
-  /** Nothing is written behind its entries any more: somebody may hold views of what was there. */
+  /** The chunk was truncated and takes no more entries, because views of the old ones may exist. */
   isSealed: boolean;
 }
 
 export class LogCache {
-  /** In the order of the log, without gaps. */
+  /** In log order, without gaps. */
   readonly #chunks: Chunk[] = [];
   readonly #chunkBytes: number;
   readonly #archive: LogArchive | undefined;
   readonly #recentBytes: number;
   readonly #isReused: boolean;
   /**
-   * Memory that may be written over once that record is on the disk: then the turn is over in which
-   * it was let go, and all that was sent in it has left.
+   * Buffers that may be reused once the record `after` is on disk. By then the turn that evicted
+   * the chunk has ended, and its messages have been sent.
    */
   readonly #free: { readonly bytes: Uint8Array; readonly after: number }[] = [];
-  /** The chunk that was read again last. */
+  /** The chunk most recently read from the archive. */
   #readAgain: { readonly chunk: Chunk; readonly bytes: Uint8Array } | undefined;
   #firstIndex: Index = 1;
   #lastIndex: Index = 0;
@@ -95,17 +93,17 @@ export class LogCache {
     this.#recentBytes = recentBytes;
   }
 
-  /** The oldest entry that it has; `lastIndex + 1` when it has none. */
+  /** The index of the oldest entry, or `lastIndex + 1` if there is none. */
   get firstIndex(): Index {
     return this.#firstIndex;
   }
 
-  /** The entry before `firstIndex` when empty; 0 in a new log. */
+  /** The index of the newest entry, or `firstIndex - 1` if there is none. 0 in a new log. */
   get lastIndex(): Index {
     return this.#lastIndex;
   }
 
-  /** What the entries take, their lengths included. */
+  /** The total size of the entries, including their length prefixes. */
   get sizeBytes(): number {
     let sizeBytes = 0;
     for (const chunk of this.#chunks) {
@@ -114,14 +112,14 @@ export class LogCache {
     return sizeBytes;
   }
 
-  /** Drops everything; the next entry to be appended is the one after `lastIndex`. */
+  /** Drops all entries. The next entry to be appended is `lastIndex + 1`. */
   reset(lastIndex: Index): void {
     this.#chunks.length = 0;
     this.#firstIndex = lastIndex + 1;
     this.#lastIndex = lastIndex;
   }
 
-  /** Drops the entries up to and with `index`; memory goes with whole chunks. */
+  /** Drops the entries up to and including `index`. Memory is freed in whole chunks. */
   compactTo(index: Index): void {
     if (index < this.#firstIndex) return;
     if (index > this.#lastIndex) {
@@ -132,7 +130,7 @@ export class LogCache {
     this.#firstIndex = index + 1;
   }
 
-  /** Copies entries in behind the last. Throws when `first` does not follow it. */
+  /** Copies entries to the end of the log. Throws unless `first` is `lastIndex + 1`. */
   append(first: Index, count: number, packed: Uint8Array): void {
     if (first !== this.#lastIndex + 1) {
       throw new RangeError(`entry ${first} does not follow entry ${this.#lastIndex}`);
@@ -151,7 +149,7 @@ export class LogCache {
     }
   }
 
-  /** Drops all entries behind `index`, if there are any. Views that were given out stay valid. */
+  /** Drops all entries after `index`. Views that were returned earlier stay valid. */
   cutAfter(index: Index): void {
     if (index >= this.#lastIndex) return;
     if (index + 1 < this.#firstIndex) {
@@ -167,7 +165,7 @@ export class LogCache {
     this.#lastIndex = index;
   }
 
-  /** The archive lets go of the entries up to `index`: those that are still here stay in memory. */
+  /** Pins the entries up to `index` in memory, because the archive is about to delete them. */
   hold(index: Index): void {
     for (const chunk of this.#chunks) {
       if (chunk.first > index) return;
@@ -176,7 +174,7 @@ export class LogCache {
     }
   }
 
-  /** The entries `first … last` packed, in one or more pieces; none when `last < first`. */
+  /** Returns the entries `first … last` as packed blocks. Returns none if `last < first`. */
   slice(first: Index, last: Index): Uint8Array[] {
     const pieces: Uint8Array[] = [];
     if (last < first) return pieces;
@@ -189,7 +187,7 @@ export class LogCache {
     return pieces;
   }
 
-  /** Calls `visit` with each entry `first … last`, in order. Views: copy what is kept. */
+  /** Calls `visit` with a view of each entry `first … last`, in order. Copy a view to keep it. */
   forEach(first: Index, last: Index, visit: (index: Index, entry: Uint8Array) => void): void {
     let index = first;
     for (let at = this.#chunkOf(first); index <= last && at < this.#chunks.length; at++) {
@@ -227,7 +225,7 @@ export class LogCache {
     return chunk;
   }
 
-  /** What is not recent, and can be read again, goes from memory. */
+  /** Evicts the chunks that are not recent and can be read back from the archive. */
   #letGo(): void {
     if (this.#archive === undefined) return;
     let recentBytes = 0;
@@ -235,7 +233,7 @@ export class LogCache {
       const chunk = this.#chunks[at] as Chunk;
       recentBytes += chunk.usedBytes;
       if (recentBytes <= this.#recentBytes || chunk.isHeld) continue;
-      // Those before it went when it did, or earlier.
+      // All older chunks have been evicted already.
       if (chunk.bytes === undefined) return;
       if (!this.#archive.has(chunk.to)) continue;
       const { bytes } = chunk;
@@ -269,12 +267,12 @@ export class LogCache {
         next = index + 1;
       });
     }
-    if (next !== end) throw new Error(`the disk has no entry ${next} any more`);
+    if (next !== end) throw new Error(`entry ${next} is no longer on disk`);
     this.#readAgain = { chunk, bytes };
     return bytes;
   }
 
-  /** The position of the chunk that holds the entry, by binary search. */
+  /** Returns the position of the chunk that holds the entry, by binary search. */
   #chunkOf(index: Index): number {
     let low = 0;
     let high = this.#chunks.length;
@@ -288,7 +286,7 @@ export class LogCache {
   }
 }
 
-/** An entry of a packed block, as a view, with the length that stands before it. */
+/** Extends the view of a packed entry to include its length prefix. */
 function withLength(entry: Uint8Array): Uint8Array {
   const { buffer, byteOffset, length } = entry;
   return new Uint8Array(buffer, byteOffset - LENGTH_BYTES, LENGTH_BYTES + length);
@@ -303,13 +301,13 @@ function noteEnd(chunk: Chunk, end: number): void {
   chunk.ends[chunk.count++] = end;
 }
 
-/** Where an entry starts; for the one behind the last, where the chunk's entries end. */
+/** The offset at which an entry starts. For the index after the last entry, the end of the data. */
 function startOf(chunk: Chunk, index: Index): number {
   const offset = index - chunk.first;
   return offset <= 0 ? 0 : (chunk.ends[offset - 1] as number);
 }
 
-/** The packed entries without their first `count`, as a view. */
+/** Returns a view of the packed entries after the first `count`. */
 export function skipPacked(packed: Uint8Array, count: number): Uint8Array {
   let at = 0;
   for (let skipped = 0; skipped < count; skipped++) at = endOf(packed, at);
@@ -317,8 +315,8 @@ export function skipPacked(packed: Uint8Array, count: number): Uint8Array {
 }
 
 /**
- * Calls `visit` with each of the packed entries and returns how many there are. Throws a
- * `RangeError` when an entry ends beyond the block.
+ * Calls `visit` with each packed entry and returns their number. Throws a `RangeError` if an entry
+ * extends beyond the block.
  */
 export function forEachPacked(
   packed: Uint8Array,
@@ -351,7 +349,7 @@ export function packEntries(entries: readonly Uint8Array[]): Uint8Array {
   return packed;
 }
 
-/** The entries of a packed block, as views. */
+/** Returns views of the entries in a packed block. */
 export function unpackEntries(packed: Uint8Array): Uint8Array[] {
   const entries: Uint8Array[] = [];
   for (let at = 0; at < packed.length; ) {
@@ -362,7 +360,7 @@ export function unpackEntries(packed: Uint8Array): Uint8Array[] {
   return entries;
 }
 
-/** Where the entry that starts at `at` ends. */
+/** The offset after the entry that starts at `at`. */
 function endOf(packed: Uint8Array, at: number): number {
   if (at + LENGTH_BYTES > packed.length) throw new RangeError('a length is cut off');
   const length =

@@ -1,16 +1,17 @@
 /**
- * What is under way, by its number. A `Map` is not for that: V8 moves its entries to a new table
- * again and again while they come and go, and each table keeps the next one alive. Once one of them
- * has reached the old generation, so does all that comes later, dead or not, until a full garbage
- * collection. One in a hundred reads of the Redis port then took 7 ms, and takes 3 without.
+ * A hash table for in-flight requests, keyed by number. A `Map` is a poor fit when entries come and
+ * go constantly. V8 keeps rehashing it into new tables, and each old table keeps the next one
+ * alive. Once one table reaches the old generation, all later ones are promoted too and survive
+ * until a full garbage collection. Replacing the `Map` cut the Redis server's p99 read latency from
+ * 7 ms to 3 ms.
  */
 
 const BITS_MIN = 4;
 const FREE = -1;
 
-/** Keys are integers from 0 on. */
+/** Keys must be non-negative integers. */
 export class NumberTable<V> {
-  /** Open addressing: an entry stands at the place that is meant for it, or soon behind it. */
+  /** Open addressing with linear probing. */
   #numbers: number[] = new Array(2 ** BITS_MIN).fill(FREE);
   #values: (V | undefined)[] = new Array(2 ** BITS_MIN).fill(undefined);
   #bits = BITS_MIN;
@@ -47,7 +48,7 @@ export class NumberTable<V> {
     const mask = numbers.length - 1;
     let hole = this.#placeOf(number);
     if (numbers[hole] === FREE) return false;
-    // What stands behind it may have been meant for this place.
+    // Shift back any following entries that would otherwise become unreachable.
     for (let at = (hole + 1) & mask; numbers[at] !== FREE; at = (at + 1) & mask) {
       const meant = this.#meantFor(numbers[at] as number);
       if (((at - meant) & mask) < ((at - hole) & mask)) continue;
@@ -67,23 +68,25 @@ export class NumberTable<V> {
     this.#size = 0;
   }
 
-  /** By ascending numbers, as they are now. */
+  /** Returns a copy of the entries, sorted by key. */
   entries(): (readonly [number: number, value: V])[] {
     const numbers = this.#numbers.filter((number) => number !== FREE).sort((a, b) => a - b);
     return numbers.map((number) => [number, this.get(number) as V] as const);
   }
 
-  /** In the same order. */
+  /** Returns the values, sorted by key. */
   values(): V[] {
     return this.entries().map(([, value]) => value);
   }
 
-  /** Numbers that follow one another are scattered: in one long row a deletion would pass all. */
+  /**
+   * The hash. It scatters consecutive keys, because a deletion scans the whole run of full slots.
+   */
   #meantFor(number: number): number {
     return Math.imul(number, 0x9e3779b1) >>> (32 - this.#bits);
   }
 
-  /** Where the number stands, or where it would. */
+  /** The slot that holds the key, or the free slot where it would be inserted. */
   #placeOf(number: number): number {
     const numbers = this.#numbers;
     const mask = numbers.length - 1;

@@ -1,119 +1,216 @@
 /**
- * What an actor may reach: interfaces only, implemented in `src/` once for worker threads and once
- * for the simulator. A port never returns a promise; what completes later comes back as an `Input`.
+ * The interfaces through which an actor reaches the outside world. `src/` implements them once for
+ * worker threads and once for the simulator. A port never returns a promise. An operation that
+ * completes later is reported to the actor as an `Input`.
  */
 import type { MessageKind } from './message-kinds.js';
 
-/** The name of an actor or endpoint; unique in its system. A restart keeps the name. */
+/**
+ * The name of an actor or endpoint. It is unique in its system and survives restarts.
+ *
+ * @example
+ * const local: Address = 'counter';
+ * const remote: Address = 'counter@b'; // The actor `counter` on server `b`.
+ */
 export type Address = string;
 
-/** Microseconds since the start of the system, an integer; monotonic per host. */
+/**
+ * A duration, or a monotonic time since the system started, in whole microseconds.
+ *
+ * @example
+ * const heartbeat: Micros = 50_000; // 50 ms
+ */
 export type Micros = number;
 
-/** `now`: with this turn. `durable`: once every write of this and earlier turns is on disk. */
+/**
+ * When a message is sent. `now` means at the end of this turn. `durable` means once every write of
+ * this and earlier turns is on disk.
+ *
+ * @example
+ * storage.write(record, token);
+ * router.send({ to: 'leader', kind: 'custom', payload, after: 'durable' });
+ */
 export type SendTiming = 'now' | 'durable';
 
-/** Whether a message expects an answer, is one, or neither. */
+/**
+ * Whether a message is one-way, a request that expects a reply, or that reply.
+ *
+ * @example
+ * if (envelope.rpc === 'request') {
+ *   const { from: to, correlation } = envelope;
+ *   router.send({ to, kind: 'custom', rpc: 'reply', correlation, payload });
+ * }
+ */
 export type Rpc = 'none' | 'request' | 'reply';
 
-/** What the router carries. The payload is opaque to it: encoded once, never re-encoded. */
+/**
+ * A received message. The router treats the payload as opaque bytes and never re-encodes it.
+ *
+ * @example
+ * const describe = ({ from, payload }: Envelope) => `${payload.length} bytes from ${from}`;
+ */
 export interface Envelope {
   readonly from: Address;
   readonly to: Address;
   readonly kind: MessageKind;
   readonly rpc: Rpc;
-  /** Pairs a reply with its request; 0 when `rpc` is `none`. Unique per sender and incarnation. */
+  /** Pairs a reply with its request. Unique per requester and incarnation; 0 if `rpc` is `none`. */
   readonly correlation: number;
-  /** Which life of the sender sent it: 1 for the first, one more after each restart. */
+  /** The sender's incarnation: 1 at first, and one more after each restart. */
   readonly incarnation: number;
-  /** May be a view of a larger buffer: copy what is kept beyond the turn. */
+  /** May be a view of a larger buffer. Copy it to keep it beyond the turn. */
   readonly payload: Uint8Array;
 }
 
-/** A message on its way out. */
+/**
+ * A message to send.
+ *
+ * @example
+ * const request: Outgoing = {
+ *   to: 'counter',
+ *   kind: 'custom',
+ *   payload: Uint8Array.of(1),
+ *   rpc: 'request',
+ *   correlation: 1,
+ *   timeoutMicros: 500_000,
+ * };
+ */
 export interface Outgoing {
   readonly to: Address;
   readonly kind: MessageKind;
-  /** Parts are concatenated, so that a header and encoded entries need no copy by the sender. */
+  /** Parts are concatenated, so the sender need not copy a header and a body together. */
   readonly payload: Uint8Array | readonly Uint8Array[];
   /** Default `none`. */
   readonly rpc?: Rpc;
-  /** Needed when `rpc` is not `none`. */
+  /** Required unless `rpc` is `none`. */
   readonly correlation?: number;
-  /** Only for a request: after this long without a reply, a `noReply` input comes instead. */
+  /** For a request: if no reply arrives within this time, the sender gets a `noReply` input. */
   readonly timeoutMicros?: Micros;
   /** Default `now`. */
   readonly after?: SendTiming;
 }
 
+/**
+ * Sends messages to other actors and endpoints.
+ *
+ * @example
+ * ports.router.send({ to: 'echo', kind: 'custom', payload: Uint8Array.of(1) });
+ */
 export interface RouterPort {
   /**
-   * Hands a message to the network, which may lose it. Never blocks, never throws for the
-   * network's sake.
+   * Passes a message to the network, which may lose it. Never blocks or throws on a network fault.
    */
   send(message: Outgoing): void;
 }
 
+/**
+ * An actor's named timers.
+ *
+ * @example
+ * ports.timers.set('retry', 250_000);
+ * ports.timers.cancel('retry');
+ */
 export interface TimersPort {
   /**
-   * (Re-)arms the named timer; it comes back as `{ type: 'timer', timer }`. An armed one is
-   * replaced.
+   * Sets the named timer, replacing any earlier one with that name. When it fires, the actor
+   * receives `{ type: 'timer', timer }`.
    */
   set(timer: string, delayMicros: Micros): void;
-  /** Disarms it. A firing that is already in the mailbox is dropped too. */
+  /** Cancels the timer. It will not fire, even if it is already due. */
   cancel(timer: string): void;
 }
 
+/**
+ * An actor's write-ahead log. The next incarnation receives the records in `boot`.
+ *
+ * @example
+ * ports.storage.write(new TextEncoder().encode('42'), context.token + 1);
+ */
 export interface StoragePort {
   /**
-   * Adds a record to this turn's write. Once it and all before it are on disk, the actor receives
-   * `{ type: 'persisted', upTo }` with the highest such `token`. Tokens are positive and increase
-   * with every write of an incarnation. Parts are concatenated, so that a header and a payload need
-   * no copy by the caller. A failed write or sync is fatal to the actor: it is never retried as if
-   * it had succeeded.
+   * Adds a record to this turn's write. Once the record and all earlier ones are on disk, the actor
+   * receives `{ type: 'persisted', upTo }` with the highest durable `token`. Tokens must be
+   * positive and increase with every write of an incarnation. Parts are concatenated, so the caller
+   * need not copy a header and a body together. A failed write or sync crashes the actor and is
+   * never retried.
    */
   write(record: Uint8Array | readonly Uint8Array[], token: number): void;
   /**
-   * Records of this and earlier incarnations with a token below `before` (one of this incarnation)
-   * are not needed any more: what replaces them must be on disk. The next life may still get them.
+   * Allows the log to delete the records before the token `before`, including all records of
+   * earlier incarnations. `before` is a token of this incarnation, and must already be durable.
+   * Deletion is lazy, so the next incarnation may still receive some of those records.
    */
   forget(before: number): void;
 }
 
 /**
- * What an actor has written and need not keep in memory. Records are numbered from 1 on, over all
- * lives.
+ * Reads an actor's durable records back from disk, so that it need not keep them in memory. Records
+ * are numbered from 1, across all incarnations.
+ *
+ * @example
+ * const position = archive.position;
+ * storage.write(record, token);
+ * // In a later turn:
+ * if (archive.has(position)) console.log([...archive.read(position, position)]);
  */
 export interface RecordArchive {
-  /**
-   * The number of the record that is written next or, while the actor boots, of the one that it was
-   * given last.
-   */
+  /** The number of the next record to be written or, during boot, of the last record read. */
   readonly position: number;
-  /** Whether that record is on the disk, and all before it that were not forgotten. */
+  /** Whether this record, and every earlier one that was not forgotten, is on disk. */
   has(position: number): boolean;
-  /** Those records, without what has been forgotten. Throws when the disk has something else. */
+  /** Yields the records `from … to` that still exist. Throws if the disk's data is invalid. */
   read(from: number, to: number): Iterable<Uint8Array>;
 }
 
+/**
+ * The clock that a host gives to an actor.
+ *
+ * @example
+ * const clock: ClockPort = { now: () => virtualMicros };
+ */
 export interface ClockPort {
-  /** Monotonic time of this actor. Constant within a turn. */
+  /** The actor's monotonic time. It does not change within a turn. */
   now(): Micros;
 }
 
+/**
+ * The seeded random numbers that a host gives to an actor.
+ *
+ * @example
+ * const timeoutMicros = 300_000 + (random.uint32() % 300_000);
+ */
 export interface RandomPort {
-  /** An unsigned 32-bit integer from this actor's own seeded stream. */
+  /** Returns an unsigned 32-bit integer from the actor's own seeded stream. */
   uint32(): number;
 }
 
+/**
+ * The severity of a log line.
+ *
+ * @example
+ * const level: LogLevel = attempts > 3 ? 'warn' : 'debug';
+ */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
+/**
+ * An actor's diagnostic log. An `ActorSystem` passes the lines to its `onEvent` option.
+ *
+ * @example
+ * ports.logger.log('warn', 'dropped a malformed message', { from: envelope.from });
+ */
 export interface LoggerPort {
-  /** One line for the operator. Fields are plain data. Never blocks. */
+  /** Logs one line for the operator. `fields` must be plain data. Never blocks. */
   log(level: LogLevel, message: string, fields?: Readonly<Record<string, unknown>>): void;
 }
 
-/** What every actor has; an actor with more to reach extends this. */
+/**
+ * The ports that every actor has. An actor that needs more extends this interface.
+ *
+ * @example
+ * interface MailerPorts extends ActorPorts {
+ *   readonly mail: { send(text: string): void };
+ * }
+ */
 export interface ActorPorts {
   readonly router: RouterPort;
   readonly timers: TimersPort;
@@ -121,39 +218,56 @@ export interface ActorPorts {
   readonly logger: LoggerPort;
 }
 
-/** Everything that can enter an actor. A recording is the ordered list of an actor's inputs. */
+/**
+ * Everything that an actor can receive. A recording is the ordered list of an actor's inputs.
+ *
+ * @example
+ * const envelopesIn = (inputs: readonly Input[]) =>
+ *   inputs.flatMap((input) => (input.type === 'message' ? [input.envelope] : []));
+ */
 export type Input =
   | { readonly type: 'message'; readonly envelope: Envelope }
   | { readonly type: 'timer'; readonly timer: string }
-  /** `syncMicros`: what a sync takes here, if the host knows it. */
+  /** Writes up to the token `upTo` are on disk. `syncMicros` is the recent duration of a sync. */
   | { readonly type: 'persisted'; readonly upTo: number; readonly syncMicros?: Micros }
-  /** A request got no answer: timed out, or (where the network reports it) known to be lost. */
+  /** A request timed out, or the network reported that the request or its reply was lost. */
   | {
       readonly type: 'noReply';
       readonly to: Address;
       readonly kind: MessageKind;
       readonly correlation: number;
     }
-  /**
-   * Something that another port of this actor started has ended, or its host asks for something.
-   */
+  /** An operation on one of the actor's own ports has completed, or the host has a request. */
   | { readonly type: 'completed'; readonly port: string; readonly event: unknown };
 
-/** Time and chance as one turn sees them. */
+/**
+ * The time and randomness available to one turn.
+ *
+ * @example
+ * const tick = ({ now, draw }: Turn) => ({ type: 'tick', now, jitter: draw() % 1000 });
+ */
 export interface Turn {
-  /** When the turn began. */
+  /** The time at which the turn started. */
   readonly now: Micros;
-  /** Draws from the actor's random stream: jitter enters the machine as a field of an event. */
+  /** Returns a random unsigned 32-bit integer. Pass it to the machine as a field of an event. */
   draw(): number;
 }
 
-/** How an actor begins a life. */
+/**
+ * The argument of an actor's `boot` function, which runs at the start of each incarnation.
+ *
+ * @example
+ * const boot = ({ input, records }: Boot<{ limit: number }>) => ({
+ *   limit: input.limit,
+ *   count: [...records].length,
+ * });
+ */
 export interface Boot<In> extends Turn {
   readonly name: Address;
-  /** 1 for the first life. */
+  /** 1 at first, and one more after each restart. */
   readonly incarnation: number;
-  /** The plain data given at spawn; the same after every restart. */
+  /** The plain data passed to `spawn`. It is the same after every restart. */
   readonly input: In;
-  /** What earlier lives wrote and the disk still has, in order. Read it once, now. */
+  /** The records that earlier incarnations wrote, oldest first. Readable once, during `boot`. */
   readonly records: Iterable<Uint8Array>;
 }

@@ -1,13 +1,12 @@
 /**
- * The timers of one actor. The host keeps a single alarm, at the earliest deadline, and is asked
- * to move it only when that deadline comes closer: an election time-out that each heartbeat pushes
- * back costs a map entry, not a timer.
+ * The timers of one actor. The host keeps only one real timer, for the earliest deadline. Resetting
+ * the election timeout on every heartbeat therefore only updates a map entry here.
  */
 import type { Micros, TimersPort } from './ports.js';
 
 interface Armed {
   readonly deadline: Micros;
-  /** Orders timers of equal deadline by when they were set. */
+  /** Breaks ties between equal deadlines: the timer that was set first fires first. */
   readonly sequence: number;
 }
 
@@ -15,10 +14,10 @@ export class TimerSet implements TimersPort {
   readonly #armed = new Map<string, Armed>();
   readonly #now: () => Micros;
   #sequence = 0;
-  /** What `next` has found, until a timer is set or goes; null: it must look. */
+  /** The cached result of `next`, or null if it must be recomputed. */
   #earliest: Micros | undefined | null;
 
-  /** `now` is the time of the current turn. */
+  /** `now` returns the time of the current turn. */
   constructor(now: () => Micros) {
     this.#now = now;
   }
@@ -29,7 +28,7 @@ export class TimerSet implements TimersPort {
         `timer '${timer}': delay must be whole microseconds, not ${delayMicros}`,
       );
     }
-    // At least 1 µs, so that a timer that re-arms itself cannot hold a turn forever.
+    // At least 1 µs, so that a timer that resets itself cannot make a turn run forever.
     const deadline = this.#now() + Math.max(1, delayMicros);
     this.#armed.set(timer, { deadline, sequence: this.#sequence++ });
     this.#earliest = null;
@@ -40,7 +39,7 @@ export class TimerSet implements TimersPort {
     this.#earliest = null;
   }
 
-  /** The earliest deadline, or undefined when nothing is armed. */
+  /** The earliest deadline, or undefined if no timer is set. */
   next(): Micros | undefined {
     if (this.#earliest !== null) return this.#earliest;
     let earliest: Micros | undefined;
@@ -51,7 +50,7 @@ export class TimerSet implements TimersPort {
     return earliest;
   }
 
-  /** Disarms and returns the timer that is most overdue at `now`, if any is due. */
+  /** Removes and returns the most overdue timer at `now`, if any is due. */
   takeDue(now: Micros): string | undefined {
     const earliest = this.next();
     if (earliest === undefined || earliest > now) return undefined;

@@ -1,7 +1,7 @@
 /**
- * The folder with a server's certificate: `ca.crt` is whose signature is believed, `server.crt` and
- * `server.key` say who this server is. The files are read anew when they have changed: whoever
- * replaces them need not start anything again.
+ * Loads a server's TLS files from a directory: `ca.crt` is the trusted certificate authority, and
+ * `server.crt` and `server.key` identify this server. The files are reloaded when they change, so
+ * replacing them needs no restart.
  */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
@@ -32,7 +32,7 @@ export class Certificates {
   #version = '';
   #credentials: Credentials;
 
-  /** Throws `INPUT` when a file is missing or does not fit the others. */
+  /** Throws `INPUT` if a file is missing or does not match the others. */
   constructor(directory: string) {
     this.#directory = directory;
     try {
@@ -44,7 +44,7 @@ export class Certificates {
     }
   }
 
-  /** For the next connection: the files as they are, or as they last fitted together. */
+  /** The credentials for the next connection: the current files, or else the last valid set. */
   get credentials(): Credentials {
     try {
       const version = this.#readVersion();
@@ -52,19 +52,19 @@ export class Certificates {
       this.#credentials = this.#read();
       this.#version = version;
     } catch {
-      // Somebody is replacing them, one after the other.
+      // The files are probably being replaced one at a time, so keep the previous set.
     }
     return this.#credentials;
   }
 
-  /** Says so when a certificate of the folder ends within 30 days of that Unix time. */
+  /** Returns a warning if a certificate expires within 30 days of `now` (Unix milliseconds). */
   warning(now: number): string | undefined {
     const { ca, cert } = this.credentials;
     const ends = { 'server.crt': cert, 'ca.crt': ca };
     for (const [file, pem] of Object.entries(ends)) {
       const end = new X509Certificate(pem).validTo;
       if (Date.parse(end) - now > WARNING_MS) continue;
-      return `${join(this.#directory, file)} is good until ${end}: make a new one in time`;
+      return `${join(this.#directory, file)} expires on ${end}: renew it before then`;
     }
     return undefined;
   }
@@ -102,23 +102,23 @@ export function certificateNames(certificate: X509Certificate, host: string): bo
 
 function reasonOf(error: unknown): string {
   const { code, path } = error as NodeJS.ErrnoException;
-  if (code === 'ENOENT') return `there is no ${path}; a server needs ${FILES.join(', ')}`;
+  if (code === 'ENOENT') return `${path} does not exist; a server needs ${FILES.join(', ')}`;
   if (code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH') {
-    return 'server.key does not fit server.crt: copy the two that were made together';
+    return 'server.key does not match server.crt: copy the two files that were created together';
   }
   return messageOf(error);
 }
 
-/** What an operator can do, by the codes of OpenSSL. */
+/** Explanations for the operator, by verification error code. */
 const TROUBLES: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: 'has expired: make a new one',
-  CERT_NOT_YET_VALID: 'is not valid yet: look at the clocks of both',
-  INVALID_PURPOSE: 'is not for clients and servers both: make one that is',
-  ERR_TLS_CERT_ALTNAME_INVALID: 'is not for this host: make one that names it',
+  CERT_HAS_EXPIRED: 'has expired: renew it',
+  CERT_NOT_YET_VALID: 'is not valid yet: check the clocks of both servers',
+  INVALID_PURPOSE: 'must allow both serverAuth and clientAuth: issue one that does',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'is not valid for this host: issue one that names it',
 };
 
-/** Why that certificate is not believed. */
+/** Explains why verification failed. `certificate` is the subject of the sentence. */
 export function troubleWith(certificate: string, code: string): string {
-  const strange = `is of another authority than ca.crt (${code}): make all with the same one`;
+  const strange = `was issued by another authority than ca.crt (${code}): use one for all servers`;
   return `${certificate} ${TROUBLES[code] ?? strange}`;
 }

@@ -1,53 +1,53 @@
 /**
- * What passes a connection between two servers: a stream of frames. Each has four bytes with the
- * length of its body, little-endian, and a body whose first byte says what it is:
+ * The wire format between two servers: a stream of frames. Each frame is a four-byte little-endian
+ * length followed by a body, whose first byte is its type:
  *
- *     hello     JSON (`hello.ts`): the first frame of each side; the answer may be a refusal
- *     ping      nothing: please say at once how much has come
- *     received  how many bytes have come since the connection began, in eight bytes, and in eight
- *               more what the clock shows, in microseconds
- *     name      two bytes with a number, and the name that it stands for from here on
- *     message   kind, life of the sender, sender, receiver, correlation, payload
- *     question  JSON (`questions.ts`): in the place of a hello; the answer is a frame of that type
+ *     hello     JSON (`hello.ts`). Each side's first frame. The answer may be a refusal.
+ *     ping      Empty. Asks for an immediate `received` frame.
+ *     received  The bytes received on this connection (8 bytes), and the receiver's Unix time
+ *               in microseconds (8 bytes).
+ *     name      A two-byte number, and the name that it stands for from now on.
+ *     message   Kind, sender's incarnation, sender, receiver, correlation and payload.
+ *     question  JSON (`questions.ts`), sent instead of a hello. The answer has the same type.
  *
- * A frame of another type is skipped: a later version may have sent it.
+ * After the hello, frames of an unknown type are skipped, because a later version may send them.
  */
 
 export const HELLO = 0;
 export const PING = 1;
 export const RECEIVED = 2;
 export const NAME = 3;
-/** A message without an answer; the next two are a request and a reply. */
+/** A one-way message. Type 5 is a request and type 6 a reply. */
 export const MESSAGE = 4;
-/** Behind the three types of messages. */
+/** The first type after the three message types. */
 export const QUESTION = 7;
 
 export const LENGTH_BYTES = 4;
-/** A connection ends at once when a frame says that it is longer. */
+/** A frame that declares a greater length closes the connection. */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
-/** So much is believed of somebody who has not said who he is. */
+/** The maximum size of a frame before the peer's hello has been accepted. */
 export const HELLO_BYTES_MAX = 4 * 1024;
 
-/** What has come is no frame of ours. */
+/** The peer sent data that is not a valid frame. */
 export class BadFrame extends Error {}
 
-/** Cuts a stream into the bodies of its frames, however the network has cut it. */
+/** Splits a byte stream into frame bodies, regardless of how the stream was chunked. */
 export class FrameReader {
-  /** A longer frame is refused, before memory is taken for it. */
+  /** Longer frames are rejected before any memory is allocated for them. */
   limitBytes = HELLO_BYTES_MAX;
   readonly #take: (body: Buffer) => void;
-  /** What has come of the next frame. */
+  /** The received parts of an incomplete frame. */
   #parts: Buffer[] = [];
   #partBytes = 0;
-  /** So much must have come before there is anything to look at. */
+  /** The number of bytes needed before parsing can continue. */
   #neededBytes = LENGTH_BYTES;
 
-  /** Bodies are views of what `read` was given, where they came in one piece. */
+  /** A body that arrived in one chunk is a view of that chunk. */
   constructor(take: (body: Buffer) => void) {
     this.#take = take;
   }
 
-  /** Throws `BadFrame` when a frame is longer than it may be. */
+  /** Throws `BadFrame` if a frame is empty or exceeds the limit. */
   read(piece: Buffer): void {
     if (this.#partBytes + piece.byteLength < this.#neededBytes) {
       this.#keep(piece);
@@ -69,7 +69,7 @@ export class FrameReader {
     this.#partBytes += piece.byteLength;
   }
 
-  /** Gives out all whole frames; returns where the first begins that is not. */
+  /** Delivers all complete frames, and returns the offset of the first incomplete one. */
   #takeWhole(bytes: Buffer): number {
     let at = 0;
     for (;;) {
@@ -77,7 +77,7 @@ export class FrameReader {
       if (bytes.byteLength - at < LENGTH_BYTES) return at;
       const length = bytes.readUInt32LE(at);
       if (length === 0 || length > this.limitBytes)
-        throw new BadFrame(`a frame of ${length} bytes`);
+        throw new BadFrame(`invalid frame length ${length}`);
       const end = at + LENGTH_BYTES + length;
       this.#neededBytes = end - at;
       if (end > bytes.byteLength) return at;
@@ -87,7 +87,7 @@ export class FrameReader {
   }
 }
 
-/** A frame that is sent alone. */
+/** Encodes one frame. */
 export function frameOf(type: number, body: Uint8Array = new Uint8Array(0)): Uint8Array {
   const frame = new Uint8Array(LENGTH_BYTES + 1 + body.byteLength);
   new DataView(frame.buffer).setUint32(0, 1 + body.byteLength, true);
@@ -96,7 +96,7 @@ export function frameOf(type: number, body: Uint8Array = new Uint8Array(0)): Uin
   return frame;
 }
 
-/** How many bytes have come, and Unix time. */
+/** Encodes an acknowledgement: the bytes received so far, and the current Unix time. */
 export function receivedFrame(bytes: number, unixMicros: number): Uint8Array {
   const body = new Uint8Array(16);
   const view = new DataView(body.buffer);
@@ -105,8 +105,8 @@ export function receivedFrame(bytes: number, unixMicros: number): Uint8Array {
   return frameOf(RECEIVED, body);
 }
 
-/** What `receivedFrame` says; throws `BadFrame`. */
+/** Decodes the body of a `receivedFrame`. Throws `BadFrame`. */
 export function readReceived(body: Buffer): readonly [bytes: number, unixMicros: number] {
-  if (body.byteLength !== 17) throw new BadFrame('a receipt that is none');
+  if (body.byteLength !== 17) throw new BadFrame('invalid acknowledgement');
   return [body.readDoubleLE(1), body.readDoubleLE(9)];
 }

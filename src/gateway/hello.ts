@@ -1,34 +1,35 @@
 /**
- * What two servers say before anything else, and why one of them may refuse. The dialler begins; a
- * refusal is one line that ends what the dialler's operator reads, and says what to do.
+ * The handshake between two servers, and the reasons for refusing it. The dialling server sends its
+ * hello first. A refusal is one line that says what to do. It appears in the dialling server's log
+ * after the peer's name, so "it" in these messages is the server that refuses.
  */
 import { LANES, type Lane } from '../router/lanes.js';
 import { type ServerIdentity, whyAnother } from '../router/server-identity.js';
 import { BadFrame } from './frames.js';
 
-/** The version of what follows the hello; one that differs is refused. */
+/** The version of the protocol after the hello. A peer with another version is refused. */
 const PROTOCOL = 1;
 
-/** Who a server is. */
+/** The identity that a server presents in the handshake. */
 export interface Identity {
-  /** The name that all servers of one cluster share. */
+  /** The cluster's name, shared by all its servers. */
   readonly cluster: string;
   readonly server: string;
-  /** Drawn at each start: tells a server from itself, and from another of the same name. */
+  /** A random id per start. It reveals a connection to oneself, and two servers with one name. */
   readonly instance: string;
-  /** What its data directory says of it; without one it has nothing to forget. */
+  /** The identity stored in the data directory. Absent if the server has none. */
   readonly disk?: ServerIdentity | undefined;
 }
 
-/** The dialler's, for one lane. */
+/** The dialling server's first frame on each lane. */
 export interface Hello extends Identity {
   readonly protocol: number;
-  /** Whom it wants to reach. */
+  /** The name of the server that it expects to reach. */
   readonly to: string;
   readonly lane: Lane;
 }
 
-/** The answer: who the other is, or why there will be no connection. */
+/** The reply to a hello: the listener's identity, or its reason for refusing. */
 export type Answer = Identity | { readonly refused: string };
 
 export function helloOf(self: Identity, to: string, lane: Lane): Hello {
@@ -39,14 +40,14 @@ export function encodeGreeting(greeting: Hello | Answer): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(greeting));
 }
 
-/** By what a server knows the others. */
+/** The peers that a server knows. */
 export interface Acquaintance {
   has(server: string): boolean;
-  /** What its disk said when it was met last. */
+  /** The disk identity that the peer presented most recently. */
   diskOf(server: string): ServerIdentity | undefined;
 }
 
-/** Throws `BadFrame` when it is none. */
+/** Throws `BadFrame` if the body is not a hello. */
 export function decodeHello(body: Uint8Array): Hello {
   const hello = decode(body);
   const isHello =
@@ -54,62 +55,63 @@ export function decodeHello(body: Uint8Array): Hello {
     isIdentity(hello) &&
     isText(hello['to']) &&
     (hello['protocol'] !== PROTOCOL || LANES.includes(hello['lane'] as Lane));
-  if (!isHello) throw new BadFrame('a hello that is none');
+  if (!isHello) throw new BadFrame('invalid hello');
   return hello as unknown as Hello;
 }
 
-/** Throws `BadFrame` when it is none. */
+/** Throws `BadFrame` if the body is not an answer to a hello. */
 export function decodeAnswer(body: Uint8Array): Answer {
   const answer = decode(body);
   if (isText(answer['refused'])) return { refused: answer['refused'] as string };
-  if (!isIdentity(answer)) throw new BadFrame('an answer that is none');
+  if (!isIdentity(answer)) throw new BadFrame('invalid answer to a hello');
   return answer as unknown as Identity;
 }
 
-/** Why a server refuses a dialler; undefined: it does not. */
+/** Returns the reason for refusing a hello, or undefined to accept it. */
 export function refusalOf(hello: Hello, self: Identity, peers: Acquaintance): string | undefined {
   const { protocol, cluster, server, instance, to } = hello;
   if (protocol !== PROTOCOL) {
-    const versions = `version ${PROTOCOL} of what servers say to each other, not ${protocol}`;
-    return `it speaks ${versions}: run releases that go together`;
+    const versions = `version ${PROTOCOL} of the peer protocol, not ${protocol}`;
+    return `it uses ${versions}: run compatible releases`;
   }
   if (instance === self.instance) {
-    return 'that is the address of this server itself: correct it, or take it out';
+    return 'that is the address of this server itself: correct it or remove it';
   }
   if (cluster !== self.cluster) {
-    const remedy = `correct the address, or 'cluster'`;
+    const remedy = `correct the address or the 'cluster' option`;
     return `it belongs to cluster '${self.cluster}', not '${cluster}': ${remedy}`;
   }
   if (server === self.server) {
-    return `it is called '${server}' too: give each server a name of its own`;
+    return `it is also named '${server}': give each server a unique name`;
   }
-  if (to !== self.server) return `it is called '${self.server}', not '${to}': correct the name`;
+  if (to !== self.server) return `it is named '${self.server}', not '${to}': correct the name`;
   if (!peers.has(server)) {
-    const remedy = "one that was removed joins anew, empty; a program names it in 'peers'";
-    return `it knows no server '${server}' yet, or any more: ${remedy}`;
+    const remedy =
+      "if it was removed, rejoin with an empty data directory; in a program, add it to 'peers'";
+    return `it does not list '${server}' as a member: ${remedy}`;
   }
   return strangeDisk(hello, peers);
 }
 
-/** Why whoever has answered is not the server that was dialled; undefined: he is. */
+/** Returns a reason if the server that answered is not the one that was dialled. */
 export function whyNotMeant(answer: Identity, self: Identity, to: string): string | undefined {
-  // On one machine a socket may be given the very port that it dials, and then it reaches itself.
-  if (answer.instance === self.instance) return 'nobody listens there';
+  // A local socket can be assigned the very port that it dials, and then connects to itself.
+  if (answer.instance === self.instance) return 'connection refused';
   const isMeant = answer.cluster === self.cluster && answer.server === to;
   return isMeant ? undefined : `it is server '${answer.server}' of cluster '${answer.cluster}'`;
 }
 
 /**
- * Why whoever bears a server's name is not the server that was known by it: what it promised before
- * is not on its disk. Undefined: it may be.
+ * Returns a reason if a peer's disk is not the one known under its name. Such a peer has lost its
+ * earlier votes and acknowledgements.
  */
 export function strangeDisk({ server, disk }: Identity, peers: Acquaintance): string | undefined {
   const why = whyAnother(peers.diskOf(server), disk);
   if (why === undefined) return undefined;
-  const what = why === 'disk' ? 'is not the one that it had' : 'is an older copy of its own';
-  const orders = `'conclave admin replace ${server} ${server}', in a program 'servers.forget'`;
-  const remedy = `let it begin anew with an empty one (${orders})`;
-  return `the data directory of server '${server}' ${what}: put back the right one, or ${remedy}`;
+  const what = why === 'disk' ? 'is not its original one' : 'is an outdated copy';
+  const commands = `'conclave admin replace ${server} ${server}' (in a program, 'servers.forget')`;
+  const remedy = `start it with an empty one after ${commands}`;
+  return `the data directory of server '${server}' ${what}: restore the right one, or ${remedy}`;
 }
 
 function decode(body: Uint8Array): Readonly<Record<string, unknown>> {
@@ -117,9 +119,9 @@ function decode(body: Uint8Array): Readonly<Record<string, unknown>> {
     const value: unknown = JSON.parse(new TextDecoder().decode(body));
     if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
   } catch {
-    // What is no JSON is no greeting either.
+    // Invalid JSON is reported below, like any other invalid greeting.
   }
-  throw new BadFrame('a greeting that is none');
+  throw new BadFrame('the handshake is not a JSON object');
 }
 
 function isIdentity(it: Readonly<Record<string, unknown>>): boolean {

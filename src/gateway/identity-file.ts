@@ -1,6 +1,7 @@
 /**
- * `server.json` in the data directory: who this server is, in which life, and by what disks it
- * knows the others. The id goes with the disk: a directory that is emptied is another server.
+ * `server.json` in the data directory. It stores this server's name, disk id and incarnation, and
+ * the disk identities of its peers. The id belongs to the disk, so a server whose directory was
+ * emptied counts as a different server.
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -12,7 +13,7 @@ const FILE = 'server.json';
 const VERSION = 1;
 
 interface Layout extends Versioned, ServerIdentity {
-  /** Its name: replicas are known by it. */
+  /** The server's name, which is part of its replicas' names. */
   readonly server: string;
   readonly known: Readonly<Record<string, ServerIdentity>>;
 }
@@ -22,15 +23,15 @@ export class IdentityFile {
   #layout: Layout;
 
   /**
-   * Begins the next life of the server of that directory, which is on disk before anybody hears of
-   * it. Throws `USAGE` when the directory is of a server of another name, and what
-   * `readLayoutFile` and `writeLayoutFile` throw.
+   * Increments the server's incarnation and persists it, before any peer can see it. Throws `USAGE`
+   * if the directory belongs to a server with another name, and the errors of `readLayoutFile` and
+   * `writeLayoutFile`.
    */
   constructor(dataDir: string, server: string) {
     this.#path = join(dataDir, FILE);
     const found = readLayoutFile<Layout>(this.#path, VERSION, checked);
     if (found !== undefined && found.server !== server) {
-      const message = `${dataDir} is of server '${found.server}', not of '${server}'`;
+      const message = `${dataDir} belongs to server '${found.server}', not '${server}'`;
       throw new ConclaveError('USAGE', `${message}: use that name, or another directory`);
     }
     const before = found ?? { version: VERSION, server, id: randomUUID(), life: 0, known: {} };
@@ -47,7 +48,7 @@ export class IdentityFile {
     return this.#layout.known;
   }
 
-  /** That server is known by this disk; undefined: by the one that it comes with next. */
+  /** Records a peer's disk identity. With undefined, the next disk that it presents is accepted. */
   know(server: string, disk: ServerIdentity | undefined): void {
     const { [server]: _, ...others } = this.#layout.known;
     const known = disk === undefined ? others : { ...others, [server]: disk };
@@ -59,7 +60,7 @@ export class IdentityFile {
 function checked(found: Partial<Layout>): Layout {
   const { version = VERSION, server, id, life, marks = [], known = {} } = found;
   if (typeof server !== 'string' || typeof id !== 'string' || !Number.isSafeInteger(life)) {
-    throw new Error('it does not say which server it is of');
+    throw new Error('the server name, id or incarnation is missing');
   }
   return { version, server, id, life: life as number, marks, known };
 }

@@ -1,6 +1,6 @@
 /**
- * A connection that somebody else has begun. Until he has said who he is, and that is believed, he
- * is a stranger: he has one small frame and two seconds.
+ * A connection that a peer has opened. Until its hello is accepted the peer is unauthenticated: it
+ * may send only small frames, and is disconnected after about two seconds.
  */
 
 import type { Envelope } from '../../actors/ports.js';
@@ -24,20 +24,20 @@ import { ReceiverWatch } from './watch.js';
 export interface IncomingOptions {
   readonly connection: Connection;
   readonly self: Identity;
-  /** Why whoever says this is refused; undefined: he is welcome. */
+  /** Returns the reason for refusing a hello, or undefined to accept it. */
   readonly judge: (hello: Hello) => string | undefined;
-  /** Somebody asks, and will be gone then; see `questions.ts`. */
+  /** Called if the peer sends a question instead of a hello; see `questions.ts`. */
   readonly asked: (question: Buffer) => void;
-  /** `server`, `instance` and `lane` are known from now on. */
+  /** Called when the hello is accepted. `server`, `instance` and `lane` are set from then on. */
   readonly welcomed: () => void;
   readonly deliver: (server: string, message: Envelope) => void;
-  /** All that has come in one piece has been delivered. */
+  /** Called after all the messages of one received chunk have been delivered. */
   readonly delivered: () => void;
-  /** Called once. `isStranger`: nobody let him in. */
+  /** Called once. The argument is true if the peer sent neither a valid hello nor a question. */
   readonly closed: (isStranger: boolean) => void;
 }
 
-/** The answer to a question may need other servers. */
+/** About 10 s, because answering a question may require a round of consensus. */
 const ANSWER_TICKS_MAX = 30;
 
 export class IncomingConnection implements ConnectionHandler {
@@ -46,7 +46,7 @@ export class IncomingConnection implements ConnectionHandler {
   readonly #messages: MessageReader;
   readonly #watch = new ReceiverWatch();
   #hello: Hello | undefined;
-  /** How long ago he has asked something; undefined: he has not. */
+  /** The ticks since the peer sent its question. Undefined if it has not sent one. */
   #ticksSinceQuestion: number | undefined;
   #receivedBytes = 0;
   #toldBytes = 0;
@@ -58,7 +58,7 @@ export class IncomingConnection implements ConnectionHandler {
     );
   }
 
-  /** The server at the other end; undefined: a stranger. */
+  /** The peer's name. Undefined until its hello is accepted. */
   get server(): string | undefined {
     return this.#hello?.server;
   }
@@ -71,7 +71,7 @@ export class IncomingConnection implements ConnectionHandler {
     return this.#hello?.lane;
   }
 
-  /** Messages of kinds that this version does not know. */
+  /** The number of messages of kinds that this version does not know. */
   get unknownCount(): number {
     return this.#messages.unknownCount;
   }
@@ -112,12 +112,12 @@ export class IncomingConnection implements ConnectionHandler {
 
   #greet(body: Buffer): void {
     if (body[0] === QUESTION) {
-      if (this.#ticksSinceQuestion !== undefined) throw new BadFrame('two questions');
+      if (this.#ticksSinceQuestion !== undefined) throw new BadFrame('more than one question');
       this.#ticksSinceQuestion = 0;
       this.#options.asked(body);
       return;
     }
-    if (body[0] !== HELLO) throw new BadFrame('no hello');
+    if (body[0] !== HELLO) throw new BadFrame('expected a hello');
     const hello = decodeHello(body.subarray(1));
     const { connection, self, judge } = this.#options;
     const refused = judge(hello);

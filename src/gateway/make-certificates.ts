@@ -1,6 +1,6 @@
 /**
- * Makes the certificates by which servers know each other: an authority of the cluster's own, and
- * for each server one that it has signed.
+ * Creates the certificates for mutual TLS between servers: a private certificate authority for the
+ * cluster, and a certificate signed by it for each server.
  */
 import { unixMs } from '../timers.js';
 import 'reflect-metadata';
@@ -16,21 +16,21 @@ import { makeDirectories } from '../storage/make-directories.js';
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const SIGNS = ['sign', 'verify'] as const;
 const DAY_MS = 86_400_000;
-/** The clock of another server may be behind. */
+/** Certificates are backdated by this much, because another server's clock may be behind. */
 const EARLIER_MS = 3_600_000;
-/** Only their owner may read private keys. */
+/** Only the owner may read a private key. */
 const PRIVATE = 0o600;
 const HOST = /^[a-z0-9*]([a-z0-9.-]*[a-z0-9])?$/i;
 
 /**
- * Writes `ca.crt` and `ca.key`. Rejects with `USAGE` when one is there: servers with certificates
- * of two authorities do not know each other.
+ * Writes `ca.crt` and `ca.key`. Rejects with `USAGE` if either exists, because servers with
+ * certificates from different authorities cannot connect.
  */
 export async function makeAuthority(directory: string, days: number): Promise<void> {
   const known = ['ca.crt', 'ca.key'].map((file) => join(directory, file)).find(existsSync);
   if (known !== undefined) {
-    const remedy = 'all servers need certificates of one authority; a new one needs another folder';
-    throw new ConclaveError('USAGE', `there is ${known} already: ${remedy}`);
+    const remedy = 'all servers must share one authority; to create a new one, use another folder';
+    throw new ConclaveError('USAGE', `${known} already exists: ${remedy}`);
   }
   const keys = await makeKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
@@ -52,8 +52,8 @@ export async function makeAuthority(directory: string, days: number): Promise<vo
 }
 
 /**
- * Writes a server's folder: `server.crt` for these hosts, `server.key`, and a copy of `ca.crt`.
- * What was there is replaced. Rejects with `INPUT` when there is no authority in `directory`.
+ * Writes a server's files to `folder`: `server.crt` for these hosts, `server.key`, and a copy of
+ * `ca.crt`. Replaces existing files. Rejects with `INPUT` if `directory` has no authority.
  */
 export async function makeServerCertificate(
   directory: string,
@@ -61,7 +61,7 @@ export async function makeServerCertificate(
   { hosts, days }: { readonly hosts: readonly string[]; readonly days: number },
 ): Promise<void> {
   const wrong = hosts.find((host) => isIP(host) === 0 && !HOST.test(host));
-  if (wrong !== undefined) throw new ConclaveError('USAGE', `'${wrong}' is no name of a host`);
+  if (wrong !== undefined) throw new ConclaveError('USAGE', `'${wrong}' is not a valid host name`);
   const { pem, signingKey } = await readAuthority(directory);
   const keys = await makeKeys();
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
@@ -108,8 +108,8 @@ async function readAuthority(directory: string) {
     const signingKey = await webcrypto.subtle.importKey('pkcs8', bytes, ALGORITHM, false, ['sign']);
     return { pem, signingKey };
   } catch (cause) {
-    const message = `there is no authority in ${directory}: ${messageOf(cause)}`;
-    throw new ConclaveError('INPUT', `${message}; 'conclave cert ca' makes one`, { cause });
+    const message = `cannot read the certificate authority in ${directory}: ${messageOf(cause)}`;
+    throw new ConclaveError('INPUT', `${message}; create one with 'conclave cert ca'`, { cause });
   }
 }
 

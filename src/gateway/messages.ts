@@ -1,7 +1,8 @@
 /**
- * Messages on one lane. Names are long and few, so each is sent once and has a number from there
- * on; ids of the directory mean nothing on another server. A `MessageReader` needs all that its
- * `MessageWriter` wrote, from the first byte on.
+ * Encodes and decodes the messages on one lane. Directory ids are meaningless on another server, so
+ * messages carry names. Each name is sent once and referred to by a number afterwards. A
+ * `MessageReader` must therefore read everything that its `MessageWriter` wrote, from the first
+ * byte.
  */
 import { codeOfKind, knownKind } from '../../actors/message-kinds.js';
 import type { Address, Envelope, Rpc } from '../../actors/ports.js';
@@ -9,38 +10,38 @@ import { BadFrame, FRAME_BYTES_MAX, LENGTH_BYTES, MESSAGE, NAME } from './frames
 
 const RPCS: readonly Rpc[] = ['none', 'request', 'reply'];
 const TWO_32 = 2 ** 32;
-/** Type, kind, life; sender and receiver; correlation. */
+/** Type (1 byte), kind (1), incarnation (2), sender (2), receiver (2) and correlation (8). */
 const HEADER_BYTES = 16;
-/** So many names have a number at once; the next takes that of the oldest. */
+/** The size of the name table. When it is full, a new name reuses the oldest number. */
 const NAMES_MAX = 4096;
-/** A larger payload is not copied. */
+/** Larger payloads are queued by reference instead of copied. */
 const COPIED_BYTES_MAX = 16 * 1024;
 const CHUNK_BYTES = 64 * 1024;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** The longest payload that another server can be sent. */
+/** The largest payload that can be sent to another server. */
 export const PAYLOAD_BYTES_MAX = FRAME_BYTES_MAX - HEADER_BYTES;
 
-/** Gathers messages as bytes that may leave in pieces of any length. */
+/** Queues encoded messages as a byte stream that can be taken in pieces of any length. */
 export class MessageWriter {
   readonly #numbers = new Map<Address, number>();
   readonly #names: Address[] = [];
   #nextNumber = 0;
   readonly #chunks: Uint8Array[] = [];
   #chunk = Buffer.alloc(0);
-  /** What of the chunk has been written, and what has been taken. */
+  /** The end of the data in the current chunk. `#start` is where its unqueued part begins. */
   #end = 0;
   #start = 0;
   #sizeBytes = 0;
 
-  /** How many bytes wait. */
+  /** The number of bytes waiting to be taken. */
   get sizeBytes(): number {
     return this.#sizeBytes;
   }
 
-  /** `from` and `to` are names as their own servers know them. */
+  /** `from` and `to` are names without a server part. */
   add(message: Omit<Envelope, 'from' | 'to'>, from: Address, to: Address): void {
     const { payload, correlation } = message;
     const fromNumber = this.#numberOf(from);
@@ -60,7 +61,7 @@ export class MessageWriter {
     else this.#addWhole(payload);
   }
 
-  /** Up to so many bytes, in the order written; they wait no longer. */
+  /** Removes and returns up to `bytesMax` bytes from the front of the queue. */
   take(bytesMax: number): Uint8Array[] {
     const taken: Uint8Array[] = [];
     let left = Math.min(bytesMax, this.#sizeBytes);
@@ -101,7 +102,7 @@ export class MessageWriter {
     return number;
   }
 
-  /** A place for so many bytes in one piece. */
+  /** Reserves contiguous space in the current chunk and returns its offset. */
   #room(sizeBytes: number): number {
     if (this.#end + sizeBytes > this.#chunk.byteLength) {
       this.#closeChunk();
@@ -115,26 +116,28 @@ export class MessageWriter {
     return at;
   }
 
-  /** What has been written can be taken; what comes next is written behind it. */
+  /**
+   * Queues the part of the current chunk that has been written. Later data follows in that chunk.
+   */
   #closeChunk(): void {
     if (this.#end > this.#start) this.#chunks.push(this.#chunk.subarray(this.#start, this.#end));
     this.#start = this.#end;
   }
 }
 
-/** Takes the bodies of the frames that a `MessageWriter` has made. */
+/** Decodes the frame bodies that a `MessageWriter` produced. */
 export class MessageReader {
   readonly #names: Address[] = [];
   readonly #deliver: (message: Envelope) => void;
-  /** Messages of kinds that this version does not know. */
+  /** The number of messages of kinds that this version does not know. */
   unknownCount = 0;
 
-  /** Payloads are views of what was read. */
+  /** Payloads are views of the bodies passed to `read`. */
   constructor(deliver: (message: Envelope) => void) {
     this.#deliver = deliver;
   }
 
-  /** Throws `BadFrame` when it is no message. */
+  /** Throws `BadFrame` if the frame is malformed. */
   read(body: Buffer): void {
     const type = body[0] as number;
     if (type === NAME) this.#readName(body);
@@ -143,15 +146,15 @@ export class MessageReader {
 
   #readName(body: Buffer): void {
     const number = body.byteLength > 3 ? body.readUInt16LE(1) : NAMES_MAX;
-    if (number >= NAMES_MAX) throw new BadFrame('a name that is none');
+    if (number >= NAMES_MAX) throw new BadFrame('invalid name frame');
     this.#names[number] = decoder.decode(body.subarray(3));
   }
 
   #readMessage(body: Buffer, type: number): void {
-    if (body.byteLength < HEADER_BYTES) throw new BadFrame('a message that is cut off');
+    if (body.byteLength < HEADER_BYTES) throw new BadFrame('truncated message');
     const from = this.#names[body.readUInt16LE(4)];
     const to = this.#names[body.readUInt16LE(6)];
-    if (from === undefined || to === undefined) throw new BadFrame('a message of nobody');
+    if (from === undefined || to === undefined) throw new BadFrame('unknown name number');
     const kind = knownKind(body[1] as number);
     if (kind === undefined) {
       this.unknownCount++;

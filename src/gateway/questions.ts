@@ -1,7 +1,7 @@
 /**
- * What a server may be asked before it knows who asks: one frame with a question and one with the
- * answer, both JSON, on a connection of their own. So servers find out who is who, and a new one
- * asks to be let in.
+ * One-off requests to a server from a caller that need not be a member. Each uses its own
+ * connection, with one JSON frame for the question and one for the answer. Servers use questions to
+ * discover each other during bootstrap, and to ask to join a cluster.
  */
 
 import { ConclaveError, messageOf } from '../errors.js';
@@ -9,16 +9,16 @@ import { clearTimeout, setTimeout } from '../timers.js';
 import { BadFrame, FrameReader, frameOf, QUESTION } from './frames.js';
 import type { Connection, Place, Transport } from './transport.js';
 
-/** Whoever asks knows what he wants to hear. */
+/** Returns the answer to a question. A rejection is sent to the caller as a refusal. */
 export type Answerer = (question: Readonly<Record<string, unknown>>) => Promise<object>;
 
-/** An answer names all servers of a cluster. */
+/** Larger than a hello, because an answer may list all the servers of a cluster. */
 const ANSWER_BYTES_MAX = 256 * 1024;
 const ENDED = 'it closed the connection without answering; it may be starting or stopping';
 
 /**
- * Resolves with the answer of whoever listens there. Rejects with `UNREACHABLE` when there is none
- * in time, and with `REFUSED`; the message is the reason.
+ * Sends a question to an address and resolves with the answer. Rejects with `UNREACHABLE` if there
+ * is no answer in time, and with `REFUSED` on a refusal. The error's message is the reason.
  */
 export function askPlace(
   transport: Transport,
@@ -60,7 +60,9 @@ export function askPlace(
   });
 }
 
-/** Answers a question, and ends the connection. Throws `BadFrame` when it is none. */
+/**
+ * Answers a question and closes the connection. Throws `BadFrame` if the body is not a question.
+ */
 export function answerQuestion(connection: Connection, body: Buffer, answerer: Answerer): void {
   answerer(parsed(body)).then(
     (answer) => connection.end(questionFrame(answer)),
@@ -77,7 +79,7 @@ function parsed(body: Buffer): Readonly<Record<string, unknown>> {
     const value: unknown = body[0] === QUESTION ? JSON.parse(body.toString('utf8', 1)) : undefined;
     if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
   } catch {
-    // What is no JSON is no question either.
+    // Invalid JSON is reported below, like any other invalid frame.
   }
   throw new BadFrame('neither a question nor an answer');
 }

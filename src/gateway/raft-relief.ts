@@ -1,11 +1,11 @@
 /**
- * What Raft needs of a link that is slower than its disks. A leader does not know what waits
- * between two servers, least of all what other groups have sent; the gateway does.
+ * Backpressure handling for Raft on links that are slower than the disks. A leader cannot see how
+ * much is queued between two servers, especially by other groups, but the gateway can.
  *
- * - A heartbeat is an append, and stays behind the entries before it. While many bytes are ahead
- *   of one, a sign of life overtakes them in the lane `control`, or the follower would campaign.
- * - Each heartbeat repeats the piece of a snapshot that is not answered. While that piece is still
- *   on its way the copy is left out, or copies would fill the link.
+ * - A heartbeat is an append, so it waits behind earlier entries. While the queue is long, the
+ *   gateway also sends a keepalive on the `control` lane, so that the follower does not campaign.
+ * - Each heartbeat resends the unacknowledged snapshot chunk. While that chunk is still in flight
+ *   the gateway drops the duplicates, which would otherwise saturate the link.
  */
 import { MalformedMessage } from '../../actors/codec/fields.js';
 import type { Address, Envelope, Micros } from '../../actors/ports.js';
@@ -13,9 +13,9 @@ import { pieceOf, signOfLife } from '../../actors/raft/wire.js';
 import { type Lane, laneOf } from '../router/lanes.js';
 import type { OutgoingLane } from './outgoing-lane.js';
 
-/** 50 ms of a link of 10 Mbit/s. */
+/** The backlog above which keepalives are sent: 50 ms on a 10 Mbit/s link. */
 const AHEAD_BYTES_MAX = 64 * 1024;
-/** A follower is given at most one sign of life in this time. */
+/** Each follower gets at most one keepalive per interval of this length. */
 const SIGN_MICROS: Micros = 50_000;
 
 type Lanes = Readonly<Record<Lane, Pick<OutgoingLane, 'send' | 'takenBytes' | 'settledBytes'>>>;
@@ -23,10 +23,10 @@ type Lanes = Readonly<Record<Lane, Pick<OutgoingLane, 'send' | 'takenBytes' | 's
 export class RaftRelief {
   readonly #lanes: Lanes;
   readonly #now: () => Micros;
-  /** Who has had a sign of life since `#signedAt`. */
+  /** The followers that have been sent a keepalive in the current interval. */
   readonly #signed = new Set<Address>();
   #signedAt: Micros = 0;
-  /** The last piece for each follower, and where in the lane it ends. */
+  /** The last snapshot chunk sent to each follower, and its end position in the lane's stream. */
   readonly #pieces = new Map<Address, { readonly piece: string; readonly end: number }>();
 
   constructor(lanes: Lanes, now: () => Micros) {
@@ -34,13 +34,13 @@ export class RaftRelief {
     this.#now = now;
   }
 
-  /** Puts any message into its lane; see `OutgoingLane.send`. */
+  /** Sends a message of any kind on its lane; see `OutgoingLane.send`. */
   send(message: Envelope, from: Address, to: Address): void {
     try {
       if (message.kind === 'raftAppend') this.#sign(message, from, to);
       else if (message.kind === 'raftSnapshot' && !this.#admit(message, to)) return;
     } catch (error) {
-      // That is for its receiver to count.
+      // Forward a malformed message unchanged. Its receiver drops and reports it.
       if (!(error instanceof MalformedMessage)) throw error;
     }
     this.#lanes[laneOf(message.kind)].send(message, from, to);
@@ -59,11 +59,11 @@ export class RaftRelief {
     control.send({ ...message, payload: signOfLife(message.payload) }, from, to);
   }
 
-  /** False: the same piece is on its way. */
+  /** Returns false if the same snapshot chunk is already in flight. */
   #admit({ payload }: Envelope, to: Address): boolean {
     const { takenBytes, settledBytes } = this.#lanes.bulk;
     for (const [name, { end }] of this.#pieces) {
-      // Beyond all that the lane has taken: it was full.
+      // An end beyond `takenBytes` means that the lane was full and dropped the chunk.
       if (end <= settledBytes || end > takenBytes) this.#pieces.delete(name);
     }
     const piece = pieceOf(payload);

@@ -1,11 +1,11 @@
-/** A socket as a gateway uses it, and what an operator is told when it fails. */
+/** Adapts a socket to the gateway's `Connection`, and describes socket errors for the operator. */
 import type { Socket } from 'node:net';
 import { codeOf, messageOf } from '../errors.js';
 import { troubleWith } from './certificates.js';
 import type { Connection, ConnectionHandler } from './transport.js';
 
 export class SocketConnection implements Connection {
-  /** Set before anything can happen to the socket. */
+  /** Must be set before the socket can emit an event. */
   handler: ConnectionHandler | undefined;
   #socket: Socket;
   #error: Error | undefined;
@@ -16,7 +16,7 @@ export class SocketConnection implements Connection {
     this.use(socket);
   }
 
-  /** From now on all goes through that socket, which lies over the one before. */
+  /** Switches to `socket`, such as a TLS socket that wraps the previous one. */
   use(socket: Socket): void {
     this.#socket = socket;
     socket.on('data', (bytes) => this.handler?.received(bytes));
@@ -32,11 +32,12 @@ export class SocketConnection implements Connection {
   }
 
   /**
-   * Where nobody listens, a socket may be given the very port that it dials, and reach itself. Any
-   * end but a reset would keep that port from its server for a minute.
+   * Aborts a self-connection. When a local port has no listener, a socket can be assigned the very
+   * port that it dials. It must be reset, because a normal close would leave the port in
+   * TIME_WAIT and keep the real server from listening for a minute.
    */
   leaveItself(): void {
-    this.#error = Object.assign(new Error('it has reached itself'), { code: 'ECONNREFUSED' });
+    this.#error = Object.assign(new Error('connected to itself'), { code: 'ECONNREFUSED' });
     this.#socket.resetAndDestroy();
   }
 
@@ -60,28 +61,28 @@ export class SocketConnection implements Connection {
   }
 }
 
-/** The other end has gone, and says no more than that. */
+/** Errors that only mean that the peer closed the connection. */
 const ENDINGS = ['ECONNRESET', 'EPIPE'];
 const NO_TLS = 'it does not use TLS and this server does: start both with --certs, or neither';
-/** By the codes of Node.js. */
+/** Explanations for the operator, by Node's error code. */
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'nobody listens there',
-  ENOTFOUND: 'the name of the host means nothing: correct it, or give it an address in DNS',
-  EAI_AGAIN: 'the name of the host could not be looked up: check it, and the DNS of this machine',
-  ETIMEDOUT: 'the host does not answer',
-  EHOSTUNREACH: 'there is no way to the host',
-  ENETUNREACH: 'there is no way to the host',
+  ECONNREFUSED: 'connection refused',
+  ENOTFOUND: 'the host name does not resolve: correct it, or add it to DNS',
+  EAI_AGAIN: 'the DNS lookup failed: check the host name and the DNS settings of this machine',
+  ETIMEDOUT: 'connection timed out',
+  EHOSTUNREACH: 'no route to host',
+  ENETUNREACH: 'network is unreachable',
   EADDRINUSE: 'the port is in use',
   EADDRNOTAVAIL: 'this machine has no such address',
-  EACCES: 'the port is not ours to open',
+  EACCES: 'permission denied',
   ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
 };
 const OF_CERTIFICATES = /CERT|SIGNATURE|INVALID_PURPOSE|INVALID_CA/;
 
-/** Why a socket has failed, in words. */
+/** Describes a socket error for the operator. */
 export function whyNot(error: Error): string {
-  // A host has several addresses, and each has failed.
+  // An `AggregateError` means that every address of the host failed. Report the first.
   const first = error instanceof AggregateError ? (error.errors[0] as Error) : error;
   const code = codeOf(first) ?? '';
   if (REASONS[code] !== undefined) return REASONS[code];

@@ -1,42 +1,42 @@
 /**
- * What a gateway needs of a network: ordered streams of bytes between servers that know each other.
- * `socket-transport.ts` has them of TCP and TLS; another may take its place.
+ * The gateway's interface to the network: ordered byte streams between authenticated servers.
+ * `socket-transport.ts` implements it with TCP and TLS, and tests substitute their own.
  */
 
-/** Where a server listens. */
+/** The address at which a server listens. */
 export interface Place {
-  /** '' to listen at all addresses of this machine. */
+  /** Empty to listen on all addresses of this machine. */
   readonly host: string;
   readonly port: number;
 }
 
-/** One stream, seen from one end. */
+/** One end of a stream. */
 export interface Connection {
-  /** Hands bytes over, in order. They must not change any more. */
+  /** Queues bytes for sending, in order. The caller must not modify them afterwards. */
   write(parts: readonly Uint8Array[]): void;
-  /** How much the network has not taken yet. */
+  /** The number of bytes that are queued and not yet passed to the network. */
   readonly waitingBytes: number;
-  /** Says a last thing, and ends. */
+  /** Sends the last bytes and closes the connection. */
   end(last: Uint8Array): void;
-  /** Ends at once. `closed` follows. */
+  /** Closes the connection immediately. The handler's `closed` is called afterwards. */
   destroy(): void;
 }
 
-/** What happens to a connection. */
+/** Receives the events of a connection. */
 export interface ConnectionHandler {
   received(bytes: Buffer): void;
-  /** The network has taken all that waited. */
+  /** All queued bytes have been passed to the network. */
   drained(): void;
-  /** Called once, whoever has ended it; with the reason, if an operator can use it. */
+  /** Called once, whichever side closed the connection. Has a reason if there is a useful one. */
   closed(reason: string | undefined): void;
 }
 
-/** A connection that somebody else has begun. */
+/** An incoming connection. */
 export interface Accepted {
   readonly connection: Connection;
-  /** Why he is a stranger; undefined: he has shown that he belongs here. */
+  /** Why the transport does not trust the peer, or undefined if it does. */
   readonly stranger: string | undefined;
-  /** Why he cannot be the server at that host; undefined: he may be. */
+  /** Returns a reason if the peer's credentials do not match that host. */
   whyNotFrom(host: string): string | undefined;
   /** Call when the hello is accepted. A transport without TLS then stops evicting the peer. */
   welcomed?(): void;
@@ -48,10 +48,10 @@ export interface Listener {
 }
 
 export interface Transport {
-  /** `opened` is called before all else, when both ends have shown who they are. */
+  /** Connects to a server. `opened` is called before any data, once the peer is authenticated. */
   dial(place: Place, handler: ConnectionHandler & { opened(): void }): Connection;
-  /** Rejects when the place cannot be had. */
+  /** Rejects with `LISTEN` if the address cannot be bound. */
   listen(place: Place, accept: (accepted: Accepted) => ConnectionHandler): Promise<Listener>;
-  /** How many were turned away before they could say anything. */
+  /** The number of connections that failed before they reached `accept`. */
   readonly strangerCount: number;
 }

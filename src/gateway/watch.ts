@@ -1,24 +1,26 @@
 /**
- * Notices a peer from which nothing comes, which TCP alone may take a quarter of an hour to do. It
- * counts ticks, not time: a process that stood still itself finds what has come meanwhile before it
- * judges the other.
+ * Detects an unresponsive peer, which can take TCP alone 15 minutes. It counts ticks instead of
+ * time, so a process that was paused reads the data that arrived meanwhile before it declares a
+ * peer dead.
  */
 
-/** Between two ticks of a gateway. */
+/** The interval between a gateway's ticks. */
 export const TICK_MS = 350;
-/** Silence is noticed after at most one tick more: within 2 s. */
+/**
+ * The silent ticks after which a peer counts as dead. Detection takes at most one more: under 2 s.
+ */
 export const SILENT_TICKS = 4;
 
-/** `ping`: all has arrived, so something must be sent that can. */
+/** `ping`: everything has been acknowledged, so the caller should send a ping to test the link. */
 export type Verdict = 'ping' | 'waiting' | 'silent';
 
-/** The dialler's side: it sends, and hears how much has come. */
+/** The dialling side, which sends data and receives acknowledgements. */
 export class SenderWatch {
   #arrivedBytes = 0;
   #arrivedAtTick = 0;
   #missed = 0;
 
-  /** So much of what was sent has arrived. */
+  /** Records the number of bytes that the peer has acknowledged. */
   arrived(bytes: number): void {
     this.#arrivedBytes = bytes;
   }
@@ -32,12 +34,12 @@ export class SenderWatch {
   }
 }
 
-/** The other side: it hears a ping at least, at each tick of the dialler. */
+/** The accepting side, which receives at least a ping for each tick of the dialling side. */
 export class ReceiverWatch {
   #receivedAtTick = 0;
   #missed = 0;
 
-  /** Whether nothing has come for too long. */
+  /** Call once per tick. Returns true if nothing has been received for too long. */
   isSilent(receivedBytes: number): boolean {
     this.#missed = receivedBytes > this.#receivedAtTick ? 0 : this.#missed + 1;
     this.#receivedAtTick = receivedBytes;

@@ -1,4 +1,6 @@
-/** What we use of `@peculiar/x509`; its own types bring those of all formats that it knows. */
+/**
+ * The parts of `@peculiar/x509` that we use. Its own types import every format that it supports.
+ */
 declare module '@peculiar/x509' {
   import type { webcrypto } from 'node:crypto';
 

@@ -8,7 +8,8 @@ export function payloadBytes(payload: Uint8Array | readonly Uint8Array[]): numbe
   if (payload instanceof Uint8Array) return payload.length;
   let length = 0;
   for (const part of payload) {
-    if (!(part instanceof Uint8Array)) throw new TypeError('a payload must be a Uint8Array or an array of them');
+    if (!(part instanceof Uint8Array))
+      throw new TypeError('a payload must be a Uint8Array or an array of them');
     length += part.length;
   }
   return length;

@@ -13,7 +13,7 @@ export const RECORD_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * Whether `sync` waits for the disk. With `never`, a power failure may lose any part of the latest
- * writes, and the next start truncates the log after its valid prefix (`log-repair.ts`).
+ * writes, and the next start truncates the log after its valid prefix (`log-mending.ts`).
  */
 export type FsyncPolicy = 'always' | 'never';
 
@@ -89,7 +89,8 @@ export function recordBytes(record: Uint8Array | readonly Uint8Array[]): number 
   if (record instanceof Uint8Array) return record.length;
   let length = 0;
   for (const part of record) {
-    if (!(part instanceof Uint8Array)) throw new TypeError('a record must be a Uint8Array or an array of them');
+    if (!(part instanceof Uint8Array))
+      throw new TypeError('a record must be a Uint8Array or an array of them');
     length += part.length;
   }
   return length;

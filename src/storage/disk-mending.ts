@@ -1,4 +1,4 @@
-/** Applies `log-repair.ts` to a real disk. */
+/** Applies `log-mending.ts` to a real disk. */
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { FsyncPolicy } from './actor-log.js';

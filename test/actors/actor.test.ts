@@ -266,7 +266,7 @@ test('actor: what a turn throws reaches the host', async (t) => {
   const bad: Effect[] = [{ type: 'setTimer', timer: 't', micros: 0.5 }];
   t.throws(() => stage({ break: bad }, 'sync').hear('break'), /whole microseconds/);
   const unknown = [{ type: 'typo' }] as unknown as Effect[];
-  t.throws(() => stage({ break: unknown }, 'sync').hear('break'), /no row performs .*'typo'/);
+  t.throws(() => stage({ break: unknown }, 'sync').hear('break'), /no handler for .*'typo'/);
 });
 
 test('actor: an observer sees every step, a recorder every input with its time', async (t) => {

@@ -58,7 +58,7 @@ test('bad input: a name that does not resolve', withOpenssl, async (t) => {
   writeFileSync(resolver, NO_NAMES);
   const preload = `--require ${JSON.stringify(resolver)}`;
   const server = start(0, `${first},b.invalid`, ['--certs', certs('a')], preload);
-  await waits(t, server, 'b.invalid:6370', /means nothing: correct it, or give it an address/);
+  await waits(t, server, 'b.invalid:6370', /does not resolve: correct it, or add it to DNS/);
 });
 
 test('bad input: a port in use, at the first start and at a later one', async (t) => {
@@ -83,7 +83,7 @@ test('bad input: a certificate of another authority', withOpenssl, async (t) => 
   copyFileSync(join(ours, 'ca.crt'), join(mixed, 'ca.crt'));
   await refuses(t, start(0, both, ['--certs', mixed]), /another authority .*conclave cert server/);
   for (const server of [start(0, both, ['--certs', ours]), start(1, both, ['--certs', theirs])]) {
-    await waits(t, server, 'another authority', /make all with the same one/);
+    await waits(t, server, 'another authority', /use one for all servers/);
   }
 });
 
@@ -98,7 +98,7 @@ test('bad input: a certificate that ends soon is told of at once', withOpenssl, 
   const server = start(0, first, ['--certs', certs('soon', 5), '--replicas', '1']);
   await server.ready();
   await server.end('SIGTERM');
-  t.match(server.stderr, /server\.crt is good until .*: make a new one in time/);
+  t.match(server.stderr, /server\.crt expires on .*: renew it before then/);
 });
 
 test('bad input: a certificate that does not name who joins', withOpenssl, async (t) => {
@@ -118,7 +118,7 @@ test('bad input: a key that does not fit', withOpenssl, async (t) => {
   const { both, start, certs } = await twoPlaces(t);
   const own = certs('a');
   copyFileSync(join(certs('b'), 'server.key'), join(own, 'server.key'));
-  await refuses(t, start(0, both, ['--certs', own]), /does not fit server\.crt: copy the two/);
+  await refuses(t, start(0, both, ['--certs', own]), /does not match server\.crt: copy the two/);
 });
 
 test('bad input: a list without oneself', async (t) => {

@@ -91,7 +91,7 @@ test('founding: a list, a name or a port that cannot be is told in a line', asyn
   await t.rejects(seek('3', { join: ['a.example'] }).found, /beyond this machine: .*--certs/);
 
   const a = seek('a', { join: [place(own), place(other)], peerPort: own, name: 'shop' });
-  await a.hears(new RegExp(`${place(other)}: nobody listens there`));
+  await a.hears(new RegExp(`${place(other)}: connection refused`));
   const rival = seek('4', { join: [place(own)], peerPort: own });
   await t.rejects(rival.found, { code: 'LISTEN', message: /the port is in use.*--peer-port/ });
   const b = seek('b', { join: [place(own), place(other)], peerPort: other, name: 'shop' });

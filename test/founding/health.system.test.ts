@@ -19,7 +19,7 @@ test('serve --health-port: alive all the time, ready while it has a majority', a
   t.teardown(() => a.end('SIGKILL'));
   await a.until(() => a.stderr.includes('waits for other servers'));
   t.equal(await get('/livez'), '200 ok');
-  t.match(await get('/readyz'), /^503 .*waits for other servers: .*nobody listens there/);
+  t.match(await get('/readyz'), /^503 .*waits for other servers: .*connection refused/);
   t.match([await get('/'), await get('/livez', 'POST')], [/^404/, /^405/]);
 
   await Promise.all([a, fleet.start('b'), fleet.start('c')].map((it) => it.ready()));

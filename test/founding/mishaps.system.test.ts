@@ -43,7 +43,7 @@ async function addUnreachable(t: Test, fleet: Fleet): Promise<void> {
   const question = { type: 'join', name: 'd', place: `127.0.0.1:${nowhere}`, disk: 'new' };
   const place = { host: '127.0.0.1', port: fleet.peerPorts.get('a') as number };
   await askPlace(new SocketTransport(undefined), place, question, 600_000);
-  await a.until(() => /server d.*nobody listens there/.test(a.stderr));
+  await a.until(() => /server d.*connection refused/.test(a.stderr));
   t.same(await membersAt(a.port), [...NAMES, 'd']);
   await fleet.get('b').end('SIGKILL');
   t.equal(await ask(a.port, 'SET', 'other', 'value'), 'OK', 'it counts in no quorum');
@@ -57,7 +57,7 @@ async function wipeTwo(t: Test, fleet: Fleet): Promise<void> {
   rmSync(fleet.dataOf('a'), { recursive: true });
   fleet.setAside('b');
   const empty = ['a', 'b'].map((name) => fleet.start(name));
-  const missing = `${fleet.peerPorts.get('c')}: nobody listens there`;
+  const missing = `${fleet.peerPorts.get('c')}: connection refused`;
   for (const it of empty) await it.until(() => it.stderr.includes(missing));
   const third = fleet.start('c');
   for (const it of empty) await it.until(() => it.stderr.includes('another data directory'));

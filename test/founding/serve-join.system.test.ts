@@ -40,7 +40,7 @@ test('serve --join: a founder that is missing, or has another list, is waited fo
   const [a, b, c] = fleet.list.split(',');
   const early = fleet.start('a');
   const other = fleet.start('b', { list: `${a},${b}` });
-  await early.until(() => early.stderr.includes(`${c}: nobody listens there`));
+  await early.until(() => early.stderr.includes(`${c}: connection refused`));
   await early.until(() => early.stderr.includes(`${b}: it was started with another list`));
   t.match(early.stderr, /give both the same/);
   t.equal(await other.end('SIGTERM'), 0);

@@ -14,24 +14,24 @@ test('certificates: files that do not fit are refused, and while they are replac
   const { cert } = certificates.credentials;
 
   copyFileSync(join(b, 'server.key'), join(a, 'server.key'));
-  t.throws(() => new Certificates(a), { code: 'INPUT', message: /server\.key does not fit/ });
+  t.throws(() => new Certificates(a), { code: 'INPUT', message: /server\.key does not match/ });
   t.equal(certificates.credentials.cert, cert);
   copyFileSync(join(b, 'server.crt'), join(a, 'server.crt'));
   t.not(Buffer.compare(certificates.credentials.cert, cert), 0, 'then the new ones');
   rmSync(join(a, 'ca.crt'));
-  t.throws(() => new Certificates(a), { code: 'INPUT', message: /there is no .*ca\.crt/ });
+  t.throws(() => new Certificates(a), { code: 'INPUT', message: /ca\.crt does not exist/ });
   t.ok(certificates.credentials);
 });
 
 test('gateway: what a socket has failed by is said in words', (t) => {
   const failed = (code: string): Error => Object.assign(new Error('as it was'), { code });
-  t.match(whyNot(failed('ENOTFOUND')), /name of the host/);
+  t.match(whyNot(failed('ENOTFOUND')), /host name does not resolve/);
   t.match(whyNot(failed('EADDRINUSE')), /port is in use/);
-  t.match(whyNot(failed('CERT_HAS_EXPIRED')), /its certificate has expired: make a new one/);
+  t.match(whyNot(failed('CERT_HAS_EXPIRED')), /its certificate has expired: renew it/);
   t.match(whyNot(failed('CERT_SIGNATURE_FAILURE')), /another authority than ca\.crt/);
-  t.match(whyNot(failed('ERR_TLS_CERT_ALTNAME_INVALID')), /not for this host/);
+  t.match(whyNot(failed('ERR_TLS_CERT_ALTNAME_INVALID')), /not valid for this host/);
   t.equal(whyNot(failed('EOTHER')), 'as it was');
   const each = new AggregateError([failed('ECONNREFUSED'), failed('ETIMEDOUT')]);
-  t.equal(whyNot(each), 'nobody listens there', 'of several addresses the first');
+  t.equal(whyNot(each), 'connection refused', 'of several addresses the first');
   t.end();
 });

@@ -25,7 +25,7 @@ test('dialling: a socket that reaches itself is taken for nobody', { skip }, asy
   t.equal(mirror.localPort, mirror.remotePort, 'the kernel does that');
   mirror.destroy();
   dialFrom('20002 20002');
-  const refused = a.next(({ reason }) => reason === 'nobody listens there');
+  const refused = a.next(({ reason }) => reason === 'connection refused');
   a.system.servers.add('b', '127.0.0.1:20002');
   await refused;
   dialFrom('32768 60999');

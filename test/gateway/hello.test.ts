@@ -23,20 +23,23 @@ test('gateway: whoever belongs to the cluster is welcome, all others hear why no
   t.equal(judge({}), undefined);
   t.match(judge({ cluster: 'test' }), /cluster 'shop', not 'test'/);
   t.match(judge({ instance: '2', server: 'b' }), /address of this server itself/);
-  t.match(judge({ server: 'b' }), /called 'b' too/);
-  t.match(judge({ to: 'c' }), /called 'b', not 'c'/);
-  t.match(judge({ server: 'd' }), /knows no server 'd'/);
+  t.match(judge({ server: 'b' }), /also named 'b'/);
+  t.match(judge({ to: 'c' }), /named 'b', not 'c'/);
+  t.match(judge({ server: 'd' }), /does not list 'd' as a member/);
   t.match(judge({ protocol: 2 }), /version 1 .* not 2/);
   t.equal(judge({ disk: { id: 'disk', life: 6 } }), undefined, 'it was started again');
-  t.match(judge({ disk: { id: 'other', life: 6 } }), /directory of server 'a' is not the one/);
-  t.match(judge({ disk: undefined }), /is not the one/);
-  t.match(judge({ disk: { id: 'disk', life: 4 } }), /older copy/);
+  t.match(
+    judge({ disk: { id: 'other', life: 6 } }),
+    /directory of server 'a' is not its original one/,
+  );
+  t.match(judge({ disk: undefined }), /is not its original one/);
+  t.match(judge({ disk: { id: 'disk', life: 4 } }), /outdated copy/);
   t.end();
 });
 
 test('gateway: a dialler takes nobody for the server that it means but that one', (t) => {
   t.equal(whyNotMeant(b, a, 'b'), undefined);
-  t.match(whyNotMeant(a, a, 'b'), /nobody listens/, 'its own hello is no answer');
+  t.match(whyNotMeant(a, a, 'b'), /connection refused/, 'its own hello is no answer');
   t.match(whyNotMeant({ ...b, server: 'c' }, a, 'b'), /server 'c'/);
   t.match(whyNotMeant({ ...b, cluster: 'test' }, a, 'b'), /cluster 'test'/);
   t.end();
@@ -50,8 +53,8 @@ test('gateway: greetings arrive as they were sent, and nothing else is one', (t)
   t.match(decodeHello(encodeGreeting(later)), { protocol: 2 }, 'a later one can be refused');
   for (const text of ['', '5', 'null', '[]', '{}', '{"protocol":1}', 'GET /']) {
     const bytes = new TextEncoder().encode(text);
-    t.throws(() => decodeHello(bytes), { message: /greeting|hello/ }, text);
-    t.throws(() => decodeAnswer(bytes), { message: /greeting|answer/ }, text);
+    t.throws(() => decodeHello(bytes), { message: /handshake|hello/ }, text);
+    t.throws(() => decodeAnswer(bytes), { message: /handshake|answer/ }, text);
   }
   const unknownLane = { ...toB, lane: 'express' } as unknown as Hello;
   t.throws(() => decodeHello(encodeGreeting(unknownLane)));

@@ -28,7 +28,7 @@ test('cert: a server gets a folder of its own, which its authority has signed', 
   const days = (Date.parse(server.validTo) - Date.now()) / DAY_MS;
   t.ok(days > 4.9 && days < 5.1, `${days} days`);
   const certificates = new Certificates(folder);
-  t.match(certificates.warning(Date.now()), /server\.crt is good until/);
+  t.match(certificates.warning(Date.now()), /server\.crt expires on/);
   t.equal(certificates.warning(Date.now() - 40 * DAY_MS), undefined, 'not 45 days before');
   if (process.platform !== 'win32') {
     for (const key of ['ca.key', 'a/server.key']) {

@@ -85,7 +85,7 @@ test('gateway: a frame that says that it is too long is refused at its length', 
   const { frames } = lane(4096);
   const head = Buffer.alloc(4);
   head.writeUInt32LE(0xffff_ffff);
-  const refused = { message: /^a frame of \d+ bytes$/ };
+  const refused = { message: /^invalid frame length \d+$/ };
   t.throws(() => frames.read(head), refused);
   t.throws(() => lane(4096).frames.read(Buffer.from('GET / HTTP/1.1\r\n\r\n')), refused);
   t.throws(() => lane().frames.read(Buffer.alloc(4)), refused, 'nor has one no body');

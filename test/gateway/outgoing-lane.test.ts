@@ -208,7 +208,7 @@ test('lane: it dials again, at first at once, and then with pauses', (t) => {
   const far = new FarEnd('log');
   const dials: number[] = [];
   for (let tick = 0; tick < 20; tick++) {
-    far.fail('nobody listens there');
+    far.fail('connection refused');
     far.tick();
     dials.push(far.dials);
   }

@@ -37,7 +37,7 @@ test('outsiders: a copy that has run beside its original stays out until told', 
   });
   const refusedCopy = async (options = {}): Promise<Server> => {
     const copy = await serverOf(t, 'b', { ...dataOf('copy'), ...options });
-    const refused = copy.next(says(/copy of its own.*admin replace b b/));
+    const refused = copy.next(says(/outdated copy.*admin replace b b/));
     copy.system.servers.add('a', a.place);
     await refused;
     return copy;

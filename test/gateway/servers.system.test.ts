@@ -132,7 +132,7 @@ test('gateway: servers prove by certificates who they are', { skip: NO_OPENSSL }
   const certs = authority.issue(join(folder, 'good'));
   const lines: SystemEvent[] = [];
   const { a, b } = await pairOf(t, { certs, onEvent: (event) => lines.push(event) });
-  const warning = { type: 'log', level: 'warn', message: /server\.crt is good until/ };
+  const warning = { type: 'log', level: 'warn', message: /server\.crt expires on/ };
   t.match(
     lines.find(({ type }) => type === 'log'),
     warning,
@@ -152,7 +152,7 @@ test('gateway: servers prove by certificates who they are', { skip: NO_OPENSSL }
     return reason;
   };
   const other = new Authority(join(folder, 'other')).issue(join(folder, 'stranger'));
-  t.match(await refusal({ certs: other }), /its certificate is of another authority/);
+  t.match(await refusal({ certs: other }), /its certificate was issued by another authority/);
   const expired = authority.issue(join(folder, 'expired'), { days: -1 });
   t.match(await refusal({ certs: expired }), /this server's certificate has expired/);
   const elsewhere = authority.issue(join(folder, 'elsewhere'), { names: 'DNS:c.example' });
@@ -187,13 +187,16 @@ test('gateway: a server whose data directory was emptied is let in only when tha
 
   const third = await serverOf(t, 'b', again);
   const refused = await third.next(({ reason }) => /data directory/.test(reason ?? ''));
-  t.match(refused.reason, /directory of server 'b' is not the one that it had.*servers\.forget/);
+  t.match(refused.reason, /directory of server 'b' is not its original one.*servers\.forget/);
   const late = a.system.servers.connected('b');
   a.system.servers.forget('b');
   await late;
   await t.rejects(serverOf(t, 'c', { dataDir }), { code: 'DATA_LOCKED' });
   await third.system.close();
-  await t.rejects(serverOf(t, 'c', { dataDir }), { code: 'USAGE', message: /of server 'b'/ });
+  await t.rejects(serverOf(t, 'c', { dataDir }), {
+    code: 'USAGE',
+    message: /belongs to server 'b'/,
+  });
 });
 
 test('gateway: a server whose disk fails can meet others, and says that it will forget them', async (t) => {

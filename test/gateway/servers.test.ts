@@ -52,5 +52,5 @@ test('gateway: who is no member yet may ask, and is answered or refused', async 
   t.same(await ask({ n: 21 }), { twice: 42 });
   t.equal((await system.servers.stats()).strangerCount, 0);
   await system.close();
-  await t.rejects(ask({}), { code: 'UNREACHABLE' }, 'nobody listens there any more');
+  await t.rejects(ask({}), { code: 'UNREACHABLE' }, 'connection refused any more');
 });

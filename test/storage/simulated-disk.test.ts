@@ -293,7 +293,7 @@ test('simulated disk: what is appended during a sync waits for the next one', as
   t.equal(log.complete(), 1);
   t.ok(log.begin() !== undefined);
   disk.crash('process');
-  t.throws(() => log.complete(), /life that is over/, 'a life that is over does nothing');
+  t.throws(() => log.complete(), /stopped incarnation/, 'it cannot use the disk');
   t.same(texts(disk.open().records()), ['a', 'b']);
   t.throws(() => disk.open(), /has a writer/, 'never two writers');
 });

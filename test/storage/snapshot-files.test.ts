@@ -125,7 +125,7 @@ test('snapshot files: one that is written behind its writer is the same, and don
   for (let at = 0; at < bytes.length; at += 100_000)
     writer.append(bytes.subarray(at, at + 100_000));
   writer.end();
-  t.throws(() => writer.finish(), { message: /before all of it is written/ });
+  t.throws(() => writer.finish(), { message: /before the snapshot was fully written/ });
   await new Promise<void>((resolve) => {
     t.ok(writer.whenWritten(resolve));
   });
@@ -246,7 +246,7 @@ test('snapshot files: a block of another file, or in another place, is none', as
   writeFileSync(path, swapped);
   t.match(
     errorOf(() => readAll(snapshots, file)),
-    { message: 'block 1 has another checksum' },
+    { message: 'block 1 fails its checksum' },
   );
 });
 
