@@ -7,7 +7,7 @@
 const PURE =
   '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz))/|^src/founding/introduction[.]';
 const NOT_PURE =
-  '^src/(router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|held-files|sync-thread|sync-worker|write-behind)[.])';
+  '^src/(router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|held-files|sync-thread|sync-worker|write-behind)[.])';
 
 /**
  * The way of a request through the Redis port, which the simulator runs as it is. Its types may name

@@ -186,10 +186,10 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
 
   #perform(effect: { readonly type: string }): void {
     const table = this.#definition.perform as Record<string, (effect: unknown, ports: P) => void>;
-    const row = table[effect.type];
-    if (row === undefined)
+    const handler = table[effect.type];
+    if (handler === undefined)
       throw new Error(`'perform' has no handler for the effect '${effect.type}'`);
-    row(effect, this.#ports);
+    handler(effect, this.#ports);
   }
 
   /** Commits, and repeats for as long as the machine writes more in response to `persisted`. */

@@ -81,7 +81,7 @@ export class LogCache {
    */
   readonly #free: { readonly bytes: Uint8Array; readonly after: number }[] = [];
   /** The chunk most recently read from the archive. */
-  #readAgain: { readonly chunk: Chunk; readonly bytes: Uint8Array } | undefined;
+  #lastRead: { readonly chunk: Chunk; readonly bytes: Uint8Array } | undefined;
   #firstIndex: Index = 1;
   #lastIndex: Index = 0;
 
@@ -204,15 +204,16 @@ export class LogCache {
   #chunkFor(first: Index, sizeBytes: number): Chunk {
     const last = this.#chunks.at(-1);
     const lastBytes = last?.bytes?.length ?? 0;
-    const isRoomy = last !== undefined && !last.isSealed && last.usedBytes + sizeBytes <= lastBytes;
-    if (isRoomy) return last;
-    this.#letGo();
+    const hasSpace =
+      last !== undefined && !last.isSealed && last.usedBytes + sizeBytes <= lastBytes;
+    if (hasSpace) return last;
+    this.#evict();
     const grown = CHUNK_GROWTH * lastBytes;
-    const roomBytes = Math.min(this.#chunkBytes, Math.max(CHUNK_BYTES_FIRST, grown));
+    const capacityBytes = Math.min(this.#chunkBytes, Math.max(CHUNK_BYTES_FIRST, grown));
     const position = this.#archive?.position ?? 0;
     const chunk: Chunk = {
       first,
-      bytes: this.#memory(Math.max(roomBytes, sizeBytes)),
+      bytes: this.#memory(Math.max(capacityBytes, sizeBytes)),
       from: position,
       to: position,
       isHeld: this.#archive === undefined,
@@ -226,7 +227,7 @@ export class LogCache {
   }
 
   /** Evicts the chunks that are not recent and can be read back from the archive. */
-  #letGo(): void {
+  #evict(): void {
     if (this.#archive === undefined) return;
     let recentBytes = 0;
     for (let at = this.#chunks.length - 1; at >= 0; at--) {
@@ -254,7 +255,7 @@ export class LogCache {
 
   #bytesOf(chunk: Chunk): Uint8Array {
     if (chunk.bytes !== undefined) return chunk.bytes;
-    if (this.#readAgain?.chunk === chunk) return this.#readAgain.bytes;
+    if (this.#lastRead?.chunk === chunk) return this.#lastRead.bytes;
     const bytes = new Uint8Array(chunk.usedBytes);
     const end = chunk.first + chunk.count;
     const from = Math.max(chunk.first, this.#firstIndex);
@@ -268,7 +269,7 @@ export class LogCache {
       });
     }
     if (next !== end) throw new Error(`entry ${next} is no longer on disk`);
-    this.#readAgain = { chunk, bytes };
+    this.#lastRead = { chunk, bytes };
     return bytes;
   }
 

@@ -22,36 +22,36 @@ export class NumberTable<V> {
   }
 
   has(number: number): boolean {
-    return this.#numbers[this.#placeOf(number)] === number;
+    return this.#numbers[this.#slotOf(number)] === number;
   }
 
   get(number: number): V | undefined {
-    return this.#values[this.#placeOf(number)];
+    return this.#values[this.#slotOf(number)];
   }
 
   set(number: number, value: V): void {
-    let place = this.#placeOf(number);
-    if (this.#numbers[place] === FREE) {
+    let slot = this.#slotOf(number);
+    if (this.#numbers[slot] === FREE) {
       if (2 * (this.#size + 1) > this.#numbers.length) {
         this.#grow();
-        place = this.#placeOf(number);
+        slot = this.#slotOf(number);
       }
-      this.#numbers[place] = number;
+      this.#numbers[slot] = number;
       this.#size++;
     }
-    this.#values[place] = value;
+    this.#values[slot] = value;
   }
 
   delete(number: number): boolean {
     const numbers = this.#numbers;
     const values = this.#values;
     const mask = numbers.length - 1;
-    let hole = this.#placeOf(number);
+    let hole = this.#slotOf(number);
     if (numbers[hole] === FREE) return false;
     // Shift back any following entries that would otherwise become unreachable.
     for (let at = (hole + 1) & mask; numbers[at] !== FREE; at = (at + 1) & mask) {
-      const meant = this.#meantFor(numbers[at] as number);
-      if (((at - meant) & mask) < ((at - hole) & mask)) continue;
+      const home = this.#homeSlot(numbers[at] as number);
+      if (((at - home) & mask) < ((at - hole) & mask)) continue;
       numbers[hole] = numbers[at] as number;
       values[hole] = values[at];
       hole = at;
@@ -82,17 +82,17 @@ export class NumberTable<V> {
   /**
    * The hash. It scatters consecutive keys, because a deletion scans the whole run of full slots.
    */
-  #meantFor(number: number): number {
+  #homeSlot(number: number): number {
     return Math.imul(number, 0x9e3779b1) >>> (32 - this.#bits);
   }
 
   /** The slot that holds the key, or the free slot where it would be inserted. */
-  #placeOf(number: number): number {
+  #slotOf(number: number): number {
     const numbers = this.#numbers;
     const mask = numbers.length - 1;
-    let place = this.#meantFor(number);
-    while (numbers[place] !== number && numbers[place] !== FREE) place = (place + 1) & mask;
-    return place;
+    let slot = this.#homeSlot(number);
+    while (numbers[slot] !== number && numbers[slot] !== FREE) slot = (slot + 1) & mask;
+    return slot;
   }
 
   #grow(): void {
@@ -103,9 +103,9 @@ export class NumberTable<V> {
     this.#values = new Array(2 * numbers.length).fill(undefined);
     for (const [at, number] of numbers.entries()) {
       if (number === FREE) continue;
-      const place = this.#placeOf(number);
-      this.#numbers[place] = number;
-      this.#values[place] = values[at];
+      const slot = this.#slotOf(number);
+      this.#numbers[slot] = number;
+      this.#values[slot] = values[at];
     }
   }
 }

@@ -58,13 +58,13 @@ export class ByteWriter {
   }
 
   u8(value: number): this {
-    this.#room(1);
+    this.#reserve(1);
     this.#bytes[this.#at++] = value;
     return this;
   }
 
   u32(value: number): this {
-    this.#room(4);
+    this.#reserve(4);
     const bytes = this.#bytes;
     const at = this.#at;
     bytes[at] = value;
@@ -97,7 +97,7 @@ export class ByteWriter {
 
   /** Writes an ASCII string after the space for its length. Returns false if it is not ASCII. */
   #ascii(value: string): boolean {
-    this.#room(4 + value.length);
+    this.#reserve(4 + value.length);
     const bytes = this.#bytes;
     const start = this.#at + 4;
     for (let at = 0; at < value.length; at++) {
@@ -110,7 +110,7 @@ export class ByteWriter {
 
   /** Writes bytes without a length prefix, so the reader must know their length. */
   raw(value: Uint8Array): this {
-    this.#room(value.length);
+    this.#reserve(value.length);
     this.#bytes.set(value, this.#at);
     this.#at += value.length;
     return this;
@@ -126,7 +126,7 @@ export class ByteWriter {
     return this.#bytes.subarray(0, this.#at);
   }
 
-  #room(sizeBytes: number): void {
+  #reserve(sizeBytes: number): void {
     const needed = this.#at + sizeBytes;
     if (needed > this.#bytes.length) this.#grow(needed);
   }

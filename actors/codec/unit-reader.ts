@@ -14,7 +14,7 @@ export class UnitReader {
 
   /** The unread bytes: the start of an incomplete unit, or the data after the last unit read. */
   get rest(): Uint8Array {
-    if (this.#pieces.length > 0) this.#begun = joined([this.#begun, ...this.#pieces]);
+    if (this.#pieces.length > 0) this.#begun = joinChunks([this.#begun, ...this.#pieces]);
     this.#pieces = [];
     return this.#begun;
   }
@@ -33,7 +33,7 @@ export class UnitReader {
     let [at, isMore] = [0, true];
     const seamBytes = Math.max(SEAM_BYTES, this.#missingBytes);
     for (let seam = seamBytes; isMore && at < begun.length; seam *= 4) {
-      const bytes = joined([begun, piece.subarray(0, seam)]);
+      const bytes = joinChunks([begun, piece.subarray(0, seam)]);
       const isWhole = seam >= piece.length;
       const limit = isWhole ? bytes.length : begun.length;
       [at, isMore] = this.#readUnits(bytes, at, limit, read);
@@ -45,7 +45,7 @@ export class UnitReader {
     if (isMore) {
       const [end] = this.#readUnits(piece, at - begun.length, piece.length, read);
       this.#begun = piece.subarray(end);
-    } else this.#begun = joined([begun, piece]).subarray(at);
+    } else this.#begun = joinChunks([begun, piece]).subarray(at);
   }
 
   /**
@@ -74,7 +74,7 @@ export class UnitReader {
   }
 }
 
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
+function joinChunks(pieces: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const piece of pieces) {

@@ -110,7 +110,7 @@ function reasonOf(error: unknown): string {
 }
 
 /** Explanations for the operator, by verification error code. */
-const TROUBLES: Readonly<Record<string, string>> = {
+const CERTIFICATE_ERRORS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired: renew it',
   CERT_NOT_YET_VALID: 'is not valid yet: check the clocks of both servers',
   INVALID_PURPOSE: 'must allow both serverAuth and clientAuth: issue one that does',
@@ -118,7 +118,7 @@ const TROUBLES: Readonly<Record<string, string>> = {
 };
 
 /** Explains why verification failed. `certificate` is the subject of the sentence. */
-export function troubleWith(certificate: string, code: string): string {
-  const strange = `was issued by another authority than ca.crt (${code}): use one for all servers`;
-  return `${certificate} ${TROUBLES[code] ?? strange}`;
+export function describeCertificateError(certificate: string, code: string): string {
+  const other = `was issued by another authority than ca.crt (${code}): use one for all servers`;
+  return `${certificate} ${CERTIFICATE_ERRORS[code] ?? other}`;
 }

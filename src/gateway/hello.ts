@@ -4,7 +4,7 @@
  * after the peer's name, so "it" in these messages is the server that refuses.
  */
 import { LANES, type Lane } from '../router/lanes.js';
-import { type ServerIdentity, whyAnother } from '../router/server-identity.js';
+import { identityMismatch, type ServerIdentity } from '../router/server-identity.js';
 import { BadFrame } from './frames.js';
 
 /** The version of the protocol after the hello. A peer with another version is refused. */
@@ -106,7 +106,7 @@ export function whyNotMeant(answer: Identity, self: Identity, to: string): strin
  * earlier votes and acknowledgements.
  */
 export function strangeDisk({ server, disk }: Identity, peers: Acquaintance): string | undefined {
-  const why = whyAnother(peers.diskOf(server), disk);
+  const why = identityMismatch(peers.diskOf(server), disk);
   if (why === undefined) return undefined;
   const what = why === 'disk' ? 'is not its original one' : 'is an outdated copy';
   const commands = `'conclave admin replace ${server} ${server}' (in a program, 'servers.forget')`;

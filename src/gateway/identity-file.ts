@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { ConclaveError } from '../errors.js';
-import { nextLife, type ServerIdentity } from '../router/server-identity.js';
+import { nextIncarnation, type ServerIdentity } from '../router/server-identity.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
 
 const FILE = 'server.json';
@@ -35,7 +35,7 @@ export class IdentityFile {
       throw new ConclaveError('USAGE', `${message}: use that name, or another directory`);
     }
     const before = found ?? { version: VERSION, server, id: randomUUID(), life: 0, known: {} };
-    this.#layout = { ...before, ...nextLife(before, randomUUID().slice(0, 8)) };
+    this.#layout = { ...before, ...nextIncarnation(before, randomUUID().slice(0, 8)) };
     writeLayoutFile(this.#path, this.#layout);
   }
 

@@ -34,7 +34,7 @@ export interface IncomingOptions {
   /** Called after all the messages of one received chunk have been delivered. */
   readonly delivered: () => void;
   /** Called once. The argument is true if the peer sent neither a valid hello nor a question. */
-  readonly closed: (isStranger: boolean) => void;
+  readonly closed: (wasUnauthenticated: boolean) => void;
 }
 
 /** About 10 s, because answering a question may require a round of consensus. */
@@ -42,14 +42,14 @@ const ANSWER_TICKS_MAX = 30;
 
 export class IncomingConnection implements ConnectionHandler {
   readonly #options: IncomingOptions;
-  readonly #reader = new FrameReader((body) => this.#hear(body));
+  readonly #reader = new FrameReader((body) => this.#handleFrame(body));
   readonly #messages: MessageReader;
   readonly #watch = new ReceiverWatch();
   #hello: Hello | undefined;
   /** The ticks since the peer sent its question. Undefined if it has not sent one. */
   #ticksSinceQuestion: number | undefined;
   #receivedBytes = 0;
-  #toldBytes = 0;
+  #acknowledgedBytes = 0;
 
   constructor(options: IncomingOptions) {
     this.#options = options;
@@ -97,20 +97,20 @@ export class IncomingConnection implements ConnectionHandler {
     if (this.#ticksSinceQuestion !== undefined) {
       if (++this.#ticksSinceQuestion > ANSWER_TICKS_MAX) this.destroy();
     } else if (this.#watch.isSilent(this.#receivedBytes)) this.#options.connection.destroy();
-    else if (this.#receivedBytes > this.#toldBytes) this.#tell();
+    else if (this.#receivedBytes > this.#acknowledgedBytes) this.#acknowledge();
   }
 
   destroy(): void {
     this.#options.connection.destroy();
   }
 
-  #hear(body: Buffer): void {
-    if (this.#hello === undefined) this.#greet(body);
-    else if (body[0] === PING) this.#tell();
+  #handleFrame(body: Buffer): void {
+    if (this.#hello === undefined) this.#handshake(body);
+    else if (body[0] === PING) this.#acknowledge();
     else this.#messages.read(body);
   }
 
-  #greet(body: Buffer): void {
+  #handshake(body: Buffer): void {
     if (body[0] === QUESTION) {
       if (this.#ticksSinceQuestion !== undefined) throw new BadFrame('more than one question');
       this.#ticksSinceQuestion = 0;
@@ -131,8 +131,8 @@ export class IncomingConnection implements ConnectionHandler {
     this.#options.welcomed();
   }
 
-  #tell(): void {
-    this.#toldBytes = this.#receivedBytes;
+  #acknowledge(): void {
+    this.#acknowledgedBytes = this.#receivedBytes;
     this.#options.connection.write([receivedFrame(this.#receivedBytes, unixMs() * 1000)]);
   }
 }

@@ -47,7 +47,7 @@ export class MessageWriter {
     const fromNumber = this.#numberOf(from);
     const toNumber = this.#numberOf(to);
     const isCopied = payload.byteLength <= COPIED_BYTES_MAX;
-    const at = this.#room(LENGTH_BYTES + HEADER_BYTES + (isCopied ? payload.byteLength : 0));
+    const at = this.#reserve(LENGTH_BYTES + HEADER_BYTES + (isCopied ? payload.byteLength : 0));
     const chunk = this.#chunk;
     chunk.writeUInt32LE(HEADER_BYTES + payload.byteLength, at);
     chunk[at + 4] = MESSAGE + RPCS.indexOf(message.rpc);
@@ -94,7 +94,7 @@ export class MessageWriter {
     this.#names[number] = name;
     this.#numbers.set(name, number);
     const bytes = encoder.encode(name);
-    const at = this.#room(LENGTH_BYTES + 3 + bytes.byteLength);
+    const at = this.#reserve(LENGTH_BYTES + 3 + bytes.byteLength);
     this.#chunk.writeUInt32LE(3 + bytes.byteLength, at);
     this.#chunk[at + 4] = NAME;
     this.#chunk.writeUInt16LE(number, at + 5);
@@ -103,7 +103,7 @@ export class MessageWriter {
   }
 
   /** Reserves contiguous space in the current chunk and returns its offset. */
-  #room(sizeBytes: number): number {
+  #reserve(sizeBytes: number): number {
     if (this.#end + sizeBytes > this.#chunk.byteLength) {
       this.#closeChunk();
       this.#chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);

@@ -16,7 +16,7 @@ import type { OutgoingLane } from './outgoing-lane.js';
 /** The backlog above which keepalives are sent: 50 ms on a 10 Mbit/s link. */
 const AHEAD_BYTES_MAX = 64 * 1024;
 /** Each follower gets at most one keepalive per interval of this length. */
-const SIGN_MICROS: Micros = 50_000;
+const KEEPALIVE_MICROS: Micros = 50_000;
 
 type Lanes = Readonly<Record<Lane, Pick<OutgoingLane, 'send' | 'takenBytes' | 'settledBytes'>>>;
 
@@ -24,8 +24,8 @@ export class RaftRelief {
   readonly #lanes: Lanes;
   readonly #now: () => Micros;
   /** The followers that have been sent a keepalive in the current interval. */
-  readonly #signed = new Set<Address>();
-  #signedAt: Micros = 0;
+  readonly #keptAlive = new Set<Address>();
+  #intervalStart: Micros = 0;
   /** The last snapshot chunk sent to each follower, and its end position in the lane's stream. */
   readonly #pieces = new Map<Address, { readonly piece: string; readonly end: number }>();
 
@@ -37,7 +37,7 @@ export class RaftRelief {
   /** Sends a message of any kind on its lane; see `OutgoingLane.send`. */
   send(message: Envelope, from: Address, to: Address): void {
     try {
-      if (message.kind === 'raftAppend') this.#sign(message, from, to);
+      if (message.kind === 'raftAppend') this.#sendKeepalive(message, from, to);
       else if (message.kind === 'raftSnapshot' && !this.#admit(message, to)) return;
     } catch (error) {
       // Forward a malformed message unchanged. Its receiver drops and reports it.
@@ -46,16 +46,16 @@ export class RaftRelief {
     this.#lanes[laneOf(message.kind)].send(message, from, to);
   }
 
-  #sign(message: Envelope, from: Address, to: Address): void {
+  #sendKeepalive(message: Envelope, from: Address, to: Address): void {
     const { log, control } = this.#lanes;
     if (log.takenBytes - log.settledBytes <= AHEAD_BYTES_MAX) return;
     const now = this.#now();
-    if (now >= this.#signedAt + SIGN_MICROS) {
-      this.#signedAt = now;
-      this.#signed.clear();
+    if (now >= this.#intervalStart + KEEPALIVE_MICROS) {
+      this.#intervalStart = now;
+      this.#keptAlive.clear();
     }
-    if (this.#signed.has(to)) return;
-    this.#signed.add(to);
+    if (this.#keptAlive.has(to)) return;
+    this.#keptAlive.add(to);
     control.send({ ...message, payload: signOfLife(message.payload) }, from, to);
   }
 

@@ -1,7 +1,7 @@
 /** Adapts a socket to the gateway's `Connection`, and describes socket errors for the operator. */
 import type { Socket } from 'node:net';
 import { codeOf, messageOf } from '../errors.js';
-import { troubleWith } from './certificates.js';
+import { describeCertificateError } from './certificates.js';
 import type { Connection, ConnectionHandler } from './transport.js';
 
 export class SocketConnection implements Connection {
@@ -26,8 +26,9 @@ export class SocketConnection implements Connection {
     });
     socket.once('close', () => {
       if (socket !== this.#socket) return;
-      const isTold = this.#error !== undefined && !ENDINGS.includes(codeOf(this.#error) ?? '');
-      this.handler?.closed(isTold ? whyNot(this.#error as Error) : undefined);
+      const hasReason =
+        this.#error !== undefined && !CLOSED_BY_PEER.includes(codeOf(this.#error) ?? '');
+      this.handler?.closed(hasReason ? describeSocketError(this.#error as Error) : undefined);
     });
   }
 
@@ -36,7 +37,7 @@ export class SocketConnection implements Connection {
    * port that it dials. It must be reset, because a normal close would leave the port in
    * TIME_WAIT and keep the real server from listening for a minute.
    */
-  leaveItself(): void {
+  abortSelfConnection(): void {
     this.#error = Object.assign(new Error('connected to itself'), { code: 'ECONNREFUSED' });
     this.#socket.resetAndDestroy();
   }
@@ -62,7 +63,7 @@ export class SocketConnection implements Connection {
 }
 
 /** Errors that only mean that the peer closed the connection. */
-const ENDINGS = ['ECONNRESET', 'EPIPE'];
+const CLOSED_BY_PEER = ['ECONNRESET', 'EPIPE'];
 const NO_TLS = 'it does not use TLS and this server does: start both with --certs, or neither';
 /** Explanations for the operator, by Node's error code. */
 const REASONS: Readonly<Record<string, string>> = {
@@ -78,13 +79,15 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
 };
-const OF_CERTIFICATES = /CERT|SIGNATURE|INVALID_PURPOSE|INVALID_CA/;
+const CERTIFICATE_CODES = /CERT|SIGNATURE|INVALID_PURPOSE|INVALID_CA/;
 
 /** Describes a socket error for the operator. */
-export function whyNot(error: Error): string {
+export function describeSocketError(error: Error): string {
   // An `AggregateError` means that every address of the host failed. Report the first.
   const first = error instanceof AggregateError ? (error.errors[0] as Error) : error;
   const code = codeOf(first) ?? '';
   if (REASONS[code] !== undefined) return REASONS[code];
-  return OF_CERTIFICATES.test(code) ? troubleWith('its certificate', code) : messageOf(first);
+  return CERTIFICATE_CODES.test(code)
+    ? describeCertificateError('its certificate', code)
+    : messageOf(first);
 }

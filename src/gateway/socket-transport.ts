@@ -13,8 +13,8 @@ import {
 import { ConnectionLimit } from '../connection-limit.js';
 import { ConclaveError } from '../errors.js';
 import { clearTimeout, setTimeout } from '../timers.js';
-import { type Certificates, certificateNames, troubleWith } from './certificates.js';
-import { SocketConnection, whyNot } from './socket-connection.js';
+import { type Certificates, certificateNames, describeCertificateError } from './certificates.js';
+import { describeSocketError, SocketConnection } from './socket-connection.js';
 import type {
   Accepted,
   Connection,
@@ -57,7 +57,7 @@ export class SocketTransport implements Transport {
     const connection = new SocketConnection(socket, handler);
     socket.once('connect', () => {
       if (socket.localPort === port && socket.localAddress === socket.remoteAddress) {
-        connection.leaveItself();
+        connection.abortSelfConnection();
       } else if (this.#certificates === undefined) handler.opened();
       else {
         const secure = tlsConnect({
@@ -91,7 +91,8 @@ export class SocketTransport implements Transport {
     await new Promise<void>((resolve, reject) => {
       server.once('error', (cause) => {
         const where = place.host === '' ? `port ${place.port}` : `${place.host}:${place.port}`;
-        const message = `cannot listen for other servers at ${where}: ${whyNot(cause)}`;
+        const why = describeSocketError(cause);
+        const message = `cannot listen for other servers at ${where}: ${why}`;
         reject(new ConclaveError('LISTEN', message, { cause }));
       });
       const { host, port } = place;
@@ -215,7 +216,10 @@ function tlsCaller(socket: TLSSocket): Caller {
 function whyUntrusted(socket: TLSSocket, certificate: PeerCertificate | null): string | undefined {
   if (certificate?.raw === undefined || socket.isSessionReused()) return NEEDS_CERTIFICATE;
   if (socket.authorized) return undefined;
-  return troubleWith("it says that this server's certificate", String(socket.authorizationError));
+  return describeCertificateError(
+    "it says that this server's certificate",
+    String(socket.authorizationError),
+  );
 }
 
 function hostMismatch(certificate: PeerCertificate, host: string): Error | undefined {

@@ -28,13 +28,13 @@ import { hasCode } from '../errors.js';
 import { syncDirectory, syncFile } from '../storage/atomic-file.js';
 import { actorPath } from '../storage/data-directory.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
-import { isInDoubt, SYNC_MARK, syncMarkOf } from '../storage/disk-mark.js';
-import { mendDiskLog } from '../storage/disk-mending.js';
+import { repairDiskLog } from '../storage/disk-mending.js';
 import { PRIVATE_DIRECTORY } from '../storage/file-modes.js';
 import { removeTree, renameFile } from '../storage/held-files.js';
 import { CUT_LOG } from '../storage/log-mending.js';
-import { DamagedLog } from '../storage/log-recovery.js';
+import { CorruptLogError } from '../storage/log-recovery.js';
 import type { SegmentedLog } from '../storage/segmented-log.js';
+import { isInDoubt, SYNC_MARK, syncMarkOf } from '../storage/sync-mark.js';
 
 const PIECE_BYTES = 1024 * 1024;
 
@@ -87,7 +87,7 @@ function open(
   tell: GroupInDoubt['tell'],
 ): Replica {
   let contents: Contents | undefined;
-  const { log, cutAt } = mendDiskLog(directory, (records) => {
+  const { log, cutAt } = repairDiskLog(directory, (records) => {
     contents = read(directory, records);
   });
   if (cutAt !== undefined) tell(node, `${CUT_LOG} ${cutAt}`);
@@ -104,7 +104,7 @@ function read(directory: string, records: Iterable<Uint8Array>): Contents | unde
     return { state, cache };
   } catch (error) {
     // A damaged log is cut, and read again.
-    if (error instanceof DamagedLog) throw error;
+    if (error instanceof CorruptLogError) throw error;
     if (error instanceof MalformedMessage || hasCode(error, 'DATA_CORRUPT')) return undefined;
     throw error;
   } finally {

@@ -35,7 +35,7 @@ const IN_ORDER_FLAG = 0b1000;
 const NUMBERED_FLAG = 0b1_0000;
 const NUMBER_BYTES = 8;
 /** The name of an actor on another server precedes the payload. */
-const ELSEWHERE_FLAG = 0b10_0000;
+const REMOTE_FLAG = 0b10_0000;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -142,7 +142,7 @@ export class FramePacker {
       (header.lost ? LOST_FLAG << 8 : 0) |
       (header.inOrder ? IN_ORDER_FLAG << 8 : 0) |
       (isNumbered ? NUMBERED_FLAG << 8 : 0) |
-      (name === undefined ? 0 : ELSEWHERE_FLAG << 8) |
+      (name === undefined ? 0 : REMOTE_FLAG << 8) |
       (header.incarnation << 16);
     words[at + 4] = header.correlation;
     words[at + 5] = header.correlation / TWO_32;
@@ -236,7 +236,7 @@ export function unpackFrames(
     const isNumbered = (flags & NUMBERED_FLAG) !== 0;
     let body = start + FRAME_HEADER_BYTES + (isNumbered ? NUMBER_BYTES : 0);
     let elsewhere = '';
-    if ((flags & ELSEWHERE_FLAG) !== 0) {
+    if ((flags & REMOTE_FLAG) !== 0) {
       const nameLength = words[body >> 2] as number;
       elsewhere = decoder.decode(packed.subarray(body + 4, body + 4 + nameLength));
       body += nameBytes(nameLength);

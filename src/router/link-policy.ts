@@ -79,9 +79,8 @@ export class LinkPolicy {
 
   /**
    * Decides the fate of one message and counts it. Allocates nothing on a link without faults. If
-   * the receiver does not exist (`isThere` is false), the link counts as down. The labs' network
-   * treats a one-way message as a request or a reply according to its kind, but does not report its
-   * loss.
+   * the receiver does not exist, the link counts as down. The labs' network treats a one-way
+   * message as a request or a reply according to its kind, but does not report its loss.
    */
   fate(
     from: number,
@@ -89,16 +88,16 @@ export class LinkPolicy {
     sizeBytes: number,
     rpc: Rpc,
     now: Micros,
-    isThere = true,
+    receiverExists = true,
     kind: MessageKind = 'custom',
   ): Fate {
     const table = this.#table;
-    const isPlain = isThere && table.isPlain(from, to) && now >= this.#lastArrival;
+    const isPlain = receiverExists && table.isPlain(from, to) && now >= this.#lastArrival;
     const n = isPlain ? 0 : table.sentCount(from, to);
     table.countSent(from, to, sizeBytes, rpc);
     if (isPlain) return PLAIN;
-    const isUp = isThere && table.isUp(from, to);
-    const fate = this.#draw(from, to, sizeBytes, rpc, now, n, isUp, kind);
+    const isUp = receiverExists && table.isUp(from, to);
+    const fate = this.#sample(from, to, sizeBytes, rpc, now, n, isUp, kind);
     if (fate.copies === 0) table.countDropped(from, to);
     else if (fate.copies === 2) table.countDuplicated(from, to);
     return fate;
@@ -131,7 +130,7 @@ export class LinkPolicy {
     this.#table.countDelivered(from, to, sizeBytes, rpc);
   }
 
-  #draw(
+  #sample(
     from: number,
     to: number,
     sizeBytes: number,
@@ -178,7 +177,7 @@ export class LinkPolicy {
   }
 
   #delay(settings: LinkSettings): Micros {
-    const base = drawDelay(this.#random, settings.delay);
+    const base = sampleDelay(this.#random, settings.delay);
     if (!this.#random.chance(settings.tailPpm)) return base;
     return base + this.#random.uniform(0, settings.tailMicros);
   }
@@ -205,7 +204,7 @@ function transmit(wire: Wire, settings: LinkSettings, sizeBytes: number, now: Mi
   return wire.idleAt - now;
 }
 
-function drawDelay(random: Prng, delay: Delay): Micros {
+function sampleDelay(random: Prng, delay: Delay): Micros {
   switch (delay.kind) {
     case 'none':
       return 0;

@@ -93,7 +93,7 @@ export class Network {
     this.#table.setAmong([id], others, this.#defaults);
     this.#table.setAmong(others, [id], this.#defaults);
     if (this.#disconnected.size === 0) return;
-    for (const other of this.#directory.names()) this.#showDisconnected(name, other);
+    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
   }
 
   /**
@@ -163,7 +163,7 @@ export class Network {
   disconnect(name: Address): void {
     this.#disconnected.add(name);
     this.#directory.idOf(name);
-    for (const other of this.#directory.names()) this.#showDisconnected(name, other);
+    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
     this.#onFault('disconnected', name);
   }
 
@@ -171,7 +171,7 @@ export class Network {
   connect(name: Address): void {
     this.#disconnected.delete(name);
     this.#directory.idOf(name);
-    for (const other of this.#directory.names()) this.#showDisconnected(name, other);
+    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
     this.#onFault('connected', name);
   }
 
@@ -245,7 +245,7 @@ export class Network {
     this.#table.setDown(fromId, this.#directory.idOf(to), DOWN_CUT, isDown);
   }
 
-  #showDisconnected(a: Address, b: Address): void {
+  #applyDisconnected(a: Address, b: Address): void {
     this.#changes++;
     const isDown = this.#disconnected.has(a) || this.#disconnected.has(b);
     const idA = this.#directory.idOf(a);

@@ -36,7 +36,7 @@ export function splitAddress(address: Address): ServerAddress | undefined {
  * Returns a message's sender and receiver as local actors address them. `elsewhere` is the name of
  * the remote actor, which is not in the directory, or empty if both are local.
  */
-export function wholeAddresses(
+export function fullAddresses(
   from: Address,
   to: Address,
   elsewhere: Address,

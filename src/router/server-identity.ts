@@ -23,7 +23,10 @@ export interface ServerIdentity {
 const MARKS_MAX = 64;
 
 /** Returns the identity after one more start, with the new random `mark`. */
-export function nextLife({ id, life, marks = [] }: ServerIdentity, mark: string): ServerIdentity {
+export function nextIncarnation(
+  { id, life, marks = [] }: ServerIdentity,
+  mark: string,
+): ServerIdentity {
   return { id, life: life + 1, marks: [...marks, mark].slice(-MARKS_MAX) };
 }
 
@@ -37,7 +40,7 @@ export function withTwin(known: ServerIdentity, { marks = [] }: ServerIdentity):
  * Compares a claimed identity with the known one. Returns `disk` for a different disk, `copy` for
  * an older or diverged copy, and undefined if it may be the same server.
  */
-export function whyAnother(
+export function identityMismatch(
   known: ServerIdentity | undefined,
   claimed: ServerIdentity | undefined,
 ): 'disk' | 'copy' | undefined {
@@ -45,6 +48,8 @@ export function whyAnother(
   if (claimed?.id !== known.id) return 'disk';
   const { life, marks = [] } = claimed;
   if (life < known.life || marks.some((mark) => known.twins?.includes(mark))) return 'copy';
-  const [met, its] = [known.marks?.at(-1), marks.at(known.life - life - 1)];
-  return met === undefined || its === undefined || met === its ? undefined : 'copy';
+  const [knownMark, claimedMark] = [known.marks?.at(-1), marks.at(known.life - life - 1)];
+  return knownMark === undefined || claimedMark === undefined || knownMark === claimedMark
+    ? undefined
+    : 'copy';
 }

@@ -18,7 +18,7 @@ import {
 import { type Frame, HeldFrames } from './held-frames.js';
 import type { LinkPolicy } from './link-policy.js';
 import { payloadBytes, payloadCopy } from './payload.js';
-import { splitAddress, wholeAddresses } from './server-address.js';
+import { fullAddresses, splitAddress } from './server-address.js';
 
 /** A mailbox on this thread. The router calls it between turns. */
 export interface Mailbox {
@@ -145,7 +145,7 @@ export class ThreadRouter {
   send(from: number, incarnation: number, message: Outgoing): void {
     const to = this.#directory.idOf(message.to);
     if (to !== undefined) this.#send(from, to, incarnation, message, '');
-    else this.#sendElsewhere(from, incarnation, message);
+    else this.#sendRemote(from, incarnation, message);
   }
 
   /**
@@ -160,17 +160,17 @@ export class ThreadRouter {
   }
 
   /** Sends to an address with a server part, which may be another server or this one. */
-  #sendElsewhere(from: number, incarnation: number, message: Outgoing): void {
+  #sendRemote(from: number, incarnation: number, message: Outgoing): void {
     const address = splitAddress(message.to);
     const server = address && this.#directory.idOf(address.server);
     if (address === undefined || server === undefined) {
       this.#unknownCount++;
       return;
     }
-    const isHome = server === this.#directory.home;
-    const to = isHome ? this.#directory.idAtHome(address.name) : server;
+    const isLocal = server === this.#directory.home;
+    const to = isLocal ? this.#directory.idAtHome(address.name) : server;
     if (to === undefined) this.#unknownCount++;
-    else this.#send(from, to, incarnation, message, isHome ? '' : address.name);
+    else this.#send(from, to, incarnation, message, isLocal ? '' : address.name);
   }
 
   #send(
@@ -182,9 +182,9 @@ export class ThreadRouter {
   ): void {
     const rpc = message.rpc ?? 'none';
     const size = payloadBytes(message.payload);
-    const isThere = this.#isAlive(this.#directory.threadOf(to));
+    const receiverExists = this.#isAlive(this.#directory.threadOf(to));
     const now = this.#options.now();
-    const fate = this.#policy.fate(from, to, size, rpc, now, isThere, message.kind);
+    const fate = this.#policy.fate(from, to, size, rpc, now, receiverExists, message.kind);
     const header = {
       from,
       to,
@@ -200,19 +200,19 @@ export class ThreadRouter {
     };
     if (this.observer !== undefined) {
       this.observer.sent(header, size, message.payload);
-      if (fate.copies === 0) this.#observeLoss(header, size, isThere);
+      if (fate.copies === 0) this.#observeLoss(header, size, receiverExists);
     }
-    if (fate.copies > 0) this.#gather(header, message.payload);
+    if (fate.copies > 0) this.#enqueue(header, message.payload);
     else if (fate.reported) this.#reportLoss(header);
     if (fate.copies > 1) {
       const copy = { ...header, delayMicros: fate.duplicateDelayMicros, inOrder: false };
-      this.#gather(copy, message.payload);
+      this.#enqueue(copy, message.payload);
     }
   }
 
-  #observeLoss(header: FrameHeader, size: number, isThere: boolean): void {
+  #observeLoss(header: FrameHeader, size: number, receiverExists: boolean): void {
     const isUp = this.#policy.isUp(header.from, header.to);
-    this.observer?.dropped(header, size, isThere ? (isUp ? 'loss' : 'cut') : 'gone', true);
+    this.observer?.dropped(header, size, receiverExists ? (isUp ? 'loss' : 'cut') : 'gone', true);
   }
 
   /** Sends everything that was queued since the last flush. */
@@ -258,13 +258,13 @@ export class ThreadRouter {
   #reportLoss(header: FrameHeader): void {
     const notice = { ...header, lost: true, inOrder: false };
     if (header.rpc === 'request') {
-      this.#gather({ ...notice, from: header.to, to: header.from }, EMPTY);
+      this.#enqueue({ ...notice, from: header.to, to: header.from }, EMPTY);
     } else if (header.rpc === 'reply') {
-      this.#gather(notice, EMPTY);
+      this.#enqueue(notice, EMPTY);
     }
   }
 
-  #gather(header: FrameHeader, payload: Outgoing['payload']): void {
+  #enqueue(header: FrameHeader, payload: Outgoing['payload']): void {
     const thread = this.#directory.threadOf(header.to);
     if (thread === this.#thread) {
       this.#local.push({ header, payload: payloadCopy(payload) });
@@ -308,7 +308,7 @@ export class ThreadRouter {
   #receive(first: Uint8Array): void {
     this.#isReceiving = true;
     try {
-      this.#takeIn(first);
+      this.#drainPorts(first);
     } finally {
       // Flush even if a handler threw, because earlier sends rely on this flush.
       this.#isReceiving = false;
@@ -317,7 +317,7 @@ export class ThreadRouter {
     this.#options.arrived();
   }
 
-  #takeIn(first: Uint8Array): void {
+  #drainPorts(first: Uint8Array): void {
     this.#release(this.#options.now());
     this.#unpack(first);
     let left = BUFFERS_AT_ONCE;
@@ -350,10 +350,10 @@ export class ThreadRouter {
    */
   #overflowed(header: FrameHeader, payload: Uint8Array): void {
     const { from, to } = header;
-    const isTheirs = this.#directory.isCurrent(to) && this.#directory.isCurrent(from);
-    if (isTheirs) this.#policy.refused(from, to);
+    const isCurrent = this.#directory.isCurrent(to) && this.#directory.isCurrent(from);
+    if (isCurrent) this.#policy.refused(from, to);
     else this.#unknownCount++;
-    this.observer?.dropped(header, payload.byteLength, isTheirs ? 'overflow' : 'gone', false);
+    this.observer?.dropped(header, payload.byteLength, isCurrent ? 'overflow' : 'gone', false);
   }
 
   #deliver(header: FrameHeader, payload: Uint8Array): void {
@@ -372,7 +372,7 @@ export class ThreadRouter {
       this.observer?.dropped(header, payload.byteLength, 'gone', false);
       return;
     }
-    const names = wholeAddresses(fromName, toName, elsewhere);
+    const names = fullAddresses(fromName, toName, elsewhere);
     const reason = this.#offer(mailbox, header, names, payload);
     if (reason === undefined) {
       this.#policy.delivered(from, to, payload.byteLength, rpc);

@@ -6,7 +6,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ConclaveError } from '../errors.js';
 import { ACTORS } from '../storage/data-directory.js';
-import { freeBytesReader } from '../storage/disk-room.js';
+import { freeBytesReader } from '../storage/free-space.js';
 import { isShort } from './shortage.js';
 
 export { isShort };

@@ -6,13 +6,13 @@ import { crc32 } from 'node:zlib';
 import { ConclaveError, messageOf } from '../errors.js';
 import type { FsyncPolicy } from './actor-log.js';
 import { syncDirectory } from './atomic-file.js';
-import { syncMarkOf } from './disk-mark.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { LOG_ID_BYTES } from './log-format.js';
 import { NodeFiles } from './node-files.js';
 import type { SegmentSizes } from './segment-sizes.js';
 import { SegmentedLog } from './segmented-log.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from './snapshot-files.js';
+import { syncMarkOf } from './sync-mark.js';
 import { UnsyncedFiles } from './unsynced-files.js';
 import { WriteBehind } from './write-behind.js';
 
@@ -75,7 +75,7 @@ export function openDiskSnapshots(directory: string, isLogAhead = false): Stored
   return new StoredSnapshots({
     files: new NodeFiles(path, SNAPSHOT_NAME),
     crc: crc32,
-    drawId: () => randomBytes(SNAPSHOT_ID_BYTES),
+    randomId: () => randomBytes(SNAPSHOT_ID_BYTES),
     syncBytes: SNAPSHOT_SYNC_BYTES,
     writeBehind: (path) => new WriteBehind(path),
   });

@@ -2,14 +2,14 @@
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { FsyncPolicy } from './actor-log.js';
-import { isInDoubt, syncMarkOf } from './disk-mark.js';
 import { LOG_ID_BYTES } from './log-format.js';
-import { type MendedLog, type MendingOptions, mendLog } from './log-mending.js';
+import { type RepairedLog, type RepairOptions, repairLog } from './log-mending.js';
 import { NodeFiles } from './node-files.js';
+import { isInDoubt, syncMarkOf } from './sync-mark.js';
 
 /** Runs `repairLog` on an actor's directory. */
-export function mendDiskLog(directory: string, read?: MendingOptions['read']): MendedLog {
-  return mendLog({
+export function repairDiskLog(directory: string, read?: RepairOptions['read']): RepairedLog {
+  return repairLog({
     files: () => new NodeFiles(directory),
     crc: crc32,
     logId: randomBytes(LOG_ID_BYTES),
@@ -23,7 +23,7 @@ export function mendDiskLog(directory: string, read?: MendingOptions['read']): M
  */
 export function mendIfInDoubt(directory: string, fsync: FsyncPolicy): string | undefined {
   if (!isInDoubt(directory, fsync)) return undefined;
-  const { log, cutAt } = mendDiskLog(directory);
+  const { log, cutAt } = repairDiskLog(directory);
   log.close();
   syncMarkOf(directory).write(true);
   return cutAt;

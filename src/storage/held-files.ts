@@ -16,12 +16,12 @@ const NOTHING = new Int32Array(new SharedArrayBuffer(4));
 
 /** Like `renameSync`, this replaces an existing file. */
 export function renameFile(from: string, to: string): void {
-  whenFree(() => renameSync(from, to));
+  retryWhileHeld(() => renameSync(from, to));
 }
 
 /** Throws `EEXIST` or `ENOTEMPTY` on every system if `to` is a directory that is not empty. */
 export function renameDirectory(from: string, to: string): void {
-  whenFree(() => {
+  retryWhileHeld(() => {
     try {
       renameSync(from, to);
     } catch (error) {
@@ -35,7 +35,7 @@ export function renameDirectory(from: string, to: string): void {
 /** Deletes a file if it exists. */
 export function removeFile(path: string): void {
   try {
-    whenFree(() => unlinkSync(path));
+    retryWhileHeld(() => unlinkSync(path));
   } catch (error) {
     if (codeOf(error) !== 'ENOENT') throw error;
   }
@@ -43,26 +43,26 @@ export function removeFile(path: string): void {
 
 /** Deletes a file or a whole directory tree if it exists. */
 export function removeTree(path: string): void {
-  whenFree(() => rmSync(path, { recursive: true, force: true }));
+  retryWhileHeld(() => rmSync(path, { recursive: true, force: true }));
 }
 
 /** Runs `change`, and retries while the file may be open elsewhere. The options are for tests. */
-export function whenFree(
+export function retryWhileHeld(
   change: () => void,
-  { isPatient = !RENAMES_OPEN_FILES, pause = standStill } = {},
+  { shouldRetry = !RENAMES_OPEN_FILES, pause = sleepSync } = {},
 ): void {
   for (let pauseMs = PAUSE_MS; ; pauseMs *= 2) {
     try {
       change();
       return;
     } catch (error) {
-      const mayPass = isPatient && HELD.includes(codeOf(error) ?? '');
-      if (!mayPass || pauseMs > PAUSE_MS_MAX) throw error;
+      const isTransient = shouldRetry && HELD.includes(codeOf(error) ?? '');
+      if (!isTransient || pauseMs > PAUSE_MS_MAX) throw error;
       pause(pauseMs);
     }
   }
 }
 
-function standStill(ms: number): void {
+function sleepSync(ms: number): void {
   Atomics.wait(NOTHING, 0, 0, ms);
 }

@@ -26,14 +26,14 @@ const PATH_BYTES_MAX = 100;
  * How long to wait for an answer before assuming that the other process holds the lock. A killed
  * process lingers until its last disk request completes, and a stopped or busy one does not answer.
  */
-const SILENCE_MS_MAX = 5_000;
+const ANSWER_TIMEOUT_MS = 5_000;
 /** Transient errors, which do not mean that the file system lacks sockets. */
-const PASSING = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', 'EAGAIN', 'ENOSPC', 'EDQUOT']);
+const TRANSIENT = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', 'EAGAIN', 'ENOSPC', 'EDQUOT']);
 /**
  * Errors that mean there is no listener: the owner is dead, the socket has been deleted, or copying
  * the directory turned it into a regular file.
  */
-const NOBODY = new Set(['ECONNREFUSED', 'ENOENT', 'ECONNRESET', 'EPIPE', 'ENOTSOCK']);
+const NO_LISTENER = new Set(['ECONNREFUSED', 'ENOENT', 'ECONNRESET', 'EPIPE', 'ENOTSOCK']);
 
 /** Another process holds the lock. */
 export class HeldError extends Error {
@@ -69,18 +69,18 @@ export async function lockBySocket(
   try {
     for (;;) {
       own ??= await LockSocket.open(directory, place.path, about);
-      const rival = await findRival(directory, place.path, own.name);
-      if (rival === undefined) return own.hold();
-      if (rival.name < own.name) {
+      const other = await findOtherListener(directory, place.path, own.name);
+      if (other === undefined) return own.hold();
+      if (other.name < own.name) {
         own.close();
         own = undefined;
       }
-      const answer = await answerOf(rival.socket);
-      if (answer !== 'gone') throw new HeldError(answer?.about, rival.name);
+      const answer = await answerOf(other.socket);
+      if (answer !== 'gone') throw new HeldError(answer?.about, other.name);
     }
   } catch (error) {
     own?.close();
-    if (saysNoSockets(error)) return undefined;
+    if (isSocketUnsupported(error)) return undefined;
     throw error;
   } finally {
     place.close();
@@ -92,9 +92,9 @@ export async function lockBySocket(
  * codes for that, some unknown to Node. Any system error that is not transient counts, so that a
  * directory that earlier releases could open still opens.
  */
-export function saysNoSockets(error: unknown): boolean {
+export function isSocketUnsupported(error: unknown): boolean {
   const isOfSystem = typeof (error as { errno?: unknown } | null)?.errno === 'number';
-  return isOfSystem && !PASSING.has(codeOf(error) ?? '');
+  return isOfSystem && !TRANSIENT.has(codeOf(error) ?? '');
 }
 
 interface Place {
@@ -117,7 +117,7 @@ function linkTo(directory: string): Place | undefined {
   try {
     symlinkSync(resolve(directory), path);
   } catch (error) {
-    if (saysNoSockets(error)) return undefined;
+    if (isSocketUnsupported(error)) return undefined;
     throw error;
   }
   return { path, close: () => removeFile(path) };
@@ -129,7 +129,7 @@ class LockSocket {
   readonly #about: string;
   readonly #server: Server;
   /** Connections from processes that are waiting to learn which one gets the lock. */
-  readonly #visitors = new Set<Socket>();
+  readonly #contenders = new Set<Socket>();
   #isHolder = false;
 
   static async open(directory: string, place: string, about: string): Promise<LockSocket> {
@@ -146,20 +146,20 @@ class LockSocket {
   private constructor(directory: string, about: string) {
     this.#path = join(directory, this.name);
     this.#about = about;
-    this.#server = createServer((visitor) => this.#welcome(visitor));
+    this.#server = createServer((contender) => this.#accept(contender));
     this.#server.unref();
   }
 
   hold(): () => void {
     this.#isHolder = true;
-    for (const visitor of this.#visitors) this.#answer(visitor);
+    for (const contender of this.#contenders) this.#answer(contender);
     return () => this.close();
   }
 
   close(): void {
     removeFile(this.#path);
     this.#server.close();
-    for (const visitor of this.#visitors) visitor.destroy();
+    for (const contender of this.#contenders) contender.destroy();
   }
 
   /** Publishes the socket only once it is listening. Until then it would look like a dead one. */
@@ -171,22 +171,22 @@ class LockSocket {
     renameFile(join(directory, unpublished), this.#path);
   }
 
-  #welcome(visitor: Socket): void {
-    visitor.unref();
-    visitor.on('error', () => {});
-    visitor.once('close', () => this.#visitors.delete(visitor));
-    this.#visitors.add(visitor);
-    if (this.#isHolder) this.#answer(visitor);
+  #accept(contender: Socket): void {
+    contender.unref();
+    contender.on('error', () => {});
+    contender.once('close', () => this.#contenders.delete(contender));
+    this.#contenders.add(contender);
+    if (this.#isHolder) this.#answer(contender);
   }
 
   /** Closes without waiting for the other end, which could otherwise hold a descriptor forever. */
-  #answer(visitor: Socket): void {
-    visitor.end(this.#about, () => visitor.destroy());
+  #answer(contender: Socket): void {
+    contender.end(this.#about, () => contender.destroy());
   }
 }
 
 /** Returns the first other socket that has a listener, and deletes dead sockets on the way. */
-async function findRival(
+async function findOtherListener(
   directory: string,
   place: string,
   own: string,
@@ -199,7 +199,7 @@ async function findRival(
       return { name, socket };
     } catch (error) {
       // Any other error, such as a full backlog, means that the owner is alive.
-      if (!NOBODY.has(codeOf(error) ?? '')) throw new HeldError(undefined, name);
+      if (!NO_LISTENER.has(codeOf(error) ?? '')) throw new HeldError(undefined, name);
       removeFile(join(directory, name));
     }
   }
@@ -215,7 +215,7 @@ function answerOf(socket: Socket): Promise<{ about: string } | 'gone' | undefine
     const timer = setTimeout(() => {
       resolve(undefined);
       socket.destroy();
-    }, SILENCE_MS_MAX);
+    }, ANSWER_TIMEOUT_MS);
     socket.setEncoding('utf8').on('data', (text: string) => {
       about += text;
     });

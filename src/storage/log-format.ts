@@ -200,7 +200,7 @@ export interface Tail extends BatchPlace {
  * Applies the torn-write rule at the top of this file to the end of the last segment. Returns
  * undefined if the tail is torn and may be discarded, or else describes the corruption.
  */
-export function damageOfTail(tail: Tail, crc: Crc32): string | undefined {
+export function corruptionInTail(tail: Tail, crc: Crc32): string | undefined {
   const { bytes, offset } = tail;
   const header = readBatchHeader(padded(bytes), 0, tail, crc);
   if (header !== undefined) {

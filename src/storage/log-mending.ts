@@ -10,7 +10,7 @@
  */
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
-import { DamagedLog } from './log-recovery.js';
+import { CorruptLogError } from './log-recovery.js';
 import { SegmentedLog } from './segmented-log.js';
 
 /** The warning for the operator. The position of the truncation is appended to it. */
@@ -19,7 +19,7 @@ export const CUT_LOG =
 
 const ZEROS_BYTES = 1024 * 1024;
 
-export interface MendingOptions {
+export interface RepairOptions {
   /** Called for each attempt, because a log closes its files. */
   readonly files: () => LogFiles;
   readonly crc: Crc32;
@@ -28,7 +28,7 @@ export interface MendingOptions {
   readonly read?: ((records: Iterable<Uint8Array>) => void) | undefined;
 }
 
-export interface MendedLog {
+export interface RepairedLog {
   /** The repaired log, fully read and synced. It uses fsync for further appends. */
   readonly log: SegmentedLog;
   /** The position of the truncation, or undefined if the log was valid. */
@@ -38,13 +38,13 @@ export interface MendedLog {
 /**
  * Truncates the log after its valid prefix. Throws `DATA_VERSION`, `STORAGE`, or `read`'s error.
  */
-export function mendLog(options: MendingOptions): MendedLog {
+export function repairLog(options: RepairOptions): RepairedLog {
   let cutAt: string | undefined;
   for (;;) {
     try {
       return { log: readAll(options), cutAt };
     } catch (error) {
-      if (!(error instanceof DamagedLog)) throw error;
+      if (!(error instanceof CorruptLogError)) throw error;
       const where = `byte ${error.offset} of ${error.path}`;
       // Truncating did not help, so the disk is faulty and this was not just a power failure.
       if (where === cutAt) throw error;
@@ -59,7 +59,7 @@ export function mendLog(options: MendingOptions): MendedLog {
   }
 }
 
-function readAll({ files: make, crc, logId, read }: MendingOptions): SegmentedLog {
+function readAll({ files: make, crc, logId, read }: RepairOptions): SegmentedLog {
   const files = make();
   const log = new SegmentedLog({ files, crc, logId });
   try {
@@ -76,7 +76,7 @@ function readAll({ files: make, crc, logId, read }: MendingOptions): SegmentedLo
 }
 
 /** Deletes later segments first, newest first, so that repair can resume after a crash. */
-function cut(files: LogFiles, { path, offset }: DamagedLog): void {
+function cut(files: LogFiles, { path, offset }: CorruptLogError): void {
   const names = files.list();
   const at = names.findIndex((name) => path.endsWith(name));
   for (const name of names.slice(at + 1).reverse()) files.remove(name);

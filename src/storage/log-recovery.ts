@@ -8,7 +8,7 @@ import type { LogFiles, SegmentFile } from './log-files.js';
 import {
   BATCH_BYTES_MAX,
   BATCH_HEADER_BYTES,
-  damageOfTail,
+  corruptionInTail,
   decodeSegmentHeader,
   encodeSegmentHeader,
   FORMAT_VERSION,
@@ -62,7 +62,7 @@ export function openSegments({ files, crc }: Disk): OpenSegment[] {
     const file = files.open(name);
     try {
       const header = readHeader(file, crc);
-      checkRow(file, name, header, segments.at(-1)?.header);
+      checkSegmentOrder(file, name, header, segments.at(-1)?.header);
       segments.push({ name, header, seed: segmentSeed(header, crc) });
     } finally {
       file.close();
@@ -85,7 +85,7 @@ function readHeader(file: SegmentFile, crc: Crc32): SegmentHeader {
 }
 
 /** Checks that a segment's number matches its name and follows the previous segment's. */
-function checkRow(
+function checkSegmentOrder(
   file: SegmentFile,
   name: string,
   header: SegmentHeader,
@@ -140,9 +140,9 @@ export function* recoverRecords(
         if (sequence < end) reader.assertNothingFollows();
         continue;
       }
-      const mended = mendEnd(disk.files, reader, options);
+      const repaired = repairTail(disk.files, reader, options);
       const { offset, lastOffset } = reader;
-      return { offset, lastOffset, nextSequence: sequence, ...mended };
+      return { offset, lastOffset, nextSequence: sequence, ...repaired };
     } finally {
       file.close();
     }
@@ -160,7 +160,7 @@ export function* recoverRecords(
  * reappear after the next batch. If that is too much to zero, the next batch starts a new segment
  * instead. A crash during this repair leaves another torn tail.
  */
-function mendEnd(
+function repairTail(
   files: LogFiles,
   reader: SegmentReader,
   { durable, isNew, clearedBytesMax }: RecoveryOptions,
@@ -173,14 +173,14 @@ function mendEnd(
   const tornBytes = reader.tornBytes();
   const { file, segment, offset, lastOffset } = reader;
   if (durable && reader.batchCount <= 1) {
-    remake(files, reader);
+    rewriteSegment(files, reader);
     return { tornBytes, isClosed: false };
   }
   if (offset > lastOffset) file.write(lastOffset, file.read(lastOffset, offset - lastOffset));
-  const roomBytes = segment.header.capacityBytes - offset;
+  const unusedBytes = segment.header.capacityBytes - offset;
   const isClosed =
-    durable && roomBytes > clearedBytesMax && files.hasRoomFor(segment.header.capacityBytes);
-  clear(file, offset, durable && !isClosed ? Math.min(roomBytes, BATCH_BYTES_MAX) : tornBytes);
+    durable && unusedBytes > clearedBytesMax && files.hasSpaceFor(segment.header.capacityBytes);
+  clear(file, offset, durable && !isClosed ? Math.min(unusedBytes, BATCH_BYTES_MAX) : tornBytes);
   if (durable) {
     file.sync();
     files.syncDirectory();
@@ -200,7 +200,7 @@ function clear(file: SegmentFile, from: number, length: number): void {
  * segment may have failed. The name is then visible but perhaps not on disk, and another sync would
  * find nothing to write.
  */
-function remake(files: LogFiles, { file, segment, offset }: SegmentReader): void {
+function rewriteSegment(files: LogFiles, { file, segment, offset }: SegmentReader): void {
   const copy = files.create(segment.header.capacityBytes);
   try {
     copy.write(0, file.read(0, offset));
@@ -222,24 +222,24 @@ function remake(files: LogFiles, { file, segment, offset }: SegmentReader): void
  * To prevent that, this creates an empty segment with the old name and deletes it durably. It skips
  * the step on a full disk, where freeing space matters more.
  */
-export function layGhost({ files, crc }: Disk, { header }: OpenSegment): void {
+export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment): void {
   if (header.number === 1) return;
-  const ghost = { ...header, number: header.number - 1, capacityBytes: SEGMENT_HEADER_BYTES };
+  const placeholder = { ...header, number: header.number - 1, capacityBytes: SEGMENT_HEADER_BYTES };
   let file: SegmentFile;
   try {
-    file = files.create(ghost.capacityBytes);
+    file = files.create(placeholder.capacityBytes);
   } catch (error) {
     if (isDiskFull(error)) return;
     throw error;
   }
   try {
-    file.write(0, encodeSegmentHeader(ghost, crc));
+    file.write(0, encodeSegmentHeader(placeholder, crc));
     file.sync();
-    files.publish(file, segmentName(ghost.number));
+    files.publish(file, segmentName(placeholder.number));
   } finally {
     file.close();
   }
-  files.remove(segmentName(ghost.number));
+  files.remove(segmentName(placeholder.number));
 }
 
 /** Reads a segment's batches, starting at the first one or at the position given to `beginAt`. */
@@ -333,8 +333,8 @@ export class SegmentReader {
     const length = this.#lastByteEnd() - offset;
     if (length === 0) return 0;
     const tail = { bytes: this.#read(offset, length), offset, seed: this.segment.seed };
-    const damage = damageOfTail(tail, this.#crc);
-    if (damage !== undefined) throw corrupt(file, offset, damage);
+    const corruption = corruptionInTail(tail, this.#crc);
+    if (corruption !== undefined) throw corrupt(file, offset, corruption);
     return length;
   }
 
@@ -368,7 +368,7 @@ function lengthWithoutZeros(bytes: Uint8Array): number {
 }
 
 /** Corruption that a torn write cannot explain, with the position at which the valid data ends. */
-export class DamagedLog extends ConclaveError {
+export class CorruptLogError extends ConclaveError {
   /** The segment's path. */
   readonly path: string;
   /** The offset in the segment. 0 means that the whole segment is invalid. */
@@ -385,6 +385,6 @@ export class DamagedLog extends ConclaveError {
   }
 }
 
-function corrupt({ path }: SegmentFile, offset: number, what: string): DamagedLog {
-  return new DamagedLog(path, offset, what);
+function corrupt({ path }: SegmentFile, offset: number, what: string): CorruptLogError {
+  return new CorruptLogError(path, offset, what);
 }

@@ -25,8 +25,8 @@ import { join } from 'node:path';
 import { isDiskFull } from '../errors.js';
 import { performance, setTimeout } from '../timers.js';
 import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
-import { freeBytesNow } from './disk-room.js';
 import { PRIVATE_FILE } from './file-modes.js';
+import { freeBytesNow } from './free-space.js';
 import { removeFile, renameFile } from './held-files.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { SyncThread } from './sync-thread.js';
@@ -178,7 +178,7 @@ export class NodeFiles implements LogFiles {
     return new NodeFile(path, openSync(path, 'r+'), this.#syncs);
   }
 
-  hasRoomFor(sizeBytes: number): boolean {
+  hasSpaceFor(sizeBytes: number): boolean {
     return sizeBytes <= (freeBytesNow(this.path) ?? 0) * SPARE_OF_FREE_MAX;
   }
 
@@ -250,7 +250,7 @@ export class NodeFiles implements LogFiles {
     this.#spare = undefined;
     const path = this.#unnamedPath();
     try {
-      if (!this.hasRoomFor(sizeBytes)) return;
+      if (!this.hasSpaceFor(sizeBytes)) return;
       const fd = openSync(path, 'wx+', PRIVATE_FILE);
       this.#spare = { path, sizeBytes, fd, state: 'filling' };
     } catch {

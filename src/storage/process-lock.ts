@@ -98,7 +98,7 @@ function newestHolder(directory: string): string {
   const owner = newest && readOwner(newest.path);
   return owner === undefined
     ? 'another process; stop it'
-    : whoIs(owner.pid, owner.pid === process.pid);
+    : describeHolder(owner.pid, owner.pid === process.pid);
 }
 
 /**
@@ -117,7 +117,7 @@ export function lockDirectory(directory: string, hasSocket = false): () => void 
       const owner = readOwner(join(directory, other));
       const isStale = owner === undefined || (hasSocket && owner.hasSocket === true);
       if (!isStale && isAlive(owner) && !isOfCopy(directory, other, owner.pid)) {
-        throw lockedError(directory, whoIs(owner.pid, owner.pid === process.pid));
+        throw lockedError(directory, describeHolder(owner.pid, owner.pid === process.pid));
       }
       removeFile(join(directory, other));
     }
@@ -140,7 +140,7 @@ function lockedError(directory: string, who: string): ConclaveError {
   return new ConclaveError('DATA_LOCKED', message);
 }
 
-function whoIs(pid: number, isSelf: boolean): string {
+function describeHolder(pid: number, isSelf: boolean): string {
   return isSelf ? 'this process; close the system that has it' : `process ${pid}; stop it`;
 }
 
@@ -150,7 +150,7 @@ function holderOf(error: HeldError): string {
   const { pid, startTime, host } = JSON.parse(about) as Owner & { host: string };
   // Containers have separate pid namespaces, so the pid alone would mislead.
   if (host !== hostname()) return `process ${pid} of the container or machine '${host}'; stop it`;
-  return whoIs(pid, pid === process.pid && startTime === ownerOf(pid).startTime);
+  return describeHolder(pid, pid === process.pid && startTime === ownerOf(pid).startTime);
 }
 
 /**
@@ -220,19 +220,19 @@ function startTimeOf(pid: number): string | null {
   const [state, startTime] = statOf(`/proc/${pid}`);
   if (state === undefined || startTime === undefined) return null;
   // A zombie has released everything and counts as dead, unless some of its threads still run.
-  return isOver(state) && !hasLivingThread(pid) ? null : startTime;
+  return isDead(state) && !hasLivingThread(pid) ? null : startTime;
 }
 
 function hasLivingThread(pid: number): boolean {
   try {
     const threads = readdirSync(`/proc/${pid}/task`);
-    return threads.some((id) => !isOver(statOf(`/proc/${pid}/task/${id}`)[0] ?? 'X'));
+    return threads.some((id) => !isDead(statOf(`/proc/${pid}/task/${id}`)[0] ?? 'X'));
   } catch {
     return false;
   }
 }
 
-function isOver(state: string): boolean {
+function isDead(state: string): boolean {
   return state === 'Z' || state === 'X';
 }
 

@@ -17,8 +17,8 @@ import {
   NO_STATS,
   recordBytes,
 } from './actor-log.js';
+import { type BackgroundSyncResult, syncInBackground, syncNow } from './background-sync.js';
 import type { Crc32 } from './crc32.js';
-import { GatheredBatches } from './gathered-batches.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import {
   encodeSegmentHeader,
@@ -29,16 +29,16 @@ import {
 } from './log-format.js';
 import {
   type LogEnd,
-  layGhost,
   type OpenSegment,
   openSegments,
   recoverRecords,
+  redoLastDeletion,
   segmentName,
 } from './log-recovery.js';
+import { PendingBatches } from './pending-batches.js';
 import { SEGMENT_SIZES, type SegmentSizes } from './segment-sizes.js';
 import { storageError } from './storage-error.js';
 import { StoredRecords } from './stored-records.js';
-import { type SyncedAway, syncAway, syncNow } from './sync-away.js';
 
 /**
  * Segments are not preallocated when batches are this large. Large batches gain little from it, and
@@ -77,8 +77,8 @@ export class SegmentedLog implements ActorLog {
   #lastOffset = SEGMENT_HEADER_BYTES;
   #tornBytes = 0;
   /** A new segment whose first batch is flushed, and which is not yet published. */
-  #unnamed: { file: SegmentFile; segment: OpenSegment } | undefined;
-  readonly #gathered = new GatheredBatches();
+  #unpublished: { file: SegmentFile; segment: OpenSegment } | undefined;
+  readonly #pending = new PendingBatches();
   /** Reads back the durable records, including those of earlier incarnations. */
   readonly archive: StoredRecords;
   #flushed = 0;
@@ -86,9 +86,9 @@ export class SegmentedLog implements ActorLog {
   /** A batch has been flushed but not yet settled. */
   #inFlight = false;
   /** That batch's background sync, if any: `syncing` while it runs, then its result. */
-  #away: 'syncing' | SyncedAway | undefined;
+  #backgroundSync: 'syncing' | BackgroundSyncResult | undefined;
   /** This incarnation has made sure that the segment before the oldest one is durably deleted. */
-  #isRowSure = false;
+  #isLastDeletionDurable = false;
   /** The number of batches written before the current segment. */
   #batchesBefore = 0;
   #flushedBytes = 0;
@@ -128,12 +128,12 @@ export class SegmentedLog implements ActorLog {
     const length = recordBytes(record);
     assertRecordBytes(length);
     // Split a turn that overflows a batch. A record never spans two batches.
-    if (!this.#gathered.hasRoomFor(length)) {
-      if (this.#away === undefined) this.sync();
-      else this.#gathered.cut();
+    if (!this.#pending.hasSpaceFor(length)) {
+      if (this.#backgroundSync === undefined) this.sync();
+      else this.#pending.cut();
     }
     this.#stats.recordCount++;
-    return this.archive.appended(this.#gathered.append(record, length, token));
+    return this.archive.appended(this.#pending.append(record, length, token));
   }
 
   sync(): number {
@@ -148,15 +148,15 @@ export class SegmentedLog implements ActorLog {
    */
   flush(): boolean {
     this.#ready();
-    if (this.#inFlight || this.#gathered.isEmpty) return false;
+    if (this.#inFlight || this.#pending.isEmpty) return false;
     const bytes = this.#sealed();
     this.#attempt('write', () => this.#write(bytes));
     this.#inFlight = true;
-    const { oldest } = this.#gathered;
+    const { oldest } = this.#pending;
     this.#flushed = oldest.upTo;
     this.archive.flushed(oldest);
     this.#stats.batchCount++;
-    this.#gathered.drop();
+    this.#pending.drop();
     return true;
   }
 
@@ -166,11 +166,11 @@ export class SegmentedLog implements ActorLog {
    */
   settleSoon(done: () => void): void {
     this.#assertUsable();
-    this.#away = 'syncing';
-    const file = this.#unnamed?.file ?? (this.#file as SegmentFile);
-    const name = this.#unnamed?.segment.name;
-    syncAway(this.#files, { file, name, isDurable: this.#durable }, (synced) => {
-      this.#away = synced;
+    this.#backgroundSync = 'syncing';
+    const file = this.#unpublished?.file ?? (this.#file as SegmentFile);
+    const name = this.#unpublished?.segment.name;
+    syncInBackground(this.#files, { file, name, isDurable: this.#durable }, (synced) => {
+      this.#backgroundSync = synced;
       done();
     });
   }
@@ -179,10 +179,11 @@ export class SegmentedLog implements ActorLog {
   settle(): number {
     this.#assertUsable();
     if (!this.#inFlight) return this.#settled;
-    if (this.#away === 'syncing') throw new Error('settle() was called during a background sync');
+    if (this.#backgroundSync === 'syncing')
+      throw new Error('settle() was called during a background sync');
     this.#attempt('sync', () => this.#settle());
     this.#inFlight = false;
-    this.#away = undefined;
+    this.#backgroundSync = undefined;
     this.#settled = this.#flushed;
     this.archive.settled(this.#lastOffset);
     return this.#settled;
@@ -196,10 +197,10 @@ export class SegmentedLog implements ActorLog {
         if (oldest === undefined || next === undefined) return false;
         if (next.header.firstSequence > sequence) return false;
         if (left === 0) return true;
-        if (this.#durable && !this.#isRowSure) {
-          layGhost({ files: this.#files, crc: this.#crc }, oldest);
+        if (this.#durable && !this.#isLastDeletionDurable) {
+          redoLastDeletion({ files: this.#files, crc: this.#crc }, oldest);
         }
-        this.#isRowSure = true;
+        this.#isLastDeletionDurable = true;
         // Each deletion is durable before the next, so a crash cannot leave a gap between segments.
         this.#files.remove(oldest.name);
         this.#segments.shift();
@@ -246,7 +247,7 @@ export class SegmentedLog implements ActorLog {
     } finally {
       this.#failure ??= new ConclaveError('CLOSED', `the log in ${this.#files.path} is closed`);
       this.#file?.close();
-      this.#unnamed?.file.close();
+      this.#unpublished?.file.close();
       this.#files.close();
     }
   }
@@ -272,7 +273,7 @@ export class SegmentedLog implements ActorLog {
     if (result.done !== true) return this.archive.given(result);
     this.#recovery = undefined;
     const end = result.value;
-    this.#gathered.begin(end.nextSequence);
+    this.#pending.begin(end.nextSequence);
     this.archive.recovered(end.nextSequence);
     this.#offset = end.offset;
     this.#lastOffset = end.lastOffset;
@@ -296,11 +297,11 @@ export class SegmentedLog implements ActorLog {
 
   /** Seals the oldest pending batch for the position at which it will be written. */
   #sealed(): Uint8Array {
-    const { recordsBytes, recordCount, firstSequence, bytes } = this.#gathered.oldest;
+    const { recordsBytes, recordCount, firstSequence, bytes } = this.#pending.oldest;
     let segment = this.#segments.at(-1) as OpenSegment;
     let offset = this.#offset;
     if (this.#isClosed || offset + bytes.length > segment.header.capacityBytes) {
-      segment = this.#turnOver(segment, bytes.length);
+      segment = this.#startSegment(segment, bytes.length);
       offset = SEGMENT_HEADER_BYTES;
     }
     const { seed } = segment;
@@ -310,18 +311,18 @@ export class SegmentedLog implements ActorLog {
   }
 
   /** Starts a new segment, which is published only once its first batch is durable. */
-  #turnOver(last: OpenSegment, bytesNeeded: number): OpenSegment {
+  #startSegment(last: OpenSegment, bytesNeeded: number): OpenSegment {
     const size = Math.max(this.#sizeAfter(last), SEGMENT_HEADER_BYTES + bytesNeeded);
     const header = {
       number: last.header.number + 1,
-      firstSequence: this.#gathered.oldest.firstSequence,
+      firstSequence: this.#pending.oldest.firstSequence,
       logId: last.header.logId,
       capacityBytes: size,
     };
     const segment = this.#segmentOf(header);
     this.#attempt('begin a segment', () => {
       const file = this.#files.create(size);
-      this.#unnamed = { file, segment };
+      this.#unpublished = { file, segment };
       this.#writeHeader(file, header);
     });
     this.#isClosed = false;
@@ -344,7 +345,7 @@ export class SegmentedLog implements ActorLog {
   }
 
   #write(bytes: Uint8Array): void {
-    if (this.#unnamed !== undefined) this.#unnamed.file.write(SEGMENT_HEADER_BYTES, bytes);
+    if (this.#unpublished !== undefined) this.#unpublished.file.write(SEGMENT_HEADER_BYTES, bytes);
     else {
       (this.#file as SegmentFile).write(this.#offset, bytes);
       this.#offset += bytes.length;
@@ -354,21 +355,21 @@ export class SegmentedLog implements ActorLog {
   }
 
   #settle(): void {
-    const file = this.#unnamed?.file ?? (this.#file as SegmentFile);
-    const away = this.#away as SyncedAway | undefined;
-    if (away?.error != null) throw away.error;
-    if (this.#durable) this.#noteSync(away?.micros ?? syncNow(this.#files, file));
-    if (this.#unnamed === undefined) {
+    const file = this.#unpublished?.file ?? (this.#file as SegmentFile);
+    const background = this.#backgroundSync as BackgroundSyncResult | undefined;
+    if (background?.error != null) throw background.error;
+    if (this.#durable) this.#noteSync(background?.micros ?? syncNow(this.#files, file));
+    if (this.#unpublished === undefined) {
       this.#lastOffset = this.#offset - this.#flushedBytes;
       const isFirst = this.#lastOffset < PREPARE_FROM_BYTES && this.#offset >= PREPARE_FROM_BYTES;
       if (isFirst) this.#prepareFor(this.#flushedBytes);
       return;
     }
-    const { segment } = this.#unnamed;
+    const { segment } = this.#unpublished;
     const meanBatchBytes = this.#offset / Math.max(1, this.#stats.batchCount - this.#batchesBefore);
     this.#batchesBefore = this.#stats.batchCount;
-    if (away?.isPublished !== true) this.#files.publish(file, segment.name);
-    this.#unnamed = undefined;
+    if (background?.isPublished !== true) this.#files.publish(file, segment.name);
+    this.#unpublished = undefined;
     this.#file?.close();
     this.#file = file;
     this.#offset = SEGMENT_HEADER_BYTES + this.#flushedBytes;

@@ -16,7 +16,7 @@ import type { FsyncPolicy } from './actor-log.js';
 import { type Crc32, crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { LOG_ID_BYTES } from './log-format.js';
-import { mendLog } from './log-mending.js';
+import { repairLog } from './log-mending.js';
 import type { SegmentSizes } from './segment-sizes.js';
 import { SegmentedLog } from './segmented-log.js';
 import { Directory, Image } from './simulated-files.js';
@@ -70,7 +70,7 @@ export interface SimulatedDiskOptions {
   /** On Node, pass `zlib.crc32`, which gives the same values faster. */
   readonly crc?: Crc32;
   /** Wraps the files between the log and the disk, in every incarnation. */
-  readonly files?: (right: LogFiles) => LogFiles;
+  readonly files?: (inner: LogFiles) => LogFiles;
   /** Called on a programming error that the log would otherwise report as a disk failure. */
   readonly misused?: (what: string) => void;
 }
@@ -93,8 +93,8 @@ export class SimulatedDisk {
   #directory = new Directory();
   /** The directory of snapshot files. */
   #snapshots = new Directory();
-  #life: Life | undefined;
-  #snapshotLife: Life | undefined;
+  #logFiles: IncarnationFiles | undefined;
+  #snapshotFiles: IncarnationFiles | undefined;
   #willFail: Failure | undefined;
   /** The sync mark of a log with the policy `never`. */
   #isSynced: boolean | undefined;
@@ -108,19 +108,19 @@ export class SimulatedDisk {
 
   /** Opens the log for a new incarnation. The previous one must have crashed or been closed. */
   open(): SimulatedLog {
-    if (this.#life?.isOver === false) throw new Error(`disk ${this.name} has a writer already`);
-    const life = new Life(this, this.#directory);
-    this.#life = life;
+    if (this.#logFiles?.isOver === false) throw new Error(`disk ${this.name} has a writer already`);
+    const incarnation = new IncarnationFiles(this, this.#directory);
+    this.#logFiles = incarnation;
     const { fsync = 'always', crc = crc32 } = this.#options;
-    const right = this.#options.files?.(life) ?? life;
-    const files = fsync === 'always' ? right : new UnsyncedFiles(right, this.#mark());
+    const inner = this.#options.files?.(incarnation) ?? incarnation;
+    const files = fsync === 'always' ? inner : new UnsyncedFiles(inner, this.#mark());
     const segmentSizes = this.#options.segmentSizes ?? { firstBytes: 16_384, maxBytes: 65_536 };
-    const logId = this.#drawBytes(LOG_ID_BYTES);
+    const logId = this.#randomBytes(LOG_ID_BYTES);
     try {
       const log = new SegmentedLog({ files, crc, logId, fsync, segmentSizes });
-      return new SimulatedLog(log, () => this.#drawSync());
+      return new SimulatedLog(log, () => this.#sampleSyncMicros());
     } catch (error) {
-      life.isOver = true;
+      incarnation.isOver = true;
       throw error;
     }
   }
@@ -131,10 +131,10 @@ export class SimulatedDisk {
    */
   mend(): string | undefined {
     if (this.#isSynced !== false) return undefined;
-    const { log, cutAt } = mendLog({
-      files: () => new Life(this, this.#directory),
+    const { log, cutAt } = repairLog({
+      files: () => new IncarnationFiles(this, this.#directory),
       crc: this.#options.crc ?? crc32,
-      logId: this.#drawBytes(LOG_ID_BYTES),
+      logId: this.#randomBytes(LOG_ID_BYTES),
     });
     log.close();
     this.#isSynced = true;
@@ -143,13 +143,13 @@ export class SimulatedDisk {
 
   /** Opens the current incarnation's snapshot files, which get the same faults as the log. */
   openSnapshots(blockBytes: number): StoredSnapshots {
-    const life = new Life(this, this.#snapshots);
-    this.#snapshotLife = life;
-    const drawId = () => this.#drawBytes(8);
+    const incarnation = new IncarnationFiles(this, this.#snapshots);
+    this.#snapshotFiles = incarnation;
+    const randomId = () => this.#randomBytes(8);
     return new StoredSnapshots({
-      files: life,
+      files: incarnation,
       crc: this.#options.crc ?? crc32,
-      drawId,
+      randomId,
       blockBytes,
     });
   }
@@ -161,7 +161,7 @@ export class SimulatedDisk {
 
   /** The number of snapshot files that the current incarnation has open. */
   get openSnapshotFiles(): number {
-    return this.#snapshotLife?.openFiles ?? 0;
+    return this.#snapshotFiles?.openFiles ?? 0;
   }
 
   /**
@@ -170,8 +170,8 @@ export class SimulatedDisk {
    */
   crash(kind: Crash): void {
     this.#willFail = undefined;
-    if (this.#life !== undefined) this.#life.isOver = true;
-    if (this.#snapshotLife !== undefined) this.#snapshotLife.isOver = true;
+    if (this.#logFiles !== undefined) this.#logFiles.isOver = true;
+    if (this.#snapshotFiles !== undefined) this.#snapshotFiles.isOver = true;
     if (kind !== 'power') return;
     this.#directory.losePower(this.#random);
     this.#snapshots.losePower(this.#random);
@@ -209,13 +209,13 @@ export class SimulatedDisk {
   }
 
   /** Decides whether an operation on this disk's files fails. */
-  drawFailure(what: Failure): boolean {
+  shouldFail(what: Failure): boolean {
     if (this.#willFail === what) {
       this.#willFail = undefined;
       return true;
     }
     const { writeFailureChance, syncFailureChance } = this.faults;
-    return this.#chance(what === 'write' ? writeFailureChance : syncFailureChance);
+    return this.#happens(what === 'write' ? writeFailureChance : syncFailureChance);
   }
 
   /** The random stream, for this disk's files. */
@@ -223,7 +223,7 @@ export class SimulatedDisk {
     return this.#random;
   }
 
-  #drawBytes(length: number): Uint8Array {
+  #randomBytes(length: number): Uint8Array {
     return Uint8Array.from({ length }, () => this.#random.below(256));
   }
 
@@ -236,14 +236,14 @@ export class SimulatedDisk {
     };
   }
 
-  #drawSync(): Micros {
+  #sampleSyncMicros(): Micros {
     const { syncMicrosMin, syncMicrosMean, stallChance, stallMicros } = this.faults;
     const usual = syncMicrosMean > 0 ? this.#random.exponential(syncMicrosMean) : 0;
-    return syncMicrosMin + usual + (this.#chance(stallChance) ? stallMicros : 0);
+    return syncMicrosMin + usual + (this.#happens(stallChance) ? stallMicros : 0);
   }
 
   /** Takes no sample for a probability of 0, so that a disabled fault does not shift the stream. */
-  #chance(millionths: number): boolean {
+  #happens(millionths: number): boolean {
     return millionths > 0 && this.#random.chance(millionths);
   }
 }
@@ -256,11 +256,11 @@ export class SimulatedDisk {
 export class SimulatedLog {
   /** For reading, truncating and statistics. */
   readonly log: SegmentedLog;
-  readonly #draw: () => Micros;
+  readonly #syncMicros: () => Micros;
 
-  constructor(log: SegmentedLog, draw: () => Micros) {
+  constructor(log: SegmentedLog, syncMicros: () => Micros) {
     this.log = log;
-    this.#draw = draw;
+    this.#syncMicros = syncMicros;
   }
 
   /** See `ActorLog.records`. */
@@ -279,7 +279,7 @@ export class SimulatedLog {
    * Throws `STORAGE` if the write fails, which ends the incarnation.
    */
   begin(): Micros | undefined {
-    return this.log.flush() ? this.#draw() : undefined;
+    return this.log.flush() ? this.#syncMicros() : undefined;
   }
 
   /** Finishes the sync and returns the last durable token. Throws `STORAGE`, like `begin`. */
@@ -289,7 +289,7 @@ export class SimulatedLog {
 }
 
 /** One incarnation's view of the files. Its handles stop working when the incarnation ends. */
-class Life implements LogFiles, HandleOwner {
+class IncarnationFiles implements LogFiles, HandleOwner {
   readonly path: string;
   readonly #disk: SimulatedDisk;
   readonly #directory: Directory;
@@ -311,7 +311,7 @@ class Life implements LogFiles, HandleOwner {
     return this.#handle(`${this.path}/${name}`, this.#directory.find(name));
   }
 
-  hasRoomFor(): boolean {
+  hasSpaceFor(): boolean {
     return !this.#disk.faults.isFull;
   }
 
@@ -345,7 +345,7 @@ class Life implements LogFiles, HandleOwner {
 
   syncDirectory(): void {
     this.#assertAlive();
-    if (!this.#disk.drawFailure('directory')) {
+    if (!this.#disk.shouldFail('directory')) {
       this.#directory.sync();
       return;
     }
@@ -366,7 +366,7 @@ class Life implements LogFiles, HandleOwner {
 
   write(image: Image, offset: number, bytes: Uint8Array): void {
     this.#assertAlive();
-    if (!this.#disk.drawFailure('write')) {
+    if (!this.#disk.shouldFail('write')) {
       image.write(offset, bytes);
       return;
     }
@@ -376,7 +376,7 @@ class Life implements LogFiles, HandleOwner {
 
   sync(image: Image): void {
     this.#assertAlive();
-    if (!this.#disk.drawFailure('sync')) {
+    if (!this.#disk.shouldFail('sync')) {
       image.sync();
       return;
     }

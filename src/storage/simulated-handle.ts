@@ -14,12 +14,12 @@ export interface HandleOwner {
 export class Handle implements SegmentFile {
   readonly path: string;
   readonly image: Image;
-  readonly #life: HandleOwner;
+  readonly #owner: HandleOwner;
   #isOpen = true;
 
-  constructor(life: HandleOwner, path: string, image: Image) {
-    life.openFiles++;
-    this.#life = life;
+  constructor(owner: HandleOwner, path: string, image: Image) {
+    owner.openFiles++;
+    this.#owner = owner;
     this.path = path;
     this.image = image;
   }
@@ -35,20 +35,20 @@ export class Handle implements SegmentFile {
 
   write(offset: number, bytes: Uint8Array): void {
     this.#assertOpen();
-    this.#life.write(this.image, offset, bytes);
+    this.#owner.write(this.image, offset, bytes);
   }
 
   sync(): void {
     this.#assertOpen();
-    this.#life.sync(this.image);
+    this.#owner.sync(this.image);
   }
 
   close(): void {
-    if (this.#isOpen) this.#life.openFiles--;
+    if (this.#isOpen) this.#owner.openFiles--;
     this.#isOpen = false;
   }
 
   #assertOpen(): void {
-    if (!this.#isOpen) this.#life.misused(`${this.path} is used after it was closed`);
+    if (!this.#isOpen) this.#owner.misused(`${this.path} is used after it was closed`);
   }
 }

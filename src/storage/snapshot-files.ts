@@ -37,7 +37,7 @@ export interface StoredSnapshotsOptions {
   readonly files: LogFiles;
   readonly crc: Crc32;
   /** Returns eight random bytes as the id of a new file. */
-  readonly drawId: () => Uint8Array;
+  readonly randomId: () => Uint8Array;
   /** Default 128 KiB. */
   readonly blockBytes?: number;
   /** Bytes written between two syncs, which bounds how long a turn blocks. Default 512 KiB. */
@@ -59,7 +59,7 @@ export interface BlockDisk {
 export class StoredSnapshots implements SnapshotFiles {
   readonly #files: LogFiles;
   readonly #crc: Crc32;
-  readonly #drawId: () => Uint8Array;
+  readonly #randomId: () => Uint8Array;
   readonly #blockBytes: number;
   readonly #syncBytes: number;
   readonly #writeBehind: StoredSnapshotsOptions['writeBehind'];
@@ -70,7 +70,7 @@ export class StoredSnapshots implements SnapshotFiles {
   constructor(options: StoredSnapshotsOptions) {
     this.#files = options.files;
     this.#crc = options.crc;
-    this.#drawId = options.drawId;
+    this.#randomId = options.randomId;
     this.#blockBytes = options.blockBytes ?? BLOCK_BYTES;
     this.#syncBytes = options.syncBytes ?? SYNC_BYTES;
     this.#writeBehind = options.writeBehind;
@@ -78,14 +78,14 @@ export class StoredSnapshots implements SnapshotFiles {
     this.#number = Number.parseInt(this.#names.at(-1) ?? '0', 10);
   }
 
-  create(isPatient = false): SnapshotWriter {
-    const header = headerOf(this.#blockBytes, this.#drawId(), this.#crc);
+  create(canWait = false): SnapshotWriter {
+    const header = headerOf(this.#blockBytes, this.#randomId(), this.#crc);
     const file = this.#guard('create', () => this.#files.create(0));
     this.#guard('write', () => file.write(0, header));
     const disk = this.#guard('open', () =>
-      isPatient && this.#writeBehind !== undefined
+      canWait && this.#writeBehind !== undefined
         ? this.#writeBehind(file.path)
-        : this.#atOnce(file),
+        : this.#synchronousWriter(file),
     );
     const blocks = new BlockWriter(disk, header, this.#blockBytes, this.#crc);
     return {
@@ -110,7 +110,7 @@ export class StoredSnapshots implements SnapshotFiles {
   }
 
   /** A synchronous writer. It syncs every `#syncBytes`, so that no single sync takes long. */
-  #atOnce(file: SegmentFile): BlockDisk {
+  #synchronousWriter(file: SegmentFile): BlockDisk {
     let unsynced = 0;
     return {
       write: (offset, block) => {
@@ -153,10 +153,10 @@ export class StoredSnapshots implements SnapshotFiles {
       const block = this.#guard('read', () => file.read(at, BLOCK_HEADER_BYTES + length));
       const view = new DataView(block.buffer, block.byteOffset);
       const bytes = block.subarray(BLOCK_HEADER_BYTES);
-      const isSound =
+      const isValid =
         view.getUint32(0, true) === length &&
         view.getUint32(4, true) === blockCrc(this.#crc, seedOf(header), number, bytes);
-      if (!isSound) throw damaged(path, at, `block ${number} fails its checksum`);
+      if (!isValid) throw damaged(path, at, `block ${number} fails its checksum`);
       return bytes;
     };
     return {
@@ -282,10 +282,10 @@ function headerOf(blockBytes: number, id: Uint8Array, crc: Crc32): Uint8Array {
 /** Returns the block size. Throws `DATA_CORRUPT` and `DATA_VERSION`. */
 function checkHeader(path: string, header: Uint8Array, crc: Crc32): number {
   const view = new DataView(header.buffer, header.byteOffset);
-  const isSound =
+  const isValid =
     MAGIC.every((byte, at) => header[at] === byte) &&
     view.getUint32(HEADER_BYTES - 4, true) === crc(header.subarray(0, HEADER_BYTES - 4));
-  if (!isSound) throw damaged(path, 0, 'its header fails its checksum');
+  if (!isValid) throw damaged(path, 0, 'its header fails its checksum');
   const version = view.getUint32(8, true);
   if (version === VERSION) return view.getUint32(12, true);
   const message = `${path} was written by version ${version} of the format, this is ${VERSION}`;

@@ -3,9 +3,9 @@
  * memory. A sparse index of batch offsets finds a record without scanning the whole log.
  */
 import type { RecordArchive } from '../../actors/ports.js';
-import type { Gathered } from './gathered-batches.js';
 import { SEGMENT_HEADER_BYTES } from './log-format.js';
 import { type Disk, type OpenSegment, SegmentReader } from './log-recovery.js';
+import type { PendingBatch } from './pending-batches.js';
 
 /** An index entry: the position of a batch. */
 interface BatchMark {
@@ -68,7 +68,7 @@ export class StoredRecords implements RecordArchive {
   }
 
   /** Called when a batch has been written. */
-  flushed({ firstSequence, recordCount }: Gathered): void {
+  flushed({ firstSequence, recordCount }: PendingBatch): void {
     this.#flushedEnd = firstSequence + recordCount;
   }
 

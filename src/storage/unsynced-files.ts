@@ -48,13 +48,13 @@ export class UnsyncedFiles implements LogFiles {
   }
 
   discard(file: SegmentFile): void {
-    this.#files.discard(rightOf(file));
+    this.#files.discard(innerOf(file));
   }
 
   publish(file: SegmentFile, name: string): void {
-    const right = rightOf(file);
-    right.sync();
-    this.#files.publish(right, name);
+    const inner = innerOf(file);
+    inner.sync();
+    this.#files.publish(inner, name);
     (file as UnsyncedFile).name = name;
   }
 
@@ -73,8 +73,8 @@ export class UnsyncedFiles implements LogFiles {
     this.#files.syncDirectory();
   }
 
-  hasRoomFor(sizeBytes: number): boolean {
-    return this.#files.hasRoomFor(sizeBytes);
+  hasSpaceFor(sizeBytes: number): boolean {
+    return this.#files.hasSpaceFor(sizeBytes);
   }
 
   prepare(sizeBytes: number): void {
@@ -118,43 +118,43 @@ export class UnsyncedFiles implements LogFiles {
 }
 
 class UnsyncedFile implements SegmentFile {
-  readonly right: SegmentFile;
+  readonly inner: SegmentFile;
   /** Undefined until the file is published. */
   name: string | undefined;
   readonly #owner: UnsyncedFiles;
 
-  constructor(right: SegmentFile, name: string | undefined, owner: UnsyncedFiles) {
-    this.right = right;
+  constructor(inner: SegmentFile, name: string | undefined, owner: UnsyncedFiles) {
+    this.inner = inner;
     this.name = name;
     this.#owner = owner;
   }
 
   get path(): string {
-    return this.right.path;
+    return this.inner.path;
   }
 
   sizeBytes(): number {
-    return this.right.sizeBytes();
+    return this.inner.sizeBytes();
   }
 
   read(offset: number, length: number): Uint8Array {
-    return this.right.read(offset, length);
+    return this.inner.read(offset, length);
   }
 
   write(offset: number, bytes: Uint8Array): void {
     this.#owner.willWrite(this.name);
-    this.right.write(offset, bytes);
+    this.inner.write(offset, bytes);
   }
 
   sync(): void {
-    this.right.sync();
+    this.inner.sync();
   }
 
   close(): void {
-    this.right.close();
+    this.inner.close();
   }
 }
 
-function rightOf(file: SegmentFile): SegmentFile {
-  return (file as UnsyncedFile).right;
+function innerOf(file: SegmentFile): SegmentFile {
+  return (file as UnsyncedFile).inner;
 }

@@ -56,7 +56,7 @@ export class WriteBehind implements BlockDisk {
   }
 
   #next(): void {
-    const pieces = this.#takeRow();
+    const pieces = this.#takeContiguous();
     this.#isWriting = pieces.length > 0;
     if (this.#isWriting) {
       this.#write(pieces);
@@ -69,7 +69,7 @@ export class WriteBehind implements BlockDisk {
   }
 
   /** Takes the longest run of queued blocks that are contiguous in the file. */
-  #takeRow(): Piece[] {
+  #takeContiguous(): Piece[] {
     let [end, count] = [this.#queue[0]?.offset, 0];
     for (const { offset, bytes } of this.#queue) {
       if (offset !== end) break;

@@ -9,7 +9,7 @@
 import { codeOfKind, kindOfCode, type MessageKind } from '../../actors/message-kinds.js';
 import type { Address, Micros, Rpc } from '../../actors/ports.js';
 import { copyPayload } from '../router/payload.js';
-import { wholeAddresses } from '../router/server-address.js';
+import { fullAddresses } from '../router/server-address.js';
 import type { DropReason, Recorder, StateValue, TraceBody } from './record.js';
 
 /** An event that has no sequence number yet. */
@@ -352,7 +352,7 @@ function messageAt({ rows, words, payloads }: EventBatch, row: number): Unplaced
     column(8),
   ];
   const name = (at: number) => (column(at) === NONE ? '' : (words[column(at)] as Address));
-  const { from, to } = wholeAddresses(name(3), name(4), name(9));
+  const { from, to } = fullAddresses(name(3), name(4), name(9));
   const kind = kindOfCode(what >> 2);
   const rpc = RPCS[what & 3] as Rpc;
   const fields = { message: column(2), from, to, kind, rpc, correlation: column(6), sizeBytes };

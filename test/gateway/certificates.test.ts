@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { Certificates } from '../../src/gateway/certificates.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
-import { whyNot } from '../../src/gateway/socket-connection.js';
+import { describeSocketError } from '../../src/gateway/socket-connection.js';
 
 test('certificates: files that do not fit are refused, and while they are replaced the old ones hold', async (t) => {
   const folder = t.testdir();
@@ -25,13 +25,13 @@ test('certificates: files that do not fit are refused, and while they are replac
 
 test('gateway: what a socket has failed by is said in words', (t) => {
   const failed = (code: string): Error => Object.assign(new Error('as it was'), { code });
-  t.match(whyNot(failed('ENOTFOUND')), /host name does not resolve/);
-  t.match(whyNot(failed('EADDRINUSE')), /port is in use/);
-  t.match(whyNot(failed('CERT_HAS_EXPIRED')), /its certificate has expired: renew it/);
-  t.match(whyNot(failed('CERT_SIGNATURE_FAILURE')), /another authority than ca\.crt/);
-  t.match(whyNot(failed('ERR_TLS_CERT_ALTNAME_INVALID')), /not valid for this host/);
-  t.equal(whyNot(failed('EOTHER')), 'as it was');
+  t.match(describeSocketError(failed('ENOTFOUND')), /host name does not resolve/);
+  t.match(describeSocketError(failed('EADDRINUSE')), /port is in use/);
+  t.match(describeSocketError(failed('CERT_HAS_EXPIRED')), /its certificate has expired: renew it/);
+  t.match(describeSocketError(failed('CERT_SIGNATURE_FAILURE')), /another authority than ca\.crt/);
+  t.match(describeSocketError(failed('ERR_TLS_CERT_ALTNAME_INVALID')), /not valid for this host/);
+  t.equal(describeSocketError(failed('EOTHER')), 'as it was');
   const each = new AggregateError([failed('ECONNREFUSED'), failed('ETIMEDOUT')]);
-  t.equal(whyNot(each), 'connection refused', 'of several addresses the first');
+  t.equal(describeSocketError(each), 'connection refused', 'of several addresses the first');
   t.end();
 });

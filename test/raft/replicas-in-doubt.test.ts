@@ -22,7 +22,7 @@ import type { SnapshotBytes } from '../../machines/raft/messages.js';
 import { agreeAfterPowerFailure } from '../../src/raft/replicas-in-doubt.js';
 import { DataDirectory } from '../../src/storage/data-directory.js';
 import { openDiskLog, openDiskSnapshots } from '../../src/storage/disk-log.js';
-import { syncMarkOf } from '../../src/storage/disk-mark.js';
+import { syncMarkOf } from '../../src/storage/sync-mark.js';
 
 const ABC = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });
 

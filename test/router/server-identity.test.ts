@@ -1,20 +1,21 @@
 import { test } from 'tap';
-import { nextLife, whyAnother, withTwin } from '../../src/router/server-identity.js';
+import { identityMismatch, nextIncarnation, withTwin } from '../../src/router/server-identity.js';
 
-const after = (marks: string) => [...marks].reduce(nextLife, { id: 'disk', life: 0 });
+const after = (marks: string) => [...marks].reduce(nextIncarnation, { id: 'disk', life: 0 });
 
 test('identity: a copy does not become the original by being started often', (t) => {
   for (const own of ['ab', 'abc', `ab${'c'.repeat(100)}`]) {
-    t.equal(whyAnother(after('ab'), after(own)), undefined);
+    t.equal(identityMismatch(after('ab'), after(own)), undefined);
   }
-  for (const copy of ['a', 'ax', 'axyz']) t.equal(whyAnother(after('ab'), after(copy)), 'copy');
-  t.equal(whyAnother({ id: 'disk', life: 1 }, after('ab')), undefined, 'known without marks');
+  for (const copy of ['a', 'ax', 'axyz'])
+    t.equal(identityMismatch(after('ab'), after(copy)), 'copy');
+  t.equal(identityMismatch({ id: 'disk', life: 1 }, after('ab')), undefined, 'known without marks');
   t.end();
 });
 
 test('identity: a twin stays out, and never locks out its original', (t) => {
   const known = withTwin(withTwin(after('ab'), after('abx')), after('ab'));
-  const verdicts = ['abx', 'abxy', 'ab', 'abc'].map((it) => whyAnother(known, after(it)));
+  const verdicts = ['abx', 'abxy', 'ab', 'abc'].map((it) => identityMismatch(known, after(it)));
   t.strictSame(verdicts, ['copy', 'copy', undefined, undefined]);
   t.end();
 });

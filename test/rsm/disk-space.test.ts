@@ -5,11 +5,11 @@ import { ConclaveError, codeOf, isDiskFull, messageOf } from '../../src/errors.j
 import { describeFailure, failureError } from '../../src/host/failure.js';
 import { diskSpaceOf, diskSpaceReader, isShort } from '../../src/rsm/disk-space.js';
 import {
+  type FreeSpaceSource,
   freeBytesReader,
   type Numbers,
-  type RoomSource,
   SYSTEM,
-} from '../../src/storage/disk-room.js';
+} from '../../src/storage/free-space.js';
 
 const MB = 1024 * 1024;
 
@@ -33,7 +33,10 @@ const FUSE = 0x65735546;
 const EXT4 = 0xef53;
 
 /** A file system that says `free` of `blocks`; `df` knows that it has `totalBytes`. */
-function source(numbers: Partial<Numbers>, totalBytes?: number): RoomSource & { asked: number } {
+function source(
+  numbers: Partial<Numbers>,
+  totalBytes?: number,
+): FreeSpaceSource & { asked: number } {
   const all = { type: EXT4, bsize: 4096, blocks: 1000, bavail: 500, ...numbers };
   const made = {
     asked: 0,
@@ -47,7 +50,7 @@ function source(numbers: Partial<Numbers>, totalBytes?: number): RoomSource & { 
 }
 
 test('disk space: blocks are counted in their own size, or the room is unknown', async (t) => {
-  const rows: readonly [string, RoomSource, number | undefined][] = [
+  const rows: readonly [string, FreeSpaceSource, number | undefined][] = [
     ['a local disk', source({}), 500 * 4096],
     ['a full one', source({ bavail: 0 }), 0],
     ['transfers of 1 MiB, blocks of 4 KiB', source({ type: FUSE, bsize: MB }, 4096e3), 500 * 4096],

@@ -4,7 +4,7 @@ import { test } from 'tap';
 import type { ConclaveError } from '../../src/errors.js';
 import { writeFileAtomic } from '../../src/storage/atomic-file.js';
 import { DataDirectory, directoryNameOf } from '../../src/storage/data-directory.js';
-import { saysNoSockets } from '../../src/storage/lock-socket.js';
+import { isSocketUnsupported } from '../../src/storage/lock-socket.js';
 import { HAS_PROC } from '../../src/system.js';
 
 function codeOf(run: () => unknown): string {
@@ -140,12 +140,12 @@ test('data directory: a file system without sockets is none that is refused', (t
     ...[failure('EPERM', -1), failure('EIO', -5), failure('ENXIO', -6), failure('EPROTO', -71)],
     ...[failure('ENOTSUP', -95), failure('Unknown system error -524', -524)],
   ];
-  for (const it of lasting) t.ok(saysNoSockets(it), it.message);
+  for (const it of lasting) t.ok(isSocketUnsupported(it), it.message);
   // There may be sockets: who passed them by could have what another container has.
   const passing = [
     ...[failure('EMFILE', -24), failure('ENOMEM', -12), failure('ENOSPC', -28)],
     ...[failure('Unknown system error -122', -122), new TypeError('a mistake'), undefined],
   ];
-  for (const it of passing) t.notOk(saysNoSockets(it), String(it));
+  for (const it of passing) t.notOk(isSocketUnsupported(it), String(it));
   t.end();
 });

@@ -1,9 +1,9 @@
 import { test } from 'tap';
 import { codeOf } from '../../src/errors.js';
-import { whenFree } from '../../src/storage/held-files.js';
+import { retryWhileHeld } from '../../src/storage/held-files.js';
 
 /** What comes of a change that fails so many times. */
-function outcomeOf(times: number, code: string, isPatient = true) {
+function outcomeOf(times: number, code: string, shouldRetry = true) {
   let [tries, pausedMs] = [0, 0];
   const change = (): void => {
     if (++tries <= times) throw Object.assign(new Error(code), { code });
@@ -12,7 +12,7 @@ function outcomeOf(times: number, code: string, isPatient = true) {
     pausedMs += ms;
   };
   try {
-    whenFree(change, { isPatient, pause });
+    retryWhileHeld(change, { shouldRetry, pause });
     return { pausedMs };
   } catch (error) {
     return { pausedMs, code: codeOf(error) };

@@ -16,7 +16,7 @@ import { crc32 } from '../../src/storage/crc32.js';
 import { openDiskLog } from '../../src/storage/disk-log.js';
 import {
   batchBytes,
-  damageOfTail,
+  corruptionInTail,
   decodeSegmentHeader,
   encodeSegmentHeader,
   readBatchHeader,
@@ -41,7 +41,7 @@ function sealed(size: number, offset = PLACE.offset, fill = 0x62): Uint8Array {
 function verdict(disk: Uint8Array): 'torn' | 'damage' | 'clean' {
   const length = disk.findLastIndex((byte) => byte !== 0) + 1;
   if (length === 0) return 'clean';
-  const damage = damageOfTail({ ...PLACE, bytes: disk.subarray(0, length) }, crc32);
+  const damage = corruptionInTail({ ...PLACE, bytes: disk.subarray(0, length) }, crc32);
   return damage === undefined ? 'torn' : 'damage';
 }
 
@@ -95,7 +95,11 @@ test('log format: a header that straddles two sectors may lose either part', asy
       const bytes = new Uint8Array(batch).fill(0, from, to);
       const length = bytes.findLastIndex((byte) => byte !== 0) + 1;
       const tail = { ...PLACE, offset, bytes: bytes.subarray(0, length) };
-      t.equal(damageOfTail(tail, crc32), undefined, `offset ${offset} without ${from} to ${to}`);
+      t.equal(
+        corruptionInTail(tail, crc32),
+        undefined,
+        `offset ${offset} without ${from} to ${to}`,
+      );
     }
   }
 });

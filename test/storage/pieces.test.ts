@@ -73,7 +73,7 @@ test('snapshot files: any pieces written, at once or behind, are read back in an
   const snapshots = new StoredSnapshots({
     files: new NodeFiles(t.testdir(), SNAPSHOT_NAME),
     crc: crc32,
-    drawId: () => content(8, 1),
+    randomId: () => content(8, 1),
     blockBytes: 64,
     writeBehind: (path) => new WriteBehind(path),
   });

@@ -32,7 +32,7 @@ function smallBlocks(directory: string): StoredSnapshots {
   return new StoredSnapshots({
     files: new NodeFiles(directory, SNAPSHOT_NAME),
     crc: crc32,
-    drawId: () => Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8),
+    randomId: () => Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8),
     blockBytes: BLOCK,
   });
 }

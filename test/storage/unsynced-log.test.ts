@@ -4,9 +4,9 @@ import { test } from 'tap';
 import { stream } from '../../src/random/prng.js';
 import type { FsyncPolicy } from '../../src/storage/actor-log.js';
 import { openDiskLog } from '../../src/storage/disk-log.js';
-import { SYNC_MARK } from '../../src/storage/disk-mark.js';
 import { mendIfInDoubt } from '../../src/storage/disk-mending.js';
 import { SimulatedDisk, type SimulatedLog } from '../../src/storage/simulated-disk.js';
+import { SYNC_MARK } from '../../src/storage/sync-mark.js';
 
 const SEEDS = 150;
 const LIVES = 4;

@@ -10,7 +10,11 @@ import { signOfLife } from '../../../actors/raft/wire.js';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import type { Prng } from '../../random/prng.js';
 import { LANES, laneOf } from '../../router/lanes.js';
-import { nextLife, type ServerIdentity, whyAnother } from '../../router/server-identity.js';
+import {
+  identityMismatch,
+  nextIncarnation,
+  type ServerIdentity,
+} from '../../router/server-identity.js';
 import type { DiskCopy } from '../disk.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import type { Simulation } from '../simulation.js';
@@ -105,7 +109,7 @@ class ServersRun {
       actors.filter((name) => this.#serverOf.get(name) === server),
     ).filter(({ length }) => length > 0);
     for (const server of this.#servers.keys()) {
-      this.#known[server] = nextLife({ id: `disk ${server}`, life: 0 }, 'first');
+      this.#known[server] = nextIncarnation({ id: `disk ${server}`, life: 0 }, 'first');
       this.#onDisk[server] = this.#known[server];
     }
     sim.splitLinks((from, to, kind) => {
@@ -207,7 +211,7 @@ class ServersRun {
       this.#sim.sometimes(`servers: a disk came back ${loss}`);
       for (const name of victims) this.#replaceDisk(name, copies.get(name));
       // It has started once more since the copy, as every server does now and then.
-      this.#known[server] = nextLife(this.#known[server] as ServerIdentity, 'second');
+      this.#known[server] = nextIncarnation(this.#known[server] as ServerIdentity, 'second');
       this.#onDisk[server] = identity;
       const pause = this.#random.uniform(0, SECOND);
       this.#sim.after(pause, () => {
@@ -229,8 +233,8 @@ class ServersRun {
     const actor = this.#sim.actor(name);
     const server = this.#serverOf.get(name) as number;
     const onDisk = this.#onDisk[server];
-    const claimed = onDisk && nextLife(onDisk, `at ${this.#sim.now}`);
-    const why = whyAnother(this.#known[server], claimed);
+    const claimed = onDisk && nextIncarnation(onDisk, `at ${this.#sim.now}`);
+    const why = identityMismatch(this.#known[server], claimed);
     if (why !== undefined && !this.#isBlind) return;
     if (!actor.isAlive) actor.start();
   }

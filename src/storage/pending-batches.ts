@@ -6,7 +6,7 @@
 import { BatchBuffer } from './batch-buffer.js';
 
 /** A batch that is ready to be written. */
-export interface Gathered {
+export interface PendingBatch {
   readonly recordCount: number;
   /** The size of the records, including their headers. */
   readonly recordsBytes: number;
@@ -23,7 +23,7 @@ interface Full {
   readonly upTo: number;
 }
 
-export class GatheredBatches {
+export class PendingBatches {
   #batch = new BatchBuffer();
   #nextSequence = 0;
   #appended = 0;
@@ -40,8 +40,8 @@ export class GatheredBatches {
   }
 
   /** Whether a record of this length fits in the newest batch. */
-  hasRoomFor(length: number): boolean {
-    return this.#batch.hasRoomFor(length);
+  hasSpaceFor(length: number): boolean {
+    return this.#batch.hasSpaceFor(length);
   }
 
   /** Ends the newest batch and starts another. */
@@ -59,7 +59,7 @@ export class GatheredBatches {
   }
 
   /** The next batch to write. It may be empty. */
-  get oldest(): Gathered {
+  get oldest(): PendingBatch {
     const [full] = this.#full;
     const batch = full?.batch ?? this.#batch;
     const { recordCount, recordsBytes } = batch;

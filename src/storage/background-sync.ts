@@ -2,7 +2,7 @@
 import type { LogFiles, SegmentFile } from './log-files.js';
 
 /** The result of a background sync. */
-export interface SyncedAway {
+export interface BackgroundSyncResult {
   readonly error: Error | null;
   /** The duration of the sync. */
   readonly micros: number;
@@ -26,10 +26,10 @@ export function syncNow(files: LogFiles, file: SegmentFile): number {
 }
 
 /** Calls `done` once: asynchronously, or immediately if there is nothing to wait for. */
-export function syncAway(
+export function syncInBackground(
   files: LogFiles,
   { file, name, isDurable }: Flushed,
-  done: (synced: SyncedAway) => void,
+  done: (synced: BackgroundSyncResult) => void,
 ): void {
   const started = files.nowMicros();
   let micros = 0;

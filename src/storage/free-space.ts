@@ -18,20 +18,20 @@ const DF_TIMEOUT_MS = 5_000;
 
 export type Numbers = Pick<StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail'>;
 
-export interface RoomSource {
+export interface FreeSpaceSource {
   readonly statfs: (path: string) => Promise<Numbers>;
   /** The size of the whole file system, or undefined if it is unknown. */
   readonly totalBytes: (path: string) => Promise<number | undefined>;
 }
 
 /** The real file system. Tests substitute their own source. */
-export const SYSTEM: RoomSource = { statfs, totalBytes: askDf };
+export const SYSTEM: FreeSpaceSource = { statfs, totalBytes: runDf };
 
 /** The free bytes for the given block size, or undefined if the numbers are impossible. */
 export function freeBytesIn({ blocks, bavail }: Numbers, blockBytes: number): number | undefined {
-  const isTrue = blocks > 0 && bavail >= 0 && bavail <= blocks && blockBytes > 0;
+  const isPlausible = blocks > 0 && bavail >= 0 && bavail <= blocks && blockBytes > 0;
   const freeBytes = bavail * blockBytes;
-  return isTrue && Number.isSafeInteger(blocks * blockBytes) ? freeBytes : undefined;
+  return isPlausible && Number.isSafeInteger(blocks * blockBytes) ? freeBytes : undefined;
 }
 
 function isPlain({ type, bsize }: Numbers): boolean {
@@ -47,7 +47,7 @@ export function freeBytesNow(path: string): number | undefined {
 /** Returns a function that reads the free bytes at `path`, or undefined if they are unknown. */
 export function freeBytesReader(
   path: string,
-  source: RoomSource = SYSTEM,
+  source: FreeSpaceSource = SYSTEM,
 ): () => Promise<number | undefined> {
   let blockBytes: number | undefined;
   return async () => {
@@ -60,7 +60,7 @@ export function freeBytesReader(
 }
 
 /** Parses the POSIX format: a header line, then name, size in KiB, used, available and so on. */
-function askDf(path: string): Promise<number | undefined> {
+function runDf(path: string): Promise<number | undefined> {
   return new Promise((resolve) => {
     execFile('df', ['-P', '-k', path], { timeout: DF_TIMEOUT_MS }, (error, stdout) => {
       const size = /\s(\d+)\s+\d+\s+-?\d+\s+\S+%/.exec(stdout.split('\n')[1] ?? '')?.[1];
