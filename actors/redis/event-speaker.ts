@@ -1,18 +1,34 @@
 /**
- * Tells the ports what happens to keys, while its replica leads. A port says what it wants to hear
- * of to all replicas, again and again: so whoever leads next knows it, and nothing is stored. What
- * was committed in earlier terms their leaders have told, or nobody: an event comes once at most.
+ * Sends key events to the Redis servers while this replica is the leader. Each server registers
+ * with all replicas once a second, so the next leader already knows it and nothing is stored.
+ * Delivery is at most once. Batches are numbered, so that a server can detect a lost batch and
+ * flush its clients' caches. An empty batch answers each registration, which reveals the loss of
+ * the last batch too.
  */
+import { ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { Address, Input, Micros, RouterPort } from '../ports.js';
-import { decodeWanted, EVENT, encodeEvents, type KeyEvent, type KeyEvents } from './key-events.js';
+import {
+  decodeWanted,
+  EVENT,
+  encodeEvents,
+  type KeyEvent,
+  type KeyEvents,
+  numberingEvent,
+} from './key-events.js';
 
-/** A port that has said nothing for so long is there no more; it says so each second. */
+/** A server that has not registered again for this long is forgotten. */
 const SILENT_MICROS: Micros = 5_000_000;
 
+const MISSED: KeyEvent = { type: EVENT.missed, name: 'missed', key: new Uint8Array(), database: 0 };
+
 interface Listener {
-  readonly wanted: number;
-  readonly heardAt: Micros;
+  /** The event classes that the server wants. */
+  wanted: number;
+  heardAt: Micros;
+  /** The `BatchNumber` of the next batch. */
+  readonly stream: number;
+  sequence: number;
 }
 
 export class EventSpeaker implements KeyEvents {
@@ -38,7 +54,7 @@ export class EventSpeaker implements KeyEvents {
   speak(): void {
     this.#isSpeaking = true;
     this.#recount();
-    for (const [port, { wanted }] of this.#listeners) this.#begin(port, wanted);
+    for (const [port, listener] of this.#listeners) this.#sendStatus(port, listener, true);
   }
 
   fallSilent(): void {
@@ -61,10 +77,17 @@ export class EventSpeaker implements KeyEvents {
     const { from, payload } = input.envelope;
     try {
       const { wanted, isNew } = decodeWanted(payload);
-      const before = this.#listeners.get(from)?.wanted ?? 0;
-      this.#listeners.set(from, { wanted, heardAt: now });
-      const isKnown = isNew || (before & EVENT.missed) !== 0;
-      if (this.#isSpeaking && !isKnown) this.#begin(from, wanted);
+      const listener = this.#listeners.get(from) ?? {
+        wanted: 0,
+        heardAt: now,
+        stream: now,
+        sequence: 0,
+      };
+      const hasMissed = !isNew && (listener.wanted & EVENT.missed) === 0;
+      listener.wanted = wanted;
+      listener.heardAt = now;
+      this.#listeners.set(from, listener);
+      if (this.#isSpeaking) this.#sendStatus(from, listener, hasMissed);
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
     }
@@ -78,18 +101,22 @@ export class EventSpeaker implements KeyEvents {
   /** Sends what has been told, behind the replies to those who did it. */
   flush(): void {
     if (this.#events.length === 0) return;
-    const payload = encodeEvents(this.#events);
+    const events = encodeEvents(this.#events);
     this.#events = [];
-    for (const to of this.#listeners.keys()) {
-      this.#router?.send({ to, kind: 'keyEvents', payload });
-    }
+    for (const [to, listener] of this.#listeners) this.#send(to, listener, events);
   }
 
-  /** What was done before, it may not have heard. */
-  #begin(to: Address, wanted: number): void {
-    if ((wanted & EVENT.missed) === 0) return;
-    const event = { type: EVENT.missed, name: 'missed', key: new Uint8Array(), database: 0 };
-    this.#router?.send({ to, kind: 'keyEvents', payload: encodeEvents([event]) });
+  /** A heartbeat for a server that tracks keys. `hasMissed`: it did not receive earlier changes. */
+  #sendStatus(to: Address, listener: Listener, hasMissed: boolean): void {
+    if ((listener.wanted & EVENT.missed) === 0) return;
+    this.#send(to, listener, encodeEvents(hasMissed ? [MISSED] : []));
+  }
+
+  #send(to: Address, listener: Listener, events: Uint8Array): void {
+    const head = encodeEvents([numberingEvent(listener)]);
+    listener.sequence++;
+    const payload = new ByteWriter(head.length + events.length).raw(head).raw(events).finish();
+    this.#router?.send({ to, kind: 'keyEvents', payload });
   }
 
   #recount(): void {

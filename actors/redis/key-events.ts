@@ -24,6 +24,8 @@ export const EVENT = {
   flushed: 1 << 20,
   /** Another has begun to tell: something may have been missed. */
   missed: 1 << 21,
+  /** Not a change: it numbers its batch (see `BatchNumber`). Older servers ignore it. */
+  numbered: 1 << 22,
 } as const;
 
 /** What those must hear who keep what they have read. */
@@ -94,6 +96,29 @@ export function decodeEvents(bytes: Uint8Array): readonly KeyEvent[] {
     events.push({ type, name, key, database: reader.u8() });
   }
   return events;
+}
+
+/**
+ * The position of a batch of events among those that one replica sends to one server. The network
+ * may drop batches, and the receiver detects that by a gap.
+ */
+export interface BatchNumber {
+  /** The replica's time when the server registered. It changes when the replica restarts. */
+  readonly stream: number;
+  /** Counts the batches of a stream from 0. */
+  readonly sequence: number;
+}
+
+/** The event that comes first in a batch. */
+export function numberingEvent({ stream, sequence }: BatchNumber): KeyEvent {
+  const key = new ByteWriter(16).number(stream).number(sequence).finish();
+  return { type: EVENT.numbered, name: '', key, database: 0 };
+}
+
+/** The reverse of `numberingEvent`. Throws `MalformedMessage`. */
+export function batchNumberOf({ key }: KeyEvent): BatchNumber {
+  const reader = new ByteReader(key);
+  return { stream: reader.number(), sequence: reader.number() };
 }
 
 /** What a port wants to hear of from now on, and since when it does, in Unix milliseconds. */

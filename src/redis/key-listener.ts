@@ -5,6 +5,7 @@
 import { MalformedMessage } from '../../actors/codec/fields.js';
 import type { Address, Envelope } from '../../actors/ports.js';
 import {
+  batchNumberOf,
   CHANGES,
   decodeEvents,
   decodeWanted,
@@ -17,6 +18,7 @@ import {
 import type { ShardConfiguration } from '../../machines/shards/configuration.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
 import type { Endpoint } from '../host/endpoint.js';
+import { EventGaps } from './event-gaps.js';
 import { bulk } from './local-command.js';
 import type { Settings } from './settings.js';
 import type { Subscriptions } from './subscriptions.js';
@@ -41,6 +43,7 @@ export interface KeyListenerOptions {
 export class KeyListener {
   readonly #options: KeyListenerOptions;
   readonly #loop: EventLoop;
+  readonly #gaps = new EventGaps();
   #timer: Timer | undefined;
   /** When the setting was made, in Unix time: of two, all take the later one. */
   #madeAt = 0;
@@ -61,26 +64,37 @@ export class KeyListener {
     const { settings } = this.#options;
     settings.keyEvents = events;
     this.#madeAt = madeAt;
-    this.#begin();
+    this.#begin(false);
   }
 
   /** Whether clients are to be told of what changes; as `want`, for this port only. */
   track(isTracking: boolean): void {
     this.#isTracking = isTracking;
-    this.#begin();
+    this.#begin(isTracking);
   }
 
   get #wanted(): number {
     return this.#options.settings.keyEvents | (this.#isTracking ? CHANGES : 0);
   }
 
-  #begin(): void {
+  /** `isNew`: tracking has just begun, so no client can have missed an invalidation. */
+  #begin(isNew: boolean): void {
     this.#loop.cancel(this.#timer);
     this.#timer = undefined;
-    this.#tell(this.#options.known(), true);
+    this.#tell(this.#options.known(), isNew);
     if (this.#wanted === 0) return;
-    this.#timer = this.#loop.every(AGAIN_MS, () => this.repeat());
+    this.#timer = this.#loop.every(AGAIN_MS, () => {
+      this.#checkHeartbeats();
+      this.repeat();
+    });
     this.repeat();
+  }
+
+  /** Without heartbeats from a group this server cannot know whether its keys have changed. */
+  #checkHeartbeats(): void {
+    const configuration = this.#options.known();
+    if (!this.#isTracking || configuration === undefined) return;
+    if (this.#gaps.check(configuration)) this.#options.tracking.changedAll();
   }
 
   /** Tells also replicas that are new. */
@@ -93,7 +107,7 @@ export class KeyListener {
 
   take({ kind, payload, from }: Envelope): void {
     try {
-      if (kind === 'keyEvents') for (const event of decodeEvents(payload)) this.#hear(event);
+      if (kind === 'keyEvents') for (const event of decodeEvents(payload)) this.#hear(event, from);
       if (kind !== 'keyWatch') return;
       const { wanted, madeAt } = decodeWanted(payload);
       if (madeAt > this.#madeAt) this.#set(wanted, madeAt);
@@ -109,9 +123,11 @@ export class KeyListener {
     this.#timer = undefined;
   }
 
-  #hear(event: KeyEvent): void {
+  #hear(event: KeyEvent, from: Address): void {
     const { tracking } = this.#options;
-    if (event.type === EVENT.flushed || event.type === EVENT.missed) tracking.changedAll();
+    if (event.type === EVENT.numbered) {
+      if (this.#gaps.receive(from, batchNumberOf(event))) tracking.changedAll();
+    } else if (event.type === EVENT.flushed || event.type === EVENT.missed) tracking.changedAll();
     else {
       if (this.#isTracking && (event.type & CHANGES) !== 0) tracking.changed(event.key);
       this.#publish(event);
