@@ -6,7 +6,6 @@
  * That memory, to the byte, and what counts as a step are part of the log's format: they decide the
  * order of `pairs`, and what a script has written when it meets its bound.
  */
-import { stringOf } from '../../codec/byte-strings.js';
 import { sha1 } from '../../codec/sha1.js';
 import { openBit } from '../../lua/bit.js';
 import { Json } from '../../lua/json.js';
@@ -24,6 +23,7 @@ import type { Argv } from '../request.js';
 import { RedisApi, type ScriptCalls } from './redis-api.js';
 import { type Registered, Registration } from './registration.js';
 import { readLibraryHead, readShebang } from './shebang.js';
+import { SourceCache } from './source-cache.js';
 import { onOneLine, ReplyReader } from './values.js';
 
 /**
@@ -32,8 +32,8 @@ import { onOneLine, ReplyReader } from './values.js';
  * called once both together have taken so many.
  */
 const STEPS_MAX = 50_000_000;
-/** An image has some 60 KB. */
-const COMPILED_MAX = 64;
+/** The size of the cache of scripts, and of that of libraries. A short script takes about 60 KB. */
+const CACHE_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Each call of a function begins with a copy of it. */
 const LIBRARY_HEAP_BYTES_MAX = 4 * 1024 * 1024;
@@ -106,11 +106,8 @@ export class ScriptEngine {
   readonly #handler: number;
   readonly #base: Image;
   readonly #libraryBase: Image;
-  /** By source; the last used is the last. */
-  readonly #compiled = new Map<string, Compiled>();
-  /** Mostly the same script comes again, and to compare it costs less than to look it up. */
-  #last: { readonly source: Uint8Array; readonly compiled: Compiled | ErrorReply } | undefined;
-  readonly #loaded = new Map<string, Loaded>();
+  readonly #compiled = new SourceCache<Compiled>(CACHE_BYTES_MAX);
+  readonly #loaded = new SourceCache<Loaded>(CACHE_BYTES_MAX);
   readonly #tables: ReadOnlyTables;
   readonly #registration: Registration;
 
@@ -135,6 +132,11 @@ export class ScriptEngine {
     lua.settleNames([CHUNK, 'KEYS', 'ARGV', 'ok', 'err']);
     this.#registration = new Registration(lua, this.#tables);
     this.#libraryBase = lua.capture();
+  }
+
+  /** The memory that compiled scripts and libraries take. */
+  get cachedBytes(): number {
+    return this.#compiled.sizeBytes + this.#loaded.sizeBytes;
   }
 
   /** The name that Redis gives the script, or why it cannot be compiled. */
@@ -234,14 +236,11 @@ export class ScriptEngine {
   }
 
   #compile(source: Uint8Array): Compiled | ErrorReply {
-    if (this.#last !== undefined && isSame(this.#last.source, source)) return this.#last.compiled;
-    const compiled = remembered(this.#compiled, source, () => this.#compileAnew(source));
-    this.#last = { source: new Uint8Array(source), compiled };
-    return compiled;
+    return this.#compiled.get(source, () => this.#compileAnew(source));
   }
 
   #load(source: Uint8Array): Loaded | ErrorReply {
-    return remembered(this.#loaded, source, () => this.#loadAnew(source));
+    return this.#loaded.get(source, () => this.#loadAnew(source));
   }
 
   #loadAnew(source: Uint8Array): Loaded | ErrorReply {
@@ -293,29 +292,8 @@ export class ScriptEngine {
   }
 }
 
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false;
-  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
-  return true;
-}
-
 function notRegistered(words: string): ErrorReply {
   return { error: onOneLine(`ERR Error registering functions: ${words}`) };
-}
-
-/** What was made of that source before, or is now; what was not used for longest is forgotten. */
-function remembered<T extends Compiled | Loaded>(
-  bySource: Map<string, T>,
-  source: Uint8Array,
-  make: () => T | ErrorReply,
-): T | ErrorReply {
-  const text = stringOf(source);
-  const made = bySource.get(text) ?? make();
-  if ('error' in made) return made;
-  bySource.delete(text);
-  bySource.set(text, made);
-  if (bySource.size > COMPILED_MAX) bySource.delete(bySource.keys().next().value as string);
-  return made;
 }
 
 /** Its number in the registry. */
