@@ -152,6 +152,25 @@ export function commandOf(argv: readonly Uint8Array[]): CommandSpec | undefined 
   return code === 0 ? COMMANDS.get(stringOf(name).toLowerCase()) : BY_CODE.get(code);
 }
 
+/**
+ * Server commands that were added after the first release with scripts. They stay unknown to
+ * scripts and sessions: an old log entry may have stored the error, and must replay the same way.
+ */
+const UNKNOWN_TO_REPLICAS = new Set([
+  'bgsave',
+  'lastsave',
+  'memory',
+  'replconf',
+  'slowlog',
+  'sync',
+]);
+
+/** `commandOf` for a command that a script or a session executes. */
+export function nestedCommandOf(argv: readonly Uint8Array[]): CommandSpec | undefined {
+  const spec = commandOf(argv);
+  return spec !== undefined && UNKNOWN_TO_REPLICAS.has(spec.name) ? undefined : spec;
+}
+
 /** Whether there are as many words as the command takes. */
 export function hasArity(
   { arity }: Pick<CommandSpec, 'arity'>,

@@ -6,7 +6,7 @@
  */
 import { stringOf } from '../codec/byte-strings.js';
 import type { Call } from './call.js';
-import { commandOf, hasArity, keysOf, SESSION_WORDS } from './commands.js';
+import { hasArity, keysOf, nestedCommandOf, SESSION_WORDS } from './commands.js';
 import {
   NOT_AN_INTEGER,
   NOT_IN_A_SESSION,
@@ -43,7 +43,7 @@ export function executeOnce(call: Call, execute: (argv: Argv) => Reply): Reply {
 
 /** What is not a command on keys has no place in a session. */
 function refusalOf(argv: Argv): ErrorReply | undefined {
-  const spec = commandOf(argv);
+  const spec = nestedCommandOf(argv);
   if (spec === undefined) return unknownCommand(argv);
   if (!hasArity(spec, argv)) return wrongArity(spec.name);
   const isOfKeys = spec.kind === 'read' || spec.kind === 'write';

@@ -187,9 +187,9 @@ export class RequestExecution {
     if (hasChanged.includes(true)) return null;
     let sizeBytes = 0;
     return multi.map((argv, index) => {
-      const reply = heldReply(this.run(argv, index));
+      const reply = this.run(argv, index);
       sizeBytes += bulkBytes(reply);
-      return sizeBytes > BATCH_BYTES_MAX ? VALUES_TOO_LONG : reply;
+      return sizeBytes > BATCH_BYTES_MAX ? VALUES_TOO_LONG : heldReply(reply);
     });
   }
 

@@ -58,6 +58,8 @@ export type Reply =
   /** What subscriptions tell: each is a push in RESP3, and an array in RESP2. */
   | { readonly pushes: readonly (readonly Reply[])[] }
   | PublishingReply
+  /** A reply within `EXEC` that is written in this RESP version, because `HELLO` changed it. */
+  | { readonly protocol: 2 | 3; readonly reply: Reply }
   | { readonly long: LongValue };
 
 export function isError(reply: Reply): reply is ErrorReply {
@@ -156,6 +158,7 @@ function writeReply(writer: ByteWriter, reply: Reply): void {
   else if ('boolean' in reply) writer.u8(BOOLEAN).u8(reply.boolean ? 1 : 0);
   else if ('pushes' in reply) writeReplies(writer.u8(PUSHES), reply.pushes);
   else if ('published' in reply) writePublishing(writer.u8(PUBLISHING), reply);
+  else if ('protocol' in reply) writeReply(writer, reply.reply);
   else if ('long' in reply) writeLong(writer.u8(LONG), reply.long);
   else writer.u8(VERBATIM).text(reply.verbatim);
 }

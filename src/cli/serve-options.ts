@@ -106,6 +106,11 @@ export const serveOptions = {
     initial: undefined,
     shown: 'where they reach it',
   }),
+  sentinelNames: text('--sentinel-names <names>', {
+    text: 'comma-separated master names that SENTINEL MASTERS lists, for redis-py',
+    initial: undefined,
+    shown: 'conclave,mymaster',
+  }),
   balance: integer('--balance <ms>', {
     text: 'groups measure their load for so long, and the busiest shards move by themselves',
     min: 100,

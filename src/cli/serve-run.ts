@@ -126,6 +126,7 @@ function serverOptions(values: Values): RedisServerOptions {
     ...(peerPort !== undefined && { peerPort }),
     ...(name !== undefined && { name }),
     ...(announce !== undefined && { announce }),
+    ...(values.sentinelNames !== undefined && { sentinelNames: values.sentinelNames.split(',') }),
     ...(advertise !== undefined && { advertise }),
     ...(election !== undefined && { electionMs: [election, 2 * election] }),
     ...(heartbeat !== undefined && { options: { heartbeatMicros: 1000 * heartbeat } }),

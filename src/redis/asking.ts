@@ -1,6 +1,9 @@
 /**
  * What the store is asked for a command, for a transaction, and for keys that are watched: of one
  * shard, of all as a whole, or of each for its part (`run.ts`).
+ *
+ * `apart` callbacks run after later commands of the same pipeline have been parsed. They must use
+ * the connection state that was captured with the command, never the client's current state.
  */
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { type CommandSpec, commandOf, keysOf, SESSION_WORDS } from '../../actors/redis/commands.js';
@@ -21,6 +24,7 @@ import { isOfAllKeys, isSplit } from '../../actors/redis/splitting.js';
 import type { EventLoop } from '../event-loop.js';
 import type { ClientState } from './client-state.js';
 import { lackOf } from './lack.js';
+import { usageReads, usageReply } from './memory-usage.js';
 import { ALL_SHARDS, CROSS_SLOT, Placement, SEVERAL } from './placement.js';
 import type { ClientServices } from './port-services.js';
 import { scanShards } from './scan-shards.js';
@@ -101,7 +105,7 @@ export class Asking {
     const home = isAlone ? shard : placement.shardOf(keys[0] as Uint8Array);
     const apart = (): AnyRequest | Reply => {
       if (isAlone || !isSound(argv)) return new StoreRequest({ ...options, shard: home });
-      return spreadOverKeys(argv, client.database, placement.shardOf) ?? CROSS_SLOT;
+      return spreadOverKeys(argv, command.database, placement.shardOf) ?? CROSS_SLOT;
     };
     const isWhole = !isAlone && !isSplit(keyed);
     return new StoreRequest({ ...options, shard: home, apart, isWhole });
@@ -149,6 +153,16 @@ export class Asking {
     return new StoreRequest({ ...options, apart, isWhole: isSeveral });
   }
 
+  memoryUsage(client: ClientState, argv: Argv): Step {
+    const shard = this.#placement.of(client, keysOf(argv));
+    if (typeof shard !== 'number') return shard;
+    if (isLong(argv)) return tooLong(argv) ?? null;
+    const request = encodeTransaction({ multi: usageReads(argv), watch: [] }, 0, client.database);
+    const finish = (reply: Reply): Reply =>
+      Array.isArray(reply) ? usageReply(argv, reply) : reply;
+    return new StoreRequest({ request, isRead: true, shard, finish });
+  }
+
   watch(client: ClientState, argv: Argv): Step {
     const keys = argv.slice(1).map((key) => key.slice());
     const { database } = client;
@@ -178,8 +192,7 @@ export class Asking {
 
   /** What concerns all keys: of the store, or of this port of a cluster. */
   #ofAllKeys(client: ClientState, spec: CommandSpec, request: Command): Step {
-    const { argv, random } = request;
-    const { database } = client;
+    const { argv, random, database = 0 } = request;
     const { store, shards: count, cluster } = this.#services;
     const isDirect = commandOf(argv) === spec;
     if (spec.name === 'scan' && isDirect) {

@@ -3,7 +3,10 @@ import type { ClientState } from './client-state.js';
 import type { ConnectedClient } from './port-services.js';
 
 interface Keeping extends Pick<ConnectedClient, 'inputBytes' | 'outputBytes'> {
-  readonly state: Pick<ClientState, 'collected' | 'watched' | 'subscribed' | 'uploadBytes'>;
+  readonly state: Pick<
+    ClientState,
+    'collected' | 'watched' | 'subscribed' | 'uploadBytes' | 'textBytes'
+  >;
 }
 
 /** As a share of what the data may take. */
@@ -39,7 +42,7 @@ export function heaviest<C extends Keeping>(clients: Iterable<C>, maxBytes: numb
 /** Also what it has collected for a transaction, what it watches and has subscribed to. */
 function keptBy({ inputBytes, outputBytes, state }: Keeping): number {
   const { collected, subscribed } = state;
-  let sizeBytes = inputBytes + outputBytes + state.uploadBytes;
+  let sizeBytes = inputBytes + outputBytes + state.uploadBytes + state.textBytes;
   sizeBytes += (collected?.sizeBytes ?? 0) + (subscribed?.sizeBytes ?? 0);
   for (const [key] of state.watched) sizeBytes += WATCH_BYTES + key.byteLength;
   return sizeBytes;

@@ -13,8 +13,8 @@ export interface Collected {
   sizeBytes: number;
   /** One of them was refused: `EXEC` will be, too. */
   isAborted: boolean;
-  /** Another database may be selected when it is over. */
-  isSelecting: boolean;
+  /** One of them is not a key command, so it may read or change the connection's state. */
+  usesConnection: boolean;
   /** One of them subscribes or publishes. */
   isHeard: boolean;
 }
@@ -46,6 +46,8 @@ export class ClientState {
   muted = 0;
   /** The number of the one that it has selected. */
   database = 0;
+  /** It has sent `REPLCONF rdb-only 1`: it wants an export, and is not a replica. */
+  wantsRdbOnly = false;
 
   constructor(options: {
     readonly id: number;
@@ -68,6 +70,14 @@ export class ClientState {
   /** The host that it has reached us at. */
   get localHost(): string {
     return hostIn(this.localAddress);
+  }
+
+  /** The size of the client's names and tracking prefixes. */
+  get textBytes(): number {
+    const { name, libraryName, libraryVersion, tracked } = this;
+    let sizeBytes = name.length + libraryName.length + libraryVersion.length;
+    for (const prefix of tracked?.options.prefixes ?? []) sizeBytes += prefix.length;
+    return sizeBytes;
   }
 
   get isSubscribed(): boolean {

@@ -62,12 +62,20 @@ function docsOf({ name, summary, group }: CommandSpec): readonly [Reply, Reply] 
 
 const all = [...COMMANDS.values()];
 
+/** The reply for one name takes about a kilobyte, and a name may be repeated. */
+const NAMES_MAX = 4096;
+const TOO_MANY_NAMES = refusal(
+  `ERR too many command names, ask for at most ${NAMES_MAX} at a time`,
+);
+
 const info: LocalCommand = ({ argv }) => {
+  if (argv.length - 2 > NAMES_MAX) return TOO_MANY_NAMES;
   if (argv.length === 2) return all.map(infoOf);
   return argv.slice(2).map(infoNamed);
 };
 
 const docs: LocalCommand = ({ argv }) => {
+  if (argv.length - 2 > NAMES_MAX) return TOO_MANY_NAMES;
   if (argv.length === 2) return { map: all.map(docsOf) };
   const chosen = argv.slice(2).flatMap((word) => commandOf([word]) ?? []);
   return { map: chosen.map(docsOf) };

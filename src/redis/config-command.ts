@@ -15,9 +15,10 @@ import {
 } from './local-command.js';
 import { bytesIn, parseOutputLimit, textOfOutputLimit } from './output-limit.js';
 import type { PortServices } from './port-services.js';
+import { SLOW_LOG_ENTRIES_MAX } from './slow-log.js';
 
 function parameters(services: PortServices): ReadonlyMap<string, string> {
-  const { input, port, cluster, settings } = services;
+  const { input, port, cluster, settings, slowLog } = services;
   const { about, times } = input;
   const seconds = (ms: number): string => String(Math.ceil(ms / 1000));
   const normal = `normal ${OUTPUT_BYTES_HIGH} 0 ${seconds(times.stalledMs)}`;
@@ -39,6 +40,8 @@ function parameters(services: PortServices): ReadonlyMap<string, string> {
     ['port', String(port)],
     ['proto-max-bulk-len', String(VALUE_BYTES_MAX)],
     ['save', ''],
+    ['slowlog-log-slower-than', String(slowLog.thresholdMicros)],
+    ['slowlog-max-len', String(slowLog.lengthMax)],
     ['tcp-keepalive', '60'],
     ['timeout', seconds(times.idleMs)],
   ]);
@@ -67,12 +70,33 @@ const CHANGES: Readonly<Record<string, (services: PortServices, value: string) =
   'busy-reply-threshold': setBusyThreshold,
   'lua-time-limit': setBusyThreshold,
   'client-output-buffer-limit': limitOutput,
+  'slowlog-log-slower-than': ({ slowLog }, value) => {
+    return integerChange(value, [-1, Number.MAX_SAFE_INTEGER], (micros) => {
+      slowLog.thresholdMicros = micros;
+    });
+  },
+  'slowlog-max-len': ({ slowLog }, value) => {
+    return integerChange(value, [0, SLOW_LOG_ENTRIES_MAX], (length) => {
+      slowLog.lengthMax = length;
+    });
+  },
   'notify-keyspace-events': (services, value) => {
     const events = parseEvents(value);
     if (events === undefined) return `Invalid event class character. Use '${EVENT_LETTERS}'.`;
     return () => services.watchKeys(events);
   },
 };
+
+function integerChange(
+  text: string,
+  [min, max]: readonly [number, number],
+  apply: (value: number) => void,
+): Change {
+  if (!/^-?\d{1,19}$/.test(text)) return "argument couldn't be parsed into an integer";
+  const value = Number(text);
+  if (value < min || value > max) return `argument must be between ${min} and ${max} inclusive`;
+  return () => apply(value);
+}
 
 function setBusyThreshold({ settings }: PortServices, value: string): Change {
   if (!/^\d{1,15}$/.test(value)) return "argument couldn't be parsed into an integer";

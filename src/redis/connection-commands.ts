@@ -264,7 +264,8 @@ const list: PlainCommand = ({ argv, client, services, loop }) => {
   } else if (argv.length > 3 && option === 'id') {
     const ids = argv.slice(3).map(parseInteger);
     if (ids.includes(undefined)) return refusal('ERR Invalid client ID');
-    chosen = ids.flatMap((id) => services.clients.get(Number(id)) ?? []);
+    // Each client once, so that the size of the reply is bounded.
+    chosen = [...new Set(ids)].flatMap((id) => services.clients.get(Number(id)) ?? []);
   } else if (argv.length > 2) return SYNTAX_ERROR;
   const nowMs = loop.unixMs();
   const own = wireBytes(argv);

@@ -9,7 +9,7 @@ import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import type { ClientSocket } from './client-socket.js';
 import type { ClientState } from './client-state.js';
 import type { Execution } from './execution.js';
-import { InTurn, type Later, NOT_EXECUTED } from './later.js';
+import { InTurn, Later, NOT_EXECUTED } from './later.js';
 import {
   INPUT_BYTES_HIGH,
   OUTPUT_BYTES_HIGH,
@@ -58,8 +58,11 @@ export class Connection implements ConnectedClient {
   readonly #loop: EventLoop;
   readonly #parser = new RequestParser();
   /** Parsed, and to be executed when the run before is over. */
-  #held: Arguments | AnyRequest | undefined;
+  #held: Arguments | AnyRequest | Later | undefined;
   #run: Run | undefined;
+  /** For the slow log: the commands that have not been answered yet, and when the first came. */
+  #pending: Arguments[] = [];
+  #pendingSinceMs = 0;
   /** What is on its way to the store, or somewhere else, is waited for no longer. */
   #giveUp: (() => void) | undefined;
   /** Undefined: it has been told nothing yet that it had not asked. */
@@ -107,7 +110,12 @@ export class Connection implements ConnectedClient {
   }
 
   get isWaiting(): boolean {
-    return this.#run !== undefined;
+    return this.#run !== undefined || this.#hasHeldStep;
+  }
+
+  /** A command has been accepted, but did not fit into the current run. */
+  get #hasHeldStep(): boolean {
+    return this.#held !== undefined && !Array.isArray(this.#held);
   }
 
   /** Nothing of this client is under way, and nothing has to be sent. */
@@ -219,6 +227,7 @@ export class Connection implements ConnectedClient {
       if (!run.isEmpty) {
         this.#write(run);
         this.#flush();
+        this.#completed();
       }
       if (isMore && this.#run === undefined) this.#schedule();
     }
@@ -249,6 +258,9 @@ export class Connection implements ConnectedClient {
         run.reply({ error: found.message });
         if (found.isFatal) this.#isEnding = true;
         if (found.isFatal) return false;
+      } else if (found instanceof Later) {
+        this.#await(found);
+        return true;
       } else if (isRequest(found)) run.ask(found);
       else if (!this.#execute(found, run)) return true;
     }
@@ -276,6 +288,9 @@ export class Connection implements ConnectedClient {
       return false;
     }
     services.counters.commands++;
+    if (services.slowLog !== undefined && state.isAuthenticated) {
+      if (this.#pending.push(argv) === 1) this.#pendingSinceMs = this.#loop.elapsedMs();
+    }
     const step = execution.execute(state, spec, argv);
     if (isReply(step)) run.reply(step);
     else if (step instanceof InTurn) run.reply(step);
@@ -286,7 +301,9 @@ export class Connection implements ConnectedClient {
       }
       run.ask(step);
     } else {
-      this.#await(step);
+      // Its reply must not overtake those of the commands before it.
+      if (run.isEmpty) this.#await(step);
+      else this.#held = step;
       return false;
     }
     if (spec?.name === 'quit') this.#isEnding = true;
@@ -345,8 +362,24 @@ export class Connection implements ConnectedClient {
   #over(): void {
     this.#run = undefined;
     this.#flush();
+    this.#completed();
     this.#work();
     this.#finishIfOver();
+  }
+
+  /**
+   * All replies of a run have been written. Until then a read may still be pending, and the keys
+   * that it returns must stay tracked.
+   */
+  #completed(): void {
+    const { tracking, slowLog } = this.#options.services;
+    if (this.state.tracked !== undefined && !this.#hasHeldStep) tracking.answered(this);
+    if (this.#pending.length === 0) return;
+    const micros = Math.round(1000 * (this.#loop.elapsedMs() - this.#pendingSinceMs));
+    const answered = this.#pending;
+    this.#pending = this.#hasHeldStep ? answered.splice(-1) : [];
+    this.#pendingSinceMs += micros / 1000;
+    slowLog?.record(this.state, answered, micros);
   }
 
   /** What it was told before comes before the replies; what they publish to it, behind them. */
@@ -354,7 +387,6 @@ export class Connection implements ConnectedClient {
     this.#pushes?.flush();
     writer.errors = this.#options.services.errors;
     run.write(writer, this.state);
-    if (this.state.tracked !== undefined) this.#options.services.tracking.answered(this);
   }
 
   #flush(): void {

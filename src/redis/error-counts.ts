@@ -1,7 +1,9 @@
 /** How often clients were told which errors, by their first words: `INFO errorstats`. */
+import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 
 /** Scripts may say any word. */
 const CODES_MAX = 128;
+const CODE_BYTES_MAX = 64;
 
 export class ErrorCounts {
   readonly #counts = new Map<string, number>();
@@ -9,7 +11,9 @@ export class ErrorCounts {
 
   add(words: string): void {
     this.total++;
-    const [code = ''] = words.split(' ', 1);
+    const [first = ''] = words.slice(0, CODE_BYTES_MAX).split(' ', 1);
+    // A copy: a substring would keep the whole message in memory.
+    const code = stringOf(bytesOf(first));
     const count = this.#counts.get(code);
     if (count !== undefined || this.#counts.size < CODES_MAX)
       this.#counts.set(code, 1 + (count ?? 0));

@@ -8,10 +8,11 @@ import {
   commandOf,
   keysOf,
   refusalOfWords,
+  SESSION_WORDS,
   SLOTS,
   shardOf,
 } from '../../actors/redis/commands.js';
-import { commandTooLong, NO_ROOM } from '../../actors/redis/errors.js';
+import { commandTooLong, NO_ROOM, NOT_IN_A_SESSION } from '../../actors/redis/errors.js';
 import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
@@ -23,8 +24,11 @@ import { isGrowing, isLeftToScript, lackOf } from './lack.js';
 import { InTurn, Later } from './later.js';
 import { LONG_TRANSACTION_BYTES, TRANSACTION_BYTES_MAX } from './limits.js';
 import { type LocalCall, numberAt, type PortCommands, refusal, wordAt } from './local-command.js';
+import { isMemoryUsage, usageReads, usageReply } from './memory-usage.js';
+import { unknownWithHint } from './missing-types.js';
+import { normalized } from './normalize.js';
 import { refusalInCluster, refusalWithoutCluster } from './not-in-cluster.js';
-import { noteCommand, noteReads } from './onlookers.js';
+import { noteCommand, noteReads, noteUntrackedReads } from './onlookers.js';
 import { Placement } from './placement.js';
 import type { ClientServices, PortServices } from './port-services.js';
 import { isLoad } from './script-texts.js';
@@ -44,6 +48,10 @@ const ALONE = new Set([
   'wait',
   'info',
   'cluster',
+  'config',
+  'monitor',
+  'slowlog',
+  'sync',
   'conclave.status',
   'conclave.admin',
   'subscribe',
@@ -53,6 +61,9 @@ const ALONE = new Set([
   'punsubscribe',
   'sunsubscribe',
 ]);
+
+/** The subcommands of `CLIENT` that change how earlier commands of a pipeline would be answered. */
+const CLIENT_ALONE = new Set(['reply', 'tracking', 'kill']);
 
 /**
  * These ask others and wait for them, which nothing does while a transaction is answered. `EXEC`
@@ -83,6 +94,15 @@ function notWhileSubscribed(spec: CommandSpec, argv: Argv): ErrorReply {
   const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET';
   const name = wholeName(spec, argv);
   return refusal(`ERR Can't execute '${name}': only ${allowed} are allowed in this context`);
+}
+
+/** Refused before anything unwraps the session: deep nesting would take quadratic memory. */
+function refusalInSession(spec: CommandSpec, argv: Argv): ErrorReply | undefined {
+  if (spec.name !== 'conclave.session') return undefined;
+  const inner = argv.slice(SESSION_WORDS);
+  const innerSpec = commandOf(inner);
+  if (innerSpec === undefined) return unknownWithHint(inner);
+  return innerSpec === spec ? NOT_IN_A_SESSION : undefined;
 }
 
 const NO_AUTH = refusal('NOAUTH Authentication required.');
@@ -118,15 +138,24 @@ export class Execution<D extends ClientServices = PortServices> {
   isAlone({ collected }: ClientState, spec: CommandSpec | undefined, argv: Argv): boolean {
     if (spec === undefined) return false;
     if (isLong(argv) || this.#slow.tries(spec)) return true;
-    if (spec.name === 'client') return wordAt(argv, 1).toLowerCase() === 'reply';
-    // What the client may do next depends on what it has subscribed to.
+    if (spec.name === 'client') return CLIENT_ALONE.has(wordAt(argv, 1).toLowerCase());
+    // Connection commands in a transaction take effect when the store has answered.
     if (spec.name === 'exec' && collected !== undefined) {
-      return collected.isHeard || collected.isSelecting || isLongTransaction(collected);
+      return collected.isHeard || collected.usesConnection || isLongTransaction(collected);
     }
     return ALONE.has(spec.name) || (spec.name === 'scan' && this.#services.shards > 1);
   }
 
   execute(client: ClientState, spec: CommandSpec | undefined, argv: Argv): Step {
+    const step = this.#execute(client, spec, argv);
+    // `CLIENT CACHING` applies to the next command, or to the whole of the next transaction.
+    if (client.tracked !== undefined && client.collected === undefined && spec?.name !== 'client') {
+      client.tracked.caching = undefined;
+    }
+    return step;
+  }
+
+  #execute(client: ClientState, spec: CommandSpec | undefined, argv: Argv): Step {
     const refused = this.#refusalOf(client, spec, argv);
     if (refused !== undefined || spec === undefined) {
       if (spec?.name === 'exec') return abandon(client, refused as ErrorReply);
@@ -135,6 +164,10 @@ export class Execution<D extends ClientServices = PortServices> {
     }
     client.lastCommand = wholeName(spec, argv);
     noteCommand(this.#services, client, spec, argv, client.lastUsedMs);
+    return this.#dispatch(client, spec, normalized(argv, spec));
+  }
+
+  #dispatch(client: ClientState, spec: CommandSpec, argv: Argv): Step {
     if (client.collected !== undefined && !NOT_COLLECTED.has(spec.name)) {
       return this.#collect(client, client.collected, argv);
     }
@@ -149,8 +182,9 @@ export class Execution<D extends ClientServices = PortServices> {
     spec: CommandSpec | undefined,
     argv: Argv,
   ): ErrorReply | undefined {
-    const wrong = refusalOfWords(argv, spec);
-    if (wrong !== undefined || spec === undefined) return wrong;
+    if (spec === undefined) return unknownWithHint(argv);
+    const wrong = refusalOfWords(argv, spec) ?? refusalInSession(spec, argv);
+    if (wrong !== undefined) return wrong;
     if (!client.isAuthenticated && !spec.flags.includes('no_auth')) return NO_AUTH;
     if (client.isSubscribed && client.version === 2 && !WHILE_SUBSCRIBED.has(spec.name)) {
       return notWhileSubscribed(spec, argv);
@@ -181,6 +215,7 @@ export class Execution<D extends ClientServices = PortServices> {
     if (refused !== undefined) return refused;
     if (isHelp(spec, wordAt(argv, 1))) return helpOf(spec);
     if (isKill(spec, argv)) return this.#slow.kill(spec);
+    if (isMemoryUsage(argv, spec)) return this.#asking.memoryUsage(client, argv);
     if (spec.name === 'script') return this.#services.scripts.execute(argv);
     if (spec.name === 'function') {
       return this.#slow.withRunning(spec, argv, this.#asking.libraries(spec, argv));
@@ -227,7 +262,7 @@ export class Execution<D extends ClientServices = PortServices> {
           sizeBytes: 0,
           isAborted: false,
           isHeard: false,
-          isSelecting: false,
+          usesConnection: false,
         };
         return 'OK';
       case 'discard':
@@ -262,7 +297,7 @@ export class Execution<D extends ClientServices = PortServices> {
     if (lack !== undefined && commands.some((argv) => isGrowing(argv))) {
       return refusal(`EXECABORT Transaction discarded because of: ${lack.error}`);
     }
-    const multi = commands.filter(isOfStore);
+    const multi = commands.flatMap(storeCommandsOf);
     if (multi.length === 0 && watched.length === 0) {
       const all = (): Reply => this.#all(client, commands, []);
       return isHeard ? new InTurn(all) : all();
@@ -275,24 +310,39 @@ export class Execution<D extends ClientServices = PortServices> {
 
   /** The replies of a transaction, those of the store and the port's own, in their order. */
   #all(client: ClientState, commands: readonly Argv[], stored: readonly Reply[]): Reply {
-    let next = 0;
-    return commands.map((argv) => {
-      const spec = commandOf(argv) as CommandSpec;
-      if (isOfStore(argv)) {
-        const reply = stored[next++] ?? null;
-        if (spec.name === 'select' && reply === 'OK') client.database = numberAt(argv, 1) ?? 0;
-        return reply;
-      }
-      const step =
-        spec.kind === 'transaction'
-          ? this.#transaction(client, spec.name, argv)
-          : this.#local(client, spec, argv);
-      if (step instanceof InTurn) return step.make();
-      if (step instanceof Later || isRequest(step)) {
-        return refusal(`ERR '${spec.name}' cannot be part of a transaction`);
-      }
-      return step;
+    const hasHello = commands.some((argv) => commandOf(argv)?.name === 'hello');
+    const replies = stored.values();
+    const all = commands.map((argv): Reply => {
+      const reply = this.#replyWithin(client, argv, replies);
+      return hasHello ? { protocol: client.version, reply } : reply;
     });
+    noteUntrackedReads(this.#services, client, commands);
+    return all;
+  }
+
+  /** The reply to one command of a transaction. `stored` yields the store's replies in order. */
+  #replyWithin(client: ClientState, argv: Argv, stored: Iterator<Reply, undefined>): Reply {
+    const spec = commandOf(argv) as CommandSpec;
+    if (isMemoryUsage(argv, spec)) {
+      return usageReply(
+        argv,
+        usageReads(argv).map(() => stored.next().value ?? null),
+      );
+    }
+    if (isOfStore(argv)) {
+      const reply = stored.next().value ?? null;
+      if (spec.name === 'select' && reply === 'OK') client.database = numberAt(argv, 1) ?? 0;
+      return reply;
+    }
+    const step =
+      spec.kind === 'transaction'
+        ? this.#transaction(client, spec.name, argv)
+        : this.#local(client, spec, argv);
+    if (step instanceof InTurn) return step.make();
+    if (step instanceof Later || isRequest(step)) {
+      return refusal(`ERR '${spec.name}' cannot be part of a transaction`);
+    }
+    return step;
   }
 }
 
@@ -309,12 +359,18 @@ function collect(collected: Collected, argv: Argv): Reply {
     collected.commands.length = 0;
     return commandTooLong({ commandBytes: TRANSACTION_BYTES_MAX });
   }
-  const { group, name } = commandOf(argv) as CommandSpec;
+  const { group, kind } = commandOf(argv) as CommandSpec;
   if (group === 'pubsub' || group === 'scripting') collected.isHeard = true;
-  if (name === 'select') collected.isSelecting = true;
+  if (kind !== 'read' && kind !== 'write') collected.usesConnection = true;
   // What was received in one piece must not be kept for the sake of one command.
   collected.commands.push(argv.map((word) => word.slice()));
   return 'QUEUED';
+}
+
+/** What the store executes for one command of a transaction. */
+function storeCommandsOf(argv: Argv): readonly Argv[] {
+  if (isOfStore(argv)) return [argv];
+  return isMemoryUsage(argv) ? usageReads(argv) : [];
 }
 
 function isOfStore(argv: Argv): boolean {

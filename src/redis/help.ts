@@ -48,6 +48,14 @@ export const HELP: Readonly<Record<string, Lines>> = {
     'RESTORE <dump> [FLUSH | APPEND | REPLACE]': 'Store the libraries that DUMP gave.',
     STATS: 'How many libraries and functions there are.',
   },
+  memory: {
+    'USAGE <key> [SAMPLES <count>]': 'The bytes that a key and its value take in one replica.',
+  },
+  slowlog: {
+    'GET [<count>]': 'The most recent slow commands: 10 by default, all with -1.',
+    LEN: 'The number of entries in the slow log.',
+    RESET: 'Delete all entries of the slow log.',
+  },
   pubsub: {
     'CHANNELS [<pattern>]': 'Channels that have subscribers.',
     NUMPAT: 'How many patterns have subscribers.',
@@ -59,7 +67,7 @@ export const HELP: Readonly<Record<string, Lines>> = {
     'CKQUORUM <name>': 'How many servers live.',
     'GET-MASTER-ADDR-BY-NAME <name>': 'The address of this server, which takes writes.',
     'MASTER <name>': 'This server.',
-    MASTERS: 'The same as a list.',
+    MASTERS: 'This server, once for each configured master name.',
     MYID: 'The name of this server.',
     'REPLICAS <name>': 'The other servers that live.',
     'SENTINELS <name>': 'The other servers that live, as who can be asked this.',

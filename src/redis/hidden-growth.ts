@@ -1,12 +1,13 @@
 /**
  * What commands add to the store beside their words: `SETRANGE` fills a gap with zeros, `COPY`
- * makes a value twice. Thirty bytes then take a megabyte in each replica, and a pipeline of them
- * would be far beyond the bound of memory before any replica has told what it holds. So it counts
- * for a moment, until they have; for a key only once.
+ * duplicates a value, and `RESTORE` decompresses one. A pipeline of them could exceed the memory
+ * limit by far before any replica has reported its usage. So their growth is counted here for a
+ * moment, once per key, until the replicas have reported it.
  */
 
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { type CommandSpec, commandOf, SESSION_WORDS } from '../../actors/redis/commands.js';
+import { claimedLengthOf } from '../../actors/redis/keys/dump-format.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { MemorySpace } from '../rsm/memory-space.js';
 import { VALUE_BYTES_MAX } from './limits.js';
@@ -37,6 +38,7 @@ export class HiddenGrowth {
   ): void {
     if (spec?.name === 'setrange') this.#count(argv[1], numberAt(argv, 2) ?? 0);
     else if (spec?.name === 'copy') this.#count(argv[2], memory?.meanBytes ?? 0);
+    else if (spec?.name === 'restore') this.#count(argv[1], argv[3] ? claimedLengthOf(argv[3]) : 0);
     else if (spec?.name === 'conclave.session') {
       const inner = argv.slice(SESSION_WORDS);
       this.add(commandOf(inner), inner, memory);

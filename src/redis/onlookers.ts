@@ -16,8 +16,7 @@ export function noteCommand(
   if (!services.monitors.isEmpty && spec.name !== 'monitor') {
     services.monitors.show(client, withoutPassword(spec, argv), unixMs);
   }
-  // What `CLIENT CACHING` says is of the next command that is none of its kin.
-  if (client.tracked !== undefined && client.collected === undefined && spec.name !== 'client') {
+  if (client.tracked !== undefined && client.collected === undefined) {
     noteReads(services, client, [argv]);
   }
 }
@@ -35,12 +34,30 @@ export function noteReads(
     const spec = commandOf(argv);
     if (spec?.kind === 'read') services.tracking.read(own, keysOf(argv, spec));
   }
+}
+
+/**
+ * A transaction that contains `CLIENT TRACKING` or `CLIENT CACHING` has read its keys before that
+ * command took effect. A change may have been missed, so they are invalidated after the reply.
+ */
+export function noteUntrackedReads(
+  services: ClientServices,
+  { id, tracked }: ClientState,
+  commands: readonly Argv[],
+): void {
+  const own = services.clients.get(id);
+  if (tracked === undefined || own === undefined) return;
+  if (!commands.some((argv) => commandOf(argv)?.name === 'client')) return;
+  for (const argv of commands) {
+    const spec = commandOf(argv);
+    if (spec?.kind === 'read') services.tracking.readUntracked(own, keysOf(argv, spec));
+  }
   tracked.caching = undefined;
 }
 
 const HIDDEN = bulk('(redacted)');
 
-function withoutPassword({ name }: CommandSpec, argv: Argv): Argv {
+export function withoutPassword({ name }: CommandSpec, argv: Argv): Argv {
   if (name !== 'auth' && name !== 'hello') return argv;
   const from =
     name === 'auth' ? 1 : argv.findIndex((_, at) => /^auth$/i.test(wordAt(argv, at))) + 1;

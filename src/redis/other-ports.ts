@@ -9,7 +9,7 @@ import { MalformedMessage } from '../../actors/codec/fields.js';
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Publication } from '../../actors/redis/reply.js';
 import type { Endpoint } from '../host/endpoint.js';
-import type { PortAddress } from './announced.js';
+import type { PeerStatus } from './sentinel.js';
 import type { Subscriptions, Topic } from './subscriptions.js';
 
 const TOPICS: readonly Topic[] = ['channel', 'pattern', 'shard'];
@@ -24,8 +24,8 @@ export interface OtherPortsOptions {
   /** See `EndpointContext.servers`. */
   readonly servers: () => readonly Address[];
   readonly subscriptions: Subscriptions;
-  /** Where clients find this port. */
-  readonly address: () => PortAddress;
+  /** This server's answer to a probe. */
+  readonly status: () => PeerStatus;
 }
 
 export class OtherPorts {
@@ -63,8 +63,9 @@ export class OtherPorts {
     const { endpoint, subscriptions } = this.#options;
     const { kind, payload } = envelope;
     if (kind === 'portAddress') {
-      const { host, port } = this.#options.address();
-      const answer = new ByteWriter().u32(port).text(host).finish();
+      const { address, isServing } = this.#options.status();
+      const writer = new ByteWriter().u32(address.port).text(address.host);
+      const answer = writer.u8(isServing ? 1 : 0).finish();
       endpoint.reply(envelope, { kind: 'portAddressResult', payload: answer });
       return true;
     }
@@ -82,18 +83,24 @@ export class OtherPorts {
     return true;
   }
 
-  /** Those that answer. */
-  async whereTheyAre(): Promise<readonly PortAddress[]> {
-    const asked = this.addresses.map(async (to): Promise<PortAddress> => {
-      const request = { to, kind: 'portAddress', payload: NOTHING } as const;
-      const timeoutMs = ANSWER_MS_MAX;
-      const { payload } = await this.#options.endpoint.request({ ...request, timeoutMs });
-      const reader = new ByteReader(payload);
-      const port = reader.u32();
-      return { host: reader.text(), port };
-    });
-    const answers = await Promise.allSettled(asked);
-    return answers.flatMap((it) => (it.status === 'fulfilled' ? [it.value] : []));
+  /** See `SentinelOptions.probe`. */
+  async probe(to: Address): Promise<PeerStatus | undefined> {
+    const request = {
+      to,
+      kind: 'portAddress',
+      payload: NOTHING,
+      timeoutMs: ANSWER_MS_MAX,
+    } as const;
+    try {
+      const reader = new ByteReader((await this.#options.endpoint.request(request)).payload);
+      const [port, host] = [reader.u32(), reader.text()];
+      // Older servers send the address only.
+      const isServing = reader.isAtEnd || reader.u8() === 1;
+      return { address: { host, port }, isServing };
+    } catch {
+      // The server is unreachable, or its answer is malformed.
+      return undefined;
+    }
   }
 
   async #countAll(

@@ -8,7 +8,7 @@ import {
 } from '../../machines/shards/configuration.js';
 import type { DiskSpace } from '../rsm/disk-space.js';
 import type { MemorySpace } from '../rsm/memory-space.js';
-import type { Announced, PortAddress } from './announced.js';
+import type { Announced } from './announced.js';
 import type { ClientState } from './client-state.js';
 import type { ClusterMap } from './cluster-map.js';
 import type { ErrorCounts } from './error-counts.js';
@@ -17,7 +17,9 @@ import type { Monitors } from './monitors.js';
 import type { SubscriberCounts } from './other-ports.js';
 import type { PortFacts, PortThreadInput } from './port-thread-protocol.js';
 import type { ScriptTexts } from './script-texts.js';
+import type { Sentinel } from './sentinel.js';
 import type { Settings } from './settings.js';
+import type { SlowLog } from './slow-log.js';
 import type { StoreLink } from './store-link.js';
 import type { Subscriptions, Topic } from './subscriptions.js';
 import type { Tracking } from './tracking.js';
@@ -67,6 +69,8 @@ export interface ClientServices {
   readonly growth: HiddenGrowth;
   readonly errors: ErrorCounts;
   readonly scripts: ScriptTexts;
+  /** Undefined: commands are not timed. */
+  readonly slowLog?: SlowLog;
   /** How many there are. */
   readonly shards: number;
   /** Undefined: there is one port, and it has all slots. */
@@ -86,6 +90,8 @@ export interface ClientServices {
 export interface PortServices extends ClientServices {
   readonly input: PortThreadInput;
   readonly startedMs: number;
+  readonly slowLog: SlowLog;
+  readonly sentinel: Sentinel;
   readonly cluster: ClusterMap | undefined;
   /** Why clients had better use another server; undefined: they need not. */
   readonly whyCutOff: string | undefined;
@@ -95,8 +101,6 @@ export interface PortServices extends ClientServices {
     topic: Topic,
     names?: readonly string[],
   ): SubscriberCounts | Promise<SubscriberCounts>;
-  /** Where clients find the other servers that live. */
-  otherAddresses(): Promise<readonly PortAddress[]>;
   /** Publishes what happens to keys, by the bits of `Settings.keyEvents`. */
   watchKeys(events: number): void;
   /** The controller's newest configuration, or the last that is known when it does not answer. */

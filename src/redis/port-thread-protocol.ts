@@ -39,6 +39,8 @@ export interface PortThreadInput {
   readonly host: string;
   /** What clients are told in its place. */
   readonly announced: Announced;
+  /** The master names that `SENTINEL MASTERS` lists. */
+  readonly sentinelNames: readonly string[];
   /** The replicas of the shard controller. */
   readonly controllers: readonly string[];
   /** This server among others, `@a`; undefined: it is alone. */

@@ -6,6 +6,7 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
+import { bytesOf } from '../../actors/codec/byte-strings.js';
 import { decodeStatus, encodeAdminRequest, type Status } from '../../actors/raft/clients.js';
 import { encodePipeline } from '../../actors/redis/pipeline.js';
 import type { Publication } from '../../actors/redis/reply.js';
@@ -20,7 +21,7 @@ import type { MemorySpace } from '../rsm/memory-space.js';
 import { ShardEndpoint } from '../shards/shard-endpoint.js';
 import { clearInterval, setInterval, setTimeout, unixMs } from '../timers.js';
 import { isTokenProof, TOKEN_USER } from './admin-token.js';
-import { type Announced, addressFor, type PortAddress } from './announced.js';
+import { type Announced, addressFor } from './announced.js';
 import { clientBytesMax, heaviest } from './client-memory.js';
 import type { ClientState } from './client-state.js';
 import { ClusterMap } from './cluster-map.js';
@@ -42,8 +43,10 @@ import type {
 } from './port-thread-protocol.js';
 import { RespServer } from './resp-server.js';
 import { ScriptTexts } from './script-texts.js';
+import { PROBE_MS, Sentinel } from './sentinel.js';
 import { sendAway } from './sentinel-commands.js';
 import { Settings } from './settings.js';
+import { SlowLog } from './slow-log.js';
 import { StoreLink } from './store-link.js';
 import { Subscriptions, type Topic } from './subscriptions.js';
 import { Tracking } from './tracking.js';
@@ -80,10 +83,7 @@ class PortThread implements PortServices {
   readonly subscriptions = new Subscriptions();
   readonly settings = new Settings();
   readonly monitors = new Monitors();
-  readonly tracking = new Tracking(
-    (id) => this.clients.get(id),
-    (isWanted) => this.#keys.track(isWanted),
-  );
+  readonly tracking: Tracking;
   readonly shards: number;
   readonly cluster: ClusterMap | undefined;
   port = 0;
@@ -93,6 +93,8 @@ class PortThread implements PortServices {
   readonly growth = new HiddenGrowth();
   readonly errors = new ErrorCounts();
   readonly scripts = new ScriptTexts();
+  readonly slowLog = new SlowLog();
+  readonly sentinel: Sentinel;
   readonly #endpoint: Endpoint;
   readonly #dead = new Set<string>();
   readonly #shards: ShardEndpoint;
@@ -105,6 +107,7 @@ class PortThread implements PortServices {
   #known: ShardConfiguration | undefined;
   #changeCount = 0;
   #clientCount = 0;
+  #prober: NodeJS.Timeout | undefined;
   #follower: NodeJS.Timeout | undefined;
   readonly #weigher = setInterval(() => this.#weigh(), WEIGH_MS);
   #owner: MessagePort | undefined;
@@ -122,12 +125,28 @@ class PortThread implements PortServices {
     const isWhole = !isCluster;
     this.store = new StoreLink({ shards: this.#shards, requestMs: times.requestMs, isWhole });
     this.shards = about.shards;
+    this.tracking = new Tracking(
+      (id) => this.clients.get(id),
+      (isWanted) => this.#keys.track(isWanted),
+      clientBytesMax(about.maxMemoryBytes) / 2,
+    );
     const leaders = isCluster && server !== undefined ? new LeaderPorts(server) : undefined;
     this.cluster = isCluster ? new ClusterMap(about.shards, leaders) : undefined;
     const { settings, subscriptions } = this;
     const servers = () => context.servers();
     const address = () => addressFor({ localHost: this.input.host }, this);
-    this.#others = new OtherPorts({ endpoint, servers, subscriptions, address });
+    const status = () => ({ address: address(), isServing: this.#isServing });
+    this.#others = new OtherPorts({ endpoint, servers, subscriptions, status });
+    this.sentinel = new Sentinel({
+      names: this.input.sentinelNames,
+      peers: () => this.#others.addresses,
+      probe: (peer) => this.#others.probe(peer),
+      canServe: async () => (await this.#reachesAllShards()) && this.#isServing,
+      address,
+      publish: (name, text) => {
+        subscriptions.publish({ channel: bytesOf(name), message: bytesOf(text), isOfShard: false });
+      },
+    });
     this.#news =
       leaders &&
       new LeaderNews(leaders, {
@@ -142,6 +161,7 @@ class PortThread implements PortServices {
       newest: () => this.configuration(),
     });
     endpoint.onMessage = (envelope) => {
+      if (envelope.kind === 'portAddress') this.sentinel.noteAlive(envelope.from);
       if (this.#news?.take(envelope) === true) return;
       if (!this.#others.take(envelope)) this.#keys.take(envelope);
     };
@@ -186,8 +206,8 @@ class PortThread implements PortServices {
     return this.#others.countSubscribers(topic, names);
   }
 
-  otherAddresses(): Promise<readonly PortAddress[]> {
-    return this.#others.whereTheyAre();
+  get #isServing(): boolean {
+    return this.port !== 0 && !this.#isDraining && this.whyCutOff === undefined;
   }
 
   async configuration(): Promise<ShardConfiguration | undefined> {
@@ -222,6 +242,7 @@ class PortThread implements PortServices {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    clearInterval(this.#prober);
     clearInterval(this.#follower);
     clearInterval(this.#weigher);
     this.#keys.close();
@@ -254,14 +275,18 @@ class PortThread implements PortServices {
   }
 
   /** A read is answered once a shard's group has a leader that has committed in its term. */
-  async #awaitStore(): Promise<void> {
+  async #reachesAllShards(): Promise<boolean> {
     const query = encodePipeline([encodeCommand([bulk('DBSIZE')])]);
     const isThere = (shard: number): Promise<boolean> =>
       new Promise((resolve) => {
         this.store.ask(shard, 'read', query, (answer) => resolve('result' in answer));
       });
     const shards = Array.from({ length: this.shards }, (_, shard) => shard);
-    while (!(await Promise.all(shards.map(isThere))).every(Boolean)) {
+    return (await Promise.all(shards.map(isThere))).every(Boolean);
+  }
+
+  async #awaitStore(): Promise<void> {
+    while (!(await this.#reachesAllShards())) {
       if (this.#isClosed) return;
       await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
     }
@@ -269,6 +294,10 @@ class PortThread implements PortServices {
       await this.configuration();
       await this.#follow();
       this.#follower = setInterval(() => void this.#follow(), FOLLOW_MS);
+    }
+    if (this.input.server !== undefined && !this.#isClosed) {
+      void this.sentinel.check();
+      this.#prober = setInterval(() => void this.sentinel.check(), PROBE_MS);
     }
     this.#tell({ type: 'ready' });
   }

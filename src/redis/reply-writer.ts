@@ -101,6 +101,7 @@ export class ReplyWriter {
       for (const push of reply.pushes) this.#all(version === 3 ? '>' : '*', push, version);
     } else if ('verbatim' in reply) this.#verbatim(reply.verbatim, version);
     else if ('published' in reply) this.write(reply.reply, version);
+    else if ('protocol' in reply) this.write(reply.reply, reply.protocol);
   }
 
   #boolean(value: boolean, version: ProtocolVersion): void {

@@ -15,6 +15,9 @@ import { type Step, StoreRequest } from './store-request.js';
 /** What all texts may take; the one that was not used for longest is forgotten first. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
+/** The approximate overhead of one script: its name and two map entries. */
+const ENTRY_BYTES = 400;
+
 const FLUSH_HOW = refusal('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
 
 /** Commands by name, as they are sent on. */
@@ -102,6 +105,8 @@ export class ScriptTexts {
   }
 
   #remember(script: Uint8Array): string {
+    // It would evict all others, and then itself.
+    if (ENTRY_BYTES + script.byteLength > this.#sizeBytesMax) return sha1(script);
     const text = stringOf(script);
     const known = this.#names.get(text);
     if (known !== undefined) return known;
@@ -109,7 +114,7 @@ export class ScriptTexts {
     this.#names.set(text, name);
     // What was received in one piece must not be kept for the sake of one script.
     this.#texts.set(name, script.slice());
-    this.#sizeBytes += script.byteLength;
+    this.#sizeBytes += ENTRY_BYTES + script.byteLength;
     for (const oldest of this.#texts.keys()) {
       if (this.#sizeBytes <= this.#sizeBytesMax) break;
       this.#forget(oldest);
@@ -122,6 +127,6 @@ export class ScriptTexts {
     if (text === undefined) return;
     this.#texts.delete(name);
     this.#names.delete(stringOf(text));
-    this.#sizeBytes -= text.byteLength;
+    this.#sizeBytes -= ENTRY_BYTES + text.byteLength;
   }
 }

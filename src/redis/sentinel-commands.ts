@@ -1,10 +1,7 @@
 /**
- * What clients ask Redis Sentinel to find the server that takes writes. Here each takes them, so
- * whoever is asked names itself: a client that has lost its server asks the next on its list, and
- * goes on there. So does one whose server is cut off, which names nobody. Any name stands for the
- * store.
+ * The Sentinel queries by which clients find a master. Every server accepts writes, so each names
+ * itself unless it is cut off. A client that loses its server asks the next one on its list.
  */
-
 import { createHash } from 'node:crypto';
 import type { Reply } from '../../actors/redis/reply.js';
 import { unixMs } from '../timers.js';
@@ -21,7 +18,6 @@ import {
 } from './local-command.js';
 import type { PortServices } from './port-services.js';
 
-const NAME = 'conclave';
 /** Nobody else says that a server is down: it is one who answers or one who does not. */
 const QUORUM = 1;
 
@@ -47,30 +43,43 @@ function described(address: PortAddress, fields: Readonly<Record<string, string 
   return { map: Object.entries(all).map(([name, value]) => [bulk(name), bulk(String(value))]) };
 }
 
-async function masterAs(name: string, call: LocalCall): Promise<Reply> {
-  const others = await call.services.otherAddresses();
+/** Answered without asking other servers: clients use timeouts as short as 100 ms. */
+function masterAs(name: string, call: LocalCall): Reply {
+  const { sentinel, whyCutOff } = call.services;
   return described(hostOf(call), {
     name,
-    flags: 'master',
+    flags: whyCutOff === undefined ? 'master' : 's_down,master,disconnected',
     'role-reported': 'master',
     'config-epoch': 1,
-    'num-slaves': others.length,
-    'num-other-sentinels': others.length,
+    'num-slaves': sentinel.peerCount,
+    'num-other-sentinels': sentinel.peerCount,
     quorum: QUORUM,
   });
 }
 
-const master: LocalCommand = (call) => masterAs(wordAt(call.argv, 2), call);
-const masters: LocalCommand = async (call) => [await masterAs(NAME, call)];
+/** A query that names its master may use any name. */
+function nameIn({ argv, services }: LocalCall): string {
+  const name = wordAt(argv, 2);
+  services.sentinel.noteName(name);
+  return name;
+}
+
+const master: LocalCommand = (call) => masterAs(nameIn(call), call);
+
+/** Never an error: redis-py would raise it, whereas `s_down` makes it ask the next server. */
+const masters: LocalCommand = (call) => {
+  return call.services.sentinel.names.map((name) => masterAs(name, call));
+};
 
 const addressOfMaster: LocalCommand = (call) => {
+  nameIn(call);
   const { host, port } = hostOf(call);
   return [bulk(host), bulk(String(port))];
 };
 
 const replicas: LocalCommand = async (call) => {
   const { host, port } = hostOf(call);
-  const others = await call.services.otherAddresses();
+  const others = await call.services.sentinel.otherAddresses();
   return others.map((address) =>
     described(address, {
       flags: 'slave',
@@ -84,12 +93,12 @@ const replicas: LocalCommand = async (call) => {
 };
 
 const sentinels: LocalCommand = async ({ services }) => {
-  const others = await services.otherAddresses();
+  const others = await services.sentinel.otherAddresses();
   return others.map((address) => described(address, { flags: 'sentinel', 'voted-leader': '?' }));
 };
 
 const checkQuorum: LocalCommand = async ({ services }) => {
-  const count = 1 + (await services.otherAddresses()).length;
+  const count = 1 + (await services.sentinel.otherAddresses()).length;
   return `OK ${count} usable Sentinels. Quorum and failover authorization can be reached`;
 };
 
@@ -106,9 +115,7 @@ function unlessCutOff(command: LocalCommand): LocalCommand {
  * connection ends, others only when it says that a master is down.
  */
 export function sendAway(services: PortServices, clients: Iterable<Connection>): void {
-  const { host, port } = addressFor({ localHost: services.input.host }, services);
-  const message = bulk(`master ${NAME} ${host} ${port}`);
-  services.subscriptions.publish({ channel: bulk('+sdown'), message, isOfShard: false });
+  services.sentinel.publishDown();
   const latestMs = unixMs() - NEW_MS;
   for (const client of clients) if (client.state.connectedMs < latestMs) client.end();
 }
@@ -119,7 +126,7 @@ function alone(command: LocalCommand): LocalCommand {
 
 /** As a master says it: where it stands in its log, and who follows it. */
 const role: LocalCommand = async ({ services }) => {
-  const others = await services.otherAddresses();
+  const others = await services.sentinel.otherAddresses();
   const rows = others.map(({ host, port }) => [bulk(host), bulk(String(port)), bulk('0')]);
   return [bulk('master'), 0, rows];
 };
@@ -131,7 +138,7 @@ export const SENTINEL_COMMANDS: LocalCommands = {
       ckquorum: checkQuorum,
       'get-master-addr-by-name': unlessCutOff(addressOfMaster),
       master: unlessCutOff(master),
-      masters: unlessCutOff(masters),
+      masters,
       myid: (call) => bulk(idOf(hostOf(call))),
       replicas,
       sentinels,

@@ -38,6 +38,7 @@ import {
   type PortThreadInput,
   type PortTimes,
 } from './port-thread-protocol.js';
+import { masterNamesOf } from './sentinel.js';
 import { ServerAdmin } from './server-admin.js';
 import { assertLayout, groupsOfNew } from './server-layout.js';
 
@@ -64,6 +65,11 @@ export interface RedisServerOptions
    * where they reach it, and among servers also the host in `join`.
    */
   readonly announce?: string;
+  /**
+   * The master names that `SENTINEL MASTERS` lists, for clients such as redis-py that look for
+   * theirs there. Default: `conclave` and `mymaster`.
+   */
+  readonly sentinelNames?: readonly string[];
   /** What clients must say (`AUTH`); default: none. */
   readonly password?: string;
   /**
@@ -95,6 +101,7 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
   port: 0,
   cluster: 0,
   announce: 0,
+  sentinelNames: 0,
   password: 0,
   adminTrustLoopback: 0,
   clientsMax: 0,
@@ -110,6 +117,7 @@ type BoundedOptions = RedisServerOptions & {
   readonly maxMemory: number;
   readonly announced: Announced;
   readonly adminToken?: AdminToken | undefined;
+  readonly sentinelNames: readonly string[];
 };
 
 const CONTENT = { name: 'redis', module: new URL('./redis-group.js', import.meta.url) };
@@ -132,6 +140,7 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   if (!isLoopback(host) && password === undefined) {
     throw usage(`'${host}' can be reached from other machines: give a password`);
   }
+  const sentinelNames = masterNamesOf(options.sentinelNames);
   if (password === '') throw usage('a password must not be empty');
   if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
   await assertFree(host, options.port ?? DEFAULT_PORT);
@@ -147,7 +156,7 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
     host,
     home?.members.find(({ name }) => name === home.name)?.place,
   );
-  const bounded = { ...options, ...bounds, host, announced };
+  const bounded = { ...options, ...bounds, host, announced, sentinelNames };
   let server: RedisServer | undefined;
   const onEvent = (event: SystemEvent): void => {
     server?.hear(event);
@@ -396,6 +405,7 @@ export class RedisServer {
     return {
       host: this.host,
       announced: this.#options.announced,
+      sentinelNames: this.#options.sentinelNames,
       controllers: this.#store.controllers.map((node) => addressOf(placement.current, node)),
       server: this.#store.fleet && this.system.servers.address,
       isCluster: this.#options.cluster ?? false,

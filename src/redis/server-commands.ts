@@ -1,5 +1,6 @@
 /** Commands that tell of the server: `INFO`, `CONFIG GET`, `TIME`. */
 
+import { SYNTAX_ERROR } from '../../actors/redis/errors.js';
 import { encodePipeline, repliesIn } from '../../actors/redis/pipeline.js';
 import { decodeReply } from '../../actors/redis/reply.js';
 import { encodeStatistics } from '../../actors/redis/request.js';
@@ -11,6 +12,8 @@ import { config } from './config-command.js';
 import { REDIS_VERSION } from './connection-commands.js';
 import { bulk, type LocalCommand, type LocalCommands, refusal, wordAt } from './local-command.js';
 import { groupReports, type PortServices } from './port-services.js';
+import { EXPORT_COMMANDS } from './rdb-export.js';
+import { slowlog } from './slow-log.js';
 
 type Fields = readonly (readonly [string, string | number])[];
 type Section = (services: PortServices) => Fields | Promise<Fields>;
@@ -157,11 +160,25 @@ const save: LocalCommand = ({ services }) => {
     : refusal('ERR nothing is forced to disk: the server runs with --fsync never');
 };
 
+const backgroundSave: LocalCommand = (call) => {
+  const options = call.argv.slice(1).map((_, at) => wordAt(call.argv, at + 1).toLowerCase());
+  return ['', 'schedule'].includes(options.join(' ')) ? save(call) : SYNTAX_ERROR;
+};
+
+/** Redis reports its start time until it has saved anything. */
+const lastSave: LocalCommand = (call) => {
+  return Math.floor((save(call) === 'OK' ? call.loop.unixMs() : call.services.startedMs) / 1000);
+};
+
 export const SERVER_COMMANDS: LocalCommands = {
   command,
   info,
   config,
   time,
   save,
+  bgsave: backgroundSave,
+  lastsave: lastSave,
+  slowlog,
+  ...EXPORT_COMMANDS,
   shutdown: () => refusal("ERR this server is stopped by 'conclave admin stop', or by SIGTERM"),
 };

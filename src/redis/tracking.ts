@@ -4,6 +4,7 @@
  * missed, because another leads now, clients are told to forget everything.
  */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
+import { KEY_BYTES_MAX } from '../../actors/redis/errors.js';
 import type { Reply } from '../../actors/redis/reply.js';
 import type { ConnectedClient } from './port-services.js';
 import { ReplyWriter } from './reply-writer.js';
@@ -42,8 +43,10 @@ export class Tracked {
 
 type Client = Pick<ConnectedClient, 'state' | 'push' | 'isWaiting'>;
 
-/** More keys than that are forgotten, and who has read them is told so. */
-const KEYS_MAX = 1_000_000;
+/** The default size of the tracking table. Beyond it the oldest keys are invalidated. */
+const TABLE_BYTES_MAX = 32 * 1024 * 1024;
+/** The approximate overhead of one key that one client tracks. */
+const ENTRY_BYTES = 250;
 export const INVALIDATE_CHANNEL = '__redis__:invalidate';
 
 export class Tracking {
@@ -52,12 +55,16 @@ export class Tracking {
   readonly #clients = new Set<Client>();
   readonly #byKey = new Map<string, Set<Client>>();
   readonly #writer = new ReplyWriter();
+  readonly #sizeBytesMax: number;
+  #sizeBytes = 0;
 
   /** `wanted` is told whether anybody has to hear of changes. */
   constructor(
     clientOf: (id: number) => Client | undefined,
     wanted: (isWanted: boolean) => void = () => {},
+    sizeBytesMax = TABLE_BYTES_MAX,
   ) {
+    this.#sizeBytesMax = sizeBytesMax;
     this.#clientOf = clientOf;
     this.#wanted = wanted;
   }
@@ -66,8 +73,9 @@ export class Tracking {
     const { state } = client;
     if (state.tracked === undefined) state.tracked = new Tracked(options);
     else state.tracked.options = options;
+    const isFirst = this.#clients.size === 0;
     this.#clients.add(client);
-    if (this.#clients.size === 1) this.#wanted(true);
+    if (isFirst) this.#wanted(true);
   }
 
   stop(client: Client): void {
@@ -84,15 +92,39 @@ export class Tracking {
     const { tracked } = client.state;
     if (tracked === undefined || !tracked.isKeeping) return;
     for (const bytes of keys) {
+      // The store refuses longer keys.
+      if (bytes.length > KEY_BYTES_MAX) continue;
       const key = stringOf(bytes);
+      if (tracked.keys.has(key)) continue;
       tracked.keys.add(key);
+      this.#sizeBytes += ENTRY_BYTES + key.length;
       const known = this.#byKey.get(key);
       if (known === undefined) this.#byKey.set(key, new Set([client]));
       else known.add(client);
     }
-    for (const oldest of this.#byKey.keys()) {
-      if (this.#byKey.size <= KEYS_MAX) break;
-      this.changed(bytesOf(oldest));
+    if (this.#sizeBytes > this.#sizeBytesMax) this.#evict(client);
+  }
+
+  /** The client has read keys that may not be tracked. They are invalidated after the reply. */
+  readUntracked({ state: { tracked } }: Client, keys: readonly Uint8Array[]): void {
+    for (const bytes of keys) {
+      const key = stringOf(bytes);
+      if (tracked?.keys.has(key) === false) tracked.late.add(key);
+    }
+  }
+
+  /**
+   * Invalidates the oldest keys until an eighth of the table is free. A client with a read in
+   * flight, such as `reader`, is notified after its reply: it would ignore an earlier invalidation.
+   */
+  #evict(reader: Client): void {
+    for (const [key, clients] of this.#byKey) {
+      if (this.#sizeBytes <= (7 / 8) * this.#sizeBytesMax) return;
+      for (const client of clients) {
+        this.#forget(client, key);
+        if (client === reader || client.isWaiting) client.state.tracked?.late.add(key);
+        else this.#tell(client, [bytesOf(key)]);
+      }
     }
   }
 
@@ -137,7 +169,8 @@ export class Tracking {
   }
 
   #forget(client: Client, key: string): void {
-    client.state.tracked?.keys.delete(key);
+    if (client.state.tracked?.keys.delete(key) !== true) return;
+    this.#sizeBytes -= ENTRY_BYTES + key.length;
     const known = this.#byKey.get(key);
     known?.delete(client);
     if (known?.size === 0) this.#byKey.delete(key);

@@ -4,10 +4,11 @@ import { createSentinel } from 'redis';
 import { t as file, type Test, test } from 'tap';
 import { NO_OPENSSL } from '../gateway/certificates.js';
 import { enterOwnNetwork } from '../own-network.js';
+import { masterOfRedisPy, whyNoRedisPy } from '../redis/redis-py.js';
 import { until } from './fleet.js';
 import { Machines, NAMES, type Name, PASSWORD as password } from './machines.js';
 
-const skip = enterOwnNetwork() || NO_OPENSSL;
+const skip = enterOwnNetwork() || NO_OPENSSL || whyNoRedisPy();
 file.setTimeout(0);
 
 const name = 'conclave';
@@ -52,6 +53,7 @@ test('network: clients leave a server that is cut off', { skip }, async (t) => {
       }
       t.same(await Promise.all(NAMES.map(readiness)), [200, 200, 503]);
       t.match(await masterAt('c'), { message: /^MASTERDOWN .*no leader of group 1 is in reach/ });
+      t.equal(await masterOfRedisPy(name, ['c.test:6380', 'a.test:6380'], password), pidOf('a'));
       machines.cut();
       await until(async () => Array.isArray(await masterAt('c')) && (await readiness('c')) === 200);
     });

@@ -2,7 +2,13 @@ import { test } from 'tap';
 import { clientBytesMax, heaviest } from '../../src/redis/client-memory.js';
 
 test('clients: while all together keep too much, those that keep the most have to go', (t) => {
-  const state = { collected: undefined, watched: [], subscribed: undefined, uploadBytes: 0 };
+  const state = {
+    collected: undefined,
+    watched: [],
+    subscribed: undefined,
+    uploadBytes: 0,
+    textBytes: 0,
+  };
   const clients = [5, 40, 0, 30, 20].map((outputBytes) => {
     return { inputBytes: 1, outputBytes, state };
   });
@@ -17,17 +23,19 @@ test('clients: while all together keep too much, those that keep the most have t
     sizeBytes: 100,
     isAborted: false,
     isHeard: false,
-    isSelecting: false,
+    usesConnection: false,
   };
   const collecting = {
     inputBytes: 0,
     outputBytes: 0,
-    state: { collected, watched: [], subscribed: undefined, uploadBytes: 0 },
+    state: { collected, watched: [], subscribed: undefined, uploadBytes: 0, textBytes: 0 },
   };
   const key = new Uint8Array(1000);
   const watching = { ...collecting, state: { ...state, watched: [[key, 1]] as [Uint8Array, 1][] } };
   t.same(heaviest([...clients, collecting, watching], 200), [watching], 'watched keys count');
   t.same(heaviest([...clients, collecting], 199), [collecting], 'so does a transaction');
+  const named = { ...collecting, state: { ...state, textBytes: 1000 } };
+  t.same(heaviest([...clients, named], 200), [named], 'and names and tracking prefixes');
   t.equal(clientBytesMax(1), 64 * 2 ** 20);
   t.equal(clientBytesMax(2 ** 30), 2 ** 28);
   t.end();

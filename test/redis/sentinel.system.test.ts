@@ -4,6 +4,7 @@ import { createSentinel } from 'redis';
 import { t as file, type Test, test } from 'tap';
 import { startServer } from '../../src/redis/index.js';
 import { Fleet } from '../founding/fleet.js';
+import { masterOfRedisPy, whyNoRedisPy } from './redis-py.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
@@ -67,6 +68,21 @@ test('sentinel: a server that is alone names itself, as it is announced', async 
   t.match(await other.ask('SENTINEL', 'nothing'), { message: /^ERR unknown subcommand/ });
 });
 
+test('sentinel: redis-py finds a master under the configured names', {
+  skip: whyNoRedisPy(),
+}, async (t) => {
+  const server = await startServer({
+    memory: true,
+    port: 0,
+    replicas: 1,
+    sentinelNames: ['orders'],
+  });
+  t.teardown(() => server.close());
+  const addresses = [`${host}:${server.port}`];
+  t.equal(await masterOfRedisPy('orders', addresses), process.pid);
+  t.equal(await masterOfRedisPy('mymaster', addresses), 0);
+});
+
 test('sentinel: who loses the server that it has dialled goes on with another', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);
   await fleet.startAll();
@@ -86,7 +102,24 @@ test('sentinel: who loses the server that it has dialled goes on with another', 
     pids.map((it) => Number(it?.[1])),
     stores.map(() => processes[0]?.child.pid),
   );
+  // Jedis asks each server once, and from then on moves only on this event.
+  const subscribers = ports.slice(1).map((port) => new WireClient(port));
+  for (const subscriber of subscribers) {
+    t.teardown(() => subscriber.close());
+    await subscriber.ask('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'orders');
+    await subscriber.ask('SUBSCRIBE', '+switch-master');
+  }
   await processes[0]?.end('SIGKILL');
+  for (const [at, subscriber] of subscribers.entries()) {
+    const event = `orders ${host} ${ports[0]} ${host} ${ports[at + 1]}`;
+    while (((await subscriber.reply()) as readonly string[])[2] !== event);
+  }
+  await t.test('redis-py', { skip: whyNoRedisPy() }, async (t) => {
+    const addresses = ports.map((port) => `${host}:${port}`);
+    for (const it of [name, 'mymaster']) {
+      t.equal(await masterOfRedisPy(it, addresses), processes[1]?.child.pid, it);
+    }
+  });
   for (const [at, store] of stores.entries()) {
     t.equal(await store.get(`k${at}`), 'before');
     t.equal(await store.set(`k${at}`, 'after'), 'OK');

@@ -77,6 +77,15 @@ export class WireClient {
   }
 }
 
+/** All complete replies in the text. */
+export function repliesOf(text: string): readonly Shown[] {
+  const replies: Shown[] = [];
+  for (let found = read(text, 0); found !== undefined; found = read(text, found[1])) {
+    replies.push(found[0]);
+  }
+  return replies;
+}
+
 function read(text: string, from: number): [Shown, number] | undefined {
   const end = text.indexOf('\r\n', from);
   if (end < 0) return undefined;

@@ -22,9 +22,10 @@ for (let byte = 0; byte < 256; byte++) {
   LOW[byte] = low;
 }
 
-/** Eight bytes, the lowest first. */
-export function crc64(bytes: Uint8Array): Uint8Array {
-  let [high, low] = [0, 0];
+/** Eight bytes, the lowest first. `before` is the checksum of the bytes that precede these. */
+export function crc64(bytes: Uint8Array, before: Uint8Array = new Uint8Array(8)): Uint8Array {
+  const start = new DataView(before.buffer, before.byteOffset);
+  let [high, low] = [start.getUint32(4, true), start.getUint32(0, true)];
   for (let at = 0; at < bytes.length; at++) {
     const index = (low ^ (bytes[at] as number)) & 0xff;
     low = ((low >>> 8) | (high << 24)) ^ (LOW[index] as number);

@@ -9,7 +9,8 @@ import { crc64 } from './crc64.js';
 const STRING = 0;
 const LIBRARY = 245;
 const VERSION = 10;
-const FOOT_BYTES = 10;
+const CHECKSUM_BYTES = 8;
+const FOOT_BYTES = 2 + CHECKSUM_BYTES;
 
 const [INT8, INT16, INT32, COMPRESSED] = [0xc0, 0xc1, 0xc2, 0xc3];
 const LENGTH_OF_32_BITS = 0x80;
@@ -47,39 +48,75 @@ function integerOf(value: Uint8Array): Uint8Array | undefined {
   return Uint8Array.of(INT32, number, number >> 8, number >> 16, number >> 24);
 }
 
-function lengthBytes(length: number): Uint8Array {
+/** A length as Redis encodes it in dumps and RDB files. */
+export function lengthBytes(length: number): Uint8Array {
   if (length < 64) return Uint8Array.of(length);
   if (length < 16_384) return Uint8Array.of(0x40 | (length >> 8), length);
   return Uint8Array.of(LENGTH_OF_32_BITS, length >> 24, length >> 16, length >> 8, length);
 }
 
-/** `damaged`: the version or the checksum is wrong; `bad`: it is no string that could be read. */
-export function valueIn(dump: Uint8Array): Uint8Array | 'damaged' | 'bad' {
+/**
+ * Why a dump cannot be read. `damaged`: its version or checksum is wrong. `bad`: it holds another
+ * type, or is malformed. `tooLong`: its content exceeds the limit, and nothing was allocated.
+ */
+export type DumpFailure = 'damaged' | 'bad' | 'tooLong';
+
+/** The string in a dump, if it has at most `maxBytes`. */
+export function valueIn(dump: Uint8Array, maxBytes: number): Uint8Array | DumpFailure {
   const body = bodyOf(dump);
   if (body === undefined) return 'damaged';
   // Redis does not look at what stands behind the string either.
-  return new StringReader(body).read(STRING) ?? 'bad';
+  return new StringReader(body).read(STRING, maxBytes) ?? 'bad';
 }
 
-/** Their sources; see `valueIn`. */
-export function librariesIn(dump: Uint8Array): readonly Uint8Array[] | 'damaged' | 'bad' {
+/** The sources of the libraries in a dump, if they have at most `maxBytes` together. */
+export function librariesIn(
+  dump: Uint8Array,
+  maxBytes: number,
+): readonly Uint8Array[] | DumpFailure {
   const body = bodyOf(dump);
   if (body === undefined) return 'damaged';
   const sources: Uint8Array[] = [];
+  let leftBytes = maxBytes;
   for (const reader = new StringReader(body); !reader.isAtEnd; ) {
-    const source = reader.read(LIBRARY);
-    if (source === undefined) return 'bad';
+    const source = reader.read(LIBRARY, leftBytes) ?? 'bad';
+    if (typeof source === 'string') return source;
+    // An empty source counts too, so that their number is bounded.
+    leftBytes -= Math.max(1, source.length);
     sources.push(source);
   }
   return sources;
 }
 
+/** The length that a compressed string claims to have, or 0. Only the header is read. */
+export function claimedLengthOf(dump: Uint8Array): number {
+  return dump[0] === STRING ? new StringReader(dump.subarray(1)).claimedLength() : 0;
+}
+
+/**
+ * Converts a dump of a newer Redis or Valkey to the version that replicas read. They encode strings
+ * and libraries in the same way, so only the footer changes. Other input is returned unchanged.
+ */
+export function withOwnVersion(dump: Uint8Array): Uint8Array {
+  const end = dump.byteLength - FOOT_BYTES;
+  if (end < 0 || versionOf(dump) <= VERSION || !hasValidChecksum(dump)) return dump;
+  return withFoot([dump.subarray(0, end)]);
+}
+
+function versionOf(dump: Uint8Array): number {
+  const at = dump.byteLength - FOOT_BYTES;
+  return (dump[at] as number) | ((dump[at + 1] as number) << 8);
+}
+
+function hasValidChecksum(dump: Uint8Array): boolean {
+  const end = dump.byteLength - CHECKSUM_BYTES;
+  return crc64(dump.subarray(0, end)).every((byte, at) => byte === dump[end + at]);
+}
+
 function bodyOf(dump: Uint8Array): Uint8Array | undefined {
   const end = dump.byteLength - FOOT_BYTES;
   if (end < 0) return undefined;
-  const version = (dump[end] as number) | ((dump[end + 1] as number) << 8);
-  const sum = crc64(dump.subarray(0, end + 2));
-  if (version > VERSION || sum.some((byte, at) => byte !== dump[end + 2 + at])) return undefined;
+  if (versionOf(dump) > VERSION || !hasValidChecksum(dump)) return undefined;
   return dump.subarray(0, end);
 }
 
@@ -95,18 +132,37 @@ class StringReader {
     return this.#at >= this.#bytes.byteLength;
   }
 
-  /** Undefined: it is none, or of another type. */
-  read(type: number): Uint8Array | undefined {
+  /** Undefined: it is malformed, or of another type. */
+  read(type: number, maxBytes: number): Uint8Array | 'tooLong' | undefined {
     if (this.#bytes[this.#at++] !== type) return undefined;
+    if (this.#bytes[this.#at] !== COMPRESSED) {
+      const value = this.#uncompressed();
+      return value !== undefined && value.length > maxBytes ? 'tooLong' : value;
+    }
+    this.#at++;
+    const [packedBytes, length] = [this.#length(), this.#length()];
+    const packed = this.#take(packedBytes);
+    if (packed === undefined || length === undefined || length > REDIS_BYTES_MAX) return undefined;
+    if (unpack(packed) !== length) return undefined;
+    if (length > maxBytes) return 'tooLong';
+    const value = new Uint8Array(length);
+    unpack(packed, value);
+    return value;
+  }
+
+  /** See `claimedLengthOf`. */
+  claimedLength(): number {
+    if (this.#bytes[this.#at++] !== COMPRESSED) return 0;
+    this.#length();
+    return this.#length() ?? 0;
+  }
+
+  #uncompressed(): Uint8Array | undefined {
     const kind = this.#bytes[this.#at];
     if (kind === INT8) return this.#integer(1);
     if (kind === INT16) return this.#integer(2);
     if (kind === INT32) return this.#integer(4);
-    if (kind !== COMPRESSED) return this.#take(this.#length());
-    this.#at++;
-    const [packedBytes, length] = [this.#length(), this.#length()];
-    const packed = this.#take(packedBytes);
-    return packed && length !== undefined ? unpacked(packed, length) : undefined;
+    return this.#take(this.#length());
   }
 
   #integer(sizeBytes: number): Uint8Array | undefined {
@@ -134,27 +190,22 @@ class StringReader {
   }
 }
 
-/** More than any value has: what is said to be longer must not be made room for. */
-const UNPACKED_BYTES_MAX = 512 * 1024 * 1024;
-/** A reference of three bytes stands for at most that many. */
-const REFERENCE_BYTES_MAX = 264;
+/** The longest string that Redis has. */
+const REDIS_BYTES_MAX = 512 * 1024 * 1024;
 
 /**
- * LZF: a byte below 32 says how many follow as they are, plus one; others say how long a copy of
- * something before is, and how far back it stands.
+ * Decompresses LZF and returns the length, or undefined if the input is malformed. Without `out` it
+ * only validates and measures. A control byte below 32 is followed by that many literal bytes, plus
+ * one. Any other gives the length and the distance of a copy of earlier output.
  */
-function unpacked(packed: Uint8Array, length: number): Uint8Array | undefined {
-  if (length > Math.min(UNPACKED_BYTES_MAX, REFERENCE_BYTES_MAX * packed.byteLength)) {
-    return undefined;
-  }
-  const out = new Uint8Array(length);
+function unpack(packed: Uint8Array, out?: Uint8Array): number | undefined {
   let [from, to] = [0, 0];
   while (from < packed.byteLength) {
     const control = packed[from++] as number;
     if (control < 32) {
       const count = control + 1;
-      if (from + count > packed.byteLength || to + count > length) return undefined;
-      out.set(packed.subarray(from, from + count), to);
+      if (from + count > packed.byteLength) return undefined;
+      out?.set(packed.subarray(from, from + count), to);
       from += count;
       to += count;
       continue;
@@ -162,9 +213,10 @@ function unpacked(packed: Uint8Array, length: number): Uint8Array | undefined {
     let count = (control >> 5) + 2;
     if (count === 9) count += packed[from++] ?? 0;
     const back = (((control & 31) << 8) | (packed[from++] ?? 0)) + 1;
-    if (back > to || to + count > length) return undefined;
-    // It may reach into what it makes.
-    for (; count > 0; count--, to++) out[to] = out[to - back] as number;
+    if (back > to) return undefined;
+    if (out === undefined) to += count;
+    // The source of the copy may overlap its target.
+    else for (; count > 0; count--, to++) out[to] = out[to - back] as number;
   }
-  return to === length ? out : undefined;
+  return to;
 }

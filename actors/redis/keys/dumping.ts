@@ -54,10 +54,10 @@ function restore(call: Call): Reply {
   const given = call.integer(2);
   if (isRefusal(given)) return given;
   if (given < 0) return invalidValue('TTL', 'must be >= 0');
-  const value = valueIn(call.word(3));
+  const value = valueIn(call.word(3), call.limits.valueBytes);
   if (value === 'damaged') return DAMAGED_DUMP;
   if (value === 'bad') return BAD_DUMP;
-  if (value.length > call.limits.valueBytes) return valueTooLong(call.limits);
+  if (value === 'tooLong') return valueTooLong(call.limits);
   const time = Number(given) + (options.isAbsolute ? -call.offsetMs : call.nowMs);
   const expiresMs = given === 0 ? NEVER : time;
   if (expiresMs <= call.nowMs) {

@@ -47,6 +47,8 @@ const PIECE_BYTES = 256 * 1024;
 const ITEM_BYTES = 33;
 /** What it takes in memory beside that, about: it is found by its key, and by its birth. */
 const INDEX_BYTES = 12;
+/** What a key adds to `memoryUse`, apart from the bytes of its name and value. */
+export const KEY_OVERHEAD_BYTES = ITEM_BYTES + INDEX_BYTES;
 
 /** When more keys than this are deleted at once, one floor for all keys replaces theirs. */
 const FLOORS_MAX = 10_000;

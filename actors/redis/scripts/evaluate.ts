@@ -11,6 +11,7 @@ import {
   commandOf,
   hasArity,
   keysOf,
+  nestedCommandOf,
   SESSION_WORDS,
 } from '../commands.js';
 import type { Databases } from '../databases.js';
@@ -132,7 +133,7 @@ class KeyspaceCalls implements ScriptCalls {
   }
 
   execute(argv: Argv, caller: Caller): Reply {
-    const spec = commandOf(argv);
+    const spec = nestedCommandOf(argv);
     if (spec === undefined) {
       return BLOCKING.test(stringOf((argv[0] as Uint8Array).subarray(0, 16)))
         ? NOT_ALLOWED

@@ -8,7 +8,7 @@ import { dumpOfLibraries, librariesIn } from '../keys/dump-format.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import type { Library } from './engine.js';
-import { Libraries } from './libraries.js';
+import { LIBRARIES_TOO_LONG, LIBRARY_BYTES_MAX, Libraries } from './libraries.js';
 
 type Compile = (source: Uint8Array) => Library | ErrorReply;
 type Subcommand = (call: Call, libraries: Libraries, compile: Compile) => Reply;
@@ -48,7 +48,8 @@ const restore: Subcommand = (call, libraries, compile) => {
   if (policy === undefined) {
     return refusal('Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.');
   }
-  const sources = librariesIn(call.word(2));
+  const sources = librariesIn(call.word(2), LIBRARY_BYTES_MAX);
+  if (sources === 'tooLong') return LIBRARIES_TOO_LONG;
   if (sources === 'damaged') return refusal('DUMP payload version or checksum are wrong');
   if (sources === 'bad') return refusal('given type is not a function');
   const compiled: Library[] = [];

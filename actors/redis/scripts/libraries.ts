@@ -10,8 +10,8 @@ import type { Library } from './engine.js';
 import { FLAGS } from './shebang.js';
 
 /** What all libraries may take together: each shard has a copy. */
-const LIBRARY_BYTES_MAX = 1024 * 1024;
-const TOO_LONG = {
+export const LIBRARY_BYTES_MAX = 1024 * 1024;
+export const LIBRARIES_TOO_LONG = {
   error: `ERR libraries are too long, at most ${LIBRARY_BYTES_MAX} bytes together`,
 };
 
@@ -66,7 +66,7 @@ export class Libraries {
       if (taken !== undefined) return { error: `ERR ${taken} already exists` };
     }
     const sizeBytes = [...records.values()].reduce((sum, it) => sum + it.byteLength, 0);
-    if (sizeBytes > LIBRARY_BYTES_MAX) return TOO_LONG;
+    if (sizeBytes > LIBRARY_BYTES_MAX) return LIBRARIES_TOO_LONG;
     this.#store(records);
     return undefined;
   }

@@ -5,7 +5,7 @@ import type { Lua, LuaFunction } from '../../lua/lua.js';
 import { TYPE } from '../../lua/lua-api.js';
 import { exactText } from '../../lua/number-text.js';
 import { placeOf } from '../../lua/standard.js';
-import { commandOf } from '../commands.js';
+import { nestedCommandOf } from '../commands.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import { pushError, pushReply } from './values.js';
@@ -156,7 +156,7 @@ const pushTrue: LuaFunction = (lua) => {
 /** Whoever may execute scripts may execute all commands. */
 const mayCall: LuaFunction = (lua) => {
   const name = lua.api.lua_isstring(lua.state, 1) === 0 ? new Uint8Array() : lua.bytes(1);
-  if (commandOf([name]) !== undefined) return pushTrue(lua);
+  if (nestedCommandOf([name]) !== undefined) return pushTrue(lua);
   return raise(lua, 'ERR Invalid command passed to redis.acl_check_cmd()');
 };
 

@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { test } from 'tap';
 import { crc64 } from '../../../../actors/redis/keys/crc64.js';
-import { dumpOf, valueIn } from '../../../../actors/redis/keys/dump-format.js';
+import { dumpOf, valueIn as limitedValueIn } from '../../../../actors/redis/keys/dump-format.js';
 
+const valueIn = (dump: Uint8Array) => limitedValueIn(dump, 2 ** 20);
 const latin1 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));
 
 /** What Redis 7.0.15 gives for each, in hexadecimal digits. */
