@@ -50,6 +50,8 @@ export const MESSAGE_KINDS = [
   'portAddressResult',
   'portLeaders',
   'portLeadersResult',
+  // The leader of a store notifies the first waiter of a lock.
+  'lockWake',
 ] as const;
 
 export type MessageKind = (typeof MESSAGE_KINDS)[number];

@@ -1,8 +1,94 @@
+/** How calls that wait honour an `AbortSignal`. */
+import { ConclaveError } from './errors.js';
+
+/** The option of every call that waits. */
+export interface Abortable {
+  /** Aborting it ends the wait: the call rejects with `INTERRUPTED`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The listeners of each signal. Node warns of a leak when a signal has more than ten. */
+const LISTENERS = new WeakMap<AbortSignal, Set<() => void>>();
+
+/**
+ * The signal of an options argument. Anything else is ignored, because a method that is passed to
+ * `Array.map` receives an index there.
+ */
+export function signalOf(options: Abortable | undefined): AbortSignal | undefined {
+  const signal = options?.signal;
+  return typeof signal?.addEventListener === 'function' ? signal : undefined;
+}
+
+/** Calls the listener when the signal is aborted later. Returns a function that unsubscribes. */
+export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
+  if (signal === undefined) return () => {};
+  const known = LISTENERS.get(signal);
+  const listeners = known ?? new Set();
+  if (known === undefined) {
+    LISTENERS.set(signal, listeners);
+    const notify = (): void => {
+      for (const each of listeners) each();
+    };
+    signal.addEventListener('abort', notify, { once: true });
+  }
+  listeners.add(listener);
+  return () => listeners.delete(listener);
+}
+
+/** The error of an aborted call. Its `cause` is the signal's reason. */
+export function interrupted(message: string, signal: AbortSignal | undefined): ConclaveError {
+  return new ConclaveError('INTERRUPTED', message, { cause: signal?.reason });
+}
+
+/**
+ * Runs `work` and rejects with `INTERRUPTED` as soon as the signal is aborted. Work that has begun
+ * is not undone. With a signal that is aborted already, `work` is not called.
+ */
+export function abortable<T>(
+  what: string,
+  signal: AbortSignal | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  if (signal === undefined) return work();
+  if (signal.aborted) {
+    return Promise.reject(interrupted(`${what} was aborted before it began`, signal));
+  }
+  return new Promise((resolve, reject) => {
+    const working = work();
+    const abort = (): void => {
+      reject(interrupted(`${what} was aborted; what it had begun may still take effect`, signal));
+    };
+    const unsubscribe = onAbort(signal, abort);
+    working.finally(unsubscribe).then(resolve, reject);
+  });
+}
+
+/**
+ * Runs a start function that closes what it has opened when the signal is aborted. Rejects with
+ * `INTERRUPTED` only once nothing runs any more, so that the data directory can be opened again.
+ */
+export async function abortableStart<T extends { close(): Promise<void> }>(
+  what: string,
+  signal: AbortSignal | undefined,
+  start: () => Promise<T>,
+): Promise<T> {
+  if (signal === undefined) return start();
+  try {
+    signal.throwIfAborted();
+    const started = await start();
+    if (!signal.aborted) return started;
+    await started.close();
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+  throw interrupted(`${what} was aborted`, signal);
+}
+
 /** To race against: rejects with the signal's reason when it comes, and never without one. */
 export function aborted(signal: AbortSignal | undefined): Promise<never> {
   return new Promise((_, reject) => {
     const abort = (): void => reject(signal?.reason);
     if (signal?.aborted) abort();
-    else signal?.addEventListener('abort', abort);
+    else onAbort(signal, abort);
   });
 }

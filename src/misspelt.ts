@@ -1,7 +1,7 @@
 /**
- * Options that are written wrong do nothing, in silence: with `datadir` a store is in memory. What
- * is nearly the name of an option is refused. All else is left alone: a program may hand over an
- * object that has more in it, and a warning would say the same of that as of a mistake.
+ * Checks the option names that public functions receive. An unknown option has no effect, which is
+ * easy to miss: with `datadir` a store would be in memory. Unknown options produce a process
+ * warning. The start functions refuse a name that is nearly that of an option.
  */
 import { ConclaveError } from './errors.js';
 
@@ -13,21 +13,61 @@ const LENGTH_MIN = 5;
 /** `data-dir` and `data_dir` are `dataDir`, and who leaves out a unit means the name with it. */
 const UNSAID = /[-_]|(ms|bytes)$/g;
 
-/** Throws `USAGE` with the name that was meant. `where` is what has the options. */
+/** Each warning is emitted once. After this many different ones, no more are emitted. */
+const WARNINGS_MAX = 1_000;
+const warned = new Set<string>();
+
+interface UnknownOption {
+  readonly name: string;
+  /** The option with a similar name, if the caller has not passed that one too. */
+  readonly meant: string | undefined;
+}
+
+/**
+ * Throws `USAGE` for a misspelt option, and warns of other unknown ones. `where` names the function
+ * or the nested object that has the options.
+ */
 export function refuseMisspelt<Options extends object>(
   where: string,
   options: Options | undefined,
   names: NamesOf<Options>,
 ): void {
-  const given = (options ?? {}) as Readonly<Record<string, unknown>>;
-  for (const name of Object.keys(given)) {
-    if (Object.hasOwn(names, name) || given[name] === undefined) continue;
-    // Who has said that option, too, has not misspelt it.
-    const meant = Object.keys(names).find((it) => given[it] === undefined && isNear(name, it));
-    if (meant === undefined) continue;
-    const message = `${where} has no option '${name}'; did you mean '${meant}'?`;
-    throw new ConclaveError('USAGE', message);
+  for (const { name, meant } of unknownOptions(options, names)) {
+    // `signal` was added to functions whose callers may already pass a similar name.
+    if (meant === undefined || meant === 'signal') continue;
+    throw new ConclaveError('USAGE', `${where} has no option '${name}'; did you mean '${meant}'?`);
   }
+  warnOfUnknownOptions(where, options, names);
+}
+
+/** Emits a process warning with the code `CONCLAVE_UNKNOWN_OPTION` for each unknown option. */
+export function warnOfUnknownOptions<Options extends object>(
+  where: string,
+  options: Options | undefined,
+  names: NamesOf<Options>,
+): void {
+  for (const { name, meant } of unknownOptions(options, names)) {
+    const known = Object.keys(names).join(', ');
+    const list = known === '' ? 'it takes no options' : `its options are: ${known}`;
+    const advice = meant === undefined ? list : `did you mean '${meant}'?`;
+    const message = `${where} has no option '${name}' and ignores it; ${advice}`;
+    if (warned.has(message) || warned.size >= WARNINGS_MAX) continue;
+    warned.add(message);
+    // The simulator also runs in a browser, which has no `process`.
+    const warning = { type: 'ConclaveWarning', code: 'CONCLAVE_UNKNOWN_OPTION' };
+    globalThis.process?.emitWarning(message, warning);
+  }
+}
+
+function unknownOptions(options: unknown, names: object): UnknownOption[] {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) return [];
+  const given = options as Readonly<Record<string, unknown>>;
+  return Object.keys(given)
+    .filter((name) => !Object.hasOwn(names, name) && given[name] !== undefined)
+    .map((name) => {
+      const meant = Object.keys(names).find((it) => given[it] === undefined && isNear(name, it));
+      return { name, meant };
+    });
 }
 
 function isNear(name: string, option: string): boolean {

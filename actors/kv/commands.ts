@@ -14,6 +14,10 @@ export const DELETE = 5;
 export const ACQUIRE = 6;
 export const RELEASE = 7;
 export const RENEW = 8;
+/** As ACQUIRE, but the caller takes a place in the lock's queue, or renews the place it has. */
+export const WAIT = 9;
+/** Gives up a place in a lock's queue. */
+export const LEAVE = 10;
 export const GET = 16;
 export const HOLDER = 17;
 
@@ -27,6 +31,8 @@ export const HELD = 3;
 export const NOT_HELD = 4;
 /** No version of this program knows such a command. */
 export const NOT_A_COMMAND = 5;
+/** It is not the waiter's turn yet. */
+export const QUEUED = 6;
 
 const TEXT_ENCODER = new TextEncoder();
 
@@ -63,6 +69,35 @@ export function encodeAcquire(name: string, owner: string, ttlMicros: number): B
   return keyed(ACQUIRE, name, 8 + 3 * owner.length)
     .number(ttlMicros)
     .raw(TEXT_ENCODER.encode(owner))
+    .finish();
+}
+
+export interface WaitRequest {
+  /** Identifies the waiter in all its commands. */
+  readonly ticket: string;
+  /** The endpoint that receives its notifications. */
+  readonly address: string;
+  /** The time to live of its place in the queue. */
+  readonly placeMicros: number;
+  readonly owner: string;
+  /** The time to live of the lock, if this command is granted. */
+  readonly ttlMicros: number;
+}
+
+export function encodeWait(name: string, request: WaitRequest): Bytes {
+  const { ticket, address, placeMicros, owner, ttlMicros } = request;
+  return keyed(WAIT, name, 24 + ticket.length + address.length + 3 * owner.length)
+    .text(ticket)
+    .text(address)
+    .number(placeMicros)
+    .number(ttlMicros)
+    .raw(TEXT_ENCODER.encode(owner))
+    .finish();
+}
+
+export function encodeLeave(name: string, ticket: string): Bytes {
+  return keyed(LEAVE, name, 4 + ticket.length)
+    .text(ticket)
     .finish();
 }
 
@@ -135,6 +170,20 @@ export function decodeAcquired(result: Bytes): { isHeld: boolean; holder: Holder
   const status = reader.u8();
   if (status !== OK && status !== HELD) throw new MalformedMessage(`a result of status ${status}`);
   return { isHeld: status === OK, holder: readHolder(reader) };
+}
+
+/** The result of WAIT. */
+export type WaitOutcome =
+  | { readonly isHeld: true; readonly holder: Holder }
+  /** For the first waiter, `expiresInMicros` is the holder's remaining time. It is 0 otherwise. */
+  | { readonly isHeld: false; readonly expiresInMicros: number };
+
+export function decodeWaited(result: Bytes): WaitOutcome {
+  const reader = new ByteReader(result);
+  const status = reader.u8();
+  if (status === OK) return { isHeld: true, holder: readHolder(reader) };
+  if (status === QUEUED) return { isHeld: false, expiresInMicros: reader.count() };
+  throw new MalformedMessage(`a result of status ${status}`);
 }
 
 /** The result of RELEASE and RENEW: whether the token's holder had the lock. */

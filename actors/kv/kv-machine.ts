@@ -20,17 +20,20 @@ import {
   HELD,
   HOLDER,
   type Holder,
+  LEAVE,
   NO_KEY,
   NOT_A_COMMAND,
   NOT_HELD,
   OK,
   PUT,
   PUT_IF,
+  QUEUED,
   RELEASE,
   RENEW,
+  WAIT,
   WRONG_VERSION,
 } from './commands.js';
-import { Locks } from './locks.js';
+import { type Claim, Locks, type Waiter } from './locks.js';
 
 /** A value may stand in a larger buffer: an append then costs what is appended. */
 interface Item {
@@ -45,6 +48,8 @@ export interface KvMachineOptions {
   readonly wholeBytesMax?: number;
   /** How large a chunk is, about; default 64 KiB. */
   readonly chunkBytes?: number;
+  /** Called when the waiter of a lock should ask again. It must not change the state. */
+  readonly notify?: (waiter: Waiter) => void;
 }
 
 const WHOLE_BYTES_MAX = 512 * 1024;
@@ -59,10 +64,12 @@ const UNKNOWN = Uint8Array.of(NOT_A_COMMAND);
 const EMPTY = new Uint8Array();
 
 const SNAPSHOT_VERSION = 1;
+/** Version 1 followed by the queues of locks. It is written only while a lock has waiters. */
+const SNAPSHOT_VERSION_WAITERS = 2;
 
 export class KvMachine implements StateMachine {
   readonly #items = new FrozenTable<Item>();
-  readonly #locks = new Locks();
+  readonly #locks: Locks;
   readonly #wholeBytesMax: number;
   readonly #chunkBytes: number;
   /** The size of all items in a snapshot. */
@@ -70,6 +77,7 @@ export class KvMachine implements StateMachine {
 
   constructor(options: KvMachineOptions = {}) {
     const { wholeBytesMax = WHOLE_BYTES_MAX, chunkBytes = CHUNK_BYTES } = options;
+    this.#locks = new Locks(options.notify);
     this.#wholeBytesMax = wholeBytesMax;
     this.#chunkBytes = chunkBytes;
   }
@@ -118,7 +126,8 @@ export class KvMachine implements StateMachine {
   }
 
   snapshot(): Uint8Array | Iterable<Uint8Array> {
-    const head = new ByteWriter(4096).u8(SNAPSHOT_VERSION);
+    const version = this.#locks.hasWaiters ? SNAPSHOT_VERSION_WAITERS : SNAPSHOT_VERSION;
+    const head = new ByteWriter(4096).u8(version);
     this.#locks.write(head);
     head.u32(this.#items.size);
     const items = this.#items.freeze();
@@ -174,10 +183,10 @@ export class KvMachine implements StateMachine {
   /** Returns the number of items that follow. */
   #readHead(reader: ByteReader): number {
     const version = reader.u8();
-    if (version !== SNAPSHOT_VERSION) {
+    if (version !== SNAPSHOT_VERSION && version !== SNAPSHOT_VERSION_WAITERS) {
       throw new MalformedMessage(`a snapshot of version ${version}`);
     }
-    this.#locks.read(reader);
+    this.#locks.read(reader, version === SNAPSHOT_VERSION_WAITERS);
     return reader.u32();
   }
 
@@ -220,6 +229,11 @@ export class KvMachine implements StateMachine {
         return this.#locks.release(key, reader.count(), context.timeMicros) ? DONE : LATE;
       case RENEW:
         return this.#renew(key, reader, context);
+      case WAIT:
+        return this.#wait(key, reader, context);
+      case LEAVE:
+        this.#locks.leave(key, stringOf(reader.bytes()), context.timeMicros);
+        return DONE;
       default:
         return UNKNOWN;
     }
@@ -300,10 +314,16 @@ export class KvMachine implements StateMachine {
   }
 
   #acquire(name: string, reader: ByteReader, { timeMicros }: ApplyContext): Uint8Array {
-    const untilMicros = endOf(timeMicros, reader.count());
-    const owner = ownerOf(reader.rest());
-    const { isHeld, holder } = this.#locks.acquire(name, owner, { untilMicros, timeMicros });
+    const { isHeld, holder } = this.#locks.acquire(name, readClaim(reader, timeMicros));
     return holderResult(isHeld ? OK : HELD, holder);
+  }
+
+  #wait(name: string, reader: ByteReader, { timeMicros }: ApplyContext): Uint8Array {
+    const [ticket, address] = [stringOf(reader.bytes()), stringOf(reader.bytes())];
+    const waiter = { ticket, address, untilMicros: endOf(timeMicros, reader.count()) };
+    const outcome = this.#locks.wait(name, waiter, readClaim(reader, timeMicros));
+    if (outcome.isHeld) return holderResult(OK, outcome.holder);
+    return new ByteWriter(9).u8(QUEUED).number(outcome.expiresInMicros).finish();
   }
 
   #renew(name: string, reader: ByteReader, { timeMicros }: ApplyContext): Uint8Array {
@@ -334,6 +354,11 @@ function versionResult({ version }: Item): Uint8Array {
 
 function holderResult(status: number, { token, untilMicros, owner }: Holder): Uint8Array {
   return new ByteWriter(64).u8(status).number(token).number(untilMicros).text(owner).finish();
+}
+
+function readClaim(reader: ByteReader, timeMicros: number): Claim {
+  const untilMicros = endOf(timeMicros, reader.count());
+  return { owner: ownerOf(reader.rest()), untilMicros, timeMicros };
 }
 
 /** A lock for ever ends at the last time that a snapshot can hold. */

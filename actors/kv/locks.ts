@@ -1,17 +1,53 @@
 /**
- * Locks with a holder, a fencing token and an end. A lock that nobody renews ends by the log's
- * time, on every replica at the same entry; its token tells whoever was late from whoever came
- * after (a resource that has seen a larger one refuses the smaller).
+ * Locks with a holder, a fencing token, an expiry time and a queue of waiters.
+ *
+ * A lock that is not renewed expires by log time, at the same entry on every replica. Tokens
+ * increase with each grant, so a resource can refuse a holder that has been replaced.
+ *
+ * A free lock is reserved for the first waiter in its queue, which claims it with its next `wait`.
+ * The lock is never granted in the waiter's absence. A waiter that has died therefore delays the
+ * queue only until its place expires, and not for the lock's whole time to live.
  */
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
-import type { Holder } from './commands.js';
+import type { Holder, WaitOutcome } from './commands.js';
+
+/** A further waiter gets no place, and asks for one again with its next heartbeat. */
+export const LOCK_WAITERS_MAX = 10_000;
+
+export interface Waiter {
+  /** Identifies one call of `acquire`. */
+  readonly ticket: string;
+  /** The endpoint that receives the waiter's notifications. */
+  readonly address: string;
+  /** The place expires at this log time unless the waiter renews it. */
+  readonly untilMicros: number;
+}
+
+/** What a caller wants to hold, and the log time of its command. */
+export interface Claim {
+  readonly owner: string;
+  readonly untilMicros: number;
+  readonly timeMicros: number;
+}
 
 export class Locks {
   readonly #held = new Map<string, Holder>();
+  /** The waiters of each lock by ticket, in arrival order. No queue is empty. */
+  readonly #queues = new Map<string, Map<string, Waiter>>();
+  readonly #notify: (waiter: Waiter) => void;
   #tokens = 0;
-  /** The earliest end; null: it must be looked for. */
+  /** The earliest expiry of a holder or a first waiter. Null: it must be computed again. */
   #due: number | undefined | null;
+
+  /** `notify` is called when a waiter becomes first, and when the lock becomes free for it. */
+  constructor(notify: (waiter: Waiter) => void = () => {}) {
+    this.#notify = notify;
+  }
+
+  get hasWaiters(): boolean {
+    return this.#queues.size > 0;
+  }
 
   /** The holder at that time. */
   holder(name: string, timeMicros: number): Holder | undefined {
@@ -19,20 +55,42 @@ export class Locks {
     return holder !== undefined && holder.untilMicros > timeMicros ? holder : undefined;
   }
 
-  /** Gives it to the owner, or says who has it. */
-  acquire(
-    name: string,
-    owner: string,
-    { untilMicros, timeMicros }: { readonly untilMicros: number; readonly timeMicros: number },
-  ): { readonly isHeld: boolean; readonly holder: Holder } {
-    const before = this.holder(name, timeMicros);
-    if (before !== undefined) return { isHeld: false, holder: before };
-    const holder = { token: ++this.#tokens, untilMicros, owner };
-    this.#put(name, holder);
-    return { isHeld: true, holder };
+  /**
+   * Grants the lock if it has no holder and no waiter. Otherwise returns the holder, whose token is
+   * 0 while the lock is reserved for a waiter.
+   */
+  acquire(name: string, claim: Claim): { readonly isHeld: boolean; readonly holder: Holder } {
+    const holder = this.holder(name, claim.timeMicros);
+    if (holder !== undefined) return { isHeld: false, holder };
+    if (!this.#queues.has(name)) return { isHeld: true, holder: this.#grant(name, claim) };
+    return { isHeld: false, holder: { token: 0, untilMicros: 0, owner: '' } };
   }
 
-  /** False: that token's holder has it no more. */
+  /** Grants the lock if it is the waiter's turn. Otherwise enqueues it, or renews its place. */
+  wait(name: string, waiter: Waiter, claim: Claim): WaitOutcome {
+    const { timeMicros } = claim;
+    const holder = this.holder(name, timeMicros);
+    const isFirst = (this.#first(name) ?? waiter).ticket === waiter.ticket;
+    if (isFirst && holder === undefined) {
+      this.leave(name, waiter.ticket, timeMicros);
+      return { isHeld: true, holder: this.#grant(name, claim) };
+    }
+    const queue = this.#queues.get(name) ?? new Map<string, Waiter>();
+    this.#queues.set(name, queue);
+    if (queue.size < LOCK_WAITERS_MAX || queue.has(waiter.ticket)) queue.set(waiter.ticket, waiter);
+    if (!isFirst || holder === undefined) return { isHeld: false, expiresInMicros: 0 };
+    this.#due = null;
+    return { isHeld: false, expiresInMicros: holder.untilMicros - timeMicros };
+  }
+
+  /** Removes a waiter from the queue, if it is there. */
+  leave(name: string, ticket: string, timeMicros: number): void {
+    const wasFirst = this.#first(name)?.ticket === ticket;
+    this.#queues.get(name)?.delete(ticket);
+    if (wasFirst) this.#callNext(name, timeMicros);
+  }
+
+  /** Returns false if the token does not hold the lock. */
   renew(name: string, token: number, untilMicros: number, timeMicros: number): boolean {
     const holder = this.holder(name, timeMicros);
     if (holder?.token !== token) return false;
@@ -41,41 +99,57 @@ export class Locks {
   }
 
   release(name: string, token: number, timeMicros: number): boolean {
-    const isHeld = this.holder(name, timeMicros)?.token === token;
-    if (isHeld) this.#remove(name);
-    return isHeld;
+    if (this.holder(name, timeMicros)?.token !== token) return false;
+    this.#held.delete(name);
+    this.#callNext(name, timeMicros);
+    return true;
   }
 
-  /** When the next one ends. */
+  /** When the next holder or first waiter expires. */
   due(): number | undefined {
     if (this.#due !== null) return this.#due;
-    let due: number | undefined;
-    for (const { untilMicros } of this.#held.values()) {
-      if (due === undefined || untilMicros < due) due = untilMicros;
+    let due = Number.POSITIVE_INFINITY;
+    for (const { untilMicros } of this.#held.values()) due = Math.min(due, untilMicros);
+    for (const name of this.#queues.keys()) {
+      due = Math.min(due, (this.#first(name) as Waiter).untilMicros);
     }
-    this.#due = due;
-    return due;
+    this.#due = Number.isFinite(due) ? due : undefined;
+    return this.#due;
   }
 
-  /** Drops those that have ended. */
+  /** Drops the holders and first waiters that have expired. It must precede every command. */
   sweep(timeMicros: number): void {
     const due = this.due();
     if (due === undefined || due > timeMicros) return;
     for (const [name, { untilMicros }] of this.#held) {
-      if (untilMicros <= timeMicros) this.#held.delete(name);
+      if (untilMicros > timeMicros) continue;
+      this.#held.delete(name);
+      this.#callNext(name, timeMicros);
     }
-    this.#due = null;
+    for (const name of this.#queues.keys()) {
+      if ((this.#first(name) as Waiter).untilMicros <= timeMicros) this.#callNext(name, timeMicros);
+    }
   }
 
+  /** Writes the holders, and then the queues if `hasWaiters`. */
   write(writer: ByteWriter): void {
     writer.number(this.#tokens).u32(this.#held.size);
     for (const [name, { token, untilMicros, owner }] of this.#held) {
       writer.bytes(bytesOf(name)).number(token).number(untilMicros).text(owner);
     }
+    if (!this.hasWaiters) return;
+    writer.u32(this.#queues.size);
+    for (const [name, queue] of this.#queues) {
+      writer.bytes(bytesOf(name)).u32(queue.size);
+      for (const { ticket, address, untilMicros } of queue.values()) {
+        writer.bytes(bytesOf(ticket)).bytes(bytesOf(address)).number(untilMicros);
+      }
+    }
   }
 
-  read(reader: ByteReader): void {
+  read(reader: ByteReader, hasWaiters: boolean): void {
     this.#held.clear();
+    this.#queues.clear();
     this.#due = null;
     this.#tokens = reader.count();
     for (let left = reader.u32(); left > 0; left--) {
@@ -83,16 +157,44 @@ export class Locks {
       const holder = { token: reader.count(), untilMicros: reader.count(), owner: reader.text() };
       this.#held.set(name, holder);
     }
+    for (let queues = hasWaiters ? reader.u32() : 0; queues > 0; queues--) {
+      const queue = new Map<string, Waiter>();
+      this.#queues.set(stringOf(reader.bytes()), queue);
+      for (let left = reader.u32(); left > 0; left--) {
+        const [ticket, address] = [stringOf(reader.bytes()), stringOf(reader.bytes())];
+        queue.set(ticket, { ticket, address, untilMicros: reader.count() });
+      }
+    }
+  }
+
+  #first(name: string): Waiter | undefined {
+    return this.#queues.get(name)?.values().next().value;
+  }
+
+  /** Drops expired waiters from the front of the queue, and notifies the first one that is left. */
+  #callNext(name: string, timeMicros: number): void {
+    this.#due = null;
+    const queue = this.#queues.get(name);
+    if (queue === undefined) return;
+    for (const waiter of queue.values()) {
+      if (waiter.untilMicros > timeMicros) {
+        this.#notify(waiter);
+        return;
+      }
+      queue.delete(waiter.ticket);
+    }
+    this.#queues.delete(name);
+  }
+
+  #grant(name: string, { owner, untilMicros }: Claim): Holder {
+    const holder = { token: ++this.#tokens, untilMicros, owner };
+    this.#put(name, holder);
+    return holder;
   }
 
   #put(name: string, holder: Holder): void {
-    // One that is renewed keeps its place; the order is part of the state.
+    // A renewed lock keeps its position in the map. The order is part of the snapshot.
     this.#held.set(name, holder);
-    this.#due = null;
-  }
-
-  #remove(name: string): void {
-    this.#held.delete(name);
     this.#due = null;
   }
 }

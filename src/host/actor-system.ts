@@ -146,6 +146,16 @@ export class ActorSystem {
     throw new ConclaveError('USAGE', `the system is alone: start it with 'server', its name`);
   }
 
+  /**
+   * The address by which all servers reach an actor or endpoint of this one.
+   *
+   * @example
+   * system.addressOf('counter'); // 'counter@bank', or 'counter' in a system that is alone
+   */
+  addressOf(name: Address): Address {
+    return name + (this.#servers?.address ?? '');
+  }
+
   /** Microseconds since this system started. */
   now(): Micros {
     return this.#clock.now();

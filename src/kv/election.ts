@@ -4,9 +4,9 @@
  */
 
 import { refuseMisspelt } from '../misspelt.js';
-import type { Asker } from '../rsm/asker.js';
-import { clearInterval, performance, setInterval } from '../timers.js';
-import { type HeldLock, Lock, pause } from './lock.js';
+import type { Asker, RequestOptions } from '../rsm/asker.js';
+import { clearInterval, performance, setInterval, sleep } from '../timers.js';
+import { type HeldLock, Lock, type LockContext } from './lock.js';
 
 export interface CampaignOptions {
   /** What the others are told of the leader, such as its address. */
@@ -29,7 +29,7 @@ const RENEW_SHARE = 1 / 3;
 const MARGIN_SHARE = 1 / 10;
 
 /** A leader renews for as long as its time lasts, whatever its clerk's time-out is. */
-class Office extends Lock {
+class LeaderLock extends Lock {
   protected override renewalMs(): undefined {
     return undefined;
   }
@@ -44,23 +44,22 @@ export class Election {
   readonly #lock: Lock;
   readonly #client: Asker;
 
-  constructor(name: string, client: Asker, timeoutMs?: number) {
-    this.#lock = new Office(name, client, timeoutMs);
-    this.#client = client;
+  constructor(name: string, context: LockContext) {
+    this.#lock = new LeaderLock(name, context);
+    this.#client = context.client;
   }
 
   /** Waits until it leads. */
   async campaign(options: CampaignOptions): Promise<Leadership> {
     refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
     const { value, ttlMs = TTL_MS, signal } = options;
-    const wait = signal === undefined ? {} : { signal };
-    const held = await this.#lock.acquire({ ttlMs, owner: value, ...wait });
+    const held = await this.#lock.acquire({ ttlMs, owner: value, signal });
     return new Leadership(held, value, ttlMs, this.#client);
   }
 
   /** Who leads now; null when nobody does. */
-  async leader(): Promise<Leader | null> {
-    const holder = await this.#lock.holder();
+  async leader(options?: RequestOptions): Promise<Leader | null> {
+    const holder = await this.#lock.holder(options);
     return holder && { value: holder.owner, token: holder.token };
   }
 }
@@ -94,17 +93,17 @@ export class Leadership implements Leader {
     return this.#end.signal;
   }
 
-  /** Gives the office to whoever campaigns. */
-  async resign(): Promise<void> {
+  /** Steps down, so that the next candidate becomes leader. */
+  async resign(options?: RequestOptions): Promise<void> {
     this.#stop('it has resigned');
-    await this.#held.release();
+    await this.#held.release(options);
   }
 
   async #keep(): Promise<void> {
     const watch = setInterval(() => this.#check(), Math.ceil(this.#ttlMs * MARGIN_SHARE));
     this.#end.signal.addEventListener('abort', () => clearInterval(watch));
     while (this.isLeading) {
-      await pause(Math.max(0, msToRenewal(this.#held, this.#ttlMs)), this.#end.signal);
+      await sleep(Math.max(0, msToRenewal(this.#held, this.#ttlMs)), this.#end);
       if (!this.isLeading) return;
       const isHeld = await this.#held.renew(this.#ttlMs).catch(() => false);
       if (!isHeld) this.#stop('its lock was lost');

@@ -1,5 +1,6 @@
 /** The single key/value server: the same state machine, without replicas. */
 import { KvMachine } from '../../actors/kv/kv-machine.js';
+import { LockNotifier } from '../../actors/kv/lock-notifier.js';
 import { singleActor, singlePorts } from '../../actors/rsm/single-actor.js';
 import type { ActorBinding } from '../host/binding.js';
 
@@ -10,8 +11,18 @@ export interface SingleInput {
 
 /** The `BindingFactory` of the server. */
 export function actor(input: unknown): ActorBinding {
+  const notifier = new LockNotifier();
+  notifier.speak();
+  const perform: typeof singleActor.perform = {
+    ...singleActor.perform,
+    execute: (effect, ports) => {
+      singleActor.perform.execute(effect, ports);
+      notifier.begin(ports.router);
+      notifier.flush();
+    },
+  };
   return {
-    definition: singleActor,
-    ports: () => singlePorts(new KvMachine(), input as SingleInput),
+    definition: { ...singleActor, perform },
+    ports: () => singlePorts(new KvMachine({ notify: notifier.notify }), input as SingleInput),
   };
 }

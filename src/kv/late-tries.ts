@@ -1,7 +1,7 @@
 /**
- * Tries for a lock that nobody waits for any more. Each may still get the lock, and then gives it
- * back. The next try for that lock waits for this: it would find the lock held, and those who try
- * again and again while no majority answers would each leave a request behind.
+ * Attempts to get a lock whose callers have stopped waiting. Each one still has to leave the queue
+ * or release a late grant. The client's next attempt for that lock waits for them. Otherwise it
+ * could find the lock held, and a caller that retries without a majority would pile up requests.
  */
 import type { Asker } from '../rsm/asker.js';
 

@@ -12,6 +12,7 @@ import { unixMs } from '../timers.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
 import { groupRouter } from './key-router.js';
 import type { SingleInput } from './kv-single.js';
+import { LockHub } from './lock-session.js';
 
 const SERVER = 'kv-server';
 const MODULE = new URL('./kv-single.js', import.meta.url);
@@ -35,9 +36,11 @@ export class KvServer {
   readonly #system: ActorSystem;
   readonly #sessionTtlMicros: number;
   readonly #clerks: Clerk[] = [];
+  readonly #locks: LockHub;
 
   constructor(system: ActorSystem, sessionTtlMicros: number) {
     this.#system = system;
+    this.#locks = new LockHub(system);
     this.#sessionTtlMicros = sessionTtlMicros;
   }
 
@@ -52,13 +55,13 @@ export class KvServer {
     const sessionTtlMicros = this.#sessionTtlMicros;
     const given = { nodes: [SERVER], sessionTtlMicros };
     const client = new RsmEndpoint(endpoint, () => this.#system.now(), given);
-    const clerk = new Clerk(groupRouter(client), options);
+    const clerk = new Clerk(groupRouter(client), options, { locks: this.#locks });
     this.#clerks.push(clerk);
     return clerk;
   }
 
   async close(): Promise<void> {
-    for (const clerk of this.#clerks) clerk.close();
+    await Promise.all(this.#clerks.map((clerk) => clerk.close()));
     await this.#system.close();
   }
 

@@ -20,8 +20,8 @@ import { ShardedSystem } from '../shards/sharded-system.js';
 import { hasLayout } from '../storage/layout-file.js';
 import { Clerk, type ClerkOptions, type KeyRouter } from './clerk.js';
 import { groupRouter, shardRouter } from './key-router.js';
+import { LockHub } from './lock-session.js';
 import { Room } from './room.js';
-import { SharedRouter } from './shared-router.js';
 
 const REPLICA = { module: new URL('./kv-replica.js', import.meta.url), content: 'kv' };
 const CONTENT = { name: 'kv', module: new URL('./kv-group.js', import.meta.url) };
@@ -190,12 +190,14 @@ export class KvStore {
   /** The router of all others. */
   #shared: KeyRouter | undefined;
   readonly #room: Room;
+  readonly #locks: LockHub;
 
   constructor(
     system: StoreSystem,
     { dataDir, diskSpace, maxMemory, onEvent }: StoreOptions & { readonly maxMemory: number },
   ) {
     this.#system = system;
+    this.#locks = new LockHub(system.system);
     this.#room = new Room({
       read:
         diskSpace ??
@@ -228,13 +230,15 @@ export class KvStore {
   clerk(options: StoreClerkOptions = {}): Clerk {
     refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
     const { ownEndpoint = false, ...rest } = options;
+    const host = { assertCapacity: this.#room.assert, locks: this.#locks };
     if (!ownEndpoint) {
       this.#shared ??= this.#system.router();
-      return new Clerk(new SharedRouter(this.#shared), rest, this.#room.assert);
+      const shared = this.#shared;
+      return new Clerk({ of: (key) => shared.of(key), close: () => {} }, rest, host);
     }
     const router = this.#system.router();
     this.#routers.push(router);
-    return new Clerk(router, rest, this.#room.assert);
+    return new Clerk(router, rest, host);
   }
 
   /**
@@ -260,9 +264,12 @@ export class KvStore {
     return this.#system.restart(node);
   }
 
-  /** Stops everything cleanly; operations under way reject with `CLOSED`. */
+  /** Releases the clerks' locks and stops cleanly. Pending operations reject with `CLOSED`. */
   async close(): Promise<void> {
     this.#room.close();
+    const hasLocks = this.#locks.sessions.size > 0;
+    const released = this.#locks.close();
+    if (hasLocks) await released;
     for (const router of this.#routers) router.close();
     this.#shared?.close();
     await this.#system.close();

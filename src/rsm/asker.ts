@@ -2,12 +2,33 @@
 
 import type { Done, Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { COMMAND_BYTES_MAX } from '../../actors/rsm/wire.js';
+import { type Abortable, interrupted, onAbort, signalOf } from '../aborted.js';
 import { ConclaveError, type ErrorCode } from '../errors.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import { queueMicrotask } from '../timers.js';
 
 /** Node's longest timer. */
 export const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+
+/** The options of one request. */
+export interface RequestOptions extends Abortable {
+  /** Rejects with `TIMEOUT` after this long. It replaces the default of the clerk or handle. */
+  readonly timeoutMs?: number;
+}
+
+const REQUEST_OPTIONS = { timeoutMs: 0, signal: 0 };
+
+/** The last two arguments of `Asker.result` for a call of the public method `where`. */
+export function limitsOf(
+  where: string,
+  options: RequestOptions | undefined,
+  timeoutMs: number | undefined,
+): readonly [timeoutMs: number | undefined, signal: AbortSignal | undefined] {
+  if (options === undefined) return [timeoutMs, undefined];
+  warnOfUnknownOptions(where, options, REQUEST_OPTIONS);
+  return [options?.timeoutMs ?? timeoutMs, signalOf(options)];
+}
 
 /** A request that was made, as its asker sees it. */
 export interface Pending {
@@ -30,22 +51,48 @@ export abstract class Asker<P extends Pending = Pending> {
 
   /**
    * Resolves when it is answered, or with a `timeout` after that long; without one it waits for as
-   * long as it takes.
+   * long as it takes. Rejects with `INTERRUPTED` when the signal is aborted.
    */
-  ask(kind: RequestKind, bytes: Uint8Array, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => this.requestWithin(kind, bytes, timeoutMs, resolve));
+  ask(
+    kind: RequestKind,
+    bytes: Uint8Array,
+    timeoutMs?: number,
+    signal?: AbortSignal,
+  ): Promise<Outcome> {
+    return new Promise((resolve, reject) => {
+      if (signal === undefined) {
+        this.requestWithin(kind, bytes, timeoutMs, resolve);
+        return;
+      }
+      const done: Done = (outcome) => {
+        unsubscribe();
+        if (outcome.ok || !signal.aborted) resolve(outcome);
+        else reject(interrupted(withEffect('the request was aborted', outcome, kind), signal));
+      };
+      const unsubscribe = onAbort(signal, () => this.giveUp(request as P));
+      let request: P | undefined;
+      if (signal.aborted) done({ ok: false, error: 'timeout', isUnknown: false });
+      else request = this.requestWithin(kind, bytes, timeoutMs, done);
+    });
   }
 
   /**
-   * Resolves with what `decode` makes of the result; rejects with what it throws, or with `TIMEOUT`
-   * or `CLOSED`, and says whether it may have taken effect.
+   * Resolves with what `decode` makes of the result. Rejects with what it throws, or with
+   * `TIMEOUT`, `INTERRUPTED` or `CLOSED`, and says whether it may have taken effect.
    */
   result<T>(
     kind: RequestKind,
     bytes: Uint8Array,
     decode: (result: Uint8Array) => T,
     timeoutMs?: number,
+    signal?: AbortSignal,
   ): Promise<T> {
+    if (signal !== undefined) {
+      return this.ask(kind, bytes, timeoutMs, signal).then((outcome) => {
+        if (outcome.ok) return decode(outcome.result);
+        throw failure(outcome, kind);
+      });
+    }
     return new Promise((resolve, reject) => {
       this.requestWithin(kind, bytes, timeoutMs, (outcome) => {
         if (!outcome.ok) {
@@ -113,9 +160,11 @@ const CODES: Readonly<Record<Failure['error'], ErrorCode>> = {
 };
 
 /** The error of an outcome that is none. */
-export function failure({ error, isUnknown }: Failure, kind: RequestKind): ConclaveError {
-  const what = REASONS[error];
+export function failure(outcome: Failure, kind: RequestKind): ConclaveError {
+  return new ConclaveError(CODES[outcome.error], withEffect(REASONS[outcome.error], outcome, kind));
+}
+
+function withEffect(what: string, { isUnknown }: Failure, kind: RequestKind): string {
   const effect = isUnknown ? 'it may have taken effect, or may still' : 'it has had no effect';
-  const message = kind === 'read' ? what : `${what}; ${effect}`;
-  return new ConclaveError(CODES[error], message);
+  return kind === 'read' ? what : `${what}; ${effect}`;
 }

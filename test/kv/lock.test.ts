@@ -3,8 +3,10 @@ import { setImmediate } from 'node:timers/promises';
 import { type Test, test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import type { Done, RequestKind } from '../../actors/rsm/requests.js';
+import { Clerk } from '../../src/kv/clerk.js';
 import { Election, Leadership } from '../../src/kv/election.js';
-import { Lock } from '../../src/kv/lock.js';
+import { Lock, type LockContext } from '../../src/kv/lock.js';
+import { LockHub, LockSession } from '../../src/kv/lock-session.js';
 import { Asker } from '../../src/rsm/asker.js';
 import { performance } from '../../src/timers.js';
 
@@ -18,7 +20,8 @@ interface Asked {
 /** A store without a majority: it executes all that was sent when it heals, given up or not. */
 class CutStore extends Asker<Asked> {
   readonly sent: Asked[] = [];
-  readonly #machine = new KvMachine();
+  readonly #hub = new LockHub();
+  readonly #machine = new KvMachine({ notify: ({ ticket }) => this.#hub.wake(ticket) });
   #index = 0;
   #isCut = false;
   #onSent = (): void => {};
@@ -34,6 +37,14 @@ class CutStore extends Asker<Asked> {
   giveUp(asked: Asked): void {
     asked.isOver = true;
     asked.done({ ok: false, error: 'timeout', isUnknown: true });
+  }
+
+  context(timeoutMs?: number): LockContext {
+    return { client: this, storeClient: this, session: new LockSession(this.#hub), timeoutMs };
+  }
+
+  clerk(): Clerk {
+    return new Clerk({ of: () => this, close: () => {} }, {}, { locks: this.#hub });
   }
 
   nextSent(): Promise<void> {
@@ -68,13 +79,16 @@ const soon = () => {
   return { signal: controller.signal };
 };
 
-const WAYS: readonly (readonly [code: string, (store: Asker) => Promise<unknown>])[] = [
-  ['TIMEOUT', (store) => new Lock('a', store).acquire({ timeoutMs: 1 })],
-  ['TIMEOUT', (store) => new Lock('a', store).tryAcquire({ timeoutMs: 1 })],
-  ['TIMEOUT', (store) => new Lock('a', store, 1).tryAcquire()],
-  ['INTERRUPTED', (store) => new Lock('a', store).acquire(soon())],
-  ['INTERRUPTED', (store) => new Lock('a', store).tryAcquire(soon())],
-  ['INTERRUPTED', (store) => new Election('a', store).campaign({ value: 'me', ...soon() })],
+const WAYS: readonly (readonly [code: string, (store: CutStore) => Promise<unknown>])[] = [
+  ['TIMEOUT', (store) => new Lock('a', store.context()).acquire({ timeoutMs: 1 })],
+  ['TIMEOUT', (store) => new Lock('a', store.context()).tryAcquire({ timeoutMs: 1 })],
+  ['TIMEOUT', (store) => new Lock('a', store.context(1)).tryAcquire()],
+  ['INTERRUPTED', (store) => new Lock('a', store.context()).acquire(soon())],
+  ['INTERRUPTED', (store) => new Lock('a', store.context()).tryAcquire(soon())],
+  [
+    'INTERRUPTED',
+    (store) => new Election('a', store.context()).campaign({ value: 'me', ...soon() }),
+  ],
 ];
 
 test('lock: one that comes after a time-out or an abort goes back', async (t) => {
@@ -84,7 +98,7 @@ test('lock: one that comes after a time-out or an abort goes back', async (t) =>
     await t.rejects(take(store), { code }, String(take));
     t.equal(store.sent.length, 1);
     await store.heal();
-    t.equal(await new Lock('a', store).holder(), null);
+    t.equal(await new Lock('a', store.context()).holder(), null);
   });
   await Promise.all(tries);
 });
@@ -93,18 +107,18 @@ test('lock: tries in vain leave one request behind, and the next one gets the lo
   const store = new CutStore();
   store.cut();
   for (let tries = 0; tries < 20; tries++) {
-    await t.rejects(new Lock('a', store).acquire(soon()), { code: 'INTERRUPTED' });
+    await t.rejects(new Lock('a', store.context()).acquire(soon()), { code: 'INTERRUPTED' });
   }
-  const next = new Lock('a', store).tryAcquire({ owner: 'next' });
+  const next = new Lock('a', store.context()).tryAcquire({ owner: 'next' });
   t.equal(store.sent.length, 1);
   await store.heal();
   t.ok(await next);
-  t.match(await new Lock('a', store).holder(), { owner: 'next' });
+  t.match(await new Lock('a', store.context()).holder(), { owner: 'next' });
 });
 
 test("election: resigning ends by the clerk's time-out", async (t) => {
   const store = new CutStore();
-  const leadership = await new Election('a', store, 1).campaign({ value: 'me' });
+  const leadership = await new Election('a', store.context(1)).campaign({ value: 'me' });
   store.cut();
   await t.rejects(leadership.resign(), { code: 'TIMEOUT' });
   t.equal(leadership.isLeading, false);
@@ -122,7 +136,7 @@ function clockOf(t: Test): { pass(ms: number): void } {
 test('election: a campaign that waited for a majority leads for its whole time', async (t) => {
   const [clock, store, ttlMs] = [clockOf(t), new CutStore(), 600_000];
   store.cut();
-  const campaign = new Election('a', store).campaign({ value: 'me', ttlMs });
+  const campaign = new Election('a', store.context()).campaign({ value: 'me', ttlMs });
   clock.pass(2 * ttlMs);
   await store.heal();
   const leadership = await campaign;
@@ -135,15 +149,18 @@ test('election: a campaign that waited for a majority leads for its whole time',
 
 test('lock: a misspelt option is refused', async (t) => {
   const [store, ttl] = [new CutStore(), { ttl: 100 } as object];
-  await t.rejects(new Lock('a', store).acquire(ttl), /did you mean 'ttlMs'/);
-  await t.rejects(new Election('a', store).campaign({ value: 'me', ...ttl }), /did you mean/);
+  await t.rejects(new Lock('a', store.context()).acquire(ttl), /did you mean 'ttlMs'/);
+  await t.rejects(
+    new Election('a', store.context()).campaign({ value: 'me', ...ttl }),
+    /did you mean/,
+  );
 });
 
 test('election: a renewal that comes after the end gives the office back', async (t) => {
   const store = new CutStore();
-  const election = new Election('a', store);
+  const election = new Election('a', store.context());
   const clock = clockOf(t);
-  const held = await new Lock('a', store).acquire({ ttlMs: 600_000 });
+  const held = await new Lock('a', store.context()).acquire({ ttlMs: 600_000 });
   clock.pass(300_000);
   const leadership = new Leadership(held, 'me', 600_000);
   store.cut();
@@ -156,9 +173,66 @@ test('election: a renewal that comes after the end gives the office back', async
 
 test('election: a leadership that begins as its clerk closes ends', async (t) => {
   const store = new CutStore();
-  const campaign = new Election('a', store).campaign({ value: 'me', ttlMs: 600_000 });
+  const campaign = new Election('a', store.context()).campaign({ value: 'me', ttlMs: 600_000 });
   store.tellClosed();
   const leadership = await campaign;
   await setImmediate();
   t.equal(leadership.isLeading, false);
+});
+
+const LONG = { ttlMs: 600_000 };
+
+test('lock: waiters are served in arrival order, each as soon as the lock is free', async (t) => {
+  const store = new CutStore();
+  const lock = store.clerk().lock('a');
+  const first = await lock.acquire(LONG);
+  const order: number[] = [];
+  const take = async (caller: number): Promise<void> => {
+    const held = await lock.acquire(LONG);
+    order.push(caller);
+    await held.release();
+  };
+  const waiters = [1, 2, 3].map(take);
+  void first.release();
+  const barging = lock.tryAcquire();
+  waiters.push(take(4));
+  // This store answers in microtasks, so no timer can have fired before the next line ends.
+  await setImmediate();
+  t.same(order, [1, 2, 3, 4]);
+  t.equal(await barging, undefined, 'tryAcquire does not overtake a waiter');
+  await Promise.all(waiters);
+});
+
+test('lock: a waiter that aborts or closes its clerk does not delay the next one', async (t) => {
+  const store = new CutStore();
+  const [holder, closing, last] = [store.clerk(), store.clerk(), store.clerk()];
+  const held = await holder.lock('a').acquire(LONG);
+  const abort = new AbortController();
+  const ended = Promise.all([
+    t.rejects(last.lock('a').acquire({ signal: abort.signal }), { code: 'INTERRUPTED' }),
+    t.rejects(closing.lock('a').acquire(), { code: 'CLOSED' }),
+  ]);
+  const next = last.lock('a').acquire({ owner: 'next' });
+  await setImmediate();
+  abort.abort();
+  await Promise.all([closing.close(), ended]);
+  await holder.close();
+  await setImmediate();
+  t.match(await last.lock('a').holder(), { owner: 'next' });
+  t.ok(held.untilMs <= performance.now(), 'the closed holder does not count on its TTL');
+  await next;
+});
+
+test('lock: close releases a grant in flight, and keeps a lock on request', async (t) => {
+  const store = new CutStore();
+  const clerk = store.clerk();
+  await clerk.lock('kept').acquire({ ...LONG, releaseOnClose: false });
+  store.cut();
+  const late = t.rejects(clerk.lock('late').acquire(LONG), { code: 'CLOSED' });
+  const closed = clerk.close();
+  await late;
+  await store.heal();
+  await closed;
+  t.equal(await store.clerk().lock('late').holder(), null);
+  t.ok(await store.clerk().lock('kept').holder());
 });

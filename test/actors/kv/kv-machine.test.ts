@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { test } from 'tap';
+import { ByteWriter } from '../../../actors/codec/bytes.js';
 import {
   type Bytes,
   decodeAcquired,
@@ -7,6 +8,7 @@ import {
   decodeFetched,
   decodeGot,
   decodeHolder,
+  decodeWaited,
   decodeWasHeld,
   decodeWrite,
   encodeAcquire,
@@ -14,12 +16,15 @@ import {
   encodeDelete,
   encodeGet,
   encodeHolder,
+  encodeLeave,
   encodePut,
   encodePutIf,
   encodeRelease,
   encodeRenew,
+  encodeWait,
 } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
+import { LOCK_WAITERS_MAX } from '../../../actors/kv/locks.js';
 import { concatenate } from '../../../actors/raft/snapshot-store.js';
 
 const bytes = (text: string): Bytes => new TextEncoder().encode(text);
@@ -247,4 +252,57 @@ test('kv: a lock for ever can be held, and a snapshot of it restored', async (t)
   const copy = new KvMachine();
   copy.restore(whole(table.machine));
   t.same(whole(copy), whole(table.machine));
+});
+
+/** Whether the waiter now holds the lock `l`. Its place lasts 100 µs, and the lock 1,000 µs. */
+function waits(table: Table, ticket: string): boolean {
+  const request = { ticket, address: 'a', placeMicros: 100, owner: ticket, ttlMicros: 1000 };
+  return decodeWaited(table.do(encodeWait('l', request))).isHeld;
+}
+
+test('locks: the queue survives a snapshot, and skips waiters that left or expired', (t) => {
+  const before = new Table();
+  t.same(
+    ['holder', 'left', 'dead', 'alive', 'last'].map((it) => waits(before, it)),
+    [true, false, false, false, false],
+  );
+  const notified: string[] = [];
+  const table = new Table(new KvMachine({ notify: ({ ticket }) => notified.push(ticket) }));
+  table.machine.restore(whole(before.machine));
+  t.same(whole(table.machine), whole(before.machine));
+
+  table.do(encodeRelease('l', 1));
+  table.do(encodeLeave('l', 'left'));
+  t.same(notified, ['left', 'dead']);
+  table.timeMicros += 50;
+  t.same([waits(table, 'last'), waits(table, 'alive')], [false, false]);
+  t.equal(decodeAcquired(table.do(encodeAcquire('l', 'barging', 10))).isHeld, false);
+  t.equal(table.machine.dueMicros(), table.timeMicros + 50, 'the dead waiter is due');
+  table.timeMicros += 50;
+  t.same([waits(table, 'last'), waits(table, 'alive')], [false, true]);
+  t.same(notified.slice(2), ['alive', 'last']);
+  t.end();
+});
+
+test('locks: a snapshot without waiters has the form of earlier releases', (t) => {
+  const table = new Table();
+  table.do(encodeAcquire('l', 'me', 1000));
+  waits(table, 'gone');
+  table.do(encodeLeave('l', 'gone'));
+  const old = new ByteWriter().u8(1).number(1).u32(1);
+  old.text('l').number(1).number(1_001_000).text('me').u32(0);
+  t.same(whole(table.machine), old.finish());
+  t.end();
+});
+
+test('locks: a full queue takes no further waiter until there is capacity', (t) => {
+  const table = new Table();
+  for (let waiter = 0; waiter <= LOCK_WAITERS_MAX; waiter++) waits(table, String(waiter));
+  const full = whole(table.machine);
+  waits(table, 'extra');
+  t.equal(whole(table.machine).length, full.length);
+  table.do(encodeLeave('l', '1'));
+  waits(table, 'extra');
+  t.ok(whole(table.machine).length > full.length);
+  t.end();
 });

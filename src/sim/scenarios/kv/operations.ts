@@ -7,16 +7,19 @@ import {
   decodeFetched,
   decodeGot,
   decodeHolder,
+  decodeWaited,
   decodeWrite,
   encodeAcquire,
   encodeAppend,
   encodeDelete,
   encodeGet,
   encodeHolder,
+  encodeLeave,
   encodePut,
   encodePutIf,
   encodeRelease,
   encodeRenew,
+  encodeWait,
 } from '../../../../actors/kv/commands.js';
 import type { RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
@@ -236,7 +239,28 @@ export class Operations {
         : encodeRenew(name, held, this.#plan.lockTtlMicros);
       return { kind: 'once', bytes, judge: () => ({ ok: true }) };
     }
-    return this.acquire(this.#plan.lockTtlMicros, name);
+    return die === 3 ? this.#wait(name) : this.acquire(this.#plan.lockTtlMicros, name);
+  }
+
+  /**
+   * Joins the lock's queue or renews the place, and later asks once more or leaves. A client that
+   * does not come back stands for a waiter that died. The reference model checks the order.
+   */
+  #wait(name: string): Call {
+    const { lockTtlMicros: ttlMicros } = this.#plan;
+    const [ticket, address, owner] = [this.#name, this.#name, this.#name];
+    const wait: Call = {
+      kind: 'once',
+      bytes: encodeWait(name, { ticket, address, placeMicros: ttlMicros, owner, ttlMicros }),
+      judge: ({ result }) => {
+        const outcome = decodeWaited(result);
+        if (outcome.isHeld) this.#tokens.set(name, outcome.holder.token);
+        return { ok: outcome.isHeld };
+      },
+    };
+    const leave: Call = { ...wait, bytes: encodeLeave(name, ticket), judge: () => ({ ok: true }) };
+    const call = this.#random.chance(1, 4) ? leave : wait;
+    return { ...wait, next: { afterMicros: 1 + this.#random.below(ttlMicros), call } };
   }
 
   /** It ends by itself. */

@@ -10,13 +10,16 @@ import {
   DELETE,
   FETCH_APPEND,
   HELD,
+  LEAVE,
   NO_KEY,
   NOT_HELD,
   OK,
   PUT,
   PUT_IF,
+  QUEUED,
   RELEASE,
   RENEW,
+  WAIT,
   WRONG_VERSION,
 } from '../../../../actors/kv/commands.js';
 import {
@@ -61,6 +64,12 @@ interface ModelLock {
   readonly owner: string;
 }
 
+/** A place in the queue of a lock. */
+interface ModelWaiter {
+  readonly ticket: string;
+  until: number;
+}
+
 /** Who has a lock from an entry on; token 0: nobody. */
 interface HolderState {
   readonly index: number;
@@ -84,6 +93,8 @@ export class KvReference {
   #tokens = 0;
   readonly #sessions = new Map<number, ModelSession>();
   readonly #locks = new Map<string, ModelLock>();
+  /** The waiters of each lock, in arrival order. */
+  readonly #queues = new Map<string, ModelWaiter[]>();
   readonly #holders = new Map<string, HolderState[]>();
   /** All that a key ever was, in the order of the log. */
   readonly #keys = new Map<string, KeyState[]>();
@@ -94,7 +105,7 @@ export class KvReference {
   /** Entries with commands, and those with several. */
   batchCount = 0;
   manyCount = 0;
-  /** Locks that have ended by themselves, and entries that said the time and ended none. */
+  /** Locks and waiters that have expired, and entries that said the time and ended none. */
   endedCount = 0;
   idleCount = 0;
   /** What the last entry has made of the state; see `effects.ts`. */
@@ -221,6 +232,16 @@ export class KvReference {
       this.#hold(name, index, 0);
       this.endedCount++;
     }
+    for (const queue of this.#queues.values()) this.#expireWaiters(queue);
+  }
+
+  /** A place expires only at the front of the queue. Behind it, a late heartbeat still counts. */
+  #expireWaiters(queue: ModelWaiter[]): void {
+    while (queue[0] !== undefined && queue[0].until <= this.#time) {
+      queue.shift();
+      this.endedCount++;
+      this.#sometimes('kv: the waiter of a lock expired');
+    }
   }
 
   #hold(lock: string, index: number, token: number): void {
@@ -264,6 +285,7 @@ export class KvReference {
     const reader = new ByteReader(command);
     const operation = reader.u8();
     const key = reader.text();
+    if (operation === WAIT || operation === LEAVE) return this.#wait(index, operation, key, reader);
     if (operation === ACQUIRE || operation === RELEASE || operation === RENEW) {
       return this.#lock(index, operation, key, reader);
     }
@@ -297,18 +319,53 @@ export class KvReference {
     return result.finish();
   }
 
+  #wait(index: number, operation: number, name: string, reader: ByteReader): Uint8Array {
+    const queue = this.#queues.get(name) ?? [];
+    this.#queues.set(name, queue);
+    const ticket = reader.text();
+    const known = queue.find((it) => it.ticket === ticket);
+    if (operation === LEAVE) {
+      if (known !== undefined) queue.splice(queue.indexOf(known), 1);
+      this.#expireWaiters(queue);
+      return Uint8Array.of(OK);
+    }
+    reader.text(); // The address for notifications.
+    const until = this.#time + reader.count();
+    if (known === undefined) queue.push({ ticket, until });
+    else known.until = until;
+    const holder = this.#locks.get(name);
+    const isFirst = queue[0]?.ticket === ticket;
+    if (!isFirst || holder !== undefined) {
+      const expiresIn = isFirst && holder !== undefined ? holder.until - this.#time : 0;
+      return new ByteWriter().u8(QUEUED).number(expiresIn).finish();
+    }
+    if (known !== undefined) this.#sometimes('kv: a lock was granted from its queue');
+    queue.shift();
+    this.#expireWaiters(queue);
+    return this.#acquire(index, name, reader);
+  }
+
+  #acquire(index: number, name: string, reader: ByteReader): Uint8Array {
+    const holder = this.#locks.get(name);
+    const until = this.#time + reader.count();
+    const owner = textOf(reader.rest());
+    const mine = holder ?? { token: ++this.#tokens, until, owner };
+    if (holder === undefined) {
+      this.#locks.set(name, mine);
+      this.#hold(name, index, mine.token);
+    }
+    const result = new ByteWriter().u8(holder === undefined ? OK : HELD);
+    return result.number(mine.token).number(mine.until).text(mine.owner).finish();
+  }
+
   #lock(index: number, operation: number, name: string, reader: ByteReader): Uint8Array {
     const holder = this.#locks.get(name);
     if (operation === ACQUIRE) {
-      const until = this.#time + reader.count();
-      const owner = textOf(reader.rest());
-      const mine = holder ?? { token: ++this.#tokens, until, owner };
-      if (holder === undefined) {
-        this.#locks.set(name, mine);
-        this.#hold(name, index, mine.token);
+      if (holder === undefined && (this.#queues.get(name)?.length ?? 0) > 0) {
+        this.#sometimes('kv: a free lock was reserved for a waiter');
+        return new ByteWriter().u8(HELD).number(0).number(0).text('').finish();
       }
-      const result = new ByteWriter().u8(holder === undefined ? OK : HELD);
-      return result.number(mine.token).number(mine.until).text(mine.owner).finish();
+      return this.#acquire(index, name, reader);
     }
     const token = reader.count();
     if (holder === undefined || holder.token !== token) return Uint8Array.of(NOT_HELD);
