@@ -4,6 +4,7 @@
  */
 import type { AnyStateMachine, EmittedFrom, EventFromLogic, InputFrom } from 'xstate';
 import type { ActorPorts, Boot, Input, Turn } from './ports.js';
+import { assertSupported } from './unsupported-features.js';
 
 /**
  * A handler for each effect that the machine emits. A missing handler is a compile error.
@@ -67,7 +68,8 @@ export type AnyActorDefinition = ActorDefinition<any, any, any>;
 
 /**
  * Connects a machine to the outside world. The result is plain data: nothing runs until a host,
- * such as an `ActorSystem` or the simulator, spawns it.
+ * such as an `ActorSystem` or the simulator, spawns it. Throws if the machine uses `after`,
+ * `invoke`, `spawn`, or an action other than a reducer, `assign` or `emit`.
  *
  * @example
  * const definition = defineActor(machine, {
@@ -80,5 +82,6 @@ export function defineActor<M extends AnyStateMachine, P extends ActorPorts, In>
   machine: M,
   behaviour: ActorBehaviour<M, P, In>,
 ): ActorDefinition<M, P, In> {
+  assertSupported(machine);
   return { machine, ...behaviour };
 }

@@ -109,6 +109,13 @@ export function createStepper<M extends AnyStateMachine>(machine: M): Stepper<M>
   const run = (advance: (scope: Scope) => unknown): Stepped<M> => {
     effects = [];
     const state = advance(scope as Scope) as SnapshotFrom<M>;
+    const { children, value } = state as { children?: object; value?: unknown };
+    if (children !== undefined && Object.keys(children).length > 0) {
+      throw new Error(
+        `machine '${machine.id}' spawned a child in the state ${JSON.stringify(value)}, which ` +
+          'nothing would run; start other actors with system.spawn()',
+      );
+    }
     // Drop our reference to the effects, so that their payloads can be garbage-collected.
     const emitted = effects;
     effects = [];

@@ -1,0 +1,102 @@
+/**
+ * Finds the features of XState that an actor cannot use. XState's interpreter does not run an
+ * actor's machine, so nothing would start its delays and child actors or deliver its own events.
+ */
+import type { AnyStateMachine, AnyStateNode } from 'xstate';
+import { REDUCE } from '../machines/reducer.js';
+
+const USE_TIMER =
+  "emit an effect whose row in 'perform' calls timers.set() or timers.cancel(), and turn the " +
+  "'timer' input into an event in 'receive'";
+const USE_ACTOR =
+  'start and stop other actors with system.spawn() and system.stop(), and reach them with an ' +
+  'effect that calls router.send()';
+const USE_ROUTER = "emit an effect whose row in 'perform' calls router.send()";
+const USE_EFFECT = "emit an effect, and do the work in its row in 'perform'";
+
+/** What to write instead of each feature. */
+const ALTERNATIVES: Readonly<Record<string, string>> = {
+  after: USE_TIMER,
+  cancel: USE_TIMER,
+  invoke: `${USE_EFFECT}; the result comes back as a 'message' or 'completed' input`,
+  raise: `use an eventless ('always') transition, or for a delay ${USE_TIMER}`,
+  spawn: USE_ACTOR,
+  spawnChild: USE_ACTOR,
+  stopChild: USE_ACTOR,
+  sendTo: USE_ROUTER,
+  sendParent: USE_ROUTER,
+  log: "emit an effect whose row in 'perform' calls logger.log()",
+};
+
+/** The parts of a built-in action that say what it does. */
+interface BuiltInAction {
+  readonly type?: string;
+  /** The argument of `assign`: a function, or an object of values and functions. */
+  readonly assignment?: unknown;
+  /** The argument of `enqueueActions`. */
+  readonly collect?: unknown;
+}
+
+/** Throws an error with the code `USAGE` that names the state and the alternative. */
+export function assertSupported(machine: AnyStateMachine): void {
+  if (callsSpawn(machine.config.context)) refuse(machine.root, 'spawn');
+  const visit = (state: AnyStateNode): void => {
+    if (Object.keys(state.config.after ?? {}).length > 0) refuse(state, 'after');
+    if (state.invoke.length > 0) refuse(state, 'invoke');
+    for (const action of actionsOf(state)) checkAction(state, action);
+    for (const child of Object.values(state.states)) visit(child);
+  };
+  visit(machine.root);
+}
+
+function actionsOf(state: AnyStateNode): unknown[] {
+  const transitions = [...state.transitions.values(), state.always ?? []].flat();
+  const initial = state.type === 'compound' ? state.initial.actions : [];
+  return [...state.entry, ...state.exit, ...initial, ...transitions.flatMap((it) => it.actions)];
+}
+
+function checkAction(state: AnyStateNode, action: unknown): void {
+  const isInline = typeof action === 'function';
+  const name = isInline ? action.name : ((action as { type?: string }).type ?? String(action));
+  const implementation = isInline ? action : state.machine.implementations.actions[name];
+  if (implementation === undefined) {
+    refuse(state, `the action '${name}', which has no implementation`, 'define it in setup()');
+  }
+  const { type, assignment, collect } = implementation as BuiltInAction;
+  if (type === REDUCE || type === 'xstate.emit') return;
+  if (type === 'xstate.assign') {
+    const assigners =
+      typeof assignment === 'function' ? [assignment] : Object.values(assignment ?? {});
+    if (assigners.some(callsSpawn)) refuse(state, 'spawn');
+  } else if (type === 'xstate.enqueueActions') {
+    const [, feature] = ENQUEUED.exec(sourceOf(collect)) ?? [];
+    if (feature !== undefined) refuse(state, feature);
+  } else if (type?.startsWith('xstate.')) refuse(state, type.slice('xstate.'.length));
+  else refuse(state, `the plain function '${name || 'anonymous'}' as an action`, USE_EFFECT);
+}
+
+// What a function does shows only in its source. These patterns find the usual ways to write it.
+// The stepper throws when a use that they miss is executed.
+const ENQUEUED = /\benqueue\.(raise|cancel|sendTo|sendParent|spawnChild|stopChild)\(/;
+const TAKES_SPAWN = /^[\w\s]*\(\s*\{[^{}]*\bspawn\s*[,}][\s\S]*(?<![.\w$])spawn\(/;
+const CALLS_SPAWN_OF_ARGUMENT =
+  /^(?:[\w\s]*\()?\s*(\w+)\s*(?:[,)]|=>)[\s\S]*(?<![.\w$])\1\.spawn\(/;
+
+function callsSpawn(assigner: unknown): boolean {
+  const source = sourceOf(assigner);
+  return TAKES_SPAWN.test(source) || CALLS_SPAWN_OF_ARGUMENT.test(source);
+}
+
+/** The source of a function without its comments. It is empty for any other value. */
+function sourceOf(value: unknown): string {
+  return typeof value === 'function' ? String(value).replace(/\/\*[\s\S]*?\*\/|\/\/.*/g, '') : '';
+}
+
+function refuse(state: AnyStateNode, feature: string, alternative?: string): never {
+  const what = alternative === undefined ? `'${feature}'` : feature;
+  const instead = alternative ?? ALTERNATIVES[feature] ?? USE_EFFECT;
+  const where = [state.machine.id, ...state.path].join('.');
+  const problem = `defineActor: the state '${where}' uses ${what}. An actor cannot run that.`;
+  const message = `${problem} Instead, ${instead}.`;
+  throw Object.assign(new TypeError(message), { code: 'USAGE' });
+}
