@@ -1,5 +1,6 @@
 /** How calls that wait honour an `AbortSignal`. */
 import { ConclaveError } from './errors.js';
+import { warnOfUnknownOptions } from './misspelt.js';
 
 /** The option of every call that waits. */
 export interface Abortable {
@@ -59,7 +60,32 @@ export function abortable<T>(
       reject(interrupted(`${what} was aborted; what it had begun may still take effect`, signal));
     };
     const unsubscribe = onAbort(signal, abort);
+    if (signal.aborted) abort();
     working.finally(unsubscribe).then(resolve, reject);
+  });
+}
+
+/** `abortable` for a public method whose only option is `signal`. */
+export function abortableCall<T>(
+  method: string,
+  options: Abortable | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  warnOfUnknownOptions(method, options, { signal: 0 });
+  return abortable(method, signalOf(options), work);
+}
+
+/** `abortableCall` for a node that may be a promise. After an abort, `work` is not begun. */
+export function abortableOn<T>(
+  method: string,
+  node: string | PromiseLike<string>,
+  options: Abortable | undefined,
+  work: (name: string) => Promise<T>,
+): Promise<T> {
+  return abortableCall(method, options, async () => {
+    const name = await node;
+    signalOf(options)?.throwIfAborted();
+    return work(name);
   });
 }
 

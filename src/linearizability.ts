@@ -6,6 +6,7 @@
 import { type CheckOptions, type CheckResult, sinceFirstCall, verify } from './checker/index.js';
 import type { Model } from './checker/model.js';
 import type { RecordedOperation } from './checker/operation.js';
+import { warnOfUnknownOptions } from './misspelt.js';
 import { performance } from './timers.js';
 
 export {
@@ -49,5 +50,11 @@ export function checkLinearizable<State>(
   model: Model<State>,
   options: CheckOptions = {},
 ): CheckResult {
+  warnOfUnknownOptions('checkLinearizable', options, {
+    timeoutMs: 0,
+    now: 0,
+    steps: 0,
+    explain: 0,
+  });
   return verify(sinceFirstCall(history), model, { now: () => performance.now(), ...options });
 }

@@ -32,7 +32,7 @@ test('options: a slip is refused with the name that was meant, before anything s
   }
 });
 
-test('options: what an object has beside them does no harm', (t) => {
+test('options: other unknown names only produce warnings', (t) => {
   const names = { dataDir: 0, nodes: 0, host: 0, fsync: 0, taskTimeoutMs: 0 };
   const given = {
     dataDir: 'd',
@@ -43,7 +43,9 @@ test('options: what an object has beside them does no harm', (t) => {
     async: 1,
   };
   const others = { date: 1, data: 1, directory: 'd', timeoutMs: 5, task: 'a', name: 'b', dir: 'c' };
+  const warnings = t.capture(process, 'emitWarning');
   refuseMisspelt('it', { ...given, ...others } as object, names as object);
   refuseMisspelt('it', undefined, names);
+  t.equal(warnings().length, 11, 'one for each unknown name that has a value');
   t.end();
 });

@@ -37,7 +37,8 @@ export default function runSeed(
   const startedMs = threadMs();
   try {
     const nodes = task.nodes ?? usualNodes(scenario, seed);
-    const run = simulateVerified({ ...task, nodes, watch, crc: crc32 });
+    const { hasHistory: _, ...options } = task;
+    const run = simulateVerified({ ...options, nodes, watch, crc: crc32 });
     const [first] = run.violations;
     const result: SeedResult = {
       seed,

@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
+import { type Abortable, abortableCall } from '../aborted.js';
 import { ConclaveError, messageOf } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import type { ActorThread } from '../host/actor-thread.js';
@@ -133,7 +134,11 @@ export class Servers {
   }
 
   /** Resolves once messages pass to that server and back. Rejects with `CLOSED`. */
-  async connected(server: string): Promise<void> {
+  connected(server: string, options?: Abortable): Promise<void> {
+    return abortableCall('connected', options, () => this.#whenConnected(server));
+  }
+
+  async #whenConnected(server: string): Promise<void> {
     if (!this.#peers.has(server)) {
       throw new ConclaveError('USAGE', `there is no server '${server}' among the peers`);
     }

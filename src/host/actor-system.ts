@@ -7,8 +7,17 @@
 import { stat } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
+import {
+  type Abortable,
+  abortableCall,
+  abortableStart,
+  interrupted,
+  onAbort,
+  signalOf,
+} from '../aborted.js';
 import { ConclaveError } from '../errors.js';
 import { Servers } from '../gateway/servers.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Network } from '../router/network.js';
@@ -27,7 +36,7 @@ import type { EventListener } from './event-hub.js';
 import { livenessTicks } from './liveness-ticks.js';
 import { type BatchListener, Observation } from './observation.js';
 import { Registrar } from './registrar.js';
-import { assertSpelt } from './system-names.js';
+import { assertSpelt, checkThreadOptions, SPEC_OPTIONS, THREAD_OPTIONS } from './system-names.js';
 import {
   type ActorSpec,
   type ActorSystemOptions,
@@ -63,6 +72,8 @@ export class ActorSystem {
     forget: (cell) => this.#forget(cell),
   };
   readonly #endpoints = new Map<Address, Endpoint>();
+  /** What each actor died of, from its crash until it is started again or stopped. */
+  readonly #crashes = new Map<Address, Error>();
   readonly #threads = new Map<number, ActorThread>();
   readonly #servers: Servers | undefined;
   #threadCount = MAIN_THREAD + 1;
@@ -72,6 +83,10 @@ export class ActorSystem {
   /** Starts an empty system. Rejects with what `DataDirectory.open` and `Servers.open` throw. */
   static async start(options: ActorSystemOptions = {}): Promise<ActorSystem> {
     assertSpelt(options);
+    return abortableStart('ActorSystem.start', signalOf(options), () => ActorSystem.#open(options));
+  }
+
+  static async #open(options: ActorSystemOptions): Promise<ActorSystem> {
     // Node.js makes the threads that write files when it first needs them, and aborts when it gets
     // none: they come before the actors'.
     stat('/', () => {});
@@ -167,12 +182,20 @@ export class ActorSystem {
    * is free again then.
    */
   spawn(spec: ActorSpec & ThreadOptions): Promise<void> {
-    return this.spawnTogether([spec], spec);
+    warnOfUnknownOptions('spawn', spec, { ...SPEC_OPTIONS, ...THREAD_OPTIONS });
+    return this.#spawn([spec], spec);
   }
 
   /** Starts several actors in one thread: they live, die, pause and restart together. */
   async spawnTogether(specs: readonly ActorSpec[], options: ThreadOptions = {}): Promise<void> {
+    for (const spec of specs) warnOfUnknownOptions('an actor of spawnTogether', spec, SPEC_OPTIONS);
+    warnOfUnknownOptions('spawnTogether', options, THREAD_OPTIONS);
+    await this.#spawn(specs, options);
+  }
+
+  async #spawn(specs: readonly ActorSpec[], options: ThreadOptions): Promise<void> {
     this.#assertOpen();
+    checkThreadOptions(options);
     if (specs.length === 0) throw new RangeError('a thread needs at least one actor');
     const names = new Set<Address>();
     for (const { name, input } of specs) {
@@ -181,30 +204,42 @@ export class ActorSystem {
       names.add(name);
       assertPlain(name, input);
     }
-    await new Cell(this.#cellOwner, specs, options).spawn();
+    const signal = signalOf(options);
+    if (signal?.aborted) throw interrupted('spawn was aborted before it began', signal);
+    const cell = new Cell(this.#cellOwner, specs, options);
+    const booted = cell.spawn();
+    const unsubscribe = onAbort(signal, () => void cell.kill());
+    try {
+      await booted.finally(unsubscribe);
+      if (!signal?.aborted) return;
+    } catch (error) {
+      if (!signal?.aborted) throw error;
+    }
+    await cell.stop();
+    throw interrupted('spawn was aborted', signal);
   }
 
   /**
    * Ends the actor's thread at any instant: nothing is flushed. Resolves when it is dead. It stays
    * dead, and its name taken, until `restart` or `stop`.
    */
-  async kill(name: Address): Promise<void> {
-    await this.#cell(name).kill();
+  async kill(name: Address, options?: Abortable): Promise<void> {
+    await abortableCall('kill', options, () => this.#cell(name).kill());
   }
 
   /** Ends the actor after its current turn, its log closed, and frees its name. */
-  async stop(name: Address): Promise<void> {
-    await this.#cell(name).stop();
+  async stop(name: Address, options?: Abortable): Promise<void> {
+    await abortableCall('stop', options, () => this.#cell(name).stop());
   }
 
   /**
    * Kills it if it is alive, and gives it a new life with the storage of the last. Rejects with
    * `ACTOR_FAILED` when it does not boot, or when a later order of the same kind came between.
    */
-  async restart(name: Address): Promise<void> {
+  async restart(name: Address, options?: Abortable): Promise<void> {
     const cell = this.#cell(name);
     this.#assertOpen();
-    await cell.restart();
+    await abortableCall('restart', options, () => cell.restart());
   }
 
   /** Stands still at the next turn boundary, timers included; messages wait. */
@@ -225,8 +260,9 @@ export class ActorSystem {
   }
 
   /** Resolves with the reason when the actor's present life ends. */
-  exited(name: Address): Promise<ThreadDeath> {
-    return this.#cell(name).thread.dead;
+  exited(name: Address, options?: Abortable): Promise<ThreadDeath> {
+    const { dead } = this.#cell(name).thread;
+    return abortableCall('exited', options, () => dead);
   }
 
   /**
@@ -238,8 +274,9 @@ export class ActorSystem {
   }
 
   /** How the actor's thread fares. */
-  stats(name: Address): Promise<ThreadStats> {
-    return this.#cell(name).thread.stats();
+  stats(name: Address, options?: Abortable): Promise<ThreadStats> {
+    const { thread } = this.#cell(name);
+    return abortableCall('stats', options, () => thread.stats());
   }
 
   /**
@@ -267,8 +304,10 @@ export class ActorSystem {
   }
 
   /** The inputs of the actor's present life (`recording` must be on), for `replay()`. */
-  async recordingOf(name: Address): Promise<Uint8Array> {
-    const found = (await this.#cell(name).thread.recordings()).find(([actor]) => actor === name);
+  async recordingOf(name: Address, options?: Abortable): Promise<Uint8Array> {
+    const { thread } = this.#cell(name);
+    const recordings = await abortableCall('recordingOf', options, () => thread.recordings());
+    const found = recordings.find(([actor]) => actor === name);
     if (found === undefined) {
       throw new ConclaveError('INPUT', `no recording of '${name}': start with recording: true`);
     }
@@ -289,6 +328,7 @@ export class ActorSystem {
       now: () => this.#clock.now(),
       alarm: (deadline) => this.#host.alarm(deadline),
       onClose: (closed) => this.#closed(closed),
+      crashOf: (actor) => this.#crashes.get(actor),
     });
     this.#endpoints.set(name, endpoint);
     this.#router.attach(id, endpoint);
@@ -368,6 +408,7 @@ export class ActorSystem {
     this.#threads.set(thread, actorThread);
     for (const { id, name } of seats) {
       this.#cells.set(name, cell);
+      this.#crashes.delete(name);
       this.#directory.place(id, thread, incarnation);
     }
     for (const { name } of seats) {
@@ -382,6 +423,10 @@ export class ActorSystem {
   #ended(cell: Cell, death: ThreadDeath, restartInMs: number | undefined): void {
     const { incarnation } = cell;
     for (const { name } of cell.specs) {
+      if (death.cause === 'failed' && death.error !== undefined && this.#cells.has(name)) {
+        this.#crashes.set(name, death.error);
+        for (const endpoint of this.#endpoints.values()) endpoint.actorCrashed(name, death.error);
+      }
       this.#observation.died(name, incarnation, death);
       this.#emit({ type: 'exited', actor: name, incarnation, death, restartInMs });
     }
@@ -399,6 +444,7 @@ export class ActorSystem {
     for (const { name } of cell.specs) {
       if (this.#cells.get(name) !== cell) continue;
       this.#cells.delete(name);
+      this.#crashes.delete(name);
       this.#directory.release(this.#directory.register(name));
     }
   }

@@ -6,7 +6,9 @@
 
 import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
 import { firstCorrelation } from '../../machines/correlation.js';
+import { type Abortable, abortable, signalOf } from '../aborted.js';
 import { ConclaveError } from '../errors.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import { type Pending, PendingRequests } from '../router/pending-requests.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import { queueMicrotask } from '../timers.js';
@@ -22,10 +24,12 @@ export interface EndpointOptions {
   /** Something is due then: the loop must look, not later. */
   readonly alarm: (deadline: Micros) => void;
   readonly onClose: (endpoint: Endpoint) => void;
+  /** The error of an actor that has crashed and has not been started again. */
+  readonly crashOf?: (actor: Address) => Error | undefined;
 }
 
 /** A request without its own bookkeeping. */
-export interface EndpointRequest extends Pick<Outgoing, 'to' | 'kind' | 'payload'> {
+export interface EndpointRequest extends Pick<Outgoing, 'to' | 'kind' | 'payload'>, Abortable {
   /** Without an answer for this long the promise rejects with `TIMEOUT`; default 5 000. */
   readonly timeoutMs?: number;
 }
@@ -38,9 +42,14 @@ export interface Waiter {
 
 interface Call extends Pending {
   readonly waiter: Waiter;
+  /** What the actor died of while this request was pending. */
+  readonly crash?: Error;
 }
 
 const DEFAULT_TIMEOUT_MS = 5_000;
+/** A reply that an actor sent just before its crash has this long to arrive. */
+const LAST_REPLY_MICROS = 250_000;
+const REQUEST_OPTIONS = { to: 0, kind: 0, payload: 0, timeoutMs: 0, signal: 0 };
 
 export class Endpoint implements Mailbox, Resident {
   /**
@@ -89,15 +98,19 @@ export class Endpoint implements Mailbox, Resident {
 
   /**
    * Sends a request and resolves with its reply. Rejects with `TIMEOUT` when none came in time or
-   * the network reported the loss: whether the request had an effect is then unknown. Rejects with
-   * `CLOSED` when the endpoint closes first.
+   * the network reported the loss: whether the request had an effect is then unknown. If the actor
+   * has crashed, its error is the `cause`. Rejects with `CLOSED` when the endpoint closes first,
+   * and with `INTERRUPTED` when the signal is aborted.
    */
   request(request: EndpointRequest): Promise<Envelope> {
-    return new Promise((resolve, reject) => this.call(request, { resolve, reject }));
+    warnOfUnknownOptions('request', request, REQUEST_OPTIONS);
+    return abortable('the request', signalOf(request), () => {
+      return new Promise((resolve, reject) => this.call(request, { resolve, reject }));
+    });
   }
 
   /** As `request`, without a promise: for who makes many. */
-  call(request: EndpointRequest, waiter: Waiter): void {
+  call(request: Omit<EndpointRequest, 'signal'>, waiter: Waiter): void {
     const { to, kind, payload, timeoutMs = DEFAULT_TIMEOUT_MS } = request;
     if (this.#isClosed) {
       waiter.reject(this.#closedError());
@@ -118,7 +131,17 @@ export class Endpoint implements Mailbox, Resident {
 
   /** Nobody answers there any more: who waits for a reply is told now, not after its time. */
   nodeDied(node: Address): void {
-    for (const call of this.#calls.closeAll(node)) fail(call, 'can come');
+    for (const call of this.#calls.closeAll(node)) this.#fail(call, 'can come');
+  }
+
+  /** Pending requests to the actor fail shortly, with its error as their `cause`. */
+  actorCrashed(actor: Address, crash: Error): void {
+    const latest = this.#options.now() + LAST_REPLY_MICROS;
+    for (const call of this.#calls.closeAll(actor)) {
+      const deadline = Math.min(call.deadline, latest);
+      this.#calls.open({ ...call, deadline, crash: call.crash ?? crash });
+      this.#options.alarm(deadline);
+    }
   }
 
   /** Ends it: its name is free again, and what waits for a reply is told. */
@@ -149,7 +172,7 @@ export class Endpoint implements Mailbox, Resident {
 
   lost(correlation: number): void {
     const call = this.#calls.close(correlation);
-    if (call !== undefined) fail(call, 'survived the network');
+    if (call !== undefined) this.#fail(call, 'survived the network');
   }
 
   nextDeadline(): Micros | undefined {
@@ -157,8 +180,18 @@ export class Endpoint implements Mailbox, Resident {
   }
 
   turn(now: Micros): boolean {
-    for (const call of this.#calls.closeDue(now)) fail(call, 'came in time');
+    for (const call of this.#calls.closeDue(now)) this.#fail(call, 'came in time');
     return false;
+  }
+
+  #fail({ waiter, kind, to, crash }: Call, what: string): void {
+    const cause = crash ?? this.#options.crashOf?.(to);
+    if (cause === undefined) {
+      waiter.reject(new ConclaveError('TIMEOUT', `no reply to '${kind}' ${what} from '${to}'`));
+      return;
+    }
+    const message = `no reply to '${kind}' from '${to}', which crashed: ${cause.message}`;
+    waiter.reject(new ConclaveError('TIMEOUT', message, { cause }));
   }
 
   #closedError(): ConclaveError {
@@ -169,8 +202,4 @@ export class Endpoint implements Mailbox, Resident {
     this.#isFlushScheduled = false;
     this.#options.router.flush();
   };
-}
-
-function fail({ waiter, kind, to }: Call, what: string): void {
-  waiter.reject(new ConclaveError('TIMEOUT', `no reply to '${kind}' ${what} from '${to}'`));
 }

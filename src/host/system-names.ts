@@ -1,6 +1,8 @@
 /** The names of the options of a system of actors, to find those that are misspelt. */
-import { type NamesOf, refuseMisspelt } from '../misspelt.js';
-import type { ActorSystemOptions } from './system-options.js';
+import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
+import type { ResourceLimits } from './actor-thread-pool.js';
+import { DEFAULT_SUPERVISION } from './supervision.js';
+import type { ActorSpec, ActorSystemOptions, ThreadOptions } from './system-options.js';
 
 const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   network: 0,
@@ -16,12 +18,36 @@ const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   cluster: 0,
   onServer: 0,
   onEvent: 0,
+  signal: 0,
 };
 
-const NETWORK_OPTIONS: NamesOf<NonNullable<ActorSystemOptions['network']>> = {
+export const NETWORK_OPTIONS: NamesOf<NonNullable<ActorSystemOptions['network']>> = {
   seed: 0,
   preset: 0,
 };
+
+export const SPEC_OPTIONS: NamesOf<ActorSpec> = { name: 0, module: 0, exportName: 0, input: 0 };
+
+export const THREAD_OPTIONS: NamesOf<ThreadOptions> = {
+  limits: 0,
+  supervision: 0,
+  stopTimeoutMs: 0,
+  signal: 0,
+};
+
+/** The limits go to Node's `Worker` as they are, which knows one more. */
+const LIMITS: NamesOf<ResourceLimits> & { codeRangeSizeMb: 0 } = {
+  maxOldGenerationSizeMb: 0,
+  maxYoungGenerationSizeMb: 0,
+  stackSizeMb: 0,
+  codeRangeSizeMb: 0,
+};
+
+/** Warns of unknown names in the nested options of a thread. */
+export function checkThreadOptions({ limits, supervision }: ThreadOptions): void {
+  warnOfUnknownOptions('limits', limits, LIMITS);
+  warnOfUnknownOptions('supervision', supervision, DEFAULT_SUPERVISION);
+}
 
 /** Throws `USAGE` with the name that was meant. */
 export function assertSpelt(options: ActorSystemOptions): void {

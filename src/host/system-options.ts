@@ -51,6 +51,8 @@ export interface ActorSystemOptions {
   readonly onServer?: (event: ServerEvent) => void;
   /** Called with each life and death of an actor, and with each line that an actor logs. */
   readonly onEvent?: (event: SystemEvent) => void;
+  /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
+  readonly signal?: AbortSignal;
 }
 
 /** What a system tells its owner. What the listener throws is uncaught. */
@@ -92,6 +94,8 @@ export interface ThreadOptions {
   readonly supervision?: Partial<SupervisionPolicy>;
   /** An actor that has not stopped after this long is killed; default 5 000. */
   readonly stopTimeoutMs?: number;
+  /** Aborts the spawn: the thread ends, and the call rejects with `INTERRUPTED`. */
+  readonly signal?: AbortSignal;
 }
 
 /** What a thread is told of an actor. */

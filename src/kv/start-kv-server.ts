@@ -4,8 +4,10 @@
  */
 
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
+import { abortableStart, signalOf } from '../aborted.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';
 import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { unixMs } from '../timers.js';
@@ -20,10 +22,16 @@ const MODULE = new URL('./kv-single.js', import.meta.url);
 export interface KvServerOptions {
   /** Between the server and its clerks. */
   readonly network?: ActorSystemOptions['network'];
+  /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
+  readonly signal?: AbortSignal;
 }
 
 export async function startKvServer(options: KvServerOptions = {}): Promise<KvServer> {
-  const { network } = options;
+  warnOfUnknownOptions('startKvServer', options, { network: 0, signal: 0 });
+  return abortableStart('startKvServer', signalOf(options), () => start(options));
+}
+
+async function start({ network }: KvServerOptions): Promise<KvServer> {
   const system = await ActorSystem.start(network === undefined ? {} : { network });
   const { sessionTtlMicros } = DEFAULT_RSM_OPTIONS;
   const epochMicros = unixMs() * 1000 - system.now();
@@ -51,6 +59,7 @@ export class KvServer {
 
   /** A clerk with an endpoint of its own, in this thread. */
   clerk(options: ClerkOptions = {}): Clerk {
+    warnOfUnknownOptions('clerk', options, { timeoutMs: 0, reads: 0 });
     const endpoint = this.#system.endpoint(`clerk-${this.#clerks.length + 1}`);
     const sessionTtlMicros = this.#sessionTtlMicros;
     const given = { nodes: [SERVER], sessionTtlMicros };

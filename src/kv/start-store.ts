@@ -1,9 +1,16 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
+import {
+  type Abortable,
+  abortableCall,
+  abortableOn,
+  abortableStart,
+  signalOf,
+} from '../aborted.js';
 import { ConclaveError, usage } from '../errors.js';
 import type { JoinOptions } from '../founding/found-or-join.js';
 import { homeOf } from '../founding/home-of.js';
 import type { ActorSystem } from '../host/actor-system.js';
-import { type NamesOf, refuseMisspelt } from '../misspelt.js';
+import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';
 import { type DiskSpace, diskSpaceReader } from '../rsm/disk-space.js';
 import { type MemoryOptions, memoryBounds } from '../rsm/memory-space.js';
@@ -65,6 +72,8 @@ const OPTIONS: NamesOf<StoreOptions> = {
   advertise: 0,
 };
 
+const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0 };
+
 /**
  * Starts the store and resolves when it accepts writes; a single group, when all its replicas have
  * booted. A data directory is opened as it was made. Rejects with `USAGE`, also when the directory
@@ -72,10 +81,17 @@ const OPTIONS: NamesOf<StoreOptions> = {
  */
 export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
   refuseMisspelt('startStore', options, OPTIONS);
+  return abortableStart('startStore', signalOf(options), () => start(options));
+}
+
+async function start(options: StoreOptions): Promise<KvStore> {
   const { groups, shards, replicas, ...rest } = options;
   const { dataDir } = rest;
   const isAsked = (groups ?? shards ?? rest.join) !== undefined;
   if (!isAsked && (dataDir === undefined || !hasLayout(dataDir, 'shards'))) {
+    const { balanceMs, certs, peerPort, name, advertise } = rest;
+    const unused = { balanceMs, certs, peerPort, name, advertise };
+    warnOfUnknownOptions('a store without groups, shards or join', unused as object, GROUP_OPTIONS);
     const count = typeof replicas === 'object' ? replicas.length : replicas;
     const bounded = { ...options, ...memoryBounds(options, count ?? REPLICAS) };
     const group = await ReplicaGroup.start(REPLICA, bounded);
@@ -246,22 +262,26 @@ export class KvStore {
    * serves. Throws `USAGE` when the store was started without `groups` and `shards`.
    */
   admin(options: AdminOptions = {}): ShardAdmin {
+    warnOfUnknownOptions('admin', options, ADMIN_OPTIONS);
     return this.#system.admin(options);
   }
 
   /** Who leads a group; default: the first. 0: the controller of the shards. */
-  leader(gid?: number): Promise<string> {
-    return this.#system.leader(gid);
+  leader(options?: Abortable): Promise<string>;
+  leader(gid: number | undefined, options?: Abortable): Promise<string>;
+  leader(first?: number | Abortable, second?: Abortable): Promise<string> {
+    const [gid, options] = typeof first === 'object' ? [undefined, first] : [first, second];
+    return abortableCall('leader', options, () => this.#system.leader(gid));
   }
 
   /** Ends a replica's thread at any instant. `kill(leader())` will do. */
-  kill(node: string | PromiseLike<string>): Promise<void> {
-    return this.#system.kill(node);
+  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('kill', node, options, (name) => this.#system.kill(name));
   }
 
   /** A new life with the disk of the last. */
-  restart(node: string | PromiseLike<string>): Promise<void> {
-    return this.#system.restart(node);
+  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('restart', node, options, (name) => this.#system.restart(name));
   }
 
   /** Releases the clerks' locks and stops cleanly. Pending operations reject with `CLOSED`. */

@@ -6,10 +6,13 @@
 import type { MessageKind } from '../../actors/message-kinds.js';
 import type { Envelope } from '../../actors/ports.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
+import { signalOf } from '../aborted.js';
 import { ConclaveError } from '../errors.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
+import { NETWORK_OPTIONS } from '../host/system-names.js';
 import type { SystemEvent } from '../host/system-options.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';
 import { queueMicrotask } from '../timers.js';
 import { ClusterLayout } from './cluster-layout.js';
@@ -48,6 +51,7 @@ export class ClusterNodes {
     const options = raftOptions(given);
     const names = nodeNames(given.nodes);
     const { dataDir, fsync, network } = given;
+    warnOfUnknownOptions('network', network, NETWORK_OPTIONS);
     let nodes: ClusterNodes | undefined;
     const system = await ActorSystem.start({
       ...(dataDir === undefined ? {} : { dataDir }),
@@ -59,7 +63,7 @@ export class ClusterNodes {
       const layout = new ClusterLayout(dataDir, names, 'raft');
       nodes = new ClusterNodes(system, options, given, layout);
       nodes.#agree();
-      await Promise.all(layout.nodes.map((name) => nodes?.spawn(name)));
+      await Promise.all(layout.nodes.map((name) => nodes?.spawn(name, signalOf(given))));
       return nodes;
     } catch (error) {
       await (nodes ?? system).close();
@@ -100,15 +104,15 @@ export class ClusterNodes {
   }
 
   /** Starts a node that is no member yet, or that was one before it was removed. */
-  async add(name: NodeName): Promise<void> {
+  async add(name: NodeName, signal?: AbortSignal): Promise<void> {
     if (this.#links.has(name)) {
       throw new ConclaveError('NAME_IN_USE', `there is a node '${name}' already`);
     }
     this.#layout.add(name);
-    await this.spawn(name);
+    await this.spawn(name, signal);
   }
 
-  async spawn(name: NodeName): Promise<void> {
+  async spawn(name: NodeName, signal?: AbortSignal): Promise<void> {
     const link = new NodeLink({
       name,
       open: () => this.system.channel(name),
@@ -126,7 +130,13 @@ export class ClusterNodes {
     const keeps = this.#given.dataDir !== undefined;
     const supervision = { restart: keeps ? 'onFailure' : 'never' } as const;
     try {
-      await this.system.spawn({ name, module: NODE, input, supervision });
+      await this.system.spawn({
+        name,
+        module: NODE,
+        input,
+        supervision,
+        ...(signal && { signal }),
+      });
     } catch (error) {
       link.close();
       this.#links.delete(name);

@@ -2,7 +2,7 @@
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../machines/raft/state.js';
 import { usage } from '../errors.js';
 import type { SystemEvent } from '../host/system-options.js';
-import { type NamesOf, refuseMisspelt } from '../misspelt.js';
+import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { PresetName } from '../router/presets.js';
 import { moduleUrl } from '../user-module.js';
 import type { NodeState } from './node-protocol.js';
@@ -42,6 +42,8 @@ export interface RaftClusterOptions {
   };
   /** Called with lives, deaths and log lines of nodes, and when a node's role or term changes. */
   readonly onEvent?: (event: RaftClusterEvent) => void;
+  /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
+  readonly signal?: AbortSignal;
 }
 
 export const CLUSTER_OPTIONS: NamesOf<RaftClusterOptions> = {
@@ -56,6 +58,7 @@ export const CLUSTER_OPTIONS: NamesOf<RaftClusterOptions> = {
   service: 0,
   network: 0,
   onEvent: 0,
+  signal: 0,
 };
 
 /** A node sees its system differently: it leads, or follows another. */
@@ -104,6 +107,7 @@ export function raftOptions(
 
 export function serviceSeat(service: ServiceSpec | undefined): ServiceSeat | undefined {
   if (service === undefined) return undefined;
+  warnOfUnknownOptions('service', service, { module: 0, exportName: 0, input: 0 });
   const { module, exportName = SERVICE, input } = service;
   return { module: moduleUrl(module), exportName, input };
 }

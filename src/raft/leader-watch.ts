@@ -4,18 +4,20 @@ import { ConclaveError } from '../errors.js';
 import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { NodeLink } from './node-link.js';
 
-/** Until when somebody waits. */
+/** How long a call may still wait. No time remains once its signal is aborted. */
 export class Deadline {
   readonly #atMs: number;
   readonly totalMs: number;
+  readonly signal: AbortSignal | undefined;
 
-  constructor(timeoutMs: number) {
+  constructor(timeoutMs: number, signal?: AbortSignal) {
+    this.signal = signal;
     this.totalMs = timeoutMs;
     this.#atMs = performance.now() + timeoutMs;
   }
 
   get remainingMs(): number {
-    return Math.max(0, this.#atMs - performance.now());
+    return this.signal?.aborted ? 0 : Math.max(0, this.#atMs - performance.now());
   }
 }
 
@@ -45,6 +47,8 @@ export class LeaderWatch {
   /** Resolves with the leader as soon as there is one. Rejects with `TIMEOUT` or `CLOSED`. */
   async leader(deadline: Deadline, newerThan = 0): Promise<NodeLink> {
     for (;;) {
+      // The caller has been rejected already. Nothing may be sent on its behalf any more.
+      deadline.signal?.throwIfAborted();
       const leader = this.current(newerThan);
       if (leader !== undefined) return leader;
       if (this.#isClosed) throw new ConclaveError('CLOSED', 'the system is closed');

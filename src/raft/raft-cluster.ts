@@ -15,9 +15,18 @@ import {
 } from '../../actors/raft/clients.js';
 import type { Membership } from '../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
+import {
+  type Abortable,
+  abortable,
+  abortableCall,
+  abortableOn,
+  abortableStart,
+  onAbort,
+  signalOf,
+} from '../aborted.js';
 import { ConclaveError, usage } from '../errors.js';
 import type { ThreadStats } from '../host/control-protocol.js';
-import { refuseMisspelt } from '../misspelt.js';
+import { refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';
 import { ApplyStream } from './apply-stream.js';
 import { ClusterNodes } from './cluster-nodes.js';
@@ -34,7 +43,7 @@ import { askUntilTaken } from './patience.js';
 export type Command = Uint8Array | string;
 
 /** How long to wait. */
-export interface Waiting {
+export interface Waiting extends Abortable {
   /** Rejects with `TIMEOUT` after this long; default: what the system was started with. */
   readonly timeoutMs?: number;
 }
@@ -69,7 +78,9 @@ export class RaftCluster {
     if (options.memory === true && options.dataDir !== undefined) {
       throw usage('a system keeps its logs in memory or in a dataDir, not in both');
     }
-    return new RaftCluster(await ClusterNodes.start(options), options.timeoutMs ?? TIMEOUT_MS);
+    const start = () => ClusterNodes.start(options);
+    const nodes = await abortableStart('RaftCluster.start', signalOf(options), start);
+    return new RaftCluster(nodes, options.timeoutMs ?? TIMEOUT_MS);
   }
 
   private constructor(nodes: ClusterNodes, timeoutMs: number) {
@@ -97,8 +108,10 @@ export class RaftCluster {
    * term. With `newerThan`, only one of a later term.
    */
   async leader(options: Waiting & { readonly newerThan?: number } = {}): Promise<NodeName> {
-    const deadline = this.#deadlineOf(options);
-    return (await this.#nodes.watch.leader(deadline, options.newerThan)).name;
+    const { newerThan, ...waiting } = options;
+    return this.#within('leader', waiting, async (deadline) => {
+      return (await this.#nodes.watch.leader(deadline, newerThan)).name;
+    });
   }
 
   /**
@@ -106,7 +119,11 @@ export class RaftCluster {
    * command stands; that is no promise that it will be committed.
    */
   async start(node: NodeRef, command: Command, options: Waiting = {}): Promise<ProposeResult> {
-    return this.#start(await node, bytesOf(command), options.timeoutMs ?? this.#timeoutMs);
+    return this.#within('start', options, async ({ totalMs, signal }) => {
+      const name = await node;
+      signal?.throwIfAborted();
+      return this.#start(name, bytesOf(command), totalMs);
+    });
   }
 
   /**
@@ -116,7 +133,10 @@ export class RaftCluster {
    */
   async propose(command: Command, options: Waiting = {}): Promise<Placed> {
     const bytes = bytesOf(command);
-    const deadline = this.#deadlineOf(options);
+    return this.#within('propose', options, (deadline) => this.#propose(bytes, deadline));
+  }
+
+  #propose(bytes: Uint8Array, deadline: Deadline): Promise<Placed> {
     return this.#atLeader(deadline, async (node) => {
       const result = await this.#start(node, bytes, deadline.remainingMs);
       if (!result.isLeader) return result;
@@ -130,8 +150,11 @@ export class RaftCluster {
    * cannot be told (no majority, or a snapshot stands in the place of the entry).
    */
   async settled(placed: Placed, options: Waiting = {}): Promise<'committed' | 'lost'> {
-    const link = this.#nodes.link(placed.node);
-    return this.#nodes.settlements.settled(link, placed, this.#deadlineOf(options));
+    return this.#within('settled', options, (deadline) => this.#settled(placed, deadline));
+  }
+
+  #settled(placed: Placed, deadline: Deadline): Promise<'committed' | 'lost'> {
+    return this.#nodes.settlements.settled(this.#nodes.link(placed.node), placed, deadline);
   }
 
   /**
@@ -140,12 +163,13 @@ export class RaftCluster {
    * committed.
    */
   async submit(command: Command, options: Waiting = {}): Promise<Placed> {
-    const deadline = this.#deadlineOf(options);
-    for (;;) {
-      const placed = await this.propose(command, { timeoutMs: deadline.remainingMs });
-      const outcome = await this.settled(placed, { timeoutMs: deadline.remainingMs });
-      if (outcome === 'committed') return placed;
-    }
+    const bytes = bytesOf(command);
+    return this.#within('submit', options, async (deadline) => {
+      for (;;) {
+        const placed = await this.#propose(bytes, deadline);
+        if ((await this.#settled(placed, deadline)) === 'committed') return placed;
+      }
+    });
   }
 
   /**
@@ -153,7 +177,10 @@ export class RaftCluster {
    * what was asked before this call.
    */
   async readIndex(options: Waiting = {}): Promise<{ node: NodeName; index: number }> {
-    const deadline = this.#deadlineOf(options);
+    return this.#within('readIndex', options, (deadline) => this.#readIndex(deadline));
+  }
+
+  #readIndex(deadline: Deadline): Promise<{ node: NodeName; index: number }> {
     return this.#atLeader(deadline, async (node) => {
       const reply = await this.#nodes.ask(node, 'raftRead', NO_BYTES, deadline.remainingMs);
       const result = decodeReadResult(reply.payload);
@@ -163,26 +190,29 @@ export class RaftCluster {
   }
 
   /** What the labs' `GetState` tells: the node's term, and whether it thinks that it leads. */
-  async getState(node: NodeRef): Promise<{ term: number; isLeader: boolean }> {
-    const { currentTerm, isLeader } = await this.status(node);
+  async getState(node: NodeRef, options?: Waiting): Promise<{ term: number; isLeader: boolean }> {
+    const { currentTerm, isLeader } = await this.status(node, options);
     return { term: currentTerm, isLeader };
   }
 
   async status(node: NodeRef, options: Waiting = {}): Promise<Status> {
     const payload = encodeAdminRequest({ type: 'status' });
-    const timeoutMs = options.timeoutMs ?? this.#timeoutMs;
-    const reply = await this.#nodes.ask(await node, 'raftAdmin', payload, timeoutMs);
-    return decodeStatus(reply.payload);
+    return this.#within('status', options, async ({ totalMs }) => {
+      const reply = await this.#nodes.ask(await node, 'raftAdmin', payload, totalMs);
+      return decodeStatus(reply.payload);
+    });
   }
 
   /** What the node's disk must hold beside the snapshot: the labs' `PersistBytes`. */
-  async persistBytes(node: NodeRef): Promise<number> {
-    return (await this.status(node)).persistBytes;
+  async persistBytes(node: NodeRef, options?: Waiting): Promise<number> {
+    return (await this.status(node, options)).persistBytes;
   }
 
   /** How the node's thread and its disk fare. */
-  async stats(node: NodeRef): Promise<ThreadStats> {
-    return this.#nodes.system.stats(this.#nodes.link(await node).name);
+  async stats(node: NodeRef, options?: Abortable): Promise<ThreadStats> {
+    return abortableOn('stats', node, options, (name) => {
+      return this.#nodes.system.stats(this.#nodes.link(name).name);
+    });
   }
 
   /**
@@ -191,7 +221,10 @@ export class RaftCluster {
    * while there is time. In a bad network the other may be a third one.
    */
   async transferLeadership(target: NodeRef, options: Waiting = {}): Promise<AdminOutcome> {
-    const deadline = this.#deadlineOf(options);
+    return this.#within('transferLeadership', options, (it) => this.#transfer(target, it));
+  }
+
+  async #transfer(target: NodeRef, deadline: Deadline): Promise<AdminOutcome> {
     const { name: leader, state } = await this.#nodes.watch.leader(deadline);
     const name = await target;
     const outcome = await askUntilTaken(
@@ -215,25 +248,22 @@ export class RaftCluster {
   async changeMembership(membership: Membership, options: Waiting = {}): Promise<AdminOutcome> {
     const { voters, learners } = membership;
     for (const name of [...voters, ...learners]) this.#nodes.link(name);
-    const deadline = this.#deadlineOf({
-      timeoutMs: Math.max(CHANGE_TIMEOUT_MS, this.#timeoutMs),
-      ...options,
+    const waiting = { timeoutMs: Math.max(CHANGE_TIMEOUT_MS, this.#timeoutMs), ...options };
+    return this.#within('changeMembership', waiting, (deadline) => {
+      const ask = (request: AdminRequest) => this.#administer(request, deadline);
+      return askUntilTaken({ type: 'change', membership }, { deadline, ask });
     });
-    return askUntilTaken(
-      { type: 'change', membership },
-      { deadline, ask: (request) => this.#administer(request, deadline) },
-    );
   }
 
   /** Starts a node that waits to be made a member (`changeMembership`). */
-  addNode(name: NodeName): Promise<void> {
+  addNode(name: NodeName, options?: Abortable): Promise<void> {
     this.#assertOpen();
-    return this.#nodes.add(name);
+    return abortableCall('addNode', options, () => this.#nodes.add(name));
   }
 
   /** Ends a node that is no member any more; its log stays on disk. */
-  async removeNode(node: NodeRef): Promise<void> {
-    await this.#nodes.remove(await node);
+  async removeNode(node: NodeRef, options?: Abortable): Promise<void> {
+    await abortableOn('removeNode', node, options, (name) => this.#nodes.remove(name));
   }
 
   /**
@@ -242,8 +272,15 @@ export class RaftCluster {
    * service in the node's thread has its own way (`ServiceContext.snapshot`). Resolves when it is
    * on the node's disk. Rejects with `USAGE`.
    */
-  async snapshot(node: NodeRef, index: number, bytes: Uint8Array): Promise<void> {
-    const problem = await this.#nodes.link(await node).snapshot(index, bytes);
+  async snapshot(
+    node: NodeRef,
+    index: number,
+    bytes: Uint8Array,
+    options?: Abortable,
+  ): Promise<void> {
+    const problem = await abortableOn('snapshot', node, options, (name) => {
+      return this.#nodes.link(name).snapshot(index, bytes);
+    });
     if (problem !== undefined) throw usage(problem);
   }
 
@@ -251,26 +288,36 @@ export class RaftCluster {
    * What a node applies, in the order of the log, from entry `from` on (default: the first). The
    * node never waits for the consumer: at most 1 MiB is on its way, a slow consumer lags, and gets
    * a snapshot in the place of entries that have been compacted away meanwhile. After a restart of
-   * the node it goes on where it was.
+   * the node it goes on where it was. An abort of `signal` ends the stream.
    */
-  applied(node: NodeName, { from = 1 }: { readonly from?: number } = {}): ApplyStream {
+  applied(node: NodeName, options: Abortable & { readonly from?: number } = {}): ApplyStream {
     this.#assertOpen();
+    warnOfUnknownOptions('applied', options, { from: 0, signal: 0 });
+    const { from = 1 } = options;
+    const signal = signalOf(options);
     const link = this.#nodes.link(node);
-    return link.stream(
-      (id, post) => new ApplyStream(id, from, post, (stream) => link.dropStream(stream)),
-    );
+    const unsubscribe = onAbort(signal, () => void stream.return());
+    const stream = link.stream((id, post) => {
+      return new ApplyStream(id, from, post, (ended) => {
+        unsubscribe();
+        link.dropStream(ended);
+      });
+    });
+    if (signal?.aborted) void stream.return();
+    return stream;
   }
 
   /** Ends the node's thread where it stands; nothing is flushed. Resolves when it is dead. */
-  async kill(node: NodeRef): Promise<void> {
-    const { name } = this.#nodes.link(await node);
-    await this.#nodes.system.kill(name);
+  async kill(node: NodeRef, options?: Abortable): Promise<void> {
+    await abortableOn('kill', node, options, (name) => {
+      return this.#nodes.system.kill(this.#nodes.link(name).name);
+    });
   }
 
   /** Kills it if it is alive, and gives it a new life with the disk of the last. */
-  async restart(node: NodeRef): Promise<void> {
+  async restart(node: NodeRef, options?: Abortable): Promise<void> {
     this.#assertOpen();
-    await this.#nodes.restart(await node);
+    await abortableOn('restart', node, options, (name) => this.#nodes.restart(name));
   }
 
   /** The node stands still, timers included, until `resume`; messages to it wait. */
@@ -296,8 +343,11 @@ export class RaftCluster {
     return this.close();
   }
 
-  #deadlineOf({ timeoutMs = this.#timeoutMs }: Waiting): Deadline {
-    return new Deadline(timeoutMs);
+  /** Runs a public method with its timeout and its signal. */
+  #within<T>(method: string, options: Waiting, work: (deadline: Deadline) => Promise<T>) {
+    warnOfUnknownOptions(method, options, { timeoutMs: 0, signal: 0 });
+    const deadline = new Deadline(options.timeoutMs ?? this.#timeoutMs, signalOf(options));
+    return abortable(method, deadline.signal, () => work(deadline));
   }
 
   async #start(node: NodeName, command: Uint8Array, timeoutMs: number): Promise<ProposeResult> {

@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import type { GroupId } from '../../machines/shards/configuration.js';
-import { aborted } from '../aborted.js';
+import { type Abortable, abortableCall, abortableOn, aborted } from '../aborted.js';
 import { messageOf, usage } from '../errors.js';
 import type { JoinOptions } from '../founding/found-or-join.js';
 import { homeOf } from '../founding/home-of.js';
@@ -94,7 +94,6 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
   shards: 0,
   balanceMs: 0,
   mover: 0,
-  signal: 0,
   maxMemory: 0,
   diskSpace: 0,
   host: 0,
@@ -285,8 +284,8 @@ export class RedisServer {
   }
 
   /** Who leads a group; default: the first. */
-  leader(gid?: GroupId): Promise<string> {
-    return this.#store.leader(gid);
+  leader(gid?: GroupId, options?: Abortable): Promise<string> {
+    return abortableCall('leader', options, () => this.#store.leader(gid));
   }
 
   /** Why clients had better use another server now; undefined: every group serves them here. */
@@ -295,13 +294,13 @@ export class RedisServer {
   }
 
   /** Ends a replica's thread at any instant. `kill(leader())` will do. */
-  kill(node: string | PromiseLike<string>): Promise<void> {
-    return this.#store.kill(node);
+  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('kill', node, options, (name) => this.#store.kill(name));
   }
 
   /** A new life with the disk of the last. */
-  restart(node: string | PromiseLike<string>): Promise<void> {
-    return this.#store.restart(node);
+  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('restart', node, options, (name) => this.#store.restart(name));
   }
 
   /** Called once, by `startServer`. */

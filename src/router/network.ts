@@ -6,6 +6,7 @@
  * actor starts.
  */
 import type { Address } from '../../actors/ports.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import type { LinkSettings } from './link-settings.js';
 import { PLAIN_LINK } from './link-settings.js';
 import {
@@ -190,6 +191,7 @@ export class Network {
 
   /** Changes the given settings of the link from one actor to another, and keeps the rest. */
   setLink(from: Address, to: Address, settings: Partial<LinkSettings>): void {
+    warnOfUnknownOptions('setLink', settings, PLAIN_LINK);
     this.#changes++;
     const fromId = this.#directory.idOf(from);
     const toId = this.#directory.idOf(to);
@@ -205,6 +207,7 @@ export class Network {
 
   /** Applies these settings to all links, including those of future actors. Cuts remain. */
   setAll(settings: LinkSettings): void {
+    warnOfUnknownOptions('setAll', settings, PLAIN_LINK);
     this.#changes++;
     this.#defaults = settings;
     const ids = this.#ids();

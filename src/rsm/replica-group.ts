@@ -7,6 +7,7 @@ import type { Status } from '../../actors/raft/clients.js';
 import type { RsmOptions } from '../../actors/rsm/rsm.js';
 import type { RsmSpawnInput } from '../../actors/rsm/rsm-actor.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
+import { signalOf } from '../aborted.js';
 import { usage } from '../errors.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { SystemEvent } from '../host/system-options.js';
@@ -42,6 +43,8 @@ export interface ReplicaGroupOptions extends GivenRsmOptions {
   };
   /** Called with each life, death and log line of a replica, and with warnings of the store. */
   readonly onEvent?: (event: SystemEvent) => void;
+  /** Aborts the start, which rejects once nothing runs any more. It has no effect afterwards. */
+  readonly signal?: AbortSignal;
 }
 
 export const GROUP_OPTIONS: NamesOf<ReplicaGroupOptions> = {
@@ -55,6 +58,7 @@ export const GROUP_OPTIONS: NamesOf<ReplicaGroupOptions> = {
   onEvent: 0,
   maxRaftState: 0,
   sessionTtlMs: 0,
+  signal: 0,
 };
 
 /** Where nobody says how many. */
@@ -91,6 +95,7 @@ export class ReplicaGroup {
     if (memory === true && dataDir !== undefined) {
       throw usage('logs are kept in memory or in a dataDir, not in both');
     }
+    const signal = signalOf(given);
     const options = raftOptions(given);
     const names = nodeNames(given.replicas ?? REPLICAS);
     let group: ReplicaGroup | undefined;
@@ -119,7 +124,8 @@ export class ReplicaGroup {
         };
         // Without its disk a new life would vote a second time in a term: it must stay dead.
         const restart = dataDir === undefined ? 'never' : 'onFailure';
-        return system.spawn({ name, module, input, supervision: { restart } });
+        const supervision = { restart } as const;
+        return system.spawn({ name, module, input, supervision, ...(signal && { signal }) });
       };
       await made.#replicas.begun(layout.nodes.map(spawn));
       return made;
@@ -195,6 +201,22 @@ export class ReplicaGroup {
   /** Has every living replica write a snapshot, behind which its log may go. */
   snapshot(): Promise<void> {
     return this.#replicas.snapshot(this.nodes);
+  }
+
+  /** The same, up to the leader's last entry: no snapshot lacks an acknowledged operation. */
+  async snapshotWholeLog(): Promise<void> {
+    const { lastIndex } = await this.status(await this.leader());
+    await this.#replicas.snapshot(this.nodes, lastIndex);
+  }
+
+  /** The replicas that were killed or have crashed. */
+  get deadNodes(): readonly string[] {
+    return this.nodes.filter(this.#replicas.isDead);
+  }
+
+  /** As `Replicas.crash`. */
+  get crash(): Error | undefined {
+    return this.#replicas.crash;
   }
 
   /** Ends the replica's thread where it stands; nothing is flushed. Resolves when it is dead. */

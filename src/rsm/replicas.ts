@@ -52,6 +52,8 @@ export class Replicas {
   readonly #dead = new Set<string>();
   /** Those of the dead that failed and are given no other life. */
   readonly #gone = new Set<string>();
+  /** What each replica died of, from its crash until it is started again. */
+  readonly #crashes = new Map<string, Error>();
   /** When one last died because its disk had no room. */
   #outOfRoomMs = Number.NEGATIVE_INFINITY;
   #lose: (error: unknown) => void = () => {};
@@ -87,6 +89,11 @@ export class Replicas {
     await Promise.race([Promise.all(survivors), this.lost]);
   }
 
+  /** The error of a replica that has crashed and has not been started again. */
+  get crash(): Error | undefined {
+    return this.#crashes.values().next().value;
+  }
+
   /** The client hears of deaths from now on. */
   tell(client: MortalityListener): void {
     this.#clients.add(client);
@@ -97,10 +104,12 @@ export class Replicas {
     if (event.type === 'spawned') {
       this.#dead.delete(event.actor);
       this.#gone.delete(event.actor);
+      this.#crashes.delete(event.actor);
     }
     if (event.type !== 'exited') return;
     const { actor, death, restartInMs } = event;
     this.#dead.add(actor);
+    if (death.cause === 'failed' && death.error) this.#crashes.set(actor, death.error);
     if (isDiskFull(death.error)) this.#outOfRoomMs = performance.now();
     for (const client of this.#clients) client.nodeDied(actor);
     if (death.cause === 'failed' && restartInMs === undefined) this.#loseOne(actor, death.error);
@@ -181,33 +190,37 @@ export class Replicas {
 
   /**
    * Has every living one of `nodes` write a snapshot, behind which its log may go. Once all have
-   * been asked it rejects with what kept the first one from it.
+   * been asked it rejects with what kept the first one from it. Each snapshot includes the entry
+   * `upTo`; by default, the last entry that the replica knows to be committed.
    */
-  async snapshot(nodes: readonly string[]): Promise<void> {
+  async snapshot(nodes: readonly string[], upTo?: number): Promise<void> {
     const alive = nodes.filter((node) => !this.#dead.has(node));
     const failures: unknown[] = [];
     // Not at once: the others answer meanwhile, and find the room that the one before has made.
     for (const node of alive) {
-      await this.#snapshotOf(node).catch((failure: unknown) => failures.push(failure));
+      await this.#snapshotOf(node, upTo).catch((failure: unknown) => failures.push(failure));
     }
     if (failures.length > 0) throw failures[0];
   }
 
-  async #snapshotOf(node: string): Promise<void> {
-    const { commitIndex } = await this.status(node);
+  async #snapshotOf(node: string, upTo: number | undefined): Promise<void> {
+    const index = upTo ?? (await this.status(node)).commitIndex;
     const channel = this.#system.channel(node);
     try {
       const end = performance.now() + SNAPSHOT_MS;
       let before: number | undefined;
       for (let looks = 0; ; looks++) {
-        const { snapshotIndex } = await this.status(node);
-        if (snapshotIndex >= commitIndex) return;
+        const { snapshotIndex, commitIndex } = await this.status(node);
+        if (snapshotIndex >= index) return;
         if (performance.now() > end) {
           throw new ConclaveError('TIMEOUT', `'${node}' has written no snapshot`);
         }
         // It begins none while it writes an older one, or has entries to execute.
-        if (snapshotIndex !== before || looks % ASK_AGAIN === 0) channel.postMessage('snapshot');
-        before = snapshotIndex;
+        if (commitIndex < index) before = undefined;
+        else {
+          if (snapshotIndex !== before || looks % ASK_AGAIN === 0) channel.postMessage('snapshot');
+          before = snapshotIndex;
+        }
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
       }
     } finally {

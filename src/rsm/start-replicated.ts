@@ -1,9 +1,20 @@
 /** `startReplicated()`: a user's state machine, replicated on worker threads. */
 
-import { ConclaveError } from '../errors.js';
+import {
+  type Abortable,
+  abortable,
+  abortableCall,
+  abortableOn,
+  abortableStart,
+  signalOf,
+} from '../aborted.js';
+import { ConclaveError, hasCode, messageOf } from '../errors.js';
 import { refuseMisspelt } from '../misspelt.js';
 import type { Network } from '../router/network.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { moduleUrl } from '../user-module.js';
+import { limitsOf } from './asker.js';
+import { CodeRecord } from './code-record.js';
 import { timeWithDisk } from './disk-time.js';
 import { isMemoryShort, type MemorySpace } from './memory-space.js';
 import { MemoryWatch } from './memory-watch.js';
@@ -22,12 +33,28 @@ export interface ReplicatedOptions extends ReplicaGroupOptions {
   readonly stateMachine: URL | string;
 }
 
-export interface SubmitOptions {
+export interface SubmitOptions extends Abortable {
   /** Rejects with `TIMEOUT` after this long; default 30 000, or more where disks are slow. */
   readonly timeoutMs?: number;
 }
 
 const TIMEOUT_MS = 30_000;
+/** `close()` waits this long for the snapshots, or longer where disks are slow. */
+const LAST_SNAPSHOT_MS = 10_000;
+
+const REPLAY_WARNING =
+  'the state machine has changed, and the last run did not close with a snapshot. Operations ' +
+  'after the last snapshot are replayed with the new code, so acknowledged results may change ' +
+  'and replicas may disagree. Check the state. Before an edit, close() with all replicas running.';
+
+/** What a handle needs besides its replicas. */
+interface Companions {
+  readonly watch: MemoryWatch;
+  /** Undefined: the logs are in memory. */
+  readonly code: CodeRecord | undefined;
+  readonly isSnapshottedOnClose: boolean;
+  readonly warn: (message: string) => void;
+}
 
 /**
  * Starts the replicas of a state machine. Rejects with `APP` when the module has none, and with
@@ -35,23 +62,39 @@ const TIMEOUT_MS = 30_000;
  */
 export async function startReplicated(options: ReplicatedOptions): Promise<ReplicatedMachine> {
   refuseMisspelt('startReplicated', options, { ...GROUP_OPTIONS, stateMachine: 0 });
-  const { stateMachine, ...rest } = options;
-  const group = await ReplicaGroup.start(REPLICA, rest, {
-    stateMachine: moduleUrl(stateMachine),
-  });
-  const { onEvent } = options;
+  return abortableStart('startReplicated', signalOf(options), () => start(options));
+}
+
+async function start({ stateMachine, ...options }: ReplicatedOptions): Promise<ReplicatedMachine> {
+  const { dataDir, onEvent, maxRaftState } = options;
+  const module = moduleUrl(stateMachine);
+  const group = await ReplicaGroup.start(REPLICA, options, { stateMachine: module });
+  const report = (message: string): void => {
+    const line = { type: 'log', actor: 'replicated', level: 'warn' } as const;
+    onEvent?.({ ...line, at: group.system.now(), message, fields: undefined });
+  };
+  let code: CodeRecord | undefined;
+  try {
+    code = dataDir === undefined ? undefined : new CodeRecord(dataDir, module);
+    if (code?.replaysWithOtherCode) {
+      const message = `${dataDir}: ${REPLAY_WARNING}`;
+      // The user's data is at stake, so this warning does not depend on a listener.
+      process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_REPLAY' });
+      report(message);
+    }
+  } catch (error) {
+    await group.close();
+    throw error;
+  }
   const watch = new MemoryWatch({
     maxBytes: Number.POSITIVE_INFINITY,
     groups: () => [group.nodes],
     channel: (node) => group.system.channel(node),
     tell: () => {},
-    turned: (space) => {
-      const line = { type: 'log', actor: 'replicated', level: 'warn' } as const;
-      const message = heapAdviceOn(space);
-      onEvent?.({ ...line, at: group.system.now(), message, fields: undefined });
-    },
+    turned: (space) => report(heapAdviceOn(space)),
   });
-  return new ReplicatedMachine(group, watch);
+  const isSnapshottedOnClose = maxRaftState !== -1;
+  return new ReplicatedMachine(group, { watch, code, isSnapshottedOnClose, warn: report });
 }
 
 /** Only the state machine's author knows which operations add to it: nothing is refused. */
@@ -67,11 +110,15 @@ function heapAdviceOn(space: MemorySpace): string {
 export class ReplicatedMachine {
   readonly #group: ReplicaGroup;
   readonly #client: RsmEndpoint;
-  readonly #watch: MemoryWatch | undefined;
+  readonly #companions: Companions;
+  /** A restart might replay operations: the last run left some, or this one has submitted some. */
+  #needsSnapshot: boolean;
+  #closing: Promise<void> | undefined;
 
-  constructor(group: ReplicaGroup, watch?: MemoryWatch) {
+  constructor(group: ReplicaGroup, companions: Companions) {
     this.#group = group;
-    this.#watch = watch;
+    this.#companions = companions;
+    this.#needsSnapshot = companions.code?.wasSnapshotted !== true;
     this.#client = group.client();
   }
 
@@ -89,15 +136,15 @@ export class ReplicatedMachine {
    * way; their order is not defined. The operation and its result are copied as structured cloning
    * does it (`Map`, typed arrays, `Date`, cycles …). Rejects with `USAGE` when something in the
    * operation cannot be, such as a function; with `APP` when the state machine threw; with
-   * `TIMEOUT` when no answer came: then it may have been executed.
+   * `TIMEOUT` when no answer came, or `INTERRUPTED` by the signal: then it may have been executed.
    */
   async submit<Result = unknown, Operation = unknown>(
     operation: Operation,
     options: SubmitOptions = {},
   ): Promise<Result> {
     const bytes = bytesOf(operation, 'operation');
-    const { timeoutMs = this.#timeoutMs } = options;
-    return (await this.#client.result('once', bytes, resultOf, timeoutMs)) as Result;
+    this.#needsSnapshot = true;
+    return (await this.#ask('submit', bytes, options)) as Result;
   }
 
   /** Asks the state machine's `read`, linearizably, without an entry in the log. */
@@ -106,33 +153,99 @@ export class ReplicatedMachine {
     options: SubmitOptions = {},
   ): Promise<Answer> {
     const bytes = bytesOf(question, 'question');
-    const { timeoutMs = this.#timeoutMs } = options;
-    return (await this.#client.result('read', bytes, resultOf, timeoutMs)) as Answer;
+    return (await this.#ask('read', bytes, options)) as Answer;
   }
 
-  get #timeoutMs(): number {
-    return timeWithDisk(TIMEOUT_MS, this.#watch?.syncMicros ?? 0);
+  /**
+   * Has every running replica write a snapshot of all operations acknowledged so far. A restart
+   * does not replay these, so an edit of the state machine cannot change their effects.
+   *
+   * @example
+   * await bank.submit({ open: 'ann', amount: 100 });
+   * await bank.snapshot();
+   */
+  snapshot(options?: Abortable): Promise<void> {
+    return abortableCall('snapshot', options, () =>
+      this.#withCause(this.#group.snapshotWholeLog()),
+    );
   }
 
-  leader(): Promise<string> {
-    return this.#group.leader();
+  leader(options?: Abortable): Promise<string> {
+    return abortableCall('leader', options, () => this.#group.leader());
   }
 
   /** Ends a replica's thread at any instant. `kill(leader())` will do. */
-  kill(node: string | PromiseLike<string>): Promise<void> {
-    return this.#group.kill(node);
+  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('kill', node, options, (name) => this.#group.kill(name));
   }
 
   /** A new life with the disk of the last. */
-  restart(node: string | PromiseLike<string>): Promise<void> {
-    return this.#group.restart(node);
+  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('restart', node, options, (name) => this.#group.restart(name));
   }
 
-  /** Stops everything cleanly; what is under way rejects with `CLOSED`. */
-  async close(): Promise<void> {
-    this.#watch?.close();
+  /**
+   * Stops cleanly, and pending calls reject with `CLOSED`. With a `dataDir` the replicas write a
+   * snapshot first, so that the next start replays nothing.
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const { watch, code, isSnapshottedOnClose, warn } = this.#companions;
+    const timeout = new AbortController();
+    const timer = setTimeout(
+      () => timeout.abort(),
+      timeWithDisk(LAST_SNAPSHOT_MS, watch.syncMicros),
+    );
+    watch.close();
     this.#client.close();
-    await this.#group.close();
+    try {
+      if (code === undefined || (this.#needsSnapshot && !isSnapshottedOnClose)) return;
+      if (this.#needsSnapshot) await abortable('it', timeout.signal, () => this.#snapshotAll(code));
+      code.write(true);
+    } catch (error) {
+      const why = timeout.signal.aborted
+        ? 'it took too long'
+        : messageOf(this.#group.crash ?? error);
+      warn(`close() took no complete snapshot: ${why}. The next start replays the log.`);
+    } finally {
+      clearTimeout(timer);
+      await this.#group.close();
+    }
+  }
+
+  /** Brings back the replicas that are dead or cut off: each one replays its own log. */
+  async #snapshotAll(code: CodeRecord): Promise<void> {
+    const group = this.#group;
+    group.network.heal();
+    for (const name of group.network.names) group.network.connect(name);
+    // A restart imports the module again, and would replay the log with the edited code.
+    if (code.isCodeUnchanged)
+      await Promise.allSettled(group.deadNodes.map((it) => group.restart(it)));
+    const dead = group.deadNodes;
+    if (2 * dead.length < group.nodes.length) await group.snapshotWholeLog();
+    const missing = new Set([...dead, ...group.deadNodes]);
+    if (missing.size > 0) throw new Error(`replicas are not running (${[...missing].join(', ')})`);
+  }
+
+  #ask(method: 'submit' | 'read', bytes: Uint8Array, options: SubmitOptions): Promise<unknown> {
+    const timeoutMs = timeWithDisk(TIMEOUT_MS, this.#companions.watch.syncMicros);
+    const limits = limitsOf(method, options, timeoutMs);
+    const kind = method === 'submit' ? 'once' : 'read';
+    return this.#withCause(this.#client.result(kind, bytes, resultOf, ...limits));
+  }
+
+  /** A timeout while a replica is down after a crash has that replica's error as its `cause`. */
+  #withCause<T>(pending: Promise<T>): Promise<T> {
+    return pending.catch((error: unknown) => {
+      const cause = this.#group.crash;
+      if (cause === undefined || !hasCode(error, 'TIMEOUT')) throw error;
+      const message = `${messageOf(error)}; a replica crashed: ${cause.message}`;
+      throw new ConclaveError('TIMEOUT', message, { cause });
+    });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

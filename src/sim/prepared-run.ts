@@ -2,7 +2,9 @@
  * Sets up a scenario for one seed, up to its first event. `simulate()` then runs it to the end, and
  * `SimulationSession` runs it one event at a time.
  */
+
 import type { Micros } from '../../actors/ports.js';
+import type { NamesOf } from '../misspelt.js';
 import { parseSeed, type Seed, stream } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
 import { type Recorder, TRACE_VERSION, type TraceHeader } from '../trace/record.js';
@@ -39,6 +41,20 @@ export interface RunOptions {
   /** A faster CRC-32 for the logs. It must return the same values as the built-in one. */
   readonly crc?: Crc32;
 }
+
+export const RUN_OPTIONS: NamesOf<RunOptions> = {
+  scenario: 0,
+  seed: 0,
+  nodes: 0,
+  durationMicros: 0,
+  bug: 0,
+  order: 0,
+  isCalm: 0,
+  settings: 0,
+  driven: 0,
+  watchdogs: 0,
+  crc: 0,
+};
 
 /** Internal options. With `isOpen`, the run has no end and continues until the caller stops. */
 export interface PrepareOptions extends RunOptions {

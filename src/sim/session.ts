@@ -1,9 +1,10 @@
 /** Interactive simulation: runs a scenario step by step, with manual actions in between. */
 import type { Micros } from '../../actors/ports.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import type { Recorder, TraceHeader } from '../trace/record.js';
 import { type DrivenRun, type PlacedAction, perform, type SimAction } from './actions.js';
 import type { Violation } from './kernel.js';
-import { PreparedRun, type RunOptions } from './prepared-run.js';
+import { PreparedRun, RUN_OPTIONS, type RunOptions } from './prepared-run.js';
 import type { Phase } from './run-phases.js';
 import type { ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
@@ -42,6 +43,7 @@ export class SimulationSession {
 
   /** With `driven`, replays those actions and stops at the recorded end position. */
   constructor(options: SessionOptions) {
+    warnOfUnknownOptions('SimulationSession', options, { ...RUN_OPTIONS, recorder: 0, watch: 0 });
     const { recorder, watch, driven } = options;
     const isOpen = options.isCalm === true;
     this.#prepared = new PreparedRun({ ...options, recorder, isOpen, watch });

@@ -1,12 +1,13 @@
 /** `simulate()`: runs one seed of one scenario synchronously, or replays an interactive session. */
 import type { Micros } from '../../actors/ports.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import { parseSeed, type Seed } from '../random/prng.js';
 import { MemoryRecorder } from '../trace/record.js';
 import type { Trace } from '../trace/trace-file.js';
 import { readDriven } from './actions.js';
 import type { Histories } from './history.js';
 import type { Violation } from './kernel.js';
-import { chooseScenario, PreparedRun, type RunOptions } from './prepared-run.js';
+import { chooseScenario, PreparedRun, RUN_OPTIONS, type RunOptions } from './prepared-run.js';
 import type { FaultClass, ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
 
@@ -66,6 +67,7 @@ export interface SimulationResult {
  * console.log(violations.length, traceHash);
  */
 export function simulate(options: SimulateOptions): SimulationResult {
+  warnOfUnknownOptions('simulate', options, { ...RUN_OPTIONS, isTraced: 0, watch: 0 });
   const { driven } = options;
   const recorder = options.isTraced === true ? new MemoryRecorder() : undefined;
   const isOpen = driven !== undefined && options.isCalm === true;

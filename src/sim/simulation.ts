@@ -1,6 +1,7 @@
 /** A simulated system: actors and endpoints with a simulated network, disks and clocks. */
 import type { Address, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
 import type { ActorBinding } from '../host/binding.js';
+import { type NamesOf, warnOfUnknownOptions } from '../misspelt.js';
 import type { Prng } from '../random/prng.js';
 import { type LinkSettings, PLAIN_LINK } from '../router/link-settings.js';
 import type { Network } from '../router/network.js';
@@ -26,6 +27,17 @@ export interface SimulationOptions extends KernelOptions, WireOptions {
   /** The link settings without faults. Default `PLAIN_LINK`. */
   readonly link?: LinkSettings;
 }
+
+const SIMULATION_OPTIONS: NamesOf<SimulationOptions> = {
+  seed: 0,
+  order: 0,
+  recorder: 0,
+  watchdogs: 0,
+  hopMicros: 0,
+  capacity: 0,
+  crc: 0,
+  link: 0,
+};
 
 /**
  * A network address whose inputs go to a callback instead of an actor. Use it for test clients.
@@ -67,6 +79,7 @@ export class Simulation {
   readonly #spawnWatchers: ((binding: ActorBinding) => void)[] = [];
 
   constructor(options: SimulationOptions) {
+    warnOfUnknownOptions('Simulation', options, SIMULATION_OPTIONS);
     this.kernel = new Kernel(options);
     this.#wire = new Wire(this.kernel, options);
     this.#crc = options.crc;

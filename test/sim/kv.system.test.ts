@@ -11,6 +11,9 @@ const DURATION_MICROS = 6_000_000;
 /** Rare states that this many seeds reach; a batch that does not has lost its power. */
 const REACHED = [
   'a clock was set by hours',
+  'a free lock was reserved for a waiter',
+  'a lock was granted from its queue',
+  'the waiter of a lock expired',
   'a snapshot restored over several turns',
   'copy not executed again',
   'copy not executed after a snapshot',

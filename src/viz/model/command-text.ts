@@ -29,6 +29,8 @@ const OPERATIONS: ReadonlyMap<number, string> = new Map([
   [kv.ACQUIRE, 'lock'],
   [kv.RELEASE, 'unlock'],
   [kv.RENEW, 'renew'],
+  [kv.WAIT, 'wait for'],
+  [kv.LEAVE, 'stop waiting for'],
   [kv.GET, 'get'],
   [kv.HOLDER, 'holder of'],
 ]);

@@ -1,0 +1,63 @@
+/**
+ * Records which code of a user's state machine last ran in a data directory. A restart replays the
+ * operations after the last snapshot with the code that is loaded then. If that code has changed,
+ * acknowledged results can change too, and the user must be warned.
+ */
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readLayoutFile, writeLayoutFile } from '../storage/layout-file.js';
+import { localPath } from '../user-module.js';
+
+const FILE = 'state-machine.json';
+const VERSION = 1;
+
+interface Recorded {
+  readonly version: number;
+  /** The hash of the module's own file. Modules that it imports are not included. */
+  readonly sha256: string;
+  /** Every replica closed with a snapshot of all operations, so a restart replays none. */
+  readonly isSnapshotted: boolean;
+}
+
+export class CodeRecord {
+  /** The last run left nothing to replay. */
+  readonly wasSnapshotted: boolean;
+  /** This run may replay operations that other code executed first. */
+  readonly replaysWithOtherCode: boolean;
+  readonly #path: string;
+  readonly #module: string;
+  readonly #sha256: string;
+
+  /** Records the start of a run. The directory must be locked by this process. */
+  constructor(dataDir: string, module: string) {
+    this.#path = join(dataDir, FILE);
+    this.#module = module;
+    this.#sha256 = hashOf(module);
+    const last = readLayoutFile<Recorded>(this.#path, VERSION, (found) => found as Recorded);
+    this.wasSnapshotted = last?.isSnapshotted === true;
+    this.replaysWithOtherCode =
+      last !== undefined && !this.wasSnapshotted && last.sha256 !== this.#sha256;
+    this.write(false);
+  }
+
+  /** Whether a replica that restarts now would load the code that this run began with. */
+  get isCodeUnchanged(): boolean {
+    return hashOf(this.#module) === this.#sha256;
+  }
+
+  write(isSnapshotted: boolean): void {
+    const recorded: Recorded = { version: VERSION, sha256: this.#sha256, isSnapshotted };
+    writeLayoutFile(this.#path, recorded);
+  }
+}
+
+/** A module without a readable file, such as a `data:` URL or a package, is hashed by its name. */
+function hashOf(module: string): string {
+  const hash = createHash('sha256');
+  try {
+    return hash.update(readFileSync(localPath(module) ?? module)).digest('hex');
+  } catch {
+    return hash.update(module).digest('hex');
+  }
+}
