@@ -1,4 +1,4 @@
-/** What `serve --fsync never` does when a power failure has left only a part of its files. */
+/** How `serve --fsync never` recovers when a power failure has left incomplete files. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';

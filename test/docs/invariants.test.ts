@@ -7,7 +7,7 @@ import { namesOfChecks, ROOT } from '../sim/check-names.js';
 import { unpadded } from './documents.js';
 
 const PAGE = join(ROOT, 'docs/invariants.md');
-const TITLES = ['Id', 'Name', 'What must hold', 'Checked in', 'Bugs that it must see'];
+const TITLES = ['Id', 'Name', 'What must hold', 'Checked in', 'Injected bugs'];
 
 function table(): string {
   const checks = namesOfChecks();

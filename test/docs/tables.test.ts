@@ -56,7 +56,7 @@ const MADE: Readonly<Record<string, () => string>> = {
       const places = (named.get(code) ?? []).map((path) => `[${basename(path)}](../../${path})`);
       return [code, fault, places.join(', '), `[${bug}](../../${path})`, scenario];
     });
-    return table(['code', 'the fault', 'kept out in', 'bug', 'scenario'], rows);
+    return table(['code', 'the fault', 'prevented in', 'bug', 'scenario'], rows);
   },
   scenarios: () => {
     const rows = [...SCENARIOS, ...LABS].map((it) => [`\`${it.name}\``, it.description]);
@@ -99,7 +99,7 @@ test('docs/inside/rules.md: each fault that a comment names has its row', (t) =>
   const page = readFileSync(join(ROOT, 'docs/inside/rules.md'), 'utf8');
   const rows = new Set([...page.matchAll(/^\| ([A-K]\d{1,2}) /gm)].map(([, code]) => code));
   for (const [code, paths] of namedFaults(ROOT)) t.ok(rows.has(code), `${code}, in ${paths}`);
-  const withoutBug = page.slice(page.indexOf('These have no bug'));
+  const withoutBug = page.slice(page.indexOf('These faults have no injected bug'));
   for (const { code, bug } of zooFaults(ROOT, SCENARIOS)) {
     t.notMatch(withoutBug, `\n| ${code} `, `${code} has the bug ${bug}: its last row can go`);
   }

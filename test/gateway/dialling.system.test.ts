@@ -1,4 +1,4 @@
-/** What a kernel and a resolver may do to whoever dials, in a network of the test's own. */
+/** Outgoing connections under kernel and DNS failures, in a private network namespace. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';

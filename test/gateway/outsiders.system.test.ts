@@ -1,4 +1,4 @@
-/** Who comes to the port of a server and does not belong there. */
+/** Connections to a server's cluster port from clients that are not members. */
 import { cpSync, readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { basename, join } from 'node:path';

@@ -1,4 +1,4 @@
-/** What the tests of whole MapReduce jobs share: texts, options, and reading the output. */
+/** Shared helpers for end-to-end MapReduce tests: inputs, options and reading the output. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';

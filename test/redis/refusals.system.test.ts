@@ -1,4 +1,4 @@
-/** What the port itself refuses, and when: the words of Redis are looked up in Redis. */
+/** The requests that the Redis front end rejects. The error texts are compared with Redis. */
 import { t as file, test } from 'tap';
 import { COMMANDS, type CommandSpec } from '../../actors/redis/commands.js';
 import { startServed } from './differential/served.js';

@@ -1,4 +1,4 @@
-/** Clients that find a server by the queries of Redis Sentinel, and another when it is gone. */
+/** Clients discover a server through Redis Sentinel commands, and fail over when it dies. */
 import { Redis } from 'ioredis';
 import { createSentinel } from 'redis';
 import { t as file, type Test, test } from 'tap';

@@ -1,4 +1,4 @@
-/** A client of the Redis port for tests, which sends bytes as it is told and shows what comes. */
+/** A raw Redis client for tests. It sends the given bytes and exposes the bytes received. */
 import { connect, type Socket } from 'node:net';
 
 /** A reply of RESP2 or RESP3 as plain data; an error is `Error`. */

@@ -1,4 +1,4 @@
-/** Logs and snapshots give back in any pieces what came in any others. */
+/** Logs and snapshots return the same data however their writes and reads are split. */
 import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';

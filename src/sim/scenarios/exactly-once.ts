@@ -18,13 +18,13 @@ const GOAL = 20;
 
 export const exactlyOnce: Scenario = {
   name: 'exactly-once',
-  description: 'Additions count once under loss, duplication, crashes and restarts from disk.',
+  description: 'Clients add numbers exactly once despite message loss, duplication and crashes.',
   defaultNodes: 5,
   bugs: {
-    'answers-early': 'the server answers before the addition is on disk',
-    'adds-twice': 'the server does not look for repeated requests',
+    'answers-early': 'the server replies before the addition is durable',
+    'adds-twice': 'the server does not deduplicate retried requests',
     forgets: 'the server restarts without reading its disk',
-    'runs-ahead': 'a client sends its next addition before it has written down the last answer',
+    'runs-ahead': 'a client sends its next addition before it has persisted the previous reply',
   },
   start: (world) => new ExactlyOnce(world).run(),
 };

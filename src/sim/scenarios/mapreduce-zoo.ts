@@ -13,27 +13,27 @@ import type { World } from '../scenario.js';
 
 export const MAPREDUCE_ZOO = {
   'reads-unchecked': {
-    what: 'a reduce takes map output that is missing or damaged for empty',
+    what: 'a reduce treats missing or corrupt map output as empty',
     caughtBy: ['S24'],
   },
   'reports-before-rename': {
-    what: 'a worker reports the output of a reduce before it is whole',
+    what: 'a worker reports a reduce as done before its output is complete',
     caughtBy: ['S25'],
   },
   'commits-early': {
-    what: 'the client commits what it has when it first hears of the reduce phase',
+    what: 'the client commits partial output as soon as the reduce phase starts',
     caughtBy: ['S24'],
   },
   'buries-the-next-life': {
-    what: "late news of a worker's death are taken for news of its present life",
+    what: "a late report of a worker's crash is applied to the restarted worker",
     caughtBy: ['S47'],
   },
   'progress-unnoted': {
-    what: 'an attempt is told to go on, and its time-out does not count anew',
+    what: 'a progress report does not reset the timeout of its attempt',
     caughtBy: ['S48'],
   },
   'any-attempt-is-mine': {
-    what: 'a worker takes late news of an attempt that it gave up for news of the next',
+    what: 'a worker treats the late result of an abandoned attempt as the current one',
     caughtBy: ['S49'],
   },
 };

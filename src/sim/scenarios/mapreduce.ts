@@ -42,7 +42,7 @@ const MAX_ATTEMPTS = 30;
 
 export const mapReduceScenario: Scenario = {
   name: 'mapreduce',
-  description: 'A MapReduce job whose workers, network, attempts and map output fail.',
+  description: 'A MapReduce job with failing workers, network, attempts and map output.',
   defaultNodes: 5,
   ...zooOf(MAPREDUCE_ZOO),
   start: (world) => new MapReduceRun(world, false).run(),
@@ -51,7 +51,7 @@ export const mapReduceScenario: Scenario = {
 export const replicatedMapReduceScenario: Scenario = {
   ...mapReduceScenario,
   name: 'mapreduce-replicated',
-  description: 'The same job with a coordinator of three replicas, which fail like its workers.',
+  description: 'The MapReduce job with a coordinator of three replicas that also fail.',
   start: (world) => new MapReduceRun(world, true).run(),
 };
 

@@ -12,10 +12,11 @@ import { append, propose } from '../../../machines/pipeline/replication.js';
 import { reducerFor } from '../../../machines/reducer.js';
 
 export const BUGS = {
-  'counts-early': 'the leader counts its own disk before the sync has ended',
-  'acknowledges-early': 'a follower acknowledges entries before they are on its disk',
-  'commits-unverified': 'a follower commits up to what it is told, in a log that may differ',
-  'keeps-tail': 'a follower comes along to a new epoch with all that it has',
+  'counts-early': 'the leader counts its own entries before they are durable',
+  'acknowledges-early': 'a follower acknowledges entries before they are durable',
+  'commits-unverified':
+    "a follower commits entries that it has not matched against the leader's log",
+  'keeps-tail': 'a follower joins a new epoch without truncating its log',
 } as const;
 
 const on = reducerFor<PipelineContext, PipelineEvent, PipelineEffect>();

@@ -23,7 +23,7 @@ const REPLICAS_MAX = 7;
 
 export const pipelineScenario: Scenario = {
   name: 'pipeline',
-  description: 'A log replicated from a fixed leader, under crashes, rot and bad networks.',
+  description: 'A replicated log with a fixed leader, under crashes, bit rot and network faults.',
   defaultNodes: REPLICAS_MIN,
   bugs: BUGS,
   start: (world) => new PipelineRun(world).run(),

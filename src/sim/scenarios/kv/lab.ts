@@ -22,7 +22,7 @@ export const kvLab: Scenario = {
     return labPlan(settings, CLIENTS);
   }),
   name: 'kv-lab',
-  description: 'The replicated store, calm and slow enough to watch; its clients are checked.',
+  description: 'The replicated store, slow enough to watch in the visualizer.',
   settings: {
     /** By all clients together; 0: only what somebody asks for. */
     operationsPerMinute: 240,

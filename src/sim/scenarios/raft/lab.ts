@@ -16,7 +16,7 @@ const CLIENTS = 2;
 export const raftLab: Scenario = {
   ...raftScenarioWith(planOf),
   name: 'raft-lab',
-  description: 'Raft as in use, calm and slow enough to watch; its options are settings.',
+  description: 'Raft with production settings, slow enough to watch in the visualizer.',
   settings: {
     /** The shortest election time-out; the longest is twice that. */
     electionMillis: 300,

@@ -35,7 +35,7 @@ const CATCH_UP_MICROS = 10_000 * MILLI;
 
 const BUGS: Zoo = {
   'lost-entries-ignored': {
-    what: 'the leader takes every rejection of an acknowledged entry for a delayed one',
+    what: 'the leader treats every rejection of an acknowledged entry as a delayed one',
     caughtBy: ['L4', 'S5'],
     reducers: {
       countAppendResult: (context, event) => {
@@ -47,7 +47,7 @@ const BUGS: Zoo = {
     },
   },
   'votes-without-lost-entries': {
-    what: 'a follower that is known to have lost entries votes by its shortened log',
+    what: 'a follower that has lost entries votes based on its shortened log',
     caughtBy: ['S5'],
     reducers: {
       acceptAppend: (context, { lostIndex: _, ...event }) => right.acceptAppend(context, event),

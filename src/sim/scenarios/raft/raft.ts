@@ -48,7 +48,7 @@ function bugOf(world: World): string | undefined {
 export function raftScenarioWith(plan: (world: World) => RaftPlan): Scenario {
   return {
     name: 'raft',
-    description: 'Raft under all faults, with changes of members, transfers, reads and snapshots.',
+    description: 'Raft under all faults, with membership changes, transfers, reads and snapshots.',
     defaultNodes: 5,
     drawNodes: (random) => random.uniform(1, NODES_MAX),
     ...zooOf(RAFT_ZOO),

@@ -37,7 +37,7 @@ function cutAfter(context: RaftContext, end: number): RaftContext {
 
 export const CONDUCT_BUGS: Zoo = {
   'turn-hears-one-answer': {
-    what: 'of the answers that come in one turn a leader hears only the first',
+    what: 'a leader handles only the first reply of each turn',
     caughtBy: ['S53'],
     definition: (node) => ({
       ...node,
@@ -49,7 +49,7 @@ export const CONDUCT_BUGS: Zoo = {
     }),
   },
   'disk-is-not-told': {
-    what: 'a node decides that old records may go, and its disk never hears of it',
+    what: 'a node releases old records but never deletes them from its disk',
     caughtBy: ['S53'],
     definition: (node) => ({
       ...node,
@@ -60,7 +60,7 @@ export const CONDUCT_BUGS: Zoo = {
     }),
   },
   'timer-for-each-heartbeat': {
-    what: 'a follower sets its timer anew whenever it hears its leader',
+    what: 'a follower resets its timer on every message from the leader',
     caughtBy: ['S54'],
     reducers: {
       acceptAppend: (context, event) => {
@@ -70,7 +70,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'A10-office-half-taken': {
-    what: 'a node leads and takes another for the leader',
+    what: 'a new leader still records another node as the leader',
     caughtBy: ['S28'],
     reducers: {
       takeOffice: (c, e) => {
@@ -80,7 +80,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'B21-writes-not-crossed-out': {
-    what: 'a follower goes on waiting for a write that is on its disk',
+    what: 'a follower keeps waiting for a write that is already durable',
     caughtBy: ['L12', 'S38'],
     reducers: {
       noteDurable: (c, e) => {
@@ -91,7 +91,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'B25-leader-cuts-its-log': {
-    what: 'a leader cuts its log where a follower says that theirs part',
+    what: 'a leader truncates its own log where a follower reports a conflict',
     caughtBy: ['S2'],
     reducers: {
       countAppendResult: (c, e) => {
@@ -103,7 +103,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'C1-disruptive-server': {
-    what: 'whoever hears no leader campaigns at once, and nobody is loyal to one',
+    what: 'nodes treat every pre-vote as granted and bypass leader stickiness',
     caughtBy: ['L1', 'L2', 'S33'],
     reducers: {
       countPreVote: (c, e) => {
@@ -116,7 +116,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'D8-joint-for-ever': {
-    what: 'a joint configuration is left only by the leader that has entered it',
+    what: 'only the leader that entered a joint configuration can leave it',
     caughtBy: ['L6', 'S43'],
     reducers: everywhere((reduce) => (c, e) => {
       const isForeign = c.leader?.change === null && isJoint(configurationOf(c));
@@ -130,7 +130,7 @@ export const CONDUCT_BUGS: Zoo = {
     }),
   },
   'E2-transfer-without-end': {
-    what: 'a transfer whose target never hears of it is not given up',
+    what: 'a leadership transfer to an unreachable node never times out',
     caughtBy: ['L7', 'L3', 'S42'],
     reducers: {
       ...everywhere((reduce) => (c, e) => {
@@ -145,7 +145,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'F12-pieces-kept': {
-    what: 'a snapshot that has been installed is still taken for one that is coming in',
+    what: 'a follower still treats an installed snapshot as being received',
     caughtBy: ['S26'],
     reducers: {
       acceptSnapshot: (c, e) => {
@@ -157,7 +157,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'L2-leader-nods-off': {
-    what: 'a leader forgets its heartbeats now and then',
+    what: 'a leader sometimes stops sending heartbeats',
     caughtBy: ['L2', 'L1', 'S39'],
     reducers: {
       beat: (c, e) => {
@@ -168,7 +168,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'S28-all-in-reserve': {
-    what: 'a leader keeps its news from so many followers that the others are no quorum',
+    what: 'a leader defers so many followers that the rest are not a quorum',
     caughtBy: ['S28'],
     under: { reserveMicros: 5000 },
     reducers: {
@@ -180,7 +180,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'S45-nobody-in-reserve': {
-    what: 'a leader never finds out which followers it can do without',
+    what: 'a leader never defers any follower',
     caughtBy: ['S45'],
     under: { reserveMicros: 5000 },
     reducers: {
@@ -192,7 +192,7 @@ export const CONDUCT_BUGS: Zoo = {
     },
   },
   'L11-restless-leader': {
-    what: 'a leader sends fifty heartbeats in the place of one',
+    what: 'a leader sends fifty heartbeats instead of one',
     caughtBy: ['L11', 'S39'],
     reducers: {
       beat: (c, e) => {

@@ -24,7 +24,7 @@ function isLearner(context: RaftContext, id: string): boolean {
 
 export const DECISION_BUGS: Zoo = {
   'A7-old-leader-obeyed': {
-    what: 'a message of a leader whose term is over puts off an election',
+    what: 'a message from the leader of an older term resets the election timer',
     caughtBy: ['S31'],
     reducers: {
       rejectStaleAppend: (c, e) => {
@@ -34,7 +34,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'refusal-puts-off-election': {
-    what: 'a candidate of a later term puts off the election of whoever refuses it',
+    what: 'a node resets its election timer when it rejects a candidate',
     caughtBy: ['S39'],
     reducers: {
       answerVote: (c, e) => {
@@ -44,7 +44,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'B19-probe-waits-for-a-beat': {
-    what: 'a leader whose probe is refused looks further back with the next heartbeat only',
+    what: 'after a rejected probe, a leader waits for a heartbeat to probe again',
     caughtBy: ['S40'],
     reducers: {
       countAppendResult: (c, e) => {
@@ -54,7 +54,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'B6-match-forgotten': {
-    what: 'a leader forgets what a follower has when that refuses something',
+    what: "a leader resets a follower's match index on a rejection",
     caughtBy: ['S27'],
     reducers: {
       countAppendResult: (c, e) => {
@@ -70,7 +70,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'B9-looks-from-the-start': {
-    what: 'a follower whose log parts from the leader’s says that nothing of it agrees',
+    what: 'a follower with a conflicting log reports that no entry matches',
     caughtBy: ['S36'],
     reducers: {
       acceptAppend: (c, e) => {
@@ -80,7 +80,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'B11-commit-waits-for-a-beat': {
-    what: 'a leader commits only when a follower answers a new round',
+    what: 'a leader commits only when a follower replies to a new heartbeat round',
     caughtBy: ['S37'],
     reducers: {
       countAppendResult: (c, e) => {
@@ -94,12 +94,12 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'B22-all-is-on-disk': {
-    what: 'the end of one write is taken for the end of all',
+    what: 'a node treats all pending writes as durable when one completes',
     caughtBy: ['S38'],
     reducers: { noteDurable: (c, e) => right.noteDurable(c, { ...e, upTo: c.writtenToken }) },
   },
   'B23-news-waits-for-a-beat': {
-    what: 'proposals are sent with the next heartbeat only',
+    what: 'a leader sends new entries only with the next heartbeat',
     caughtBy: ['S40'],
     reducers: {
       propose: (c, e) => {
@@ -113,21 +113,21 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'C3-nobody-is-loyal': {
-    what: 'a pre-vote is given also by who has just heard the leader',
+    what: 'a node grants a pre-vote although it has just heard from the leader',
     caughtBy: ['S32'],
     reducers: {
       answerPreVote: (c, e) => [c, right.answerPreVote({ ...c, contactAt: null }, e)[1]],
     },
   },
   'C4-only-the-term-counts': {
-    what: 'a vote goes to any log whose last term is right, however short it is',
+    what: 'a node compares only the last term, not the log length, when it votes',
     caughtBy: ['S33'],
     reducers: {
       answerVote: (c, e) => right.answerVote(c, { ...e, lastIndex: Number.MAX_SAFE_INTEGER }),
     },
   },
   'C6-resigned-and-asleep': {
-    what: 'a leader that gave up for want of a quorum waits for the next one for ever',
+    what: 'a leader that steps down without a quorum sets no election timer',
     caughtBy: ['S39'],
     reducers: {
       follow: (c, e) => {
@@ -137,7 +137,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'C9-learners-are-company': {
-    what: 'a leader stays in office as long as a learner answers it',
+    what: 'a leader counts replies from learners in its quorum check',
     caughtBy: ['S34'],
     reducers: {
       countAppendResult: (c, e) => {
@@ -159,7 +159,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'E3-called-too-early': {
-    what: 'the target of a transfer is called to campaign before it has all entries',
+    what: 'a leader tells a transfer target to campaign before it has caught up',
     caughtBy: ['S42'],
     reducers: {
       beginTransfer: (c, e) => {
@@ -170,7 +170,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'F15-pieces-of-two': {
-    what: 'the pieces of one leader’s snapshot are taken for the beginning of the next one’s',
+    what: 'a follower mixes the snapshot chunks of two leaders',
     caughtBy: ['S41'],
     reducers: {
       acceptSnapshot: (c, e) => {
@@ -181,7 +181,7 @@ export const DECISION_BUGS: Zoo = {
     },
   },
   'H6-learners-confirm': {
-    what: 'a read is confirmed by learners',
+    what: 'a leader counts replies from learners to confirm a read',
     caughtBy: ['S35'],
     reducers: {
       countAppendResult: (c, e) => {

@@ -10,12 +10,12 @@ interface Indebted extends RaftContext {
 
 export const ELECTION_BUGS: Zoo = {
   'A1-vote-not-written': {
-    what: 'a vote is given without being written',
+    what: 'a node grants a vote without persisting it',
     caughtBy: ['S12', 'S30', 'S7', 'S38'],
     reducers: { answerVote: (c, e) => without('persistHardState', right.answerVote(c, e)) },
   },
   'A2-term-before-vote': {
-    what: 'term and vote are written one after the other',
+    what: 'a node persists its term and its vote in two separate writes',
     caughtBy: ['S12', 'S38'],
     reducers: everywhere((reduce) => (c: Indebted, e) => {
       const { vote = null, ...rest } = c;
@@ -33,12 +33,12 @@ export const ELECTION_BUGS: Zoo = {
     }),
   },
   'A3-vote-before-disk': {
-    what: 'a vote leaves before it is on disk',
+    what: 'a node sends a vote before it is durable',
     caughtBy: ['S12', 'S30'],
     reducers: { answerVote: (c, e) => hasty(right.answerVote(c, e)) },
   },
   'A4-vote-forgotten': {
-    what: 'a message of the current leader clears the vote',
+    what: 'a message from the current leader clears the vote',
     caughtBy: ['S8'],
     reducers: {
       acceptAppend: (c, e) => {
@@ -48,7 +48,7 @@ export const ELECTION_BUGS: Zoo = {
     },
   },
   'A6-votes-counted-twice': {
-    what: 'a vote that comes twice counts twice',
+    what: 'a candidate counts a duplicated vote twice',
     caughtBy: ['S1', 'S33'],
     reducers: {
       countVote: (c, e) => {
@@ -59,7 +59,7 @@ export const ELECTION_BUGS: Zoo = {
     },
   },
   'A9-blank-restart': {
-    what: 'a restarted node begins without its disk',
+    what: 'a node restarts with an empty disk',
     caughtBy: ['S7', 'S13'],
     definition: (it) => ({
       ...it,
@@ -67,14 +67,14 @@ export const ELECTION_BUGS: Zoo = {
     }),
   },
   'C2-old-term-ignored': {
-    what: 'a pre-vote from a term that is over gets no answer',
+    what: 'a node does not reply to a pre-vote request from an older term',
     caughtBy: ['L1', 'S33'],
     reducers: {
       answerPreVote: (c, e) => (e.term <= c.currentTerm ? [c, []] : right.answerPreVote(c, e)),
     },
   },
   'C5-refusal-teaches-nothing': {
-    what: 'who is refused a pre-vote does not learn the later term',
+    what: 'a node ignores the newer term in a pre-vote rejection',
     caughtBy: ['L1', 'S31'],
     under: { preVote: true, checkQuorum: true },
     reducers: {
@@ -84,7 +84,7 @@ export const ELECTION_BUGS: Zoo = {
     },
   },
   'C8-silence-is-assent': {
-    what: 'a leader that hears nobody stays in office',
+    what: 'a leader does not step down when it loses contact with a quorum',
     caughtBy: ['L1', 'L3', 'L4', 'S34'],
     reducers: {
       beat: (c, e) => {

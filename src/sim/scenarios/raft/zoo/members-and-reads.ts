@@ -18,7 +18,7 @@ interface Hesitant extends RaftContext {
 
 export const MEMBERSHIP_BUGS: Zoo = {
   'D1-change-without-commit': {
-    what: 'a change of membership begins before anything of the term is committed',
+    what: 'a leader changes the membership before it commits an entry of its term',
     caughtBy: ['S17'],
     reducers: {
       requestChange: (c, e) => {
@@ -32,7 +32,7 @@ export const MEMBERSHIP_BUGS: Zoo = {
     },
   },
   'D2-in-force-when-committed': {
-    what: 'a configuration is in force when it is committed, not when it is appended',
+    what: 'a configuration takes effect when committed instead of when appended',
     caughtBy: ['S17'],
     reducers: everywhere((reduce) => (c: Hesitant, e) => {
       const { hidden = [], ...context } = c;
@@ -56,7 +56,7 @@ export const MEMBERSHIP_BUGS: Zoo = {
     }),
   },
   'D4-stale-membership': {
-    what: 'an installed snapshot leaves the old membership in force',
+    what: 'a node keeps its old configuration after installing a snapshot',
     caughtBy: ['S17'],
     reducers: {
       acceptSnapshot: (c, e) => {
@@ -65,7 +65,7 @@ export const MEMBERSHIP_BUGS: Zoo = {
     },
   },
   'D5-no-rollback': {
-    what: 'a configuration stays in force when its entry is truncated',
+    what: 'a node keeps a configuration whose log entry was truncated',
     caughtBy: ['S17'],
     reducers: {
       acceptAppend: (c, e) => {
@@ -78,7 +78,7 @@ export const MEMBERSHIP_BUGS: Zoo = {
     },
   },
   'D13-wiped-node-returns': {
-    what: 'a node comes back under its name without its log',
+    what: 'a node rejoins under its old name without its log',
     caughtBy: ['S13'],
     definition: (it) => ({
       ...it,
@@ -92,7 +92,7 @@ export const MEMBERSHIP_BUGS: Zoo = {
 
 export const SNAPSHOT_BUGS: Zoo = {
   'F1-snapshot-drops-suffix': {
-    what: 'an installed snapshot drops the entries behind it',
+    what: 'installing a snapshot drops the valid entries after it',
     caughtBy: ['S6b', 'S4', 'S6', 'S27', 'S12', 'S41'],
     reducers: {
       acceptSnapshot: (c, e) => {
@@ -105,7 +105,7 @@ export const SNAPSHOT_BUGS: Zoo = {
     },
   },
   'F2-snapshot-keeps-conflict': {
-    what: 'an installed snapshot keeps entries that do not follow it',
+    what: 'installing a snapshot keeps entries that conflict with it',
     caughtBy: ['S3', 'S6b', 'S5', 'S41'],
     reducers: {
       acceptSnapshot: (c, e) => {
@@ -134,12 +134,12 @@ export const SNAPSHOT_BUGS: Zoo = {
     },
   },
   'F5-snapshot-off-by-one': {
-    what: 'a snapshot is filed one entry too early',
+    what: 'a snapshot is saved with an index that is one too low',
     caughtBy: ['S18'],
     reducers: { takeSnapshot: (c, e) => right.takeSnapshot(c, { ...e, index: e.index - 1 }) },
   },
   'F10-forgets-what-is-needed': {
-    what: 'records go although entries behind the snapshot are in them',
+    what: 'compaction deletes records that hold entries newer than the snapshot',
     caughtBy: ['S28', 'S12', 'S13', 'S38'],
     reducers: {
       takeSnapshot: (c, e) => {
@@ -154,7 +154,7 @@ export const SNAPSHOT_BUGS: Zoo = {
     },
   },
   'F17-old-records-stay': {
-    what: 'old records stay for as long as another snapshot is on its way to the disk',
+    what: 'old records are not deleted while another snapshot is being written',
     caughtBy: ['S38'],
     reducers: {
       takeSnapshot: (c, e) => {
@@ -164,7 +164,7 @@ export const SNAPSHOT_BUGS: Zoo = {
     },
   },
   'F11-transfer-starts-over': {
-    what: 'a transfer that is under way begins anew with each newer snapshot',
+    what: 'a snapshot transfer restarts whenever there is a newer snapshot',
     caughtBy: ['L5'],
     reducers: {
       takeSnapshot: (c, e) => {
@@ -186,7 +186,7 @@ export const SNAPSHOT_BUGS: Zoo = {
 
 export const READ_BUGS: Zoo = {
   'H1-read-without-round': {
-    what: 'a leader answers reads without asking whether it still leads',
+    what: 'a leader serves reads without confirming its leadership',
     caughtBy: ['S16', 'S35'],
     reducers: {
       askReads: (c, { waiters }) => [
@@ -196,7 +196,7 @@ export const READ_BUGS: Zoo = {
     },
   },
   'H2-read-before-first-commit': {
-    what: 'a new leader reads at its commit index before it has committed anything',
+    what: 'a new leader serves reads before it commits an entry of its term',
     caughtBy: ['S16', 'S35'],
     reducers: {
       askReads: (c, e) => {
@@ -210,7 +210,7 @@ export const READ_BUGS: Zoo = {
     },
   },
   'H3-any-answer-confirms': {
-    what: 'an answer to an earlier round confirms a read',
+    what: 'a reply to an earlier heartbeat round confirms a read',
     caughtBy: ['S16', 'S29', 'S34'],
     reducers: {
       countAppendResult: (c, e) =>
@@ -218,7 +218,7 @@ export const READ_BUGS: Zoo = {
     },
   },
   'H4-lease-from-the-answer': {
-    what: 'a lease counts from when it is confirmed, not from when that was asked for',
+    what: 'a lease starts when the replies arrive instead of at the heartbeat',
     caughtBy: ['S29', 'S16', 'S35'],
     under: { leaseReads: true, preVote: true, checkQuorum: true },
     reducers: {
@@ -230,7 +230,7 @@ export const READ_BUGS: Zoo = {
     },
   },
   'H4-lease-grows-with-the-disk': {
-    what: 'a lease lasts as long as the time-outs of a slow disk, which nobody has promised',
+    what: "a leader's lease grows when a slow disk raises its own timeouts",
     caughtBy: ['S29', 'S16', 'S35'],
     under: { leaseReads: true, preVote: true, checkQuorum: true },
     reducers: {
@@ -244,7 +244,7 @@ export const READ_BUGS: Zoo = {
     },
   },
   'H4-lease-without-drift': {
-    what: 'a lease lasts a whole time-out, as if all clocks ran alike',
+    what: 'a lease lasts a whole election timeout, with no margin for clock drift',
     caughtBy: ['S29', 'S16', 'S35'],
     under: { clockDriftPpm: 300_000, leaseReads: true, preVote: true, checkQuorum: true },
     reducers: {
@@ -259,7 +259,7 @@ export const READ_BUGS: Zoo = {
     },
   },
   'H4-lease-without-answers': {
-    what: 'a leader prolongs its lease by itself',
+    what: 'a leader extends its lease without replies from a quorum',
     caughtBy: ['S29', 'S16', 'S35'],
     reducers: {
       beat: (c, e) => {

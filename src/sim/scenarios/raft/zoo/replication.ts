@@ -20,7 +20,7 @@ function withMatch(context: RaftContext, to: string, matchIndex: number): RaftCo
 
 export const REPLICATION_BUGS: Zoo = {
   'B1-old-terms-by-counting': {
-    what: 'entries of earlier terms are committed by counting (Figure 8)',
+    what: 'a leader commits entries of earlier terms by counting replicas (Figure 8)',
     caughtBy: ['S4', 'S5', 'S6b', 'S37'],
     reducers: {
       countAppendResult: (c, e) =>
@@ -28,7 +28,7 @@ export const REPLICATION_BUGS: Zoo = {
     },
   },
   'B2-truncates-always': {
-    what: 'a message cuts the log behind its last entry, also when it is an old one',
+    what: 'a follower truncates its log after every append, even a stale one',
     caughtBy: ['S6b', 'S4', 'S6', 'S12', 'S27', 'S36'],
     reducers: {
       acceptAppend: (c, e) => {
@@ -50,7 +50,7 @@ export const REPLICATION_BUGS: Zoo = {
     },
   },
   'B3-commits-unverified': {
-    what: 'a follower commits up to its last entry, not up to what was verified',
+    what: 'a follower commits up to its last entry instead of the last matched one',
     caughtBy: ['S5', 'S6', 'S36'],
     reducers: {
       acceptAppend: (c, e) =>
@@ -60,7 +60,7 @@ export const REPLICATION_BUGS: Zoo = {
     },
   },
   'B5-match-from-last-index': {
-    what: 'a follower acknowledges its last entry, not the last that was verified',
+    what: 'a follower acknowledges its last entry instead of the last matched one',
     caughtBy: ['S12', 'S27', 'S6', 'S36'],
     reducers: {
       acceptAppend: (c, e) => {
@@ -80,7 +80,7 @@ export const REPLICATION_BUGS: Zoo = {
     },
   },
   'B12-own-disk-not-awaited': {
-    what: 'the leader counts its own entries before they are on its disk',
+    what: 'a leader counts its own entries before they are durable',
     caughtBy: ['S6', 'S38'],
     reducers: {
       countAppendResult: (c, e) =>
@@ -88,7 +88,7 @@ export const REPLICATION_BUGS: Zoo = {
     },
   },
   'B13-half-is-a-quorum': {
-    what: 'the leader takes it that one more follower has what one has',
+    what: "a leader counts one follower's acknowledgement for two followers",
     caughtBy: ['S27', 'S6'],
     reducers: {
       countAppendResult: (c, e) => {
@@ -110,12 +110,12 @@ export const REPLICATION_BUGS: Zoo = {
     },
   },
   'G1-acknowledges-before-disk': {
-    what: 'entries are acknowledged before they are on disk',
+    what: 'a follower acknowledges entries before they are durable',
     caughtBy: ['S12', 'S36'],
     reducers: { acceptAppend: (c, e) => hasty(right.acceptAppend(c, e)) },
   },
   'G1-early-answer-says-all': {
-    what: 'the answer that waits for no disk acknowledges what is on its way to the disk',
+    what: 'a reply that skips the disk wait acknowledges entries that are not durable',
     caughtBy: ['S12', 'S36'],
     reducers: {
       acceptAppend: (c, e) => {

@@ -1,4 +1,4 @@
-/** Bugs of storage, each of which comes between the log and its disk. */
+/** Injected storage bugs. Most wrap the file operations between the log and its disk. */
 import { crc32 } from '../../../../storage/crc32.js';
 import type { LogFiles, SegmentFile } from '../../../../storage/log-files.js';
 import { LOG_ID_BYTES } from '../../../../storage/log-format.js';
@@ -52,7 +52,7 @@ export const STORAGE_BUGS: Zoo = {
     },
   },
   'G2-failed-sync-repeated': {
-    what: 'a sync that failed is repeated, and its success believed (fsyncgate)',
+    what: 'a failed sync is retried and its success is trusted (fsyncgate)',
     caughtBy: ['disk.recovery'],
     files: (disk) =>
       withFiles(disk, (file) => ({
@@ -66,7 +66,7 @@ export const STORAGE_BUGS: Zoo = {
       })),
   },
   'G3-torn-tail-stays': {
-    what: 'a torn tail is not cleared before the log is written on',
+    what: 'recovery does not clear a torn tail before appending to the log',
     caughtBy: ['disk.recovery'],
     files: (disk) =>
       withFiles(disk, (file) => ({
@@ -76,7 +76,7 @@ export const STORAGE_BUGS: Zoo = {
       })),
   },
   'G4-damage-cut-as-a-tail': {
-    what: 'damage in the middle of the log is cut off as if it were a torn tail',
+    what: 'recovery treats corruption in the middle of the log as a torn tail',
     caughtBy: ['disk.recovery', 'S13'],
     files: (disk) => {
       while (!cutDamage(disk));

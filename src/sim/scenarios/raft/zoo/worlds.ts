@@ -3,7 +3,7 @@ import { inOffice, right, type Zoo } from './mutant.js';
 
 export const WORLD_BUGS: Zoo = {
   'D10-change-without-end': {
-    what: 'a change of members waits for its new voters for ever',
+    what: 'a membership change waits forever for its new voters',
     caughtBy: ['L6', 'S43'],
     reducers: {
       beat: (c, e) => {
@@ -15,7 +15,7 @@ export const WORLD_BUGS: Zoo = {
     },
   },
   'E4-lease-after-a-transfer': {
-    what: 'a leader whose transfer was given up reads by its lease again',
+    what: 'a leader serves lease reads again after an aborted transfer',
     caughtBy: ['S29', 'S16', 'S35'],
     reducers: {
       beat: (c, e) => {
@@ -26,7 +26,7 @@ export const WORLD_BUGS: Zoo = {
     },
   },
   'F18-snapshot-kept-for-the-dead': {
-    what: 'a leader keeps an old snapshot for ever for a follower that never answers',
+    what: 'a leader keeps an old snapshot forever for a dead follower',
     caughtBy: ['L12'],
     reducers: {
       beat: (c, e) => {
@@ -46,7 +46,7 @@ export const WORLD_BUGS: Zoo = {
     },
   },
   'F8-snapshot-of-two-leaders': {
-    what: 'a new leader goes on with the snapshot where the one before has stopped',
+    what: 'a new leader resumes a snapshot transfer where the old leader stopped',
     caughtBy: ['S41', 'S18', 'S28'],
     reducers: {
       acceptSnapshot: (c, e) => {

@@ -231,47 +231,47 @@ function hearing(right: ClientSocket, on: (right: On) => On): ClientSocket {
 
 export const PORT_ZOO: Readonly<Record<string, Mutant>> = {
   'J16-changed-while-copied': {
-    what: 'a command changes shards together while one of them is copied to another group',
+    what: 'a multi-shard command executes while one of its shards is being moved',
     caughtBy: ['S22', 'S13', 'S14', 'S15'],
     parts: { group: WidestGroup },
   },
   'P1-asked-anew': {
-    what: 'what was not answered in time is asked again under a new number',
+    what: 'a request that timed out is retried with a new sequence number',
     caughtBy: ['S14', 'S15'],
     parts: { shards: askAgainAnew },
   },
   'P2-matched-by-order': {
-    what: 'replies of a node are matched with requests by their order',
+    what: "a node's replies are matched to requests by order instead of by id",
     caughtBy: ['S13', 'S14', 'S15', 'L8', 'S28'],
     parts: { endpoint: matchByOrder },
   },
   'P3-parts-mixed': {
-    what: 'the answers of two shards are taken for each other',
+    what: 'the replies of two shards are swapped',
     caughtBy: ['S13', 'S14', 'S15', 'S28'],
     parts: { shards: mixParts },
   },
   'P4-all-given-up': {
-    what: 'with one request that is given up, others are never answered',
+    what: 'abandoning one request leaves other requests without a reply',
     caughtBy: ['L8'],
     parts: { shards: giveUpAll },
   },
   'P5-unknown-is-definite': {
-    what: 'of a command that may have taken effect it is said that it has not',
+    what: 'a command with an unknown outcome is reported as not executed',
     caughtBy: ['S14', 'S15'],
     parts: { store: AssuringStore },
   },
   'P6-over-too-early': {
-    what: 'a run counts as answered while a shard has not answered',
+    what: 'a batch of commands completes before all of its shards have replied',
     caughtBy: ['S13', 'S14', 'S15', 'S28', 'L8'],
     parts: { store: HastyStore },
   },
   'P7-watched-for-ever': {
-    what: 'the keys of a client stay watched after EXEC',
+    what: "a client's keys stay watched after EXEC",
     caughtBy: ['S14'],
     parts: { execution: WatchfulExecution },
   },
   'P8-not-numbered': {
-    what: 'writes have no number by which the store would know a copy',
+    what: 'writes have no sequence numbers, so the store cannot deduplicate them',
     caughtBy: ['S15'],
     parts: {
       shards: (right) => {
@@ -282,22 +282,22 @@ export const PORT_ZOO: Readonly<Record<string, Mutant>> = {
     },
   },
   'P9-from-memory': {
-    what: 'a query is answered with what the same one was told a moment ago',
+    what: 'a read is answered from a cache of recent replies',
     caughtBy: ['S13', 'S14'],
     parts: { shards: answerFromMemory },
   },
   'P10-portions-anew': {
-    what: 'a command of which a part was answered is executed from its beginning for the rest',
+    what: 'a partly answered command is executed again from the start',
     caughtBy: ['S13', 'S14', 'S15'],
     parts: { shards: beginPortionsAnew },
   },
   'P11-one-has-room': {
-    what: 'of the connections that wait for room in the store only one goes on',
+    what: 'only one of the connections blocked by store backpressure resumes',
     caughtBy: ['L8'],
     parts: { store: ForgetfulStore },
   },
   'P12-deaf-to-drain': {
-    what: 'a connection whose replies were too many does not go on when they have left',
+    what: 'a connection blocked by a full socket does not resume when it drains',
     caughtBy: ['L8'],
     parts: {
       socket: (right) => {
@@ -309,7 +309,7 @@ export const PORT_ZOO: Readonly<Record<string, Mutant>> = {
     },
   },
   'P13-end-is-close': {
-    what: 'a client that sends nothing more is not answered any more',
+    what: 'a client that half-closes its connection gets no more replies',
     caughtBy: ['L8'],
     parts: {
       socket: (right) => {
@@ -320,7 +320,7 @@ export const PORT_ZOO: Readonly<Record<string, Mutant>> = {
     },
   },
   'P14-lone-line-feed': {
-    what: 'a line feed that comes alone is lost',
+    what: 'a line feed that arrives in its own chunk is lost',
     caughtBy: ['S14', 'L8'],
     parts: {
       socket: (right) => {
