@@ -1,6 +1,6 @@
 /**
- * The thread that shows a running system to browsers: an HTTP server with the page, and a WebSocket
- * to each browser. What it does, or fails to do, costs the system nothing but the observing.
+ * The thread that serves the live visualizer: an HTTP server for the page and a WebSocket per
+ * browser. It is separate so that its load and its failures do not affect the observed system.
  */
 
 import type { MessagePort } from 'node:worker_threads';
@@ -24,12 +24,12 @@ import { Roster } from './roster.js';
 import { WITNESSES, Witnesses } from './witnesses.js';
 
 const FRAGMENTS_MAX = 16;
-/** A browser is shown what is known when not all actors have told what they are by then. */
+/** A new browser gets the known state after this long, even if some actors have not reported. */
 const KNOWN_AFTER_MS = 3_000;
-const NO_FAULTS = 'Faults are off: start the server with --allow-faults to break things from here.';
-const NO_COMMANDS = 'this system takes no commands';
+const NO_FAULTS = 'Faults are off. Start the server with --allow-faults to inject them from here.';
+const NO_COMMANDS = 'this system does not accept commands';
 
-/** Runs until the port says `close`. */
+/** Starts the server, which runs until the owner sends `close`. */
 export async function runLiveThread(boot: LiveBoot, owner: MessagePort): Promise<void> {
   const thread = new LiveThread(boot, owner);
   await thread.open();
@@ -56,13 +56,13 @@ class LiveThread {
   #events: EventHub | undefined;
   #commands: CommandClient | undefined;
   #witnesses: Witnesses | undefined;
-  /** Theirs: all that the browsers have been told, and what they will be told next. */
+  /** The test clients' operations so far. `#newOperations` holds those not yet sent. */
   readonly #operations = new OperationLog();
   #newOperations: HistoryOperation[] = [];
   #browserCount = 0;
-  /** Browsers that wait until the first picture is a whole one. */
+  /** Browsers that are waiting until every actor has reported its state. */
   readonly #waiting = new Map<number, Welcome>();
-  /** Up to when the browsers have been told everything. */
+  /** The time of the last event sent to the browsers. */
   #now: Micros = 0;
   #seq = 0;
 
@@ -135,7 +135,7 @@ class LiveThread {
     this.#exhibit = exhibit;
     const clock = new SystemClock(epochMicros);
     this.#clock = clock;
-    // Behind the events of a thread that was there before this one.
+    // Start above any sequence number that a previous visualizer thread could have used.
     const firstSeq = clock.now();
     this.#events = new EventHub(
       () => clock.now(),
@@ -157,7 +157,7 @@ class LiveThread {
       browser.events(now, events, text);
       if (operations.length > 0) browser.operations(operations);
     }
-    // Whoever is new goes on from here.
+    // Welcome new browsers only now, so that they receive exactly the events after this batch.
     this.#welcomeAll();
   }
 
@@ -201,25 +201,26 @@ class LiveThread {
     } else if (deed.type === 'ask' && deed.request.type !== 'job') {
       const shards = this.#exhibit?.commands?.shards ?? 1;
       const words = commandFor(deed.request, shards);
-      if (words === undefined) this.#answer(browser, id, `the store has no '${deed.request.type}'`);
+      if (words === undefined)
+        this.#answer(browser, id, `the store does not support '${deed.request.type}'`);
       else this.#command(browser, id, (it) => it.words(words), words.join(' '));
     } else this.#tell({ type: 'do', browser, id, action: deed });
   }
 
-  /** Returns what has come of it. */
+  /** Starts or stops the test clients. Returns a status message. */
   #callWitnesses(isOn: boolean): string {
     const port = this.#exhibit?.commands;
     const clock = this.#clock;
     if (port === undefined || clock === undefined) return NO_COMMANDS;
     this.#witnesses?.stop();
     this.#witnesses = undefined;
-    if (!isOn) return 'the clients have stopped';
+    if (!isOn) return 'stopped the test clients';
     const onOperation = (operation: HistoryOperation): void => {
       this.#operations.add(operation);
       this.#newOperations.push(operation);
     };
     this.#witnesses = new Witnesses({ port, now: () => clock.now(), onOperation });
-    return `${WITNESSES} clients use the store`;
+    return `started ${WITNESSES} test clients`;
   }
 
   #command(

@@ -1,8 +1,7 @@
 /**
- * Hands out the page to browsers of this machine, and lets it speak to whoever serves it. No
- * address is a file: all that there is to get is in memory. It answers only who asks for it by its
- * own name: a page from elsewhere that has its name point to 127.0.0.1 (DNS rebinding) is refused,
- * and so is a WebSocket from any page but ours, which browsers would let through.
+ * The HTTP server for the visualizer, for browsers on this machine. It serves only content held in
+ * memory and never maps a URL to a file. It checks the `Host` header to prevent DNS rebinding, and
+ * the `Origin` of WebSockets, because browsers allow those across origins.
  */
 import { chmodSync, existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -13,7 +12,7 @@ import { ConnectionLimit } from '../connection-limit.js';
 
 export const LOOPBACK = '127.0.0.1';
 const TIMES = { headersMs: 5000, requestMs: 10_000 };
-/** How often it looks for those who take longer. */
+/** How many times per header timeout the server checks for slow connections. */
 const LOOKS = 5;
 const CONNECTIONS_MAX = 64;
 const OWNER_ONLY = 0o600;
@@ -25,21 +24,21 @@ export interface Content {
   readonly body: Uint8Array | string;
 }
 
-/** Takes over the connection of a WebSocket. */
+/** Takes over the connection of a WebSocket upgrade request. */
 export type TakeSocket = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
 export interface PageServerOptions {
   readonly port: number;
   /**
-   * A file: a Unix socket in the place of the port, which only this user may open. Browsers reach
-   * it through a port that somebody forwards there, as `ssh -L` does.
+   * The path of a Unix socket to listen on instead of the port. Only this user can open it.
+   * Browsers reach it through a forwarded port, for example with `ssh -L`.
    */
   readonly socket?: string | undefined;
-  /** By the path of their address. */
+  /** The responses, by URL path. */
   readonly contents: ReadonlyMap<string, Content>;
-  /** By path too; without it there is nobody to speak to. */
+  /** The WebSocket handlers, by URL path. Without them, all upgrades are refused. */
   readonly sockets?: ReadonlyMap<string, TakeSocket>;
-  /** How long it waits for the head of a request, and for all of it. */
+  /** The timeouts for a request's headers and for the whole request. */
   readonly times?: typeof TIMES;
 }
 
@@ -62,7 +61,7 @@ export class PageServer {
     this.#server.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head));
   }
 
-  /** Listens on this machine only. Rejects with the system's error when the place is taken. */
+  /** Listens on loopback or the Unix socket. Rejects with the OS error if the address is in use. */
   static async listen(options: PageServerOptions): Promise<PageServer> {
     const it = new PageServer(options);
     const { port, socket } = options;
@@ -76,7 +75,7 @@ export class PageServer {
     return it;
   }
 
-  /** 0 of a Unix socket. */
+  /** The TCP port, or 0 for a Unix socket. */
   get port(): number {
     const address = this.#server.address() as AddressInfo | string;
     return typeof address === 'string' ? 0 : address.port;
@@ -118,19 +117,19 @@ export class PageServer {
   }
 
   #isOwnName(host: string | undefined): boolean {
-    // The port is that of whoever forwards.
+    // Accept any port, because the forwarding tool chooses it.
     if (this.#options.socket !== undefined) return FORWARDED_NAME.test(host ?? '');
     return host === `${LOOPBACK}:${this.port}` || host === `localhost:${this.port}`;
   }
 }
 
-/** What macOS takes; Linux takes 108. Node.js cuts off the rest, and listens elsewhere. */
+/** The macOS limit (Linux allows 108). Node.js silently truncates a longer path. */
 const SOCKET_PATH_BYTES_MAX = 103;
 
 /**
- * A server that was killed leaves its socket's file; one that answers is not disturbed. To connect
- * to a file of any other kind fails in the same way as to a socket that nobody has: such a file is
- * somebody's, and rejects with `EEXIST`.
+ * Validates the socket path and removes a stale socket left by a killed server. A live socket is
+ * left alone. Any other kind of file rejects with `EEXIST`. That needs its own check, because
+ * connecting to such a file fails in the same way as connecting to a stale socket.
  */
 async function makeRoom(socket: string): Promise<void> {
   const length = Buffer.byteLength(socket);
@@ -142,7 +141,7 @@ async function makeRoom(socket: string): Promise<void> {
   const found = lstatSync(socket, { throwIfNoEntry: false });
   if (found === undefined) return;
   if (!found.isSocket()) {
-    throw unusable('EEXIST', 'something of that name is there, and is no socket');
+    throw unusable('EEXIST', 'a file with that name exists and is not a socket');
   }
   const failure = await new Promise<string | undefined>((resolve) => {
     const probe = connect(socket, () => {
@@ -158,7 +157,7 @@ function unusable(code: string, message: string): Error {
   return Object.assign(new Error(message), { code });
 }
 
-/** The page's own policy names its script; this one keeps it out of other pages. */
+/** The page has its own script policy. These headers keep other sites from embedding it. */
 const HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': "frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
@@ -168,7 +167,7 @@ const HEADERS = {
   'X-Frame-Options': 'DENY',
 } as const;
 
-/** What else it has sent is not read. */
+/** Responds with an error and closes the connection without reading the rest of the request. */
 function end(response: ServerResponse, status: number): void {
   response.writeHead(status, { ...HEADERS, Connection: 'close' });
   response.end(() => response.socket?.destroy());

@@ -59,7 +59,9 @@ test('live page: who has the token sees the actors, and may break them', async (
     text: /no actor/,
   });
   t.match(await line.do(7, { type: 'jump', actor: 'a', micros: 1 }), { isError: true });
-  t.match(await line.do(8, { type: 'command', line: 'PING' }), { text: /takes no commands/ });
+  t.match(await line.do(8, { type: 'command', line: 'PING' }), {
+    text: /does not accept commands/,
+  });
 });
 
 test('live page: without leave for faults it only shows', async (t) => {

@@ -28,7 +28,7 @@ test('live page: only the socket of a dead server gives way; any other file stay
   symlinkSync(at('nowhere'), at('dangling'));
   const there = readdirSync(directory);
   for (const name of there) {
-    const refused = { code: 'LISTEN', message: /no socket; choose another with --http-socket/ };
+    const refused = { code: 'LISTEN', message: /not a socket; choose another with --http-socket/ };
     await t.rejects(LivePage.listen({ port: 0, socket: at(name) }), refused, name);
   }
   for (const [name, message] of [

@@ -25,8 +25,7 @@ const apart: Text = ({ groups = [] }) =>
   `network partition: ${groups.map((names) => listText(names)).join(' | ')}`;
 
 const TEXTS: Readonly<Record<string, Text>> = {
-  kill: ({ crash }) =>
-    crash === 'process' ? 'is killed (process crash)' : 'is killed (power loss)',
+  kill: ({ crash }) => (crash === 'process' ? 'has a process crash' : 'loses power'),
   restart: () => 'is restarted',
   pause: () => 'is paused',
   resume: () => 'is resumed',
