@@ -242,13 +242,13 @@ export class ElectionTrials {
     let [elections, splits] = [0, 0];
     const latenciesMs: number[] = [];
     for (let at = term + 1; at <= last; at++) {
-      const heard = this.#received.filter((it) => it.term === at && it.node !== leader);
-      const candidates = heard.filter((it) => it.votedFor === it.node);
-      const [first, next] = heard.sort((a, b) => a.at - b.at);
+      const events = this.#received.filter((it) => it.term === at && it.node !== leader);
+      const candidates = events.filter((it) => it.votedFor === it.node);
+      const [first, next] = events.sort((a, b) => a.at - b.at);
       if (first?.votedFor === first?.node && next !== undefined && next.votedFor !== next.node) {
         latenciesMs.push((next.at - (first as NodeStateEvent).at) / 1000);
       }
-      const isWon = heard.some(({ isLeader }) => isLeader);
+      const isWon = events.some(({ isLeader }) => isLeader);
       // Skip terms with only short-log candidates, unless one won: its log must have caught up.
       if (!isWon && candidates.every((it) => short.includes(it.node))) continue;
       elections++;

@@ -58,8 +58,9 @@ function portLoadsOf(context: RunContext): readonly SharedLoad[] {
 }
 
 function labelOf({ isWrite, clients, pipeline, isOneKey }: PortLoad): string {
-  const who = clients === 1 ? '1 client' : `${clients} clients`;
-  return `${isWrite ? 'SET' : 'GET'}, ${who}, pipeline ${pipeline}${isOneKey ? ', one key' : ''}`;
+  const command = isWrite ? 'SET' : 'GET';
+  const count = clients === 1 ? '1 client' : `${clients} clients`;
+  return `${command}, ${count}, pipeline ${pipeline}${isOneKey ? ', one key' : ''}`;
 }
 
 export function isInstalled(program: string): boolean {

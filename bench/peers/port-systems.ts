@@ -101,9 +101,16 @@ export async function startServers(settings: SystemSettings): Promise<readonly [
   const peerPorts = ports.splice(servers);
   const list = peerPorts.map((port) => `127.0.0.1:${port}`).join();
   const children = ports.map((port, at) => {
-    const who = ['--join', list, '--name', `s${at}`, '--peer-port', String(peerPorts[at])];
+    const identity = ['--join', list, '--name', `s${at}`, '--peer-port', String(peerPorts[at])];
     const where = ['--port', String(port), '--data', join(directory, `s${at}`), '--no-http'];
-    return started(process.execPath, [MAIN, 'serve', ...who, ...where, '--replicas', `${servers}`]);
+    return started(process.execPath, [
+      MAIN,
+      'serve',
+      ...identity,
+      ...where,
+      '--replicas',
+      `${servers}`,
+    ]);
   });
   let leader = Number.NaN;
   await until(async () => {

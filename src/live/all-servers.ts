@@ -22,7 +22,7 @@ import {
   type FeedRequest,
 } from './feed-protocol.js';
 
-const ASK_MS = 50;
+const POLL_MS = 50;
 /** The extra delay that polling and the network add to an event. */
 export const LATE_MICROS = 150_000;
 const ANSWER_MS = { events: 2_000, do: 30_000 } as const;
@@ -44,7 +44,7 @@ interface Watch {
   readonly interest: Interest;
   readonly streams: Map<string, Stream>;
   /** For each server, the status last reported to the listener. */
-  readonly told: Map<string, string>;
+  readonly reported: Map<string, string>;
 }
 
 export class AllServers {
@@ -61,8 +61,8 @@ export class AllServers {
 
   /** Like `ActorSystem.tap`, but supports only one listener at a time. */
   tap(listener: BatchListener, interest: Interest): () => Promise<void> {
-    const watch: Watch = { listener, interest, streams: new Map(), told: new Map() };
-    const timer = setInterval(() => this.#look(watch), ASK_MS).unref();
+    const watch: Watch = { listener, interest, streams: new Map(), reported: new Map() };
+    const timer = setInterval(() => this.#poll(watch), POLL_MS).unref();
     return async () => {
       clearInterval(timer);
       watch.streams.clear();
@@ -78,27 +78,27 @@ export class AllServers {
     await this.#ask(home.server, { type: 'do', action });
   }
 
-  #look(watch: Watch): void {
+  #poll(watch: Watch): void {
     const reports = this.#fleet.report();
     for (const report of reports) {
-      this.#tell(watch, report);
+      this.#report(watch, report);
       if (report.isConnected) void this.#fetch(watch, report.server);
       else watch.streams.delete(report.server);
     }
-    for (const server of watch.told.keys()) {
+    for (const server of watch.reported.keys()) {
       const isRemoved = reports.every((it) => it.server !== server);
-      if (isRemoved) this.#tell(watch, { server, isConnected: false, replicas: [] });
+      if (isRemoved) this.#report(watch, { server, isConnected: false, replicas: [] });
     }
   }
 
-  #tell(
-    { told, listener }: Watch,
+  #report(
+    { reported, listener }: Watch,
     report: Omit<ServerReport, 'place' | 'isLeaving' | 'isNeeded'>,
   ): void {
     const { server, isConnected: isReached, replicas: actors } = report;
     const news = `${isReached} ${actors}`;
-    if (told.get(server) === news) return;
-    told.set(server, news);
+    if (reported.get(server) === news) return;
+    reported.set(server, news);
     const at = this.#system.now();
     listener(batchOf([{ at, actor: serverAddress(server), type: 'server', isReached, actors }]));
   }
@@ -124,7 +124,7 @@ export class AllServers {
       stream.tripMicros = tripMicros;
       stream.aheadMicros = Math.round(answer.now - askedAt - tripMicros / 2);
     }
-    const events = answer.events.map((event) => asHere(event, stream, interest));
+    const events = answer.events.map((event) => toLocalEvent(event, stream, interest));
     if (events.length > 0) listener(batchOf(events));
   }
 
@@ -148,7 +148,7 @@ export class AllServers {
 }
 
 /** Converts an event to this server's clock, and strips the payload if it may not be shown. */
-function asHere(event: UnplacedEvent, stream: Stream, interest: Interest): UnplacedEvent {
+function toLocalEvent(event: UnplacedEvent, stream: Stream, interest: Interest): UnplacedEvent {
   const { aheadMicros, firstMessage } = stream;
   const at = event.at - aheadMicros;
   switch (event.type) {

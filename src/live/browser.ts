@@ -9,7 +9,7 @@ import { WebSocket } from 'ws';
 import type { HistoryOperation } from '../sim/history.js';
 import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../timers.js';
 import type { TraceEvent } from '../trace/record.js';
-import { type Deed, readFromPage, type ToPage } from '../viz/live/protocol.js';
+import { type BrowserRequest, readFromPage, type ToPage } from '../viz/live/protocol.js';
 
 const TOKEN_MS = 5_000;
 const PING_MS = 15_000;
@@ -20,7 +20,7 @@ const UNREAD_BYTES_MAX = 1024 * 1024;
  * A browser that keeps sending requests without reading the replies is disconnected at this size.
  */
 const UNREAD_ANSWERS_BYTES_MAX = 16 * UNREAD_BYTES_MAX;
-const DEEDS_PER_SECOND_MAX = 50;
+const REQUESTS_PER_SECOND_MAX = 50;
 /** WebSocket close codes, from the range reserved for applications. */
 export const CLOSED_FOR = { token: 4401, nonsense: 4400, late: 4408 } as const;
 
@@ -28,7 +28,7 @@ export interface BrowserOptions {
   readonly socket: WebSocket;
   readonly token: string;
   readonly onJoined: () => void;
-  readonly onDeed: (id: number, deed: Deed) => void;
+  readonly onRequest: (id: number, deed: BrowserRequest) => void;
   readonly onGone: () => void;
 }
 
@@ -40,7 +40,7 @@ export class Browser {
   #isWelcome = false;
   #missedPings = 0;
   #second = 0;
-  #deeds = 0;
+  #requestCount = 0;
   /** The number of events dropped since the last one sent. */
   #omitted = 0;
 
@@ -51,7 +51,7 @@ export class Browser {
     this.#pinger = setInterval(() => this.#ping(), PING_MS);
     socket.on('message', (data: Buffer, isBinary: boolean) => {
       if (isBinary) socket.close(CLOSED_FOR.nonsense, 'not text');
-      else this.#hear(data.toString());
+      else this.#receive(data.toString());
     });
     socket.on('pong', () => {
       this.#missedPings = 0;
@@ -84,7 +84,7 @@ export class Browser {
       this.#omitted += events.length;
       return;
     }
-    if (this.#omitted > 0) this.#tellOmitted(now, events[0]);
+    if (this.#omitted > 0) this.#sendGap(now, events[0]);
     socket.send(text);
   }
 
@@ -98,7 +98,7 @@ export class Browser {
     this.#options.socket.terminate();
   }
 
-  #tellOmitted(now: number, next: TraceEvent | undefined): void {
+  #sendGap(now: number, next: TraceEvent | undefined): void {
     if (next === undefined) return;
     // Reuse the sequence number of the last dropped event.
     const { at, seq } = next;
@@ -107,8 +107,8 @@ export class Browser {
     this.send({ type: 'events', now, events: [gap] });
   }
 
-  #hear(text: string): void {
-    const { socket, token, onJoined, onDeed } = this.#options;
+  #receive(text: string): void {
+    const { socket, token, onJoined, onRequest } = this.#options;
     const message = readFromPage(text);
     if (message === undefined) {
       socket.close(CLOSED_FOR.nonsense, 'invalid message');
@@ -123,20 +123,20 @@ export class Browser {
       onJoined();
     } else if (message.type === 'do') {
       const { id, deed } = message;
-      if (this.#isTooMuch()) {
-        const text = `rate limit exceeded: at most ${DEEDS_PER_SECOND_MAX} requests per second`;
+      if (this.#isRateLimited()) {
+        const text = `rate limit exceeded: at most ${REQUESTS_PER_SECOND_MAX} requests per second`;
         this.send({ type: 'answer', id, isError: true, text });
-      } else onDeed(id, deed);
+      } else onRequest(id, deed);
     }
   }
 
-  #isTooMuch(): boolean {
+  #isRateLimited(): boolean {
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.#second) {
       this.#second = second;
-      this.#deeds = 0;
+      this.#requestCount = 0;
     }
-    return ++this.#deeds > DEEDS_PER_SECOND_MAX;
+    return ++this.#requestCount > REQUESTS_PER_SECOND_MAX;
   }
 
   #ping(): void {

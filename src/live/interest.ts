@@ -1,7 +1,7 @@
 /** Decides how much event data a server sends to the visualizer. */
 import type { Interest } from '../trace/event-ring.js';
 
-export interface Openness {
+export interface AccessOptions {
   readonly password: string | undefined;
   readonly allowFaults?: boolean;
 }
@@ -10,6 +10,6 @@ export interface Openness {
 const INTEREST: Interest = { perSlot: 8, payloadBytes: 4_096 };
 
 /** With a password set, payloads are shown only if the visualizer may also send commands. */
-export function interestIn({ password, allowFaults = false }: Openness): Interest {
+export function interestIn({ password, allowFaults = false }: AccessOptions): Interest {
   return password === undefined || allowFaults ? INTEREST : { ...INTEREST, payloadBytes: 0 };
 }

@@ -27,7 +27,7 @@ import { interestIn } from './interest.js';
 import type { CommandPort, FromLive, LiveBoot, ToLive } from './live-protocol.js';
 import { Outbox } from './outbox.js';
 import { LOOPBACK } from './page-server.js';
-import { doTo, faultsOf, type Lives } from './system-faults.js';
+import { applyAction, faultsOf, type Lives } from './system-faults.js';
 
 export interface LivePageOptions {
   /** The HTTP port. 0 picks a free one. */
@@ -66,7 +66,7 @@ const ENTRY = new URL('./live-entry.cjs', import.meta.url);
 /** Events are forwarded at this interval, to reduce thread wake-ups. */
 const PASS_MS = 50;
 const HEAP_MB_MAX = 192;
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 const CLOSE_MS_MAX = 1_000;
 
 /** Rejects with `LISTEN` if the visualizer could not listen on this port right now. */
@@ -149,9 +149,9 @@ export class LivePage {
   }
 
   async #close(): Promise<void> {
-    await this.#desert();
+    await this.#stopObserving();
     const ended = new Promise((resolve) => this.#worker.once('exit', resolve));
-    this.#tell({ type: 'close' });
+    this.#send({ type: 'close' });
     const late = new Promise((resolve) => setTimeout(resolve, CLOSE_MS_MAX).unref());
     await Promise.race([ended, late]);
     await this.#worker.terminate();
@@ -186,7 +186,7 @@ export class LivePage {
           this.#port = message.port;
           resolve();
         }
-        this.#hear(message);
+        this.#receive(message);
       });
       worker.on('exit', () => {
         const error = failure ?? new Error("the visualizer's thread exited");
@@ -198,7 +198,7 @@ export class LivePage {
 
   #ended(error: Error): void {
     if (this.#closing !== undefined || this.#shown === undefined) return;
-    void this.#desert();
+    void this.#stopObserving();
     // The batches in flight were lost with the thread, so reset the flow control.
     this.#outbox = new Outbox();
     this.#options.onFailure?.(error);
@@ -206,7 +206,7 @@ export class LivePage {
       if (this.#closing !== undefined) return;
       this.#start().catch(() => {});
       if (this.#shown !== undefined) this.#exhibit(this.#shown);
-    }, AGAIN_MS).unref();
+    }, RETRY_MS).unref();
   }
 
   #exhibit({ title, system, commands, runJob, servers }: Shown): void {
@@ -215,16 +215,16 @@ export class LivePage {
     const lateMicros = servers === undefined ? 0 : LATE_MICROS;
     const header = threadsHeader(system);
     const exhibit = { title, header, epochMicros, lateMicros, commands, hasJob };
-    this.#tell({ type: 'exhibit', exhibit });
+    this.#send({ type: 'exhibit', exhibit });
   }
 
-  #hear(message: FromLive): void {
+  #receive(message: FromLive): void {
     switch (message.type) {
       case 'joined':
         this.#joined(message.browser);
         break;
       case 'deserted':
-        void this.#desert();
+        void this.#stopObserving();
         break;
       case 'taken':
         this.#outbox.taken();
@@ -249,7 +249,7 @@ export class LivePage {
     for (const watched of systems) this.#watch(watched);
     const actors = systems.flatMap(({ lives }) => lives.nodes);
     const faults = systems.flatMap(({ system }) => faultsOf(system.network));
-    this.#tell({ type: 'welcome', browser, actors, faults });
+    this.#send({ type: 'welcome', browser, actors, faults });
   }
 
   #watch(watched: Watched): void {
@@ -264,7 +264,7 @@ export class LivePage {
     return interestIn({ ...this.#options, password: this.#shown?.commands?.password });
   }
 
-  async #desert(): Promise<void> {
+  async #stopObserving(): Promise<void> {
     this.#isWatched = false;
     const stops = [...this.#systems].map((watched) => {
       const { stop } = watched;
@@ -290,7 +290,7 @@ export class LivePage {
       return;
     }
     const batches = this.#outbox.next(this.#shown.system.now());
-    if (batches !== undefined) this.#tell({ type: 'events', batches });
+    if (batches !== undefined) this.#send({ type: 'events', batches });
   }
 
   async #do({ browser, id, action }: Extract<FromLive, { type: 'do' }>): Promise<void> {
@@ -301,7 +301,9 @@ export class LivePage {
     try {
       if (action.type === 'ask') text = await this.#runJob();
       else if (this.#shown?.servers !== undefined) await this.#shown.servers.do(action);
-      else for (const { system, lives } of this.#meant(action)) await doTo(system, lives, action);
+      else
+        for (const { system, lives } of this.#targetSystems(action))
+          await applyAction(system, lives, action);
     } catch (thrown) {
       error = messageOf(thrown);
     }
@@ -315,7 +317,7 @@ export class LivePage {
   }
 
   /** Returns the system that owns the action's actor or link, or all systems for all links. */
-  #meant(action: SimAction): readonly ShownSystem[] {
+  #targetSystems(action: SimAction): readonly ShownSystem[] {
     const systems = [...this.#systems];
     const isAll = action.type === 'heal' || ('from' in action && action.from === action.to);
     if (isAll) return systems;
@@ -327,7 +329,7 @@ export class LivePage {
     return [owner ?? systems[0]].filter((it) => it !== undefined);
   }
 
-  #tell(message: ToLive): void {
+  #send(message: ToLive): void {
     this.#worker.postMessage(message);
   }
 }

@@ -13,7 +13,12 @@ import type { HistoryOperation } from '../sim/history.js';
 import { setTimeout } from '../timers.js';
 import type { TraceEvent } from '../trace/record.js';
 import { OperationLog } from '../viz/live/operation-log.js';
-import { type Deed, LIVE_PATH, type ToPage, WORD_BYTES_MAX } from '../viz/live/protocol.js';
+import {
+  type BrowserRequest,
+  LIVE_PATH,
+  MESSAGE_BYTES_MAX,
+  type ToPage,
+} from '../viz/live/protocol.js';
 import { Browser } from './browser.js';
 import { CommandClient } from './command-client.js';
 import type { Exhibit, FromLive, LiveBoot, ToLive } from './live-protocol.js';
@@ -21,7 +26,7 @@ import { readPage } from './page-file.js';
 import { PageServer, type TakeSocket } from './page-server.js';
 import { commandFor } from './requests.js';
 import { Roster } from './roster.js';
-import { WITNESSES, Witnesses } from './witnesses.js';
+import { TEST_CLIENTS, TestClients } from './test-clients.js';
 
 const FRAGMENTS_MAX = 16;
 /** A new browser gets the known state after this long, even if some actors have not reported. */
@@ -44,7 +49,7 @@ class LiveThread {
   readonly #roster = new Roster();
   readonly #sockets = new WebSocketServer({
     noServer: true,
-    maxPayload: WORD_BYTES_MAX,
+    maxPayload: MESSAGE_BYTES_MAX,
     maxFragments: FRAGMENTS_MAX,
     maxBufferedChunks: 1024,
     perMessageDeflate: false,
@@ -55,7 +60,7 @@ class LiveThread {
   #clock: SystemClock | undefined;
   #events: EventHub | undefined;
   #commands: CommandClient | undefined;
-  #witnesses: Witnesses | undefined;
+  #testClients: TestClients | undefined;
   /** The test clients' operations so far. `#newOperations` holds those not yet sent. */
   readonly #operations = new OperationLog();
   #newOperations: HistoryOperation[] = [];
@@ -69,7 +74,7 @@ class LiveThread {
   constructor(boot: LiveBoot, owner: MessagePort) {
     this.#boot = boot;
     this.#owner = owner;
-    owner.on('message', (message: ToLive) => this.#hear(message));
+    owner.on('message', (message: ToLive) => this.#receive(message));
   }
 
   async open(): Promise<void> {
@@ -82,9 +87,9 @@ class LiveThread {
           onJoined: () => {
             this.#server?.markAuthenticated(request);
             this.#browsers.set(browser, known);
-            this.#tell({ type: 'joined', browser });
+            this.#send({ type: 'joined', browser });
           },
-          onDeed: (id, deed) => this.#do(browser, id, deed),
+          onRequest: (id, deed) => this.#do(browser, id, deed),
           onGone: () => this.#left(browser),
         });
       });
@@ -96,21 +101,21 @@ class LiveThread {
         contents: new Map([['/', readPage()]]),
         sockets: new Map([[LIVE_PATH, take]]),
       });
-      this.#tell({ type: 'listening', port: this.#server.port });
+      this.#send({ type: 'listening', port: this.#server.port });
     } catch (error) {
       const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
-      this.#tell({ type: 'refused', code, message: messageOf(error) });
+      this.#send({ type: 'refused', code, message: messageOf(error) });
     }
   }
 
-  #hear(message: ToLive): void {
+  #receive(message: ToLive): void {
     switch (message.type) {
       case 'exhibit':
         this.#open(message.exhibit);
         break;
       case 'events':
         for (const batch of message.batches) this.#events?.take(batch);
-        this.#tell({ type: 'taken' });
+        this.#send({ type: 'taken' });
         break;
       case 'welcome':
         this.#waiting.set(message.browser, message);
@@ -123,7 +128,7 @@ class LiveThread {
       case 'close':
         for (const browser of this.#browsers.values()) browser.close();
         this.#events?.close();
-        this.#witnesses?.stop();
+        this.#testClients?.stop();
         this.#commands?.close();
         void this.#server?.close().then(() => this.#owner.close());
         break;
@@ -149,7 +154,7 @@ class LiveThread {
   #show(now: Micros, events: readonly TraceEvent[]): void {
     this.#now = events.at(-1)?.at ?? this.#now;
     this.#seq = events.at(-1)?.seq ?? this.#seq;
-    this.#roster.hear(events);
+    this.#roster.update(events);
     const text = JSON.stringify({ type: 'events', now, events } satisfies ToPage);
     const operations = this.#newOperations;
     this.#newOperations = [];
@@ -188,39 +193,39 @@ class LiveThread {
     this.#browsers.delete(browser);
     if (this.#browsers.size > 0) return;
     this.#roster.forget();
-    this.#witnesses?.stop();
-    this.#witnesses = undefined;
-    this.#tell({ type: 'deserted' });
+    this.#testClients?.stop();
+    this.#testClients = undefined;
+    this.#send({ type: 'deserted' });
   }
 
-  #do(browser: number, id: number, deed: Deed): void {
+  #do(browser: number, id: number, deed: BrowserRequest): void {
     if (!this.#boot.allowFaults) this.#answer(browser, id, NO_FAULTS);
     else if (deed.type === 'command') this.#command(browser, id, (it) => it.line(deed.line));
     else if (deed.type === 'ask' && deed.request.type === 'clients') {
-      this.#answer(browser, id, undefined, this.#callWitnesses(deed.request['isOn'] === true));
+      this.#answer(browser, id, undefined, this.#toggleTestClients(deed.request['isOn'] === true));
     } else if (deed.type === 'ask' && deed.request.type !== 'job') {
       const shards = this.#exhibit?.commands?.shards ?? 1;
       const words = commandFor(deed.request, shards);
       if (words === undefined)
         this.#answer(browser, id, `the store does not support '${deed.request.type}'`);
       else this.#command(browser, id, (it) => it.words(words), words.join(' '));
-    } else this.#tell({ type: 'do', browser, id, action: deed });
+    } else this.#send({ type: 'do', browser, id, action: deed });
   }
 
   /** Starts or stops the test clients. Returns a status message. */
-  #callWitnesses(isOn: boolean): string {
+  #toggleTestClients(isOn: boolean): string {
     const port = this.#exhibit?.commands;
     const clock = this.#clock;
     if (port === undefined || clock === undefined) return NO_COMMANDS;
-    this.#witnesses?.stop();
-    this.#witnesses = undefined;
+    this.#testClients?.stop();
+    this.#testClients = undefined;
     if (!isOn) return 'stopped the test clients';
     const onOperation = (operation: HistoryOperation): void => {
       this.#operations.add(operation);
       this.#newOperations.push(operation);
     };
-    this.#witnesses = new Witnesses({ port, now: () => clock.now(), onOperation });
-    return `started ${WITNESSES} test clients`;
+    this.#testClients = new TestClients({ port, now: () => clock.now(), onOperation });
+    return `started ${TEST_CLIENTS} test clients`;
   }
 
   #command(
@@ -244,7 +249,7 @@ class LiveThread {
     this.#browsers.get(browser)?.send({ type: 'answer', id, isError, text: error ?? text });
   }
 
-  #tell(message: FromLive): void {
+  #send(message: FromLive): void {
     this.#owner.postMessage(message);
   }
 }

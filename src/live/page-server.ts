@@ -13,7 +13,7 @@ import { ConnectionLimit } from '../connection-limit.js';
 export const LOOPBACK = '127.0.0.1';
 const TIMES = { headersMs: 5000, requestMs: 10_000 };
 /** How many times per header timeout the server checks for slow connections. */
-const LOOKS = 5;
+const CHECKS_PER_TIMEOUT = 5;
 const CONNECTIONS_MAX = 64;
 const OWNER_ONLY = 0o600;
 const FORWARDED_NAME = /^(127\.0\.0\.1|localhost)(:\d{1,5})?$/;
@@ -50,7 +50,7 @@ export class PageServer {
   private constructor(options: PageServerOptions) {
     this.#options = options;
     const { headersMs: headersTimeout, requestMs: requestTimeout } = options.times ?? TIMES;
-    const connectionsCheckingInterval = Math.ceil(headersTimeout / LOOKS);
+    const connectionsCheckingInterval = Math.ceil(headersTimeout / CHECKS_PER_TIMEOUT);
     this.#server = createServer(
       { headersTimeout, requestTimeout, connectionsCheckingInterval },
       (request, response) => this.#answer(request, response),
@@ -65,7 +65,7 @@ export class PageServer {
   static async listen(options: PageServerOptions): Promise<PageServer> {
     const it = new PageServer(options);
     const { port, socket } = options;
-    if (socket !== undefined) await makeRoom(socket);
+    if (socket !== undefined) await prepareSocketPath(socket);
     await new Promise<void>((resolve, reject) => {
       it.#server.once('error', reject);
       if (socket === undefined) it.#server.listen(port, LOOPBACK, resolve);
@@ -131,7 +131,7 @@ const SOCKET_PATH_BYTES_MAX = 103;
  * left alone. Any other kind of file rejects with `EEXIST`. That needs its own check, because
  * connecting to such a file fails in the same way as connecting to a stale socket.
  */
-async function makeRoom(socket: string): Promise<void> {
+async function prepareSocketPath(socket: string): Promise<void> {
   const length = Buffer.byteLength(socket);
   if (length > SOCKET_PATH_BYTES_MAX) {
     const limit = `a socket's path has at most ${SOCKET_PATH_BYTES_MAX} bytes`;

@@ -13,7 +13,7 @@ const KEPT: ReadonlySet<TraceBody['type']> = new Set<TraceBody['type']>([
 export class Roster {
   readonly #last = new Map<Address, Map<TraceBody['type'], TraceEvent>>();
 
-  hear(events: readonly TraceEvent[]): void {
+  update(events: readonly TraceEvent[]): void {
     for (const event of events) {
       if (event.type === 'restart' || event.type === 'spawn') this.#last.delete(event.actor);
       if (event.type === 'server' && !event.isReached) {

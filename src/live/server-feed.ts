@@ -19,10 +19,10 @@ import {
   type FeedAnswer,
   type FeedRequest,
 } from './feed-protocol.js';
-import { interestIn, type Openness } from './interest.js';
+import { type AccessOptions, interestIn } from './interest.js';
 import { Outbox } from './outbox.js';
 import { sharedEvents } from './shared-events.js';
-import { doTo } from './system-faults.js';
+import { applyAction } from './system-faults.js';
 
 /** A visualizer that has not polled for this long is considered gone. */
 const LEASE_MS = 3_000;
@@ -35,9 +35,9 @@ interface Reader {
 }
 
 /** Serves the feed until the store closes. Does nothing for a single-server store. */
-export function feedPages(store: ShardedSystem, openness: Openness): void {
+export function feedPages(store: ShardedSystem, access: AccessOptions): void {
   if (store.fleet === undefined) return;
-  const feed = new ServerFeed(store, openness);
+  const feed = new ServerFeed(store, access);
   const endpoint = store.system.endpoint(FEED);
   endpoint.onMessage = async (message) => {
     const answer = await feed.answer(message.from, message.payload);
@@ -51,12 +51,12 @@ export function feedPages(store: ShardedSystem, openness: Openness): void {
 
 class ServerFeed {
   readonly #store: ShardedSystem;
-  readonly #openness: Openness;
+  readonly #access: AccessOptions;
   readonly #readers = new Map<Address, Reader>();
 
-  constructor(store: ShardedSystem, openness: Openness) {
+  constructor(store: ShardedSystem, access: AccessOptions) {
     this.#store = store;
-    this.#openness = openness;
+    this.#access = access;
   }
 
   /** Never rejects. Errors are returned in the answer. */
@@ -76,7 +76,7 @@ class ServerFeed {
 
   async #do(action: SimAction): Promise<void> {
     const { system } = this.#store;
-    if (this.#openness.allowFaults === true) return await doTo(system, this.#store, action);
+    if (this.#access.allowFaults === true) return await applyAction(system, this.#store, action);
     const name = system.servers.address.slice(1);
     throw new RangeError(`Faults are off on server ${name}: start it with --allow-faults, too.`);
   }
@@ -85,7 +85,7 @@ class ServerFeed {
     const known = this.#readers.get(from);
     if (known?.session === session) return known;
     const outbox = new Outbox();
-    const stop = this.#store.system.tap((batch) => outbox.add(batch), interestIn(this.#openness));
+    const stop = this.#store.system.tap((batch) => outbox.add(batch), interestIn(this.#access));
     this.#end(from);
     const lease = setTimeout(() => this.#end(from), LEASE_MS).unref();
     const reader = { session, outbox, lease, stop };

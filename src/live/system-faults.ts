@@ -14,7 +14,11 @@ export interface Lives {
 }
 
 /** Applies an action. Rejects if the actor does not exist or the action is not possible. */
-export async function doTo(system: ActorSystem, lives: Lives, action: SimAction): Promise<void> {
+export async function applyAction(
+  system: ActorSystem,
+  lives: Lives,
+  action: SimAction,
+): Promise<void> {
   const { network } = system;
   if ('actor' in action && !lives.nodes.includes(action.actor)) {
     throw new RangeError(`there is no actor '${action.actor}'`);

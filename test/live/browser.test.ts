@@ -20,7 +20,7 @@ test('live page: who asks on and on and reads no answer is cut off', (t) => {
     socket: socket as unknown as WebSocket,
     token: 'secret',
     onJoined: () => {},
-    onDeed: (id) => browser.send({ type: 'answer', id, isError: false, text: 'x'.repeat(2000) }),
+    onRequest: (id) => browser.send({ type: 'answer', id, isError: false, text: 'x'.repeat(2000) }),
     onGone: () => {
       isGone = true;
     },

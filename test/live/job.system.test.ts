@@ -23,7 +23,7 @@ test(
     const page = await openPage(t, browser, await heard(/live in the visualizer: (\S+)/));
     const chart = page.locator('.gantt');
     await chart.locator('.attempt.live').first().waitFor({ state: 'attached' });
-    t.equal(await chart.locator('.who').count(), 3, 'a row for each worker');
+    t.equal(await chart.locator('.subject').count(), 3, 'a row for each worker');
 
     await heard(/(keeps running)/);
     await page.getByRole('button', { name: 'run a MapReduce job' }).click();

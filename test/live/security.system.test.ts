@@ -176,7 +176,7 @@ test('live page: who does not read is left out, and told how much', (t) => {
     close: () => {},
     terminate: () => socket.emit('close'),
   });
-  const options = { token: 'secret', onJoined: () => {}, onDeed: () => {}, onGone: () => {} };
+  const options = { token: 'secret', onJoined: () => {}, onRequest: () => {}, onGone: () => {} };
   const browser = new Browser({ ...options, socket: socket as unknown as WebSocket });
   const event = (seq: number): TraceEvent => ({ at: seq, seq, actor: 'a', type: 'resume' });
   const pass = (...seqs: number[]): void => browser.events(1, seqs.map(event), seqs.join());

@@ -21,7 +21,7 @@ function elected(): Player {
 test('events: sentences, with heartbeats in one line', (t) => {
   const player = elected();
   const rows = rowsAround(player, ALL, LIMITS);
-  const texts = rows.map(({ who, text }) => `${who} ${text}`);
+  const texts = rows.map(({ actorName, text }) => `${actorName} ${text}`);
   t.ok(texts.includes('n1 sends to n2: “vote request, term 1”'));
   t.ok(texts.includes('n1 receives from n3: “vote granted, term 1”'));
   t.ok(texts.includes('n1 sends to n2: “entry 2”'));
@@ -43,7 +43,7 @@ test('events: what is lost where it leaves is told once', (t) => {
   player.act(propose('n1', 'y=2'));
   player.advance(60_000);
   const all = rowsAround(player, { ...ALL, words: ['entry', '3', 'n2'] }, LIMITS);
-  const own = all.filter(({ who }) => who === 'n1').map(({ text }) => text);
+  const own = all.filter(({ actorName }) => actorName === 'n1').map(({ text }) => text);
   t.same(own, ['“entry 3” from n1 to n2 is lost: the link is cut']);
   t.end();
 });

@@ -80,7 +80,7 @@ test('page: views and actions of the playground, from a disk', inChromium, async
   // A new leader refuses until it has committed an entry of its term.
   await page.evaluate('conclave.player.advance(1_000_000); conclave.changed()');
   await page.locator(nodeNamed(leader)).click();
-  await page.locator('.actions .who', { hasText: leader }).waitFor();
+  await page.locator('.actions .subject', { hasText: leader }).waitFor();
   await page.locator('.actions [data-do="remove"]').click();
   await page.evaluate('conclave.player.advance(1_000_000); conclave.changed()');
   await page.locator('#status.shown', { hasText: /change members to .*: done/ }).waitFor();

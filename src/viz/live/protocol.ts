@@ -10,7 +10,7 @@ import type { TraceEvent, TraceHeader } from '../../trace/record.js';
 
 export const LIVE_PATH = '/live';
 /** Maximum size of a message from the browser. */
-export const WORD_BYTES_MAX = 64 * 1024;
+export const MESSAGE_BYTES_MAX = 64 * 1024;
 const DEPTH_MAX = 8;
 const TEXT_CHARS_MAX = 16_384;
 
@@ -44,11 +44,11 @@ export type ToPage =
     };
 
 /** A request from the browser: any simulator action, or a command line for the store. */
-export type Deed = SimAction | { readonly type: 'command'; readonly line: string };
+export type BrowserRequest = SimAction | { readonly type: 'command'; readonly line: string };
 
 export type FromPage =
   | { readonly type: 'token'; readonly token: string }
-  | { readonly type: 'do'; readonly id: number; readonly deed: Deed };
+  | { readonly type: 'do'; readonly id: number; readonly deed: BrowserRequest };
 
 /** Parses a message from the browser. Returns undefined if it is malformed. */
 export function readFromPage(text: string): FromPage | undefined {
@@ -66,10 +66,10 @@ export function readFromPage(text: string): FromPage | undefined {
   if (!hasOnly(value, ['type', 'id', 'deed'])) return undefined;
   const { type, id, deed } = value;
   const isNumbered = type === 'do' && Number.isSafeInteger(id);
-  return isNumbered && isDeed(deed) ? { type, id: id as number, deed } : undefined;
+  return isNumbered && isBrowserRequest(deed) ? { type, id: id as number, deed } : undefined;
 }
 
-function isDeed(value: unknown): value is Deed {
+function isBrowserRequest(value: unknown): value is BrowserRequest {
   if (!hasOnly(value, ['type', 'line'])) return isAction(value);
   return value['type'] === 'command' && isText(value['line']);
 }

@@ -15,7 +15,7 @@ export interface EventRow {
   /** The index of the row's last event. */
   readonly at: number;
   readonly group: EventGroup;
-  readonly who: string;
+  readonly actorName: string;
   readonly text: string;
   /** The number of events in the row. */
   readonly count: number;
@@ -71,7 +71,7 @@ function gather(
     rows.push({
       at,
       group: groupOf(event),
-      who: shortName(event.actor),
+      actorName: shortName(event.actor),
       text: sentenceOf(recording, event, at),
       count: 1,
     });
@@ -88,7 +88,7 @@ function foldOf({ events }: Recording, places: readonly number[]): EventRow {
   }
   const whose = leaders.size === 0 ? '' : ` from ${listText([...leaders])}`;
   const text = `heartbeats${whose}, and replies`;
-  return { at: Math.max(...places), group: 'messages', who: '', text, count: places.length };
+  return { at: Math.max(...places), group: 'messages', actorName: '', text, count: places.length };
 }
 
 function isWanted(recording: Recording, event: TraceEvent, at: number, filter: RowFilter): boolean {
@@ -97,8 +97,8 @@ function isWanted(recording: Recording, event: TraceEvent, at: number, filter: R
   if (actor !== undefined && event.actor !== actor) return false;
   if (words.length === 0) return true;
   const kind = 'kind' in event ? event.kind : '';
-  const who = `${event.actor} ${shortName(event.actor)}`;
-  const text = `${who} ${sentenceOf(recording, event, at)} ${kind}`.toLowerCase();
+  const actorName = `${event.actor} ${shortName(event.actor)}`;
+  const text = `${actorName} ${sentenceOf(recording, event, at)} ${kind}`.toLowerCase();
   return words.every((word) => text.includes(word));
 }
 

@@ -72,9 +72,9 @@ function leaderText(moment: Moment, node: RaftNode): string {
   });
   if (!lost.isEnough) {
     const end = node.context.options.checkQuorum ? ' and will step down soon' : '';
-    const heard = `it cannot commit anything${end}`;
+    const consequence = `it cannot commit anything${end}`;
     const but = obstacles.replace(`${id} cannot`, 'cannot');
-    return sentence(`${id} leads term ${term}, but ${but}: ${heard}`);
+    return sentence(`${id} leads term ${term}, but ${but}: ${consequence}`);
   }
   const latest = latestLeader(moment, id);
   if (latest !== undefined && latest.term > term) {

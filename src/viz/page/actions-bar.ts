@@ -137,7 +137,7 @@ function actorActions(app: App, actor: string): HTMLElement[] {
   const isRaft = canPropose(app);
   const gid = gidOf(app, actor);
   return [
-    h('b', { class: 'who' }, actor),
+    h('b', { class: 'subject' }, actor),
     actionButton(isDown(app, actor) ? 'restart' : 'kill', 'K', () => toggleKilled(app, actor)),
     actionButton(isPaused(app, actor) ? 'resume' : 'pause', 'P', () => togglePause(app, actor)),
     actionButton(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', () =>

@@ -220,6 +220,6 @@ function isWithin(box: Area, area: Area): boolean {
 }
 
 export function areTouching(a: Area, b: Area): boolean {
-  const isBeside = a.x + a.width <= b.x + 0.5 || b.x + b.width <= a.x + 0.5;
-  return !isBeside && a.y + a.height > b.y + 0.5 && b.y + b.height > a.y + 0.5;
+  const isApartHorizontally = a.x + a.width <= b.x + 0.5 || b.x + b.width <= a.x + 0.5;
+  return !isApartHorizontally && a.y + a.height > b.y + 0.5 && b.y + b.height > a.y + 0.5;
 }

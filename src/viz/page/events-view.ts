@@ -83,7 +83,7 @@ export class EventsView implements View {
   }
 
   /** `ahead` is the row's offset from the current row. */
-  #row(app: App, { at, group, who, text, count }: EventRow, ahead: number): HTMLElement {
+  #row(app: App, { at, group, actorName, text, count }: EventRow, ahead: number): HTMLElement {
     const mood = ahead === 0 ? ' current' : ahead > 0 ? ' ahead' : '';
     const event = app.player.recording.events[at];
     return h(
@@ -98,7 +98,7 @@ export class EventsView implements View {
         },
       },
       h('span', { class: 'at' }, timeText(event?.at ?? 0)),
-      h('b', {}, who),
+      h('b', {}, actorName),
       h('span', { class: 'what' }, count > 1 ? `${text} (${count} events)` : text),
     );
   }

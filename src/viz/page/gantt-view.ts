@@ -52,7 +52,8 @@ export class GanttView implements View {
     const parts = [
       ...axis(span, scale, workers.length * ROW),
       ...workers.map((name, row) => {
-        return `<text class="who" x="${NAMES - 8}" y="${row * ROW + 17}">${shortName(name)}</text>`;
+        const place = `x="${NAMES - 8}" y="${row * ROW + 17}"`;
+        return `<text class="subject" ${place}>${shortName(name)}</text>`;
       }),
       ...attempts.map((it) => bar(it, workers.indexOf(it.worker) * ROW, span, scale)),
     ];

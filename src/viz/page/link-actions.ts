@@ -17,7 +17,7 @@ export function linkActions(app: App, { from, to }: LinkSelection): HTMLElement[
     app.act(make(to, from));
   };
   return [
-    h('b', { class: 'who' }, `${from} – ${to}`),
+    h('b', { class: 'subject' }, `${from} – ${to}`),
     actionButton('cut', 'X', () => both((a, b) => ({ type: 'cut', from: a, to: b }))),
     actionButton(`cut ${from} → ${to}`, undefined, () => app.act({ type: 'cut', from, to })),
     actionButton(`cut ${to} → ${from}`, undefined, () =>

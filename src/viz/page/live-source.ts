@@ -1,6 +1,12 @@
 /** The WebSocket client for a running system: it receives events and sends the user's requests. */
 import type { SimAction } from '../../sim/index.js';
-import { type Deed, type FromPage, type Hello, LIVE_PATH, type ToPage } from '../live/protocol.js';
+import {
+  type BrowserRequest,
+  type FromPage,
+  type Hello,
+  LIVE_PATH,
+  type ToPage,
+} from '../live/protocol.js';
 import { type CommandReply, type LiveConnection, LivePlayer } from '../model/live-player.js';
 import type { App } from './app.js';
 
@@ -118,7 +124,7 @@ export class LiveSource implements LiveConnection {
     setTimeout(() => this.#connect(), RECONNECT_MS);
   }
 
-  #do(deed: Deed, onAnswer: (answer: Answer) => void): void {
+  #do(deed: BrowserRequest, onAnswer: (answer: Answer) => void): void {
     const id = ++this.#count;
     this.#waiting.set(id, onAnswer);
     this.#send({ type: 'do', id, deed });

@@ -43,7 +43,7 @@ export function shardActions(app: App, shard: number): HTMLElement[] {
   const owner = shards[shard]?.owner;
   const others = groups.filter(({ gid, isMember }) => isMember && gid !== owner);
   return [
-    h('b', { class: 'who' }, `shard ${shard}`),
+    h('b', { class: 'subject' }, `shard ${shard}`),
     ...others.map(({ gid }) =>
       actionButton(`move to group ${gid}`, undefined, () => {
         ask(app, { type: 'move', shards: [shard], gid });

@@ -10,9 +10,9 @@ export function holds(claim: Claim, player: Player, since: number): boolean {
   switch (claim.type) {
     case 'leads':
       return isLeader(nodeOf(player, claim.node), claim.term, claim.term);
-    case 'someoneLeads':
+    case 'anyLeader':
       return all(player).some((node) => isLeader(node, claim.termMin, Number.POSITIVE_INFINITY));
-    case 'nobodyLeads':
+    case 'noLeader':
       return all(player).every((node) => node?.role !== 'leader');
     case 'role': {
       const node = nodeOf(player, claim.node);
@@ -57,9 +57,9 @@ export function claimText(claim: Claim): string {
   switch (claim.type) {
     case 'leads':
       return `${claim.node} leads term ${claim.term}`;
-    case 'someoneLeads':
+    case 'anyLeader':
       return `there is a leader in term ${claim.termMin} or later`;
-    case 'nobodyLeads':
+    case 'noLeader':
       return 'there is no leader';
     case 'role':
       return `${claim.node} is ${ROLES[claim.role]}${during(claim.term)}`;

@@ -28,7 +28,7 @@ export const election: Story = {
         'heartbeat until its randomized election timeout expires. The ring around a node ' +
         'shows the time left.',
       steps: [{ forMicros: 150 * MILLI }],
-      claims: [{ type: 'nobodyLeads' }],
+      claims: [{ type: 'noLeader' }],
     },
     {
       say:
@@ -77,10 +77,10 @@ export const election: Story = {
       say:
         'n3 crashes and its heartbeats stop. One of the followers times out first and is ' +
         'elected in a later term.',
-      steps: [{ act: [kill('n3')], until: [{ type: 'someoneLeads', termMin: 2 }] }],
+      steps: [{ act: [kill('n3')], until: [{ type: 'anyLeader', termMin: 2 }] }],
       claims: [
         { type: 'down', node: 'n3' },
-        { type: 'someoneLeads', termMin: 2 },
+        { type: 'anyLeader', termMin: 2 },
       ],
     },
   ],
@@ -132,7 +132,7 @@ export const splitVote: Story = {
         },
       ],
       claims: [
-        { type: 'nobodyLeads' },
+        { type: 'noLeader' },
         { type: 'role', node: 'n1', role: 'candidate', term: 1 },
         { type: 'role', node: 'n2', role: 'candidate', term: 1 },
       ],
@@ -141,8 +141,8 @@ export const splitVote: Story = {
       say:
         'With equal timeouts, this could repeat forever. Each node picks a random timeout ' +
         'instead, so one node soon campaigns alone and wins a later term.',
-      steps: [{ until: [{ type: 'someoneLeads', termMin: 2 }] }],
-      claims: [{ type: 'someoneLeads', termMin: 2 }],
+      steps: [{ until: [{ type: 'anyLeader', termMin: 2 }] }],
+      claims: [{ type: 'anyLeader', termMin: 2 }],
     },
   ],
 };
@@ -257,10 +257,10 @@ export const staleRead: Story = {
         'they are the leader, in different terms. Only the new one can commit entries.',
       steps: [
         {
-          until: [{ type: 'someoneLeads', termMin: 2 }],
+          until: [{ type: 'anyLeader', termMin: 2 }],
         },
       ],
-      claims: [{ type: 'someoneLeads', termMin: 2 }],
+      claims: [{ type: 'anyLeader', termMin: 2 }],
     },
     {
       say:
@@ -276,7 +276,7 @@ export const staleRead: Story = {
       steps: [{ act: [HEAL], until: [{ type: 'role', node: 'n1', role: 'follower' }] }],
       claims: [
         { type: 'role', node: 'n1', role: 'follower' },
-        { type: 'someoneLeads', termMin: 2 },
+        { type: 'anyLeader', termMin: 2 },
       ],
     },
   ],
@@ -314,8 +314,8 @@ export const oneWayPartition: Story = {
       say:
         'The safeguard is CheckQuorum: a leader steps down if no majority replies within an ' +
         'election timeout. n1’s heartbeats stop, and another node is elected.',
-      steps: [{ until: [{ type: 'someoneLeads', termMin: 2 }] }],
-      claims: [{ type: 'someoneLeads', termMin: 2 }],
+      steps: [{ until: [{ type: 'anyLeader', termMin: 2 }] }],
+      claims: [{ type: 'anyLeader', termMin: 2 }],
     },
   ],
 };

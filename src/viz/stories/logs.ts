@@ -261,9 +261,9 @@ export const joint: Story = {
     },
     {
       say: 'n1 and n2 are shut down. The new members elect a leader.',
-      steps: [{ act: [kill('n1'), kill('n2')], until: [{ type: 'someoneLeads', termMin: 2 }] }],
+      steps: [{ act: [kill('n1'), kill('n2')], until: [{ type: 'anyLeader', termMin: 2 }] }],
       claims: [
-        { type: 'someoneLeads', termMin: 2 },
+        { type: 'anyLeader', termMin: 2 },
         { type: 'down', node: 'n1' },
       ],
     },

@@ -13,8 +13,8 @@ import type { Role } from '../model/raft-node.js';
 export type Claim =
   | { readonly type: 'leads'; readonly node: string; readonly term: number }
   /** Some node is the leader of term `termMin` or later. */
-  | { readonly type: 'someoneLeads'; readonly termMin: number }
-  | { readonly type: 'nobodyLeads' }
+  | { readonly type: 'anyLeader'; readonly termMin: number }
+  | { readonly type: 'noLeader' }
   | { readonly type: 'role'; readonly node: string; readonly role: Role; readonly term?: number }
   | { readonly type: 'follows'; readonly node: string; readonly leader: string }
   | { readonly type: 'down'; readonly node: string }

@@ -10,7 +10,7 @@ import { sleep, unixMs } from '../timers.js';
 import { CommandClient } from './command-client.js';
 import type { CommandPort } from './live-protocol.js';
 
-export const WITNESSES = 3;
+export const TEST_CLIENTS = 3;
 /**
  * The key suffixes. They hash to slots half the slot range apart, so with two groups each owns one
  * key, and killing either leader visibly delays the clients.
@@ -20,10 +20,10 @@ const KEYS = ['a', 'c'];
 const OPERATIONS_OF_KEYS = 500;
 /** The pause between a client's operations, which keeps the load on the store negligible. */
 const THINK_MS = 60;
-const AGAIN_MS = 100;
+const RETRY_MS = 100;
 const NANOS = 1_000;
 
-export interface WitnessesOptions {
+export interface TestClientsOptions {
   readonly port: CommandPort;
   readonly now: () => Micros;
   /** Called when an operation starts, and again when its reply arrives. */
@@ -32,17 +32,17 @@ export interface WitnessesOptions {
 
 type Asked = Pick<HistoryOperation, 'client' | 'op' | 'key' | 'value'>;
 
-export class Witnesses {
-  readonly #options: WitnessesOptions;
+export class TestClients {
+  readonly #options: TestClientsOptions;
   readonly #clients: readonly CommandClient[];
   /** A prefix that makes this run's keys and sessions unique. */
   readonly #run = `page:${unixMs().toString(36)}`;
   #count = 0;
   #isOver = false;
 
-  constructor(options: WitnessesOptions) {
+  constructor(options: TestClientsOptions) {
     this.#options = options;
-    this.#clients = Array.from({ length: WITNESSES }, () => new CommandClient(options.port));
+    this.#clients = Array.from({ length: TEST_CLIENTS }, () => new CommandClient(options.port));
     for (const [at, client] of this.#clients.entries()) void this.#use(client, `client-${at + 1}`);
   }
 
@@ -60,13 +60,13 @@ export class Witnesses {
         const value = `${name}.${number}`;
         const session = ['CONCLAVE.SESSION', `${this.#run}:${name}`, number];
         const words = [...session, 'SET', key, value];
-        await this.#tell(client, { client: name, op: 'put', key, value }, words);
-      } else await this.#tell(client, { client: name, op: 'get', key }, ['GET', key]);
+        await this.#perform(client, { client: name, op: 'put', key, value }, words);
+      } else await this.#perform(client, { client: name, op: 'get', key }, ['GET', key]);
       await sleep(THINK_MS);
     }
   }
 
-  async #tell(
+  async #perform(
     client: CommandClient,
     asked: Asked,
     words: readonly (string | number)[],
@@ -89,7 +89,7 @@ export class Witnesses {
       try {
         return await client.words(words);
       } catch {
-        await sleep(AGAIN_MS);
+        await sleep(RETRY_MS);
       }
     }
     return undefined;
