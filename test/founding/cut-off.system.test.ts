@@ -34,7 +34,7 @@ async function clientsOf(t: Test, host: string): Promise<(() => Promise<number>)
 
 test('network: clients leave a server that is cut off', { skip }, async (t) => {
   // A leader that is slow on a busy machine must not give way to one that all reach.
-  const machines = new Machines(t, '--health-port', '6390', '--election', '1500');
+  const machines = new Machines(t, { words: ['--health-port', '6390', '--election', '1500'] });
   await machines.startAll();
   const readiness = async (server: Name) =>
     (await fetch(`http://${server}.test:6390/readyz`)).status;

@@ -19,11 +19,16 @@ export class ServerProcess {
   #isOver = false;
   #waiting: (() => void)[] = [];
 
-  /** `within` is a command that becomes the one behind it. */
-  constructor(words: readonly string[], nodeOptions = '', within: readonly string[] = []) {
+  /** `within` is a command that executes the server, and `main` the entry point of the CLI. */
+  constructor(
+    words: readonly string[],
+    nodeOptions = '',
+    within: readonly string[] = [],
+    main = MAIN,
+  ) {
     const env = { ...process.env, CI: '', NODE_OPTIONS: nodeOptions };
     const stdio = ['ignore', 'pipe', 'pipe'] as ['ignore', 'pipe', 'pipe'];
-    const [program = '', ...rest] = [...within, process.execPath, MAIN, 'serve', ...words];
+    const [program = '', ...rest] = [...within, process.execPath, main, 'serve', ...words];
     const child = spawn(program, rest, { env, stdio });
     this.child = child;
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -46,6 +51,10 @@ export class ServerProcess {
   /** Its Redis port, once it serves. */
   get port(): number {
     return Number(/resp=[\d.]+:(\d+)/.exec(this.stdout)?.[1] ?? 0);
+  }
+
+  get hasEnded(): boolean {
+    return this.#isOver;
   }
 
   /** Whether SIGSTOP has stopped all of its threads. Linux only. */

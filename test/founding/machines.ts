@@ -10,22 +10,36 @@ import { type Shown, WireClient } from '../redis/wire-client.js';
 import { askOn, ServerProcess } from './fleet.js';
 
 export const NAMES = ['a', 'b', 'c'] as const;
-export type Name = (typeof NAMES)[number];
+/** With a fourth machine, which is not in the initial cluster and joins it later. */
+export const NAMES_WITH_SPARE = [...NAMES, 'd'] as const;
+export type Name = (typeof NAMES_WITH_SPARE)[number];
 
 export const PASSWORD = 'of-the-test';
-const subnetOf = (name: Name): string => `10.0.${NAMES.indexOf(name)}`;
+const subnetOf = (name: Name): string => `10.0.${NAMES_WITH_SPARE.indexOf(name)}`;
+
+export interface MachinesOptions {
+  /** Command-line options for all servers. */
+  readonly words?: readonly string[];
+  /** Default: `NAMES`. */
+  readonly names?: readonly Name[];
+  /** The CLI entry point of the build under test. Default: this build's. */
+  readonly main?: string | undefined;
+}
 
 export class Machines {
   readonly #folder: string;
   readonly #words: readonly string[];
+  readonly #names: readonly Name[];
+  readonly #main: string | undefined;
   readonly #processes = new Map<Name, ServerProcess>();
 
-  /** `words` are options that all servers get. */
-  constructor(t: Test, ...words: string[]) {
+  constructor(t: Test, { words = [], names = NAMES, main }: MachinesOptions = {}) {
     this.#folder = t.testdir({ password: PASSWORD });
     this.#words = words;
+    this.#names = names;
+    this.#main = main;
     const authority = new Authority(join(this.#folder, 'ca'));
-    for (const name of NAMES) {
+    for (const name of this.#names) {
       authority.issue(join(this.#folder, `certs-${name}`), { names: `DNS:${name}.test` });
       configure(`ip netns add ${name}
         ip link add name to-${name} type veth peer name wire netns ${name}
@@ -36,18 +50,19 @@ export class Machines {
     this.cut();
     t.teardown(async () => {
       await Promise.all([...this.#processes.values()].map((it) => it.end('SIGKILL')));
-      for (const name of NAMES) configure(`ip link delete to-${name}; ip netns delete ${name}`);
+      for (const name of this.#names)
+        configure(`ip link delete to-${name}; ip netns delete ${name}`);
     });
   }
 
   /** Each has the address that ends in that number, and no other, behind its name. */
   renumber(host: number): void {
-    for (const name of NAMES) {
+    for (const name of this.#names) {
       configure(`ip -n ${name} address flush dev wire
         ip -n ${name} address add ${subnetOf(name)}.${host}/24 dev wire
         ip -n ${name} route add default via ${subnetOf(name)}.1`);
     }
-    setHosts(NAMES.map((name) => `${subnetOf(name)}.${host} ${name}.test`));
+    setHosts(this.#names.map((name) => `${subnetOf(name)}.${host} ${name}.test`));
   }
 
   /** Packets vanish on these ways, from the first to the second, and on no others. */
@@ -61,7 +76,12 @@ export class Machines {
   /** No machine sends faster, to all others together. */
   limit(megabits: number): void {
     const bucket = `tbf rate ${megabits}mbit burst 256k latency 50ms`;
-    for (const name of NAMES) configure(`tc -n ${name} qdisc replace dev wire root ${bucket}`);
+    for (const name of this.#names)
+      configure(`tc -n ${name} qdisc replace dev wire root ${bucket}`);
+  }
+
+  dataOf(name: Name): string {
+    return join(this.#folder, name);
   }
 
   start(name: Name): ServerProcess {
@@ -69,9 +89,10 @@ export class Machines {
     const words = [
       ...['--join', 'a.test,b.test,c.test', '--name', name, '--certs', path(`certs-${name}`)],
       ...['--host', '0.0.0.0', '--password-file', path('password')],
-      ...['--data', path(name), '--no-http', ...this.#words],
+      ...(name === 'd' ? ['--advertise', 'd.test'] : []),
+      ...['--data', this.dataOf(name), '--no-http', ...this.#words],
     ];
-    const server = new ServerProcess(words, '', ['ip', 'netns', 'exec', name]);
+    const server = new ServerProcess(words, '', ['ip', 'netns', 'exec', name], this.#main);
     this.#processes.set(name, server);
     return server;
   }

@@ -54,7 +54,7 @@ for (const { what, ways, ms } of CUTS) {
 test('network: long values, a move and a snapshot at 100 Mbit/s depose nobody', {
   skip,
 }, async (t) => {
-  const machines = new Machines(t, '--groups', '2', '--shards', '4');
+  const machines = new Machines(t, { words: ['--groups', '2', '--shards', '4'] });
   await machines.startAll();
   const admin = (...words: string[]) => machines.ask('a', 'CONCLAVE.ADMIN', ...words);
   const status = async () => String(await machines.ask('a', 'CONCLAVE.STATUS'));
