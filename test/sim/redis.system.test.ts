@@ -1,4 +1,7 @@
 import { t as file, test } from 'tap';
+import { scriptEngine } from '../../src/redis/script-engine.js';
+import type { Violation } from '../../src/sim/kernel.js';
+import { redisWithScripts } from '../../src/sim/scenarios/redis/redis.js';
 import { simulate } from '../../src/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
@@ -12,6 +15,10 @@ const REACHED = [
   'redis: numbered command sent again',
   'redis: transaction of watched keys',
   'redis: transaction refused, a watched key had changed',
+  'redis: large value written',
+  'redis: large value written in parts',
+  'redis: transaction that watches a deleted key executed',
+  'redis: transaction that watches a deleted key refused',
   'port: process died',
   'port: INCRBY unknown',
   'port: INCRBY never',
@@ -57,6 +64,35 @@ test('redis: the canary: clients of the port see commands done twice, denied, or
 test('redis: the canary: clients see numbered commands executed again, and watches not judged (I4, I15)', (t) => {
   const found = (bug: string) => [1, 6].flatMap((seed) => run(seed, bug).violations);
   t.match(found('I4-numbered-executed-again')[0], { detail: /^S15|told/ });
-  t.match(found('I15-watch-not-judged')[0], { detail: /accounts/ });
+  t.match(found('I15-watch-not-judged')[0], { detail: /accounts|EXEC ran/ });
+  t.end();
+});
+
+test('redis: clients notice an unwatched deletion and a corrupted large value', (t) => {
+  const bugs = {
+    'I15-deletion-not-watched': /EXEC ran/,
+    'value-part-misplaced': /as it was written/,
+  };
+  for (const [bug, detail] of Object.entries(bugs)) {
+    let found: Violation | undefined;
+    for (let seed = 1; found === undefined && seed <= 30; seed++)
+      [found] = run(seed, bug).violations;
+    t.match(found, { detail }, bug);
+  }
+  t.end();
+});
+
+test('redis: scripts are atomic, linearizable and the same on all replicas', (t) => {
+  const options = { scenario: redisWithScripts(scriptEngine), durationMicros: 5_000_000 };
+  checkSeeds(t, {
+    seeds: Number(process.env['SCRIPT_SEEDS'] ?? 8),
+    run: (seed) => simulate({ ...options, seed }),
+    reached: ['redis: transfer by a script'],
+  });
+  let found: Violation | undefined;
+  for (let seed = 1; found === undefined && seed <= 10; seed++) {
+    [found] = simulate({ ...options, seed, bug: 'script-seeded-by-replica' }).violations;
+  }
+  t.match(found, { invariant: 'redis.S19' });
   t.end();
 });

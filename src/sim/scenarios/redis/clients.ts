@@ -15,10 +15,30 @@ import type { Prng } from '../../../random/prng.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import { ANYTHING, fill } from './anything.js';
+import { largeValue, type Sequence, watchDeleted } from './sequences.js';
 import { ACCOUNTS, COUNTER, type Witnesses } from './witnesses.js';
-import { command, type PlainReply, replyOf, transaction, versionsOf, watched } from './words.js';
+import {
+  command,
+  evaluate,
+  type PlainReply,
+  replyOf,
+  transaction,
+  versionsOf,
+  watched,
+} from './words.js';
 
 const NANOS = 1000;
+
+/** Runs the command in its arguments. */
+const CALL_SCRIPT = 'return redis.call(unpack(ARGV))';
+/** Moves a random amount between two accounts in separate steps, and returns both balances. */
+const TRANSFER_SCRIPT = `
+  local amount = math.random(9)
+  for at, sign in ipairs({ -1, 1 }) do
+    local balance = tonumber(redis.call('GET', KEYS[at]) or 0)
+    redis.call('SET', KEYS[at], balance + sign * amount)
+  end
+  return redis.call('MGET', KEYS[1], KEYS[2])`;
 
 export interface RedisPlan {
   /** Operations under way at a time. */
@@ -29,6 +49,8 @@ export interface RedisPlan {
   /** A request is given up after that; 0: never. */
   readonly patienceMicros: number;
   readonly briefMillis: number;
+  /** Whether the replicas have a Lua interpreter. */
+  readonly hasScripts: boolean;
 }
 
 export interface RedisWorld {
@@ -119,7 +141,10 @@ export class RedisSimClient {
 
   #act(slot: string, then: () => void): void {
     const die = this.#random.below(100);
-    if (die < 35) this.#string(slot, then);
+    if (die < 1) this.#runSequence(largeValue, then);
+    else if (die < 4) this.#runSequence(watchDeleted, then);
+    else if (die < 10 && this.#plan.hasScripts) this.#transferByScript(then);
+    else if (die < 35) this.#string(slot, then);
     else if (die < 50) this.#versioned(slot, then);
     else if (die < 62) this.#raise(slot, then);
     else if (die < 70) this.#transfer(then);
@@ -185,7 +210,10 @@ export class RedisSimClient {
       ? line.replace('VALUE', value ?? '')
       : `${line}${value === undefined ? '' : ` ${value}`}`;
     const operation: Operation = { op, key, ...(value !== undefined && { value }) };
-    const request = { kind: op === 'get' ? 'read' : 'once', bytes: command(text) } as const;
+    const isScripted = this.#plan.hasScripts && this.#random.chance(1, 2);
+    const request = isScripted
+      ? ({ kind: 'once', bytes: evaluate(CALL_SCRIPT, `0 ${text}`) } as const)
+      : ({ kind: op === 'get' ? 'read' : 'once', bytes: command(text) } as const);
     this.#tell(
       { client, model: 'kv', operation },
       request,
@@ -258,6 +286,38 @@ export class RedisSimClient {
     const amount = 1 + this.#random.below(9);
     const [a, b] = this.#random.shuffle(ACCOUNTS);
     this.#ask('once', transaction([`DECRBY ${a} ${amount}`, `INCRBY ${b} ${amount}`]), then);
+  }
+
+  #transferByScript(then: () => void): void {
+    const keys = `2 ${this.#random.shuffle(ACCOUNTS).join(' ')}`;
+    this.#ask('once', evaluate(TRANSFER_SCRIPT, keys, this.#random.uint32()), (reply) => {
+      const { sim, witnesses } = this.#world;
+      if (Array.isArray(reply)) {
+        sim.sometimes('redis: transfer by a script');
+        witnesses.balances(this.name, reply);
+      } else if (reply !== undefined) witnesses.wrongReply(this.name, `EVAL returned ${reply}`);
+      then();
+    });
+  }
+
+  /** Runs a sequence on a new key, and then deletes the key to keep the state small. */
+  #runSequence(create: typeof largeValue, then: () => void): void {
+    const { sim, witnesses } = this.#world;
+    const key = `own:${this.#value()}`;
+    const sequence = create(key, this.#random, (what) => sim.sometimes(`redis: ${what}`));
+    const finish = (): void => this.#ask('once', command(`DEL ${key}`), then);
+    const proceed = (next: ReturnType<Sequence['next']>): void => {
+      if (next.done === true) {
+        if (next.value !== undefined) witnesses.wrongReply(this.name, next.value);
+        finish();
+        return;
+      }
+      this.#ask(...next.value, (reply) => {
+        if (reply === undefined) finish();
+        else proceed(sequence.next(reply));
+      });
+    };
+    proceed(sequence.next());
   }
 
   /** Reads, thinks, and writes if nobody has written meanwhile. */

@@ -4,6 +4,8 @@
  * transactions whole, numbered commands executed once, and what has expired gone for good. In half
  * of the seeds clients come through the product's port (`port/port-run.ts`).
  */
+
+import type { Scripts } from '../../../../actors/redis/scripts/evaluate.js';
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
@@ -24,7 +26,7 @@ import { RIGHT_PORT } from './port/port-process.js';
 import { PortRun } from './port/port-run.js';
 import { PORT_ZOO } from './port/zoo.js';
 import { Witnesses } from './witnesses.js';
-import { REDIS_ZOO, rightMachine } from './zoo.js';
+import { machineWithScripts, REDIS_ZOO, type RedisZoo, rightMachine, scriptZoo } from './zoo.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -38,6 +40,22 @@ export const redisScenario: Scenario = {
   ...zooOf({ ...REDIS_ZOO, ...PORT_ZOO }),
   start,
 };
+
+/**
+ * The scenario with clients that also run Lua scripts. It is not in the registry, because the
+ * simulator also runs in the browser and cannot load the interpreter: the caller supplies it.
+ */
+export function redisWithScripts(engine: Scripts['engine']): Scenario {
+  const scripts = { engine, shard: 0, shards: 1 };
+  const zoo = scriptZoo(scripts);
+  return {
+    ...redisScenario,
+    name: 'redis-scripts',
+    description: 'Redis commands and Lua scripts on replicas, under all faults.',
+    ...zooOf(zoo),
+    start: (world) => new RedisRun(world, zoo, scripts).run(),
+  };
+}
 
 /** In half of the seeds clients talk to the port, in bytes; in the others to the replicas. */
 function start(world: World): ScenarioRun {
@@ -62,11 +80,12 @@ class RedisRun {
   readonly #clients: RedisSimClient[] = [];
   #lost: ReadonlySet<string> = new Set();
 
-  constructor(world: World) {
+  constructor(world: World, zoo: RedisZoo = REDIS_ZOO, scripts?: Scripts) {
     this.#world = world;
     const { sim, random } = world;
     this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
-    const bug = Object.entries(REDIS_ZOO).find(([name]) => world.hasBug(name))?.[1];
+    const machine = scripts === undefined ? rightMachine : () => machineWithScripts(scripts);
+    const bug = Object.entries(zoo).find(([name]) => world.hasBug(name))?.[1];
     this.#options = drawRaftOptions(random, false);
     const often = random.pick([300, 2000] as const);
     const maxRaftState = random.pick([-1, often, 20_000] as const);
@@ -75,17 +94,17 @@ class RedisRun {
       maxRaftState: bug?.needsSnapshots === true ? often : maxRaftState,
       sessionTtlMicros: random.pick([3, 3600] as const) * SECOND,
     };
-    this.#plan = this.#drawPlan();
+    this.#plan = { ...this.#drawPlan(), hasScripts: scripts !== undefined };
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#raft = new RaftOracle(sim, { names: this.#names, initial, stateIn });
     this.#redis = new RedisOracle(
       sim,
       this.#rsm.sessionTtlMicros,
-      bug?.isCommon === true ? bug.machine({ clock: () => 0 }) : rightMachine(),
+      bug?.isCommon === true ? bug.machine({ clock: () => 0 }) : machine(),
     );
     this.#witnesses = new Witnesses(sim, this.#redis);
     sim.mark(JSON.stringify({ ...this.#options, ...this.#rsm, ...this.#plan }));
-    this.#spawn(bug?.machine ?? rightMachine);
+    this.#spawn(bug?.machine ?? machine);
   }
 
   run(): ScenarioRun {
@@ -109,7 +128,7 @@ class RedisRun {
     };
   }
 
-  #drawPlan(): RedisPlan {
+  #drawPlan(): Omit<RedisPlan, 'hasScripts'> {
     const { random } = this.#world;
     return {
       slots: random.pick([1, 2, 4] as const),

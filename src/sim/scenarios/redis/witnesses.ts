@@ -57,6 +57,11 @@ export class Witnesses {
     this.#oracle.fail('S14', `${client} saw the accounts at ${a} and ${b}`);
   }
 
+  /** A client got a reply that contradicts its own earlier commands (S14). */
+  wrongReply(client: string, detail: string): void {
+    this.#oracle.fail('S14', `${client}: ${detail}`);
+  }
+
   /** A key that is written once and expires soon. */
   newBrief(key: string): Brief {
     const brief = { key, isAcknowledged: false, goneMicros: Number.POSITIVE_INFINITY };

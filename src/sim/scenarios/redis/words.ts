@@ -17,6 +17,10 @@ export function command(line: string, random = 0): Uint8Array {
   return encodeCommand(wordsOf(line), random);
 }
 
+export function evaluate(script: string, line: string, random = 0): Uint8Array {
+  return encodeCommand([bytesOf('EVAL'), bytesOf(script), ...wordsOf(line)], random);
+}
+
 export function transaction(lines: readonly string[], watch: readonly Watched[] = []): Uint8Array {
   return encodeTransaction({ multi: lines.map(wordsOf), watch });
 }

@@ -3,10 +3,17 @@
  * checks see them. They live here, so that the product holds no trace of them.
  */
 
+import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { RestoreSink } from '../../../../actors/raft/paced-service.js';
 import { concatenate } from '../../../../actors/raft/snapshot-store.js';
 import { RedisMachine } from '../../../../actors/redis/redis-machine.js';
-import { decodeRequest, encodeTransaction } from '../../../../actors/redis/request.js';
+import {
+  decodeRequest,
+  encodeCommand,
+  encodePart,
+  encodeTransaction,
+} from '../../../../actors/redis/request.js';
+import type { Scripts } from '../../../../actors/redis/scripts/evaluate.js';
 import { closing } from '../../../../actors/rsm/closing.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import type { LifeOfReplica } from '../kv/replica.js';
@@ -29,6 +36,10 @@ const SMALL = { chunkBytes: 60, sessionTtlMs: 1_000_000_000_000 } as const;
 
 export function rightMachine(): RedisMachine {
   return new RedisMachine(SMALL);
+}
+
+export function machineWithScripts(scripts: Scripts): RedisMachine {
+  return new RedisMachine({ ...SMALL, scripts });
 }
 
 class MergingMachine extends RedisMachine {
@@ -60,7 +71,9 @@ class BlindMachine extends RedisMachine {
   }
 }
 
-export const REDIS_ZOO: Readonly<Record<string, Mutant>> = {
+export type RedisZoo = Readonly<Record<string, Mutant>>;
+
+export const REDIS_ZOO: RedisZoo = {
   'F6-keys-merged': {
     what: 'a restored snapshot leaves the keys that were there before',
     caughtBy: ['S18', 'S19'],
@@ -116,4 +129,56 @@ export const REDIS_ZOO: Readonly<Record<string, Mutant>> = {
     isCommon: true,
     machine: () => new BlindMachine(SMALL),
   },
+  'I15-deletion-not-watched': {
+    what: 'a watched key that is created and deleted again counts as unchanged',
+    caughtBy: ['S14'],
+    isCommon: true,
+    machine: () => {
+      return new (class extends RedisMachine {
+        override apply(...given: Parameters<RedisMachine['apply']>): Uint8Array {
+          const request = decodeRequest(given[0]);
+          if (!('multi' in request)) return super.apply(...given);
+          const watch = request.watch.filter(([key, version]) => {
+            return version >= 0 || this.keyspace.get(key) !== undefined;
+          });
+          return super.apply(encodeTransaction({ ...request, watch }), given[1]);
+        }
+      })(SMALL);
+    },
+  },
+  'value-part-misplaced': {
+    what: 'every part of a large value is written at the start of the value',
+    caughtBy: ['S14'],
+    isCommon: true,
+    machine: () => {
+      return new (class extends RedisMachine {
+        override apply(...given: Parameters<RedisMachine['apply']>): Uint8Array {
+          const request = decodeRequest(given[0]);
+          if (!('part' in request)) return super.apply(...given);
+          return super.apply(encodePart({ ...request.part, offset: 0 }), given[1]);
+        }
+      })(SMALL);
+    },
+  },
 };
+
+/** Bugs that show only where replicas run scripts. */
+export function scriptZoo(scripts: Scripts): RedisZoo {
+  return {
+    'script-seeded-by-replica': {
+      what: "each replica seeds a script's math.random from its own clock",
+      caughtBy: ['S19'],
+      machine: ({ clock }) => {
+        return new (class extends RedisMachine {
+          override apply(...given: Parameters<RedisMachine['apply']>): Uint8Array {
+            const request = decodeRequest(given[0]);
+            const isScript =
+              'argv' in request && stringOf(request.argv[0] as Uint8Array) === 'EVAL';
+            if (!isScript) return super.apply(...given);
+            return super.apply(encodeCommand(request.argv, clock() >>> 0), given[1]);
+          }
+        })({ ...SMALL, scripts });
+      },
+    },
+  };
+}
