@@ -46,18 +46,16 @@ test('servers: a pause during a sync does not stretch timeouts as a slow disk do
   await sleep(PAUSE_MS);
   paused.child.kill('SIGCONT');
 
-  // The error names the request timeout: 5 s, or 20 syncs if that is more. The second request
-  // starts after the replica has reported its sync time.
-  const client = new WireClient(paused.port);
-  t.teardown(() => client.close());
-  await client.ask('SET', 'k', 'after').catch(() => undefined);
-  let timeoutMs = Number.NaN;
-  await until(async () => {
-    const next = new WireClient(paused.port);
-    const reply = await next.ask('SET', 'k', 'after').catch(() => undefined);
-    next.close();
-    timeoutMs = Number(/within (\d+) ms/.exec(String(reply))?.[1]);
-    return !Number.isNaN(timeoutMs);
-  });
-  t.ok(timeoutMs < 10 * PAUSE_MS, `requests time out after ${timeoutMs} ms`);
+  // The error names the request timeout: 5 s, or 20 syncs if that is more. The first request may
+  // start before the replica has reported its sync latency.
+  for (let errors = 0; errors < 2 && t.passing(); ) {
+    const client = new WireClient(paused.port);
+    // A server without a leader closes its connections from time to time.
+    const reply = await client.ask('SET', 'k', 'after').catch(() => undefined);
+    client.close();
+    if (reply === undefined) continue;
+    errors++;
+    const timeoutMs = Number(/within (\d+) ms/.exec(String(reply))?.[1]);
+    t.ok(timeoutMs < 10 * PAUSE_MS, String(reply));
+  }
 });

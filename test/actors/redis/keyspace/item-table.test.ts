@@ -169,6 +169,35 @@ test('item table: gaps are closed, so that it takes little more than what is in 
   t.end();
 });
 
+test('item table: compaction leaves alone the slabs that a snapshot still reads', (t) => {
+  const table = new ItemTable();
+  const put = (key: string, version: number): void => {
+    const item = table.add(Buffer.from(key), { version, expiresMs: NEVER, length: 500 });
+    item.setValue(Buffer.alloc(500, version & 0xff));
+  };
+  const remove = (key: string): void => table.delete(table.get(Buffer.from(key)) as Item);
+  // Half of every slab is a gap when the snapshot begins, so each is a candidate for compaction.
+  const expected: [string, Known][] = [];
+  for (let at = 1; at <= 4000; at++) put(`old-${at}`, at);
+  for (let at = 1; at <= 4000; at++) {
+    if (at % 2 === 0) remove(`old-${at}`);
+    else expected.push([`old-${at}`, { version: at, expiresMs: NEVER, length: 500 }]);
+  }
+  const walk = { expected, items: table.freeze(), at: 0 };
+  t.ok(walkOn(walk, 10));
+  // New records would reuse the memory and the id of a slab that was freed.
+  for (let at = 1; at <= 4000; at++) {
+    table.tidy();
+    put(`new-${at}`, 1);
+    if (at % 4 === 0) remove(`new-${at - 1}`);
+  }
+  t.ok(walkOn(walk, Number.POSITIVE_INFINITY), 'the snapshot has every item as it was');
+  const before = table.memoryBytes;
+  for (let round = 0; round < 20; round++) table.tidy();
+  t.ok(table.memoryBytes < before, 'the postponed compaction happens afterwards');
+  t.end();
+});
+
 test('key index: it finds every place, however it grows and shrinks', (t) => {
   const hashOf = (place: number): number => Math.imul(place >>> 1, 0x9e3779b1) ^ (place >>> 9);
   const index = new KeyIndex();
