@@ -66,21 +66,25 @@ export function decodeReadResult(bytes: Uint8Array): ReadResult {
 export function encodeAdminRequest(request: AdminRequest): Uint8Array {
   if (request.type === 'status') return encode(['status']);
   if (request.type === 'transfer') return encode(['transfer', request.target]);
-  const { voters, learners } = request.membership;
-  return encode(['change', voters, learners]);
+  const { voters, learners, epoch } = request.membership;
+  return encode(['change', voters, learners, ...(epoch === undefined ? [] : [epoch])]);
 }
 
 /** The machine's event. */
 export function decodeAdminRequest({ payload, from, correlation }: Envelope, now: number) {
   const waiter: Caller = { client: from, correlation };
-  const [type, second, third] = array(unpack(payload), 1);
+  const [type, second, third, epoch] = array(unpack(payload), 1);
   if (type === 'status') return { type: 'statusRequested', now, waiter } satisfies RaftInternal;
   if (type === 'transfer') {
     const target = text(second);
     return { type: 'transferRequested', now, target, waiter } satisfies RaftInternal;
   }
   if (type !== 'change') throw new MalformedMessage('a request of no known kind');
-  const membership = { voters: array(second, 0).map(text), learners: array(third, 0).map(text) };
+  const membership = {
+    voters: array(second, 0).map(text),
+    learners: array(third, 0).map(text),
+    ...(epoch !== undefined && { epoch: count(epoch) }),
+  };
   return { type: 'changeRequested', now, membership, waiter } satisfies RaftInternal;
 }
 

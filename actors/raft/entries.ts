@@ -4,7 +4,7 @@
  */
 import { type Configuration, MEMBERS_MAX } from '../../machines/raft/configuration.js';
 import type { PlacedConfiguration } from '../../machines/raft/log-metadata.js';
-import { array, MalformedMessage, text, unpack } from '../codec/fields.js';
+import { array, count, MalformedMessage, text, unpack } from '../codec/fields.js';
 import { type Encodable, encode } from '../codec/positional.js';
 import { forEachPacked } from '../log-cache.js';
 
@@ -71,13 +71,15 @@ export function readEntries(
 }
 
 export function fromConfiguration(configuration: Configuration): Encodable {
-  const { voters, outgoing, learners, learnersNext } = configuration;
-  return [voters, outgoing, learners, learnersNext];
+  const { voters, outgoing, learners, learnersNext, epoch } = configuration;
+  return [voters, outgoing, learners, learnersNext, ...(epoch === undefined ? [] : [epoch])];
 }
 
 export function toConfiguration(value: unknown): Configuration {
-  const [voters, outgoing, learners, learnersNext] = array(value, 4).map(names);
-  const configuration = { voters, outgoing, learners, learnersNext } as Configuration;
+  const fields = array(value, 4);
+  const [voters, outgoing, learners, learnersNext] = fields.slice(0, 4).map(names);
+  const epoch = fields.length > 4 && { epoch: count(fields[4]) };
+  const configuration = { voters, outgoing, learners, learnersNext, ...epoch } as Configuration;
   const all = [...configuration.voters, ...configuration.outgoing];
   if (configuration.learners.some((id) => all.includes(id))) {
     throw new MalformedMessage('a member that votes and learns');

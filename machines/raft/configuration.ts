@@ -19,12 +19,19 @@ export interface Configuration {
   readonly learners: readonly NodeId[];
   /** Voters of the old configuration that become learners when the joint one is left. */
   readonly learnersNext: readonly NodeId[];
+  /** The epoch of the request that produced this configuration; see `Membership.epoch`. */
+  readonly epoch?: number;
 }
 
 /** What a caller wants the members to be. */
 export interface Membership {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
+  /**
+   * A fencing token, for callers whose requests can arrive late. The epoch is stored in the log
+   * with the configuration, and leaders refuse a request with a lower epoch from then on.
+   */
+  readonly epoch?: number;
 }
 
 /** The configuration of a node that waits to be told: it has no members and cannot campaign. */
@@ -33,8 +40,14 @@ export const NO_MEMBERS: Configuration = simpleConfiguration({ voters: [], learn
 /** More members than this are refused: quorums of so many are slow and nobody meant it. */
 export const MEMBERS_MAX = 31;
 
-export function simpleConfiguration({ voters, learners }: Membership): Configuration {
-  return { voters: sorted(voters), outgoing: [], learners: sorted(learners), learnersNext: [] };
+export function simpleConfiguration({ voters, learners, epoch }: Membership): Configuration {
+  return {
+    voters: sorted(voters),
+    outgoing: [],
+    learners: sorted(learners),
+    learnersNext: [],
+    ...(epoch !== undefined && { epoch }),
+  };
 }
 
 export function isJoint(configuration: Configuration): boolean {
@@ -49,12 +62,13 @@ export function jointConfiguration(from: Configuration, to: Membership): Configu
     outgoing: from.voters,
     learners: sorted(to.learners.filter((id) => !from.voters.includes(id))),
     learnersNext: from.voters.filter(becomes),
+    ...(to.epoch !== undefined && { epoch: to.epoch }),
   };
 }
 
 /** `C_new`: what is in force when the joint configuration has been left. */
-export function afterJoint({ voters, learners, learnersNext }: Configuration): Configuration {
-  return simpleConfiguration({ voters, learners: [...learners, ...learnersNext] });
+export function afterJoint(joint: Configuration): Configuration {
+  return simpleConfiguration({ ...joint, learners: [...joint.learners, ...joint.learnersNext] });
 }
 
 /** Everybody that receives the log, sorted. */
@@ -109,7 +123,8 @@ export function isSameConfiguration(a: Configuration, b: Configuration): boolean
     isSame(a.voters, b.voters) &&
     isSame(a.outgoing, b.outgoing) &&
     isSame(a.learners, b.learners) &&
-    isSame(a.learnersNext, b.learnersNext)
+    isSame(a.learnersNext, b.learnersNext) &&
+    a.epoch === b.epoch
   );
 }
 

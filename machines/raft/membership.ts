@@ -54,7 +54,8 @@ export function appendOwn(
 
 /**
  * Takes a request for a change, one at a time. Where it cannot begin yet it waits for the term's
- * first commit, and for an earlier leader's change to end: `advanceChange` begins it.
+ * first commit, and for an earlier leader's change to end: `advanceChange` begins it. A request
+ * with a current epoch replaces the pending one, so a change that cannot finish blocks no other.
  */
 export function requestChange(context: RaftContext, event: EventOf<'changeRequested'>): Result {
   const { membership, waiter, now } = event;
@@ -62,12 +63,20 @@ export function requestChange(context: RaftContext, event: EventOf<'changeReques
   if (problem !== undefined) {
     return [context, [answerAdmin(waiter, failed(context, 'invalid', problem))]];
   }
-  if (leaderOf(context).change !== null) {
-    const detail = 'another change is under way';
-    return [context, [answerAdmin(waiter, failed(context, 'busy', detail))]];
+  const { change: pending } = leaderOf(context);
+  const { epoch } = membership;
+  const newestEpoch = Math.max(configurationOf(context).epoch ?? 0, pending?.membership.epoch ?? 0);
+  if (epoch !== undefined && epoch < newestEpoch) {
+    const detail = `epoch ${epoch} is out of date: the newest is ${newestEpoch}`;
+    return [context, [answerAdmin(waiter, failed(context, 'invalid', detail))]];
   }
+  const busy = failed(context, 'busy', 'another membership change is in progress');
+  if (pending !== null && epoch === undefined) return [context, [answerAdmin(waiter, busy)]];
   const change = { membership, waiter, deadline: now + context.options.catchUpMicros };
-  return advanceChange(withLeader(context, { change }), now);
+  return chain(
+    [withLeader(context, { change }), pending === null ? [] : [answerAdmin(pending.waiter, busy)]],
+    (next) => advanceChange(next, now),
+  );
 }
 
 /**
@@ -100,10 +109,7 @@ export function advanceChange(context: RaftContext, now: Micros): Result {
 }
 
 function withLearners(current: Configuration, newcomers: readonly NodeId[]): Configuration {
-  return simpleConfiguration({
-    voters: current.voters,
-    learners: [...current.learners, ...newcomers],
-  });
+  return simpleConfiguration({ ...current, learners: [...current.learners, ...newcomers] });
 }
 
 /** Without this an empty node would count at once, and writes wait for it (thesis §4.2.1; D10). */
