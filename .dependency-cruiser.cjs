@@ -7,14 +7,14 @@
 const PURE =
   '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz))/|^src/founding/introduction[.]';
 const NOT_PURE =
-  '^src/(router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|held-files|sync-thread|sync-worker|write-behind)[.])';
+  '^src/(router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|sync-thread|sync-worker|write-behind)[.])';
 
 /**
  * The way of a request through the Redis port, which the simulator runs as it is. Its types may name
  * what only threads have.
  */
 const PORT =
-  '^src/(aborted|event-loop|misspelt|timers|redis/(addresses|announced|ask-alone|asking|client-(socket|state)|connection(-commands)?|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|lack|later|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|onlookers|output-limit|placement|port-services|pushes|reply-writer|request-parser|run|scan-shards|script-texts|settings|shard-part|slow-scripts|spread|store-link|store-request|subscriptions|tracking(-commands)?|upload|whole-tries)|rsm/(asker|calls|disk-time|rsm-endpoint|shortage)|shards/(gathering|shard-endpoint))[.]';
+  '^src/(aborted|event-loop|misspelt|timers|redis/(addresses|announced|ask-alone|asking|client-(socket|state)|connection(-commands)?|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|lack|later|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|onlookers|output-limit|placement|port-services|pushes|reply-writer|request-parser|run|scan-shards|script-texts|settings|shard-part|slow-scripts|spread|store-link|store-request|subscriptions|tracking(-commands)?|upload|whole-tries)|rsm/(asker|calls|disk-time|rsm-endpoint|shortage)|shards/(gathering|pending-request|reconciler|shard-endpoint))[.]';
 
 module.exports = {
   forbidden: [

@@ -13,6 +13,12 @@ import { ignoredByRsmClient } from './rsm/ignored.js';
 import { singleMachine } from './rsm/single.js';
 import { ignoredByShard } from './shards/ignored.js';
 import { shardMachine } from './shards/shard.js';
+import {
+  groupMachine,
+  ignoredByGroup,
+  ignoredByReplica,
+  replicaMachine,
+} from './topology/lifecycle.js';
 
 /**
  * Every statechart in Conclave.
@@ -29,5 +35,7 @@ export const CHARTS: readonly Chart[] = [
   { name: 'rsm-client', machine: rsmClientMachine, ignored: ignoredByRsmClient },
   { name: 'single', machine: singleMachine, ignored: {} },
   { name: 'shard', machine: shardMachine, ignored: ignoredByShard },
+  { name: 'group', machine: groupMachine, ignored: ignoredByGroup },
+  { name: 'replica', machine: replicaMachine, ignored: ignoredByReplica },
   { name: 'pipeline', machine: pipelineMachine, ignored: ignoredByPipeline },
 ];

@@ -6,6 +6,13 @@ import {
   SHARDS_MAX,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
+import type {
+  OperatorCommand,
+  RefusalCode,
+  ServerCommand,
+} from '../../machines/topology/commands.js';
+import type { StoreLayout } from '../../machines/topology/layout.js';
+import type { RepairCommand } from '../../machines/topology/repair.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import {
@@ -24,6 +31,7 @@ const CHANGES: readonly Change['type'][] = ['join', 'leave', 'move', 'readdress'
 const SETTLED = 16;
 const LOAD = 17;
 const PLACE = 18;
+const TOPOLOGY = 19;
 
 const QUERY = 32;
 const PROGRESS = 33;
@@ -44,21 +52,39 @@ export type ControllerCommand =
       readonly number: number;
       readonly rates: ShardRates;
     }
-  /** The next placement; see `Placement`. */
-  | { readonly type: 'place'; readonly placement: Placement };
+  /** Replaces a layout of version 1. Only the logs of earlier releases have this command. */
+  | { readonly type: 'place'; readonly placement: Placement }
+  | { readonly type: 'topology'; readonly command: TopologyCommand };
 
-/**
- * Which replicas there are, and on which servers: a document of whoever starts them. The controller
- * only sees that each follows the one that its author knew.
- */
+export type TopologyCommand =
+  | OperatorCommand
+  | ServerCommand
+  | RepairCommand
+  /** Hands a layout of version 1 to the controller. Only the first such command has an effect. */
+  | { readonly type: 'adopt'; readonly layout: StoreLayout };
+
+export type TopologyResult =
+  /** `isNew` is false if there was nothing to change. */
+  | { readonly ok: true; readonly isNew: boolean; readonly layout: StoreLayout }
+  | { readonly ok: false; readonly code: RefusalCode; readonly detail: string };
+
+/** The store's layout, as it is stored and sent. */
 export interface Placement {
-  /** From 1 on; 0: the store is as it was made. */
+  /** The layout's number; 0 until the controller has a layout. */
   readonly number: number;
+  /** The layout as JSON. */
   readonly text: string;
 }
 
+/** Identifies the group that asks for a configuration in order to follow it. */
+export interface Follower {
+  readonly gid: GroupId;
+  /** The name of the first replica of the group's generation. */
+  readonly generation: string;
+}
+
 export type ControllerQuery =
-  | { readonly type: 'configuration'; readonly number: number }
+  | { readonly type: 'configuration'; readonly number: number; readonly follower?: Follower }
   | { readonly type: 'progress' }
   /** The placement, if it is newer than that one. */
   | { readonly type: 'placement'; readonly number: number }
@@ -102,6 +128,32 @@ export function encodePlace({ number, text }: Placement): Uint8Array {
   return new ByteWriter(16 + text.length).u8(PLACE).number(number).text(text).finish();
 }
 
+export function encodeTopology(command: TopologyCommand): Uint8Array {
+  return new ByteWriter().u8(TOPOLOGY).text(JSON.stringify(command)).finish();
+}
+
+export function encodeTopologyResult(result: TopologyResult): Uint8Array {
+  return new ByteWriter().u8(OK).text(JSON.stringify(result)).finish();
+}
+
+export function decodeTopologyResult(result: Uint8Array): TopologyResult {
+  const reader = new ByteReader(result);
+  const status = reader.u8();
+  if (status === OK) return readObject(reader) as TopologyResult;
+  return { ok: false, code: 'USAGE', detail: readRefusal(status, reader).detail };
+}
+
+function readObject(reader: ByteReader): object {
+  const text = reader.text();
+  try {
+    const value: unknown = JSON.parse(text);
+    if (typeof value === 'object' && value !== null) return value;
+  } catch {
+    // Reported below, like any other value that is not an object.
+  }
+  throw new MalformedMessage('text that is not a JSON object');
+}
+
 /** Throws `MalformedMessage` on what no client of this version has sent. */
 export function decodeControllerCommand(bytes: Uint8Array): ControllerCommand {
   const reader = new ByteReader(bytes);
@@ -115,6 +167,9 @@ export function decodeControllerCommand(bytes: Uint8Array): ControllerCommand {
   }
   if (kind === PLACE) {
     return { type: 'place', placement: { number: reader.count(), text: reader.text() } };
+  }
+  if (kind === TOPOLOGY) {
+    return { type: 'topology', command: readObject(reader) as TopologyCommand };
   }
   const type = CHANGES[kind];
   if (type === undefined) throw new MalformedMessage(`a command of kind ${kind}`);
@@ -140,8 +195,10 @@ function readChange(type: Change['type'], reader: ByteReader): Change {
   }
 }
 
-export function encodeQuery(number: number): Uint8Array {
-  return new ByteWriter(16).u8(QUERY).number(number).finish();
+export function encodeQuery(number: number, follower?: Follower): Uint8Array {
+  const writer = new ByteWriter(64).u8(QUERY).number(number);
+  if (follower !== undefined) writer.u32(follower.gid).text(follower.generation);
+  return writer.finish();
 }
 
 export function encodeProgressQuery(): Uint8Array {
@@ -160,7 +217,11 @@ export function encodePlacementQuery(number: number): Uint8Array {
 export function decodeControllerQuery(bytes: Uint8Array): ControllerQuery {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
-  if (kind === QUERY) return { type: 'configuration', number: reader.number() };
+  if (kind === QUERY) {
+    const query = { type: 'configuration', number: reader.number() } as const;
+    if (reader.isAtEnd) return query;
+    return { ...query, follower: { gid: reader.u32(), generation: reader.text() } };
+  }
   if (kind === PROGRESS) return { type: 'progress' };
   if (kind === PLACEMENT) return { type: 'placement', number: reader.count() };
   if (kind === SERVERS) return { type: 'servers', gid: reader.u32() };

@@ -1,7 +1,7 @@
 /**
- * The shard controller as a state machine: the history of configurations, and how far each group
- * has followed it. Replicated like any other (`actors/rsm`), so that a change that is retried takes
- * effect once and a query tells the newest.
+ * The shard controller's state machine. It holds the history of shard configurations, how far each
+ * group has followed that history, and the store's layout. It is replicated like any other state
+ * machine (`actors/rsm`), so retried commands take effect once and queries are linearizable.
  */
 import { type Change, changed, redistributed } from '../../machines/shards/changes.js';
 import {
@@ -11,6 +11,16 @@ import {
   SHARDS_MAX,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
+import { adopted } from '../../machines/topology/adopt.js';
+import { type LiveConfigurations, nextStep, specOf } from '../../machines/topology/advance.js';
+import { execute, TopologyRefusal } from '../../machines/topology/commands.js';
+import { withEpochs } from '../../machines/topology/edits.js';
+import { groupOf, LAYOUT_VERSION, type StoreLayout } from '../../machines/topology/layout.js';
+import {
+  afterRepairStep,
+  isRepairing,
+  resetConfiguration,
+} from '../../machines/topology/repair.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { StateMachine } from '../rsm/state-machine.js';
@@ -21,6 +31,7 @@ import {
   writeTexts,
 } from './configuration-codec.js';
 import {
+  type ControllerCommand,
   decodeControllerCommand,
   decodeControllerQuery,
   encodeChanged,
@@ -29,8 +40,11 @@ import {
   encodePlacement,
   encodeProgress,
   encodeServers,
+  encodeTopologyResult,
+  type Follower,
   NEWEST,
   type Placement,
+  type TopologyCommand,
 } from './controller-commands.js';
 import { LoadReports, type ShardRates, sorted } from './load-reports.js';
 
@@ -56,6 +70,7 @@ const PENDING_MAX = 1024;
 const SNAPSHOT_VERSIONS = [1, 2];
 const SNAPSHOT_VERSION = 2;
 const AS_MADE: Placement = { number: 0, text: '' };
+const REPAIRING = 'the store is being repaired: try again when it is ready';
 
 interface LoadReport {
   readonly gid: GroupId;
@@ -80,6 +95,8 @@ export class ControllerMachine implements StateMachine {
   readonly #left = new Map<GroupId, readonly string[]>();
   #complete = 0;
   #placement = AS_MADE;
+  /** The parsed placement. Undefined until the `adopt` command has been applied. */
+  #layout: StoreLayout | undefined;
 
   constructor({ shards, historyMin, pendingMax }: ControllerOptions) {
     if (!Number.isInteger(shards) || shards < 1 || shards > SHARDS_MAX) {
@@ -103,6 +120,10 @@ export class ControllerMachine implements StateMachine {
     return (this.#history[0] as ShardConfiguration).number;
   }
 
+  get layout(): StoreLayout | undefined {
+    return this.#layout;
+  }
+
   /** That configuration, while it is kept. */
   at(number: number): ShardConfiguration | undefined {
     return this.#history[number - this.oldest];
@@ -115,10 +136,10 @@ export class ControllerMachine implements StateMachine {
   apply(bytes: Uint8Array): Uint8Array {
     try {
       const command = decodeControllerCommand(bytes);
-      if (command.type === 'change') return this.#change(command.change);
-      if (command.type === 'load') return this.#relieve(command);
-      if (command.type === 'place') return this.#place(command.placement);
-      return this.#settle(command.gid, command.number);
+      if (command.type === 'topology') return this.#topology(command.command);
+      const result = this.#applyToShards(command);
+      this.#reconcile();
+      return result;
     } catch (error) {
       if (error instanceof MalformedMessage) return encodeControllerError('invalid', error.message);
       throw error;
@@ -130,7 +151,8 @@ export class ControllerMachine implements StateMachine {
       const query = decodeControllerQuery(bytes);
       if (query.type === 'servers') return this.#serversOf(query.gid);
       if (query.type === 'placement') return this.#placementAfter(query.number);
-      return query.type === 'progress' ? this.#progress() : this.#query(query.number);
+      if (query.type === 'progress') return this.#progress();
+      return this.#query(query.number, query.follower);
     } catch (error) {
       if (error instanceof MalformedMessage) return encodeControllerError('invalid', error.message);
       throw error;
@@ -165,11 +187,85 @@ export class ControllerMachine implements StateMachine {
     this.#history = [];
     for (let left = reader.u32(); left > 0; left--) this.#history.push(readConfiguration(reader));
     this.#placement = version === 1 ? AS_MADE : { number: reader.count(), text: reader.text() };
+    const layout = storedLayout(this.#placement);
+    this.#layout = layout?.version === LAYOUT_VERSION ? layout : undefined;
   }
 
   /** A seam for the simulator: what a change makes of the newest configuration. */
   protected next(...args: Parameters<typeof changed>): ReturnType<typeof changed> {
     return changed(...args);
+  }
+
+  // ---- topology
+
+  #topology(command: TopologyCommand): Uint8Array {
+    try {
+      const before = this.#layout;
+      const after = this.#layoutAfter(command);
+      if (after !== before) this.#setLayout(withEpochs(before ?? after, after));
+      this.#reconcile();
+      const layout = this.#layout as StoreLayout;
+      return encodeTopologyResult({ ok: true, isNew: after !== before, layout });
+    } catch (error) {
+      if (!(error instanceof TopologyRefusal)) throw error;
+      return encodeTopologyResult({ ok: false, code: error.code, detail: error.message });
+    }
+  }
+
+  #layoutAfter(command: TopologyCommand): StoreLayout {
+    const layout = this.#layout;
+    if (command.type === 'adopt') {
+      // A cluster of an earlier release kept its newest layout here; a single server did not.
+      return layout ?? adopted(storedLayout(this.#placement) ?? command.layout, this.#live);
+    }
+    if (layout === undefined) throw new TopologyRefusal('REFUSED', 'it does not serve yet');
+    if (command.type === 'groupsHalted' || command.type === 'groupsReset') {
+      const next = afterRepairStep(layout, command);
+      if (next !== layout && next.damage?.phase === 'done') {
+        this.#history = [resetConfiguration(next, next.damage)];
+        this.#complete = this.newest.number;
+      }
+      return next;
+    }
+    const isOperators = 'unreachable' in command;
+    if (isOperators && isRepairing(layout)) throw new TopologyRefusal('BUSY', REPAIRING);
+    return execute(layout, command);
+  }
+
+  /** Takes every step that the layout and the configurations now allow. */
+  #reconcile(): void {
+    while (this.#layout !== undefined && !isRepairing(this.#layout)) {
+      const step = nextStep(this.#layout, this.#live);
+      if (step === undefined) return;
+      if ('layout' in step) this.#setLayout(step.layout);
+      else {
+        const { number } = this.newest;
+        this.#change(step.change);
+        // Too many configurations are pending. The step is taken after a later entry.
+        if (this.newest.number === number) return;
+      }
+    }
+  }
+
+  #setLayout(layout: StoreLayout): void {
+    const number = Math.max(this.#placement.number, layout.number ?? 0) + 1;
+    this.#layout = { ...layout, number };
+    this.#placement = { number, text: JSON.stringify(this.#layout) };
+  }
+
+  get #live(): LiveConfigurations {
+    return this.#history.slice(this.#complete - this.oldest);
+  }
+
+  // ---- shards
+
+  #applyToShards(command: Exclude<ControllerCommand, { type: 'topology' }>): Uint8Array {
+    if (command.type === 'settled') return this.#settle(command.gid, command.number);
+    if (this.#layout !== undefined && isRepairing(this.#layout)) {
+      return encodeControllerError('busy', REPAIRING);
+    }
+    if (command.type === 'change') return this.#change(command.change);
+    return command.type === 'load' ? this.#relieve(command) : this.#place(command.placement);
   }
 
   #change(change: Parameters<typeof changed>[1]): Uint8Array {
@@ -215,7 +311,7 @@ export class ControllerMachine implements StateMachine {
   /** Two that were made of the same one would each undo what the other has done. */
   #place(placement: Placement): Uint8Array {
     const { number } = this.#placement;
-    if (placement.number !== number + 1) {
+    if (placement.number !== number + 1 || this.#layout !== undefined) {
       return encodeControllerError('superseded', `the newest placement is ${number}`);
     }
     this.#placement = placement;
@@ -265,7 +361,15 @@ export class ControllerMachine implements StateMachine {
     }
   }
 
-  #query(number: number): Uint8Array {
+  #query(number: number, follower: Follower | undefined): Uint8Array {
+    if (follower !== undefined && this.#layout !== undefined) {
+      if (isRepairing(this.#layout)) return encodeControllerError('busy', REPAIRING);
+      // A retired generation runs until its servers notice. If it followed a configuration meant
+      // for the next generation, it would take shards and then be deleted with them.
+      if (groupOf(this.#layout, follower.gid)?.founders[0] !== follower.generation) {
+        return encodeControllerError('unknownGroup', 'this generation of the group is retired');
+      }
+    }
     const { newest, oldest } = this;
     if (number > newest.number) {
       const words = `the newest configuration is ${newest.number}`;
@@ -279,6 +383,8 @@ export class ControllerMachine implements StateMachine {
   }
 
   #serversOf(gid: GroupId): Uint8Array {
+    const group = this.#layout && groupOf(this.#layout, gid);
+    if (this.#layout && group) return encodeServers(specOf(this.#layout, group).servers);
     const latest = this.#history.findLast((it) => groupIn(it, gid) !== undefined);
     const last = latest && groupIn(latest, gid);
     return encodeServers(this.#left.get(gid) ?? last?.servers ?? []);
@@ -289,4 +395,9 @@ export class ControllerMachine implements StateMachine {
     const settled = sorted(this.#settled);
     return encodeProgress({ newest: newest.number, complete: this.#complete, oldest, settled });
   }
+}
+
+/** Undefined if there is no placement yet, or its text is not a layout. */
+function storedLayout({ text }: Placement): StoreLayout | undefined {
+  return text.startsWith('{') ? (JSON.parse(text) as StoreLayout) : undefined;
 }

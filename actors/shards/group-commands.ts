@@ -16,6 +16,7 @@ const CHUNK = 3;
 const SOURCE_DELETED = 4;
 const FREEZE = 5;
 const DELETE = 6;
+const RESET = 7;
 
 const ASK = 16;
 const PULL = 17;
@@ -43,6 +44,8 @@ export type GroupCommand =
   /** `entry` is a view. */
   | { readonly type: 'operate'; readonly shard: Shard; readonly entry: Uint8Array }
   | { readonly type: 'configure'; readonly configuration: ShardConfiguration }
+  /** A step of a repair (`machines/topology/repair.ts`). The result is the group's status. */
+  | { readonly type: 'reset'; readonly configuration: ShardConfiguration }
   /** Its bytes are a view. */
   | ({ readonly type: 'chunk'; readonly chunk: Chunk } & ShardInConfiguration)
   | ({ readonly type: 'sourceDeleted' } & ShardInConfiguration)
@@ -77,6 +80,12 @@ export function encodeOperate(shard: Shard, entry: Uint8Array): Uint8Array {
 
 export function encodeConfigure(configuration: ShardConfiguration): Uint8Array {
   const writer = new ByteWriter(1024).u8(CONFIGURE);
+  writeConfiguration(writer, configuration);
+  return writer.finish();
+}
+
+export function encodeReset(configuration: ShardConfiguration): Uint8Array {
+  const writer = new ByteWriter(1024).u8(RESET);
   writeConfiguration(writer, configuration);
   return writer.finish();
 }
@@ -130,6 +139,7 @@ export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
   const kind = reader.u8();
   if (kind === OPERATE) return { type: 'operate', shard: reader.u32(), entry: reader.rest() };
   if (kind === CONFIGURE) return { type: 'configure', configuration: readConfiguration(reader) };
+  if (kind === RESET) return { type: 'reset', configuration: readConfiguration(reader) };
   const of = { shard: reader.u32(), number: reader.count() };
   if (kind === CHUNK) return { type: 'chunk', ...of, chunk: readChunk(reader) };
   if (kind === SOURCE_DELETED) return { type: 'sourceDeleted', ...of };

@@ -7,6 +7,7 @@ import {
   emptyConfiguration,
   type GroupId,
   groupIn,
+  NOBODY,
   type Shard,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
@@ -124,6 +125,9 @@ export class GroupMachine implements StateMachine {
         return this.#operate(command.shard, command.entry, context);
       case 'configure':
         return encodeStepResult(this.configure(command.configuration, context));
+      case 'reset':
+        this.#reset(command.configuration, context);
+        return encodedStatus(this);
       case 'chunk': {
         const { bytes, ...chunk } = command.chunk;
         const came = { type: 'chunkCame', number: command.number, ...chunk } as const;
@@ -304,6 +308,30 @@ export class GroupMachine implements StateMachine {
     if (stage !== 'done') return encodeStepResult(stage);
     const chunk = this.slots[shard]?.nextChunk(next);
     return chunk === undefined ? encodeStepResult('done') : encodePulled(chunk);
+  }
+
+  /**
+   * Abandons all moves and jumps to a repair's configuration. A shard without an owner there is
+   * undecided: a complete copy is kept, and stays frozen if its destination may be serving it.
+   */
+  #reset(configuration: ShardConfiguration, context: ApplyContext): void {
+    const { number, owners } = configuration;
+    if (number <= this.#configuration.number || owners.length !== this.slots.length) return;
+    for (const [shard, slot] of this.slots.entries()) {
+      const isServed = slot.serving !== undefined;
+      const isFrozen = slot.state.value === 'frozen';
+      const isUndecided = owners[shard] === NOBODY;
+      if (isUndecided && isFrozen) continue;
+      const isKept = isUndecided ? isServed : owners[shard] === this.gid;
+      if (!isKept || !(isServed || isFrozen)) slot.drop();
+      slot.dropCopy();
+      slot.state = isKept ? { value: 'serving', context: { ...ABSENT.context, number } } : ABSENT;
+      if (isKept) slot.content ??= this.#empty(shard);
+      if (!isServed) this.#times.adopt(slot.serving, context);
+    }
+    this.#before = configuration;
+    this.#configuration = configuration;
+    this.#recount();
   }
 
   #delete(command: ShardInConfiguration, context: ApplyContext): StepResult {

@@ -28,6 +28,8 @@ import { ShardMove } from './shard-move.js';
 
 export interface MoverOptions extends LoadOptions {
   readonly controllers: readonly Address[];
+  /** Identifies the group's generation to the controller; see `Follower`. */
+  readonly generation?: string;
   /** How often the controller is asked when there is nothing new. */
   readonly pollMicros: Micros;
   /** A move that makes no progress for this long is begun anew. */
@@ -173,7 +175,9 @@ export class Mover implements LeaderWork {
   /** Asks for a configuration, to find the one that follows `number`. */
   #look(asked: number, number: number): void {
     this.#isAsking = true;
-    this.#ask(CONTROLLER, 'read', encodeQuery(asked), (result) => {
+    const { generation } = this.#options;
+    const follower = generation === undefined ? undefined : { gid: this.#machine.gid, generation };
+    this.#ask(CONTROLLER, 'read', encodeQuery(asked, follower), (result) => {
       this.#isAsking = false;
       const found = result === undefined ? undefined : decodeFound(result);
       if (found?.ok !== true || found.newest <= number) {

@@ -29,6 +29,7 @@ function show<T>(output: Output, document: T, print: (output: Output, document: 
 
 interface Status {
   readonly servers?: readonly MeasuredServer[];
+  readonly lostShards?: readonly number[];
   readonly disk: { readonly isShort: boolean } | null;
   readonly configuration: number | null;
   readonly groups: readonly {
@@ -46,7 +47,8 @@ interface Status {
   }[];
 }
 
-function showStatus(output: Output, { configuration, groups, disk, servers }: Status): void {
+function showStatus(output: Output, status: Status): void {
+  const { configuration, groups, disk, servers, lostShards } = status;
   const rows = groups.flatMap(({ group, shards, replicas }) =>
     replicas.map((it, at) => [
       at === 0 ? String(group) : '',
@@ -70,6 +72,11 @@ function showStatus(output: Output, { configuration, groups, disk, servers }: St
     const aliveCount = replicas.filter(({ isAlive }) => isAlive).length;
     const answering = `${aliveCount} of ${replicas.length} replicas answer`;
     output.print(`no leader of group ${group} is in reach of this server: ${answering}`);
+  }
+  if (lostShards !== undefined) {
+    output.print(
+      `shards ${rangesOf(lostShards)} were deleted by an earlier release, and began again empty`,
+    );
   }
   if (disk?.isShort === true) {
     output.print('the disk is nearly full: commands that add data are refused');

@@ -5,6 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import type { StoreLayout } from '../../machines/topology/layout.js';
 import { ConclaveError, messageOf, usage } from '../errors.js';
 import { Certificates } from '../gateway/certificates.js';
 import { IdentityFile } from '../gateway/identity-file.js';
@@ -13,7 +14,6 @@ import { type Answerer, askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';
 import type { Place, Transport } from '../gateway/transport.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
-import type { StoreLayout } from '../shards/store-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
 import { performance, sleep } from '../timers.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';

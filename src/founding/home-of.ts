@@ -1,7 +1,7 @@
 /** Finds the cluster that a server is started to be of, before anything of it runs. */
 import { usage } from '../errors.js';
 import type { LogLine } from '../host/control-protocol.js';
-import type { Home } from '../shards/home.js';
+import { type Home, removalNotice } from '../shards/home.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
 import { readClusterFile } from './cluster-file.js';
 import { foundOrJoin, type JoinOptions, listenPlace } from './found-or-join.js';
@@ -57,11 +57,13 @@ export async function homeOf(options: HomeOptions): Promise<Home | undefined> {
       options.onEvent?.({ ...line, fields: undefined });
     },
   });
+  const members = readStoreLayout(dataDir)?.servers ?? found.members;
+  if (!members.some((it) => it.name === found.name)) throw usage(removalNotice(found.name));
   const listen = listenPlace(options);
   return {
     name: found.name,
     cluster: found.cluster,
-    members: readStoreLayout(dataDir)?.servers ?? found.members,
+    members,
     listen: `${listen.host}:${listen.port}`,
     ...(certs !== undefined && { certs }),
   };

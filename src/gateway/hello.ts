@@ -8,7 +8,7 @@ import { identityMismatch, type ServerIdentity } from '../router/server-identity
 import { BadFrame } from './frames.js';
 
 /** The version of the protocol after the hello. A peer with another version is refused. */
-const PROTOCOL = 1;
+const PROTOCOL = 2;
 
 /** The identity that a server presents in the handshake. */
 export interface Identity {

@@ -20,6 +20,7 @@ export {
   startReplicated,
 } from '../rsm/start-replicated.js';
 export type {
+  AddReplicaOptions,
   AdminOptions,
   GroupReport,
   Joining,

@@ -72,7 +72,7 @@ const OPTIONS: NamesOf<StoreOptions> = {
   advertise: 0,
 };
 
-const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0 };
+const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0 };
 
 /**
  * Starts the store and resolves when it accepts writes; a single group, when all its replicas have
@@ -115,7 +115,9 @@ async function start(options: StoreOptions): Promise<KvStore> {
     ...(home !== undefined && { home }),
     ...(groups !== undefined && { groups }),
   });
-  return new KvStore(sharded(system), { ...options, ...bounds });
+  const store = new KvStore(sharded(system), { ...options, ...bounds });
+  void system.removed.then(() => store.close()).catch(() => {});
+  return store;
 }
 
 export interface StoreClerkOptions extends ClerkOptions {
@@ -190,6 +192,7 @@ function sharded(system: ShardedSystem): StoreSystem {
       system.memory = memory;
     },
     compact: async () => {
+      system.local.deleteRetired(0);
       for (const { gid } of system.groups) await system.admin.snapshot(gid).catch(() => {});
     },
     close: async () => {

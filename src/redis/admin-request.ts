@@ -8,11 +8,12 @@ export type AdminRequest =
   | { readonly verb: 'leave'; readonly gids: readonly GroupId[] }
   | { readonly verb: 'move'; readonly shards: readonly Shard[]; readonly gid: GroupId }
   | { readonly verb: 'transfer'; readonly gid: GroupId; readonly node: string }
-  | { readonly verb: 'add-replica'; readonly gid: GroupId }
+  /** `count`: how many replicas the group should have. Undefined: one more than now. */
+  | { readonly verb: 'add-replica'; readonly gid: GroupId; readonly count: number | undefined }
   | { readonly verb: 'remove-replica'; readonly gid: GroupId; readonly node: string }
   | { readonly verb: 'snapshot'; readonly gid: GroupId }
   | { readonly verb: 'servers' }
-  | { readonly verb: 'drain' | 'remove'; readonly server: string }
+  | { readonly verb: 'drain' | 'undrain' | 'remove'; readonly server: string }
   | { readonly verb: 'replace'; readonly server: string; readonly by: string }
   /** Undefined: the newest configuration. */
   | { readonly verb: 'query'; readonly number: number | undefined };
@@ -43,20 +44,21 @@ const row = (
 ): VerbRow => ({ verb, operands, words, text });
 
 export const ADMIN_VERBS: readonly VerbRow[] = [
-  row('status', '', [0, 0], 'groups, their replicas, and which shards they have'),
-  row('join', 'GID[:REPLICAS]…', [1, MANY], 'start groups, which get their share of shards'),
-  row('leave', 'GID…', [1, MANY], 'give their shards to the others, and stop them'),
+  row('status', '', [0, 0], 'show the groups, their replicas and their shards'),
+  row('join', 'GID[:REPLICAS]…', [1, MANY], 'start groups and give them their share of the shards'),
+  row('leave', 'GID…', [1, MANY], "move the groups' shards to other groups, and stop them"),
   row('move', 'SHARD[,SHARD…] GID', [2, 2], 'move shards to a group'),
-  row('transfer', 'GID NODE', [2, 2], 'have a replica lead its group'),
-  row('add-replica', 'GID', [1, 1], 'start one more replica of a group'),
+  row('transfer', 'GID NODE', [2, 2], 'make a replica the leader of its group'),
+  row('add-replica', 'GID [COUNT]', [1, 2], 'add a replica, unless the group already has COUNT'),
   row('remove-replica', 'GID NODE', [2, 2], 'take a replica out of its group and stop it'),
-  row('snapshot', 'GID', [1, 1], 'have the replicas write snapshots'),
-  row('servers', '', [0, 0], 'the servers that the store is on, and their replicas'),
-  row('drain', 'SERVER', [1, 1], 'give its replicas to the other servers'),
-  row('remove', 'SERVER', [1, 1], 'a server without replicas is no member any more'),
-  row('replace', 'SERVER BY', [2, 2], 'another takes its place; the same: its data is lost'),
-  row('query', '[N]', [0, 1], 'who has which shard, now or in configuration N'),
-  row('stop', '', [0, 0], 'stop this server cleanly, as SIGTERM does'),
+  row('snapshot', 'GID', [1, 1], "make this server's replicas of a group write snapshots"),
+  row('servers', '', [0, 0], 'show the servers and their replicas'),
+  row('drain', 'SERVER', [1, 1], "move a server's replicas to the other servers"),
+  row('undrain', 'SERVER', [1, 1], 'cancel a drain or a replace'),
+  row('remove', 'SERVER', [1, 1], 'remove a drained server from the cluster; it then exits'),
+  row('replace', 'SERVER BY', [2, 2], 'drain and remove SERVER; name it twice if it lost its disk'),
+  row('query', '[N]', [0, 1], 'show the owner of each shard, now or in configuration N'),
+  row('stop', '', [0, 0], 'stop this server cleanly, like SIGTERM'),
 ];
 
 /** Throws `USAGE`. */
@@ -86,12 +88,16 @@ export function parseAdminRequest(words: readonly string[]): AdminRequest {
     case 'transfer':
     case 'remove-replica':
       return { verb, gid: groupOrController(first), node: second };
-    case 'add-replica':
+    case 'add-replica': {
+      const count = second === '' ? undefined : whole(second, 'replicas');
+      return { verb, gid: groupOrController(first), count };
+    }
     case 'snapshot':
       return { verb, gid: groupOrController(first) };
     case 'servers':
       return { verb };
     case 'drain':
+    case 'undrain':
     case 'remove':
       return { verb, server: first };
     case 'replace':

@@ -8,7 +8,7 @@ import { TOKEN_FILE_VERB } from './admin-token.js';
 import { bulk, type LocalCommand, type LocalCommands, refusal, wordAt } from './local-command.js';
 import { groupReports, type PortServices } from './port-services.js';
 
-async function statusDocument(services: PortServices): Promise<string> {
+async function statusDocument(services: PortServices, more: object = {}): Promise<string> {
   const { input, counters, clients, port, startedMs, cluster, space } = services;
   const groups = await groupReports(services);
   const configuration = await services.configuration();
@@ -25,6 +25,7 @@ async function statusDocument(services: PortServices): Promise<string> {
     disk: space === undefined ? null : { ...space, isShort: isShort(space) },
     clients: clients.size,
     counters,
+    ...more,
     ...(servers !== undefined && 'text' in servers && { servers: JSON.parse(servers.text) }),
     groups: groups.map(({ gid, shards, leader, replicas }) => ({
       group: gid,
@@ -61,7 +62,8 @@ const admin: LocalCommand = async ({ argv, client, services }) => {
     if (adminTrustLoopback !== true) return NO_AUTH;
   }
   if (words[0]?.toLowerCase() === 'status' && words.length === 1) {
-    return bulk(await statusDocument(services));
+    const more = await services.administer(['status']);
+    return bulk(await statusDocument(services, 'text' in more ? JSON.parse(more.text) : {}));
   }
   const outcome = await services.administer(words);
   // What has moved is with its new port by the time that the client hears of it.

@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import type { GroupId } from '../../machines/shards/configuration.js';
+import { addressOf } from '../../machines/topology/layout.js';
 import { type Abortable, abortableCall, abortableOn, aborted } from '../aborted.js';
 import { messageOf, usage } from '../errors.js';
 import type { JoinOptions } from '../founding/found-or-join.js';
@@ -23,7 +24,6 @@ import { SpaceWatch } from '../rsm/space-watch.js';
 import { whyUnserved } from '../shards/group-standing.js';
 import { replicaCountOf } from '../shards/sharded-layout.js';
 import { type ShardedOptions, ShardedSystem } from '../shards/sharded-system.js';
-import { addressOf } from '../shards/store-layout.js';
 import { setImmediate } from '../timers.js';
 import { isLoopback, plainHost } from './addresses.js';
 import { type AdminToken, createAdminToken, removeAdminToken } from './admin-token.js';
@@ -218,7 +218,7 @@ export class RedisServer {
     this.#options = options;
     this.#admin = new ServerAdmin(store, {
       openPort: (gid) => this.#openFor(gid),
-      stopSoon: () => void setImmediate(() => void this.close().catch(() => {})),
+      stopSoon: () => this.#stopSoon(),
     });
     this.#portThread = new PortThreadLink({
       system: store.system,
@@ -227,6 +227,7 @@ export class RedisServer {
       dead: () => store.nodes.filter((node) => store.replicas.isDead(node)),
       administer: (words) => this.#admin.execute(words),
     });
+    void store.removed.then(() => this.#stopSoon());
     store.onControllers = (controllers) => this.#portThread.readdress(controllers);
     if (store.fleet !== undefined) {
       store.fleet.onTurned = (node, isAlive) => this.#portThread.turned(node, isAlive);
@@ -367,12 +368,18 @@ export class RedisServer {
     }
   }
 
+  /** Lets the reply to the command that caused the stop leave first. */
+  #stopSoon(): void {
+    setImmediate(() => void this.close().catch(() => {}));
+  }
+
   #tellOwner(message: string): void {
     this.#options.onEvent?.(this.#store.warning(PORT_THREAD_NAME, message));
   }
 
   /** Groups need room for their snapshots one after the other. */
   async #compact(): Promise<void> {
+    this.#store.local.deleteRetired(0);
     for (const { gid } of this.groups) await this.#store.admin.snapshot(gid).catch(() => {});
   }
 

@@ -7,7 +7,7 @@ import {
 } from '../../machines/shards/configuration.js';
 import { usage } from '../errors.js';
 import type { Fleet } from '../shards/fleet.js';
-import type { ShardAdmin } from '../shards/shard-admin.js';
+import { ALONE, type ShardAdmin } from '../shards/shard-admin.js';
 import type { ShardedSystem } from '../shards/sharded-system.js';
 import { type AdminRequest, type JoiningGroup, parseAdminRequest } from './admin-request.js';
 
@@ -25,7 +25,7 @@ export class ServerAdmin {
 
   constructor(store: ShardedSystem, owner: ServerOwner) {
     this.#store = store;
-    this.#admin = store.admin;
+    this.#admin = store.adminWith({ idempotent: true });
     this.#owner = owner;
   }
 
@@ -34,6 +34,7 @@ export class ServerAdmin {
     const request = parseAdminRequest(words);
     if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
     if (request.verb === 'servers') return JSON.stringify(await this.#fleet.measure());
+    if (request.verb === 'status') return JSON.stringify(this.#status());
     await this.#change(request);
     return 'OK';
   }
@@ -54,25 +55,33 @@ export class ServerAdmin {
       case 'transfer':
         return this.#admin.transfer(request.gid, request.node);
       case 'add-replica':
-        await this.#admin.addReplica(request.gid);
+        await this.#admin.addReplica(request.gid, { count: request.count });
         return;
       case 'remove-replica':
         return this.#admin.removeReplica(request.gid, request.node);
       case 'snapshot':
         return this.#admin.snapshot(request.gid);
       case 'drain':
-        return this.#fleet.drain(request.server);
+        return this.#admin.drain(request.server);
+      case 'undrain':
+        return this.#admin.undrain(request.server);
       case 'remove':
-        return this.#fleet.remove(request.server);
+        return this.#admin.remove(request.server);
       case 'replace':
-        return this.#fleet.replace(request.server, request.by);
+        return this.#admin.replace(request.server, request.by);
     }
+  }
+
+  /** What only the main thread knows. The Redis thread adds the rest. */
+  #status(): object {
+    const { lostShards = [] } = this.#store.placement.current.damage ?? {};
+    return lostShards.length > 0 ? { lostShards } : {};
   }
 
   get #fleet(): Fleet {
     const { fleet } = this.#store;
     if (fleet !== undefined) return fleet;
-    throw usage('the store is on this server alone: start it with --join, and others can come');
+    throw usage(ALONE);
   }
 
   /** A group has its port before it has its first slot: clients are sent there at once. */

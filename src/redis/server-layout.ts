@@ -2,9 +2,10 @@
  * Whether a data directory is what `serve` is asked for: it keeps what it was made with, and what
  * has changed since was changed by an operator.
  */
+
+import type { StoreLayout } from '../../machines/topology/layout.js';
 import { ConclaveError } from '../errors.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
-import type { StoreLayout } from '../shards/store-layout.js';
 
 export type ServerLayout = Readonly<Record<'groups' | 'replicas' | 'shards', number | undefined>>;
 

@@ -130,7 +130,7 @@ export class Replicas {
   async resign(node: string, others: readonly string[]): Promise<void> {
     for (const target of others) {
       if (this.#dead.has(node) || !(await this.status(node)).isLeader) return;
-      const reply = await this.#ask(node, { type: 'transfer', target }, RESIGN_MS);
+      const reply = await this.ask(node, { type: 'transfer', target }, RESIGN_MS);
       if (decodeAdminResult(reply.payload).ok) return;
     }
   }
@@ -146,7 +146,7 @@ export class Replicas {
 
   /** What a replica says about itself. Rejects with `TIMEOUT` when it is dead or cut off. */
   async status(node: string): Promise<Status> {
-    const reply = await this.#ask(node, { type: 'status' }, STATUS_TIMEOUT_MS);
+    const reply = await this.ask(node, { type: 'status' }, STATUS_TIMEOUT_MS);
     return decodeStatus(reply.payload);
   }
 
@@ -180,7 +180,7 @@ export class Replicas {
     for (;;) {
       const leftMs = Math.max(1, end - performance.now());
       const leader = await this.leader(nodes, leftMs);
-      const asked = this.#ask(leader, request, Math.max(1, end - performance.now()));
+      const asked = this.ask(leader, request, Math.max(1, end - performance.now()));
       const reply = await this.#unlessDead(leader, asked);
       const outcome = reply && decodeAdminResult(reply.payload);
       if (outcome !== undefined && (outcome.ok || outcome.error !== 'notLeader')) return outcome;
@@ -253,7 +253,8 @@ export class Replicas {
     }).finally(() => this.#clients.delete(listener));
   }
 
-  #ask(to: string, request: AdminRequest, timeoutMs: number): Promise<Envelope> {
+  /** Sends one request to one replica. Rejects with `TIMEOUT`. */
+  ask(to: string, request: AdminRequest, timeoutMs: number): Promise<Envelope> {
     const payload = encodeAdminRequest(request);
     const address = this.#options.addressOf?.(to) ?? to;
     return this.#operator.request({ to: address, kind: 'raftAdmin', payload, timeoutMs });

@@ -1,56 +1,44 @@
 /**
- * The servers that a store is on, as one of them sees them: lets others join, tells its replicas
- * and clients who can be reached, and spreads replicas. That does the server with the controller's
- * leader, one replica at a time; what it has begun stands in the layout, so the next leader's goes
- * on with it.
+ * The other servers of a store, as one server sees them. The fleet tracks which servers are
+ * reachable, answers servers that want to join or are out of date, and spreads group leaders.
  */
 
-import { ConclaveError, hasCode, usage } from '../errors.js';
+import type { TopologyResult } from '../../actors/shards/controller-commands.js';
+import { execute, TopologyRefusal } from '../../machines/topology/commands.js';
+import {
+  addressOf,
+  allGroups,
+  isNeeded,
+  nodesOn,
+  type StoreLayout,
+  type StoreServer,
+  serverOf,
+  stayingServers,
+} from '../../machines/topology/layout.js';
+import { ConclaveError, usage } from '../errors.js';
 import { introductionOf } from '../founding/introduction.js';
 import { certificateEnd } from '../founding/join-check.js';
-import type { Endpoint } from '../host/endpoint.js';
+import { Certificates } from '../gateway/certificates.js';
+import { parsePlace } from '../gateway/place.js';
+import { askPlace } from '../gateway/questions.js';
+import { SocketTransport } from '../gateway/socket-transport.js';
 import type { ServerEvent } from '../host/system-options.js';
-import { serverAddress } from '../router/server-address.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../timers.js';
 import { type Standing, standingsOf, whyUnserved } from './group-standing.js';
 import type { Home } from './home.js';
 import { nextTakeover } from './leader-rule.js';
 import { LOOK_MS, ReachWatch } from './reach-watch.js';
-import { finishMove } from './replica-move.js';
 import { linkReport, type MeasuredServer, type ServerReport } from './server-report.js';
 import type { ShardedSystem } from './sharded-system.js';
-import { nextMove } from './spread-rule.js';
-import {
-  addressOf,
-  allGroups,
-  groupOf,
-  type StoreLayout,
-  type StoreServer,
-  serverOf,
-  stayingServers,
-  withNewNode,
-} from './store-layout.js';
-import {
-  assertQuorums,
-  isNeeded,
-  knownServer,
-  nodesOn,
-  withDiskBack,
-  withLeaving,
-  withLostDisk,
-  withoutServer,
-  withServer,
-} from './store-servers.js';
 
 export type { ServerReport };
 
-/** Has that name on each server. */
-const ENDPOINT = 'fleet';
-const SPREAD_MS = 1_000;
-const AGAIN_MS = 100;
+const SPREAD_LEADERS_MS = 1_000;
+const PROBE_MS = 100;
+const QUESTION_MS = 2_000;
 
 export class Fleet {
-  /** Called when a replica of another server can be reached, or cannot any more. */
+  /** Called when a replica on another server becomes reachable or unreachable. */
   onTurned: (node: string, isAlive: boolean) => void = () => {};
   /** Called with the reason while this server is cut off; see `ReachWatch`. */
   onCutOff: (why: string | undefined) => void = () => {};
@@ -58,12 +46,12 @@ export class Fleet {
   readonly #reach: ReachWatch;
   readonly #home: Home;
   readonly #connected = new Set<string>();
+  /** The servers that the operator has been warned about. */
   readonly #missed = new Set<string>();
-  /** Other servers ask here for the layout. */
-  readonly #endpoint: Endpoint;
-  #known: readonly StoreServer[];
-  #nodes: readonly string[];
-  #timer: NodeJS.Timeout | undefined;
+  /** The servers that have been asked for their layout and have not answered yet. */
+  readonly #asked = new Set<string>();
+  #layout: StoreLayout;
+  #leaderTimer: NodeJS.Timeout | undefined;
   #reachTimer: NodeJS.Timeout | undefined;
   #standings: readonly Standing[] = [];
   #takingOver: Promise<void> | undefined;
@@ -73,44 +61,43 @@ export class Fleet {
   constructor(store: ShardedSystem, home: Home, electionMs: number) {
     this.#store = store;
     this.#home = home;
-    this.#known = home.members;
-    this.#nodes = store.nodes;
+    this.#layout = store.placement.current;
     this.#expectDisks();
     this.#reach = new ReachWatch({
-      isAnyAway: () => this.#known.some(({ name }) => !this.#isThere(name)),
+      isAnyAway: () => this.#servers.some(({ name }) => !this.isReachable(name)),
       whyUnserved: () => whyUnserved(store),
       electionMs,
       tell: (why) => this.onCutOff(why),
     });
     store.system.servers.answerer = (question) => this.#answer(question);
-    this.#endpoint = store.system.endpoint(ENDPOINT);
-    this.#endpoint.onMessage = (message) => {
-      const payload = new TextEncoder().encode(JSON.stringify(this.#layout));
-      this.#endpoint.reply(message, { kind: 'custom', payload });
-    };
   }
 
-  /** Another server can be reached, or cannot, and with it its replicas. */
+  /** Handles a server, and with it its replicas, becoming reachable or unreachable. */
   hear({ server, isConnected, reason }: ServerEvent): void {
     const message = isConnected ? 'is connected' : `cannot be reached: ${reason}`;
-    // Who has been warned is told the end of it, too.
+    // The end of an outage is logged at the same level as its start.
     const level = isConnected && !this.#missed.delete(server) ? 'info' : 'warn';
     if (!isConnected) this.#missed.add(server);
     this.#store.hear(this.#store.warning(`server ${server}`, message, level));
-    if (isConnected) {
-      this.#connected.add(server);
-      void this.#learnFrom(server);
-    } else this.#connected.delete(server);
+    if (isConnected) this.#connected.add(server);
+    else this.#connected.delete(server);
+    if (isConnected) void this.#learnFrom(server);
     for (const node of nodesOn(this.#layout, server)) {
       if (isConnected) void this.#awaitReplica(server, node);
       else this.#turn(node, false);
     }
   }
 
-  /**
-   * Has other servers take over what replicas here lead, as far as that can be at once: whoever
-   * stops then interrupts nobody.
-   */
+  isReachable(server: string): boolean {
+    return server === this.#home.name || this.#connected.has(server);
+  }
+
+  /** Asks every other server for its layout. */
+  askPeers(): void {
+    for (const { name } of this.#servers) if (name !== this.#home.name) void this.#learnFrom(name);
+  }
+
+  /** Transfers this server's leaderships to other servers, so that a stop interrupts no client. */
   async handOver(): Promise<void> {
     this.#isHandingOver = true;
     await this.#takingOver;
@@ -122,54 +109,50 @@ export class Fleet {
     await Promise.allSettled(handed);
   }
 
-  /** The store serves: from now on others may join it. */
-  async begin(): Promise<void> {
-    const { name, members } = this.#home;
-    await this.#store.placement.change((layout) => {
-      // A store that began on one server is the first of its cluster.
-      return layout.servers === undefined ? { ...layout, servers: members, origin: name } : layout;
-    });
-    if (this.#layout.origin !== undefined) await this.#store.admin.readdress();
-    void this.#spread();
+  /** Called once the store serves. */
+  begin(): void {
+    void this.#spreadLeaders();
     void this.#watchReach();
   }
 
-  /** The layout is another one. */
-  changed(): void {
-    const { servers } = this.#store.system;
-    const { servers: now = this.#known } = this.#layout;
-    for (const { name, place } of now.filter((it) => it.name !== this.#home.name)) {
-      const before = this.#known.find((it) => it.name === name);
-      if (before?.place === place) continue;
-      servers.add(name, place);
+  /** Updates the gateway and the clients for a new layout. */
+  changed(layout: StoreLayout): void {
+    const { servers: gateway } = this.#store.system;
+    const [before, oldServers] = [this.#layout, this.#servers];
+    this.#layout = layout;
+    const isPeer = ({ name }: StoreServer): boolean => name !== this.#home.name;
+    for (const { name, place } of this.#servers.filter(isPeer)) {
+      if (oldServers.some((it) => it.name === name && it.place === place)) continue;
+      gateway.add(name, place);
       this.#connected.delete(name);
     }
-    for (const { name } of this.#known) {
-      if (name === this.#home.name || now.some((it) => it.name === name)) continue;
-      servers.remove(name);
+    for (const { name } of oldServers.filter(isPeer)) {
+      if (this.#servers.some((it) => it.name === name)) continue;
+      gateway.remove(name);
       this.#connected.delete(name);
     }
-    this.#known = now;
     this.#expectDisks();
-    const { nodes } = this.#store;
-    // A client that has been idle knows only those that are gone, and would wait for each of them.
-    for (const node of this.#nodes) if (!nodes.includes(node)) this.#turn(node, false);
-    this.#nodes = nodes;
+    // Otherwise a client would wait for a timeout at each replica that is retired or unreachable.
+    const [old, now] = [nodesOf(before), nodesOf(layout)];
+    for (const node of old) if (!now.includes(node)) this.#turn(node, false);
+    for (const node of now.filter((it) => !old.includes(it))) {
+      if (!this.isReachable(serverOf(layout, node) ?? this.#home.name)) this.#turn(node, false);
+    }
   }
 
-  /** All servers, in the order in which they came. */
+  /** All servers, in the order in which they joined. */
   report(): readonly ServerReport[] {
-    return this.#known.map(({ name, place, isLeaving = false }) => ({
+    return this.#servers.map(({ name, place, isLeaving = false }) => ({
       server: name,
       place,
-      isConnected: this.#isThere(name),
+      isConnected: this.isReachable(name),
       isLeaving,
       isNeeded: isNeeded(this.#layout, name),
       replicas: nodesOn(this.#layout, name),
     }));
   }
 
-  /** The same, with how the connections to each fare. */
+  /** Like `report`, with statistics of the connection to each server. */
   async measure(): Promise<readonly MeasuredServer[]> {
     const { name, certs } = this.#home;
     const { servers } = await this.#store.system.servers.stats();
@@ -180,80 +163,39 @@ export class Fleet {
     }));
   }
 
-  /**
-   * Gives a server's replicas to others; resolves when it has none. Rejects with `USAGE`, and with
-   * `CLOSED` when this server stops before: the others go on with it.
-   */
-  async drain(name: string): Promise<void> {
-    const isThere = (server: string): boolean => this.#isThere(server);
-    assertQuorums(this.#layout, name, isThere);
-    await this.#store.placement.change((layout) => withLeaving(layout, name, isThere));
-    while (nodesOn(this.#layout, name).length > 0) {
-      if (this.#isClosed) throw new ConclaveError('CLOSED', 'this server stops: ask another one');
-      await sleep(AGAIN_MS);
-    }
+  /** See `ShardAdmin.drain`. */
+  drain(server: string): Promise<void> {
+    return this.#store.admin.drain(server);
   }
 
-  /** A server that has no replicas is let in no more. Rejects with `USAGE`. */
-  async remove(name: string): Promise<void> {
-    this.#assertOther(name);
-    await this.#store.placement.change((layout) => withoutServer(layout, name));
+  /** See `ShardAdmin.remove`. */
+  remove(server: string): Promise<void> {
+    return this.#store.admin.remove(server);
   }
 
-  /**
-   * Another server takes the place of one; the same name: it begins anew with an empty data
-   * directory. Rejects with `USAGE`.
-   */
-  async replace(old: string, by: string): Promise<void> {
-    const { isLeaving = false } = knownServer(this.#layout, by);
-    if (old !== by) {
-      this.#assertOther(old);
-      if (isLeaving || !this.#isThere(by)) {
-        throw usage(`'${by}' ${isLeaving ? 'leaves' : 'is away'}: it can take nobody's place`);
-      }
-      await this.drain(old);
-      await this.remove(old);
-      return;
-    }
-    if (this.#isThere(old)) throw usage(`'${old}' is running, with its data: stop it first`);
-    assertQuorums(this.#layout, old, (server) => this.#isThere(server));
-    await this.#store.placement.change((layout) => withLostDisk(layout, old));
+  /** See `ShardAdmin.replace`. */
+  replace(server: string, by: string): Promise<void> {
+    return this.#store.admin.replace(server, by);
   }
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    clearTimeout(this.#leaderTimer);
     clearTimeout(this.#reachTimer);
   }
 
-  get #layout(): StoreLayout {
-    return this.#store.placement.current;
-  }
-
-  #isThere(server: string): boolean {
-    return server === this.#home.name || this.#connected.has(server);
-  }
-
-  #assertOther(name: string): void {
-    if (name === this.#home.name) throw usage(`'${name}' is this server: ask another one`);
+  get #servers(): readonly StoreServer[] {
+    return this.#layout.servers ?? this.#home.members;
   }
 
   /**
-   * The layout says which disk is a server's, whichever had its name before. One that begins anew
-   * is known by its old disk until it comes with another: an old copy would be let in meanwhile.
+   * The layout decides which disk belongs to a server. A server whose disk was declared lost stays
+   * known by its old disk until a new one is admitted, so that an old copy is not let in.
    */
   #expectDisks(): void {
-    for (const { name, disk } of this.#known) {
+    for (const { name, disk } of this.#servers) {
       if (name !== this.#home.name && disk !== null) this.#store.system.servers.expect(name, disk);
     }
-  }
-
-  /** This server was given up for lost, and has its disk: no other may come in its name. */
-  async #claimDisk(): Promise<void> {
-    const { name } = this.#home;
-    const { diskId } = this.#store.system.servers;
-    if (diskId === undefined || withDiskBack(this.#layout, name, diskId) === this.#layout) return;
-    await this.#store.placement.change((layout) => withDiskBack(layout, name, diskId));
   }
 
   async #watchReach(): Promise<void> {
@@ -261,30 +203,28 @@ export class Fleet {
     if (!this.#isClosed) this.#reachTimer = setTimeout(() => void this.#watchReach(), LOOK_MS);
   }
 
-  /**
-   * Whoever was away may know none of the controller's replicas any more: they were replaced
-   * meanwhile. So it is told by the first server that it reaches.
-   */
+  /** Uses a connection of its own, because the gateway of a peer refuses a removed server. */
   async #learnFrom(server: string): Promise<void> {
-    const to = ENDPOINT + serverAddress(server);
-    const request = { to, kind: 'custom', payload: new Uint8Array() } as const;
-    while (this.#connected.has(server) && !this.#isClosed) {
-      try {
-        const { payload } = await this.#endpoint.request(request);
-        this.#store.placement.learn(JSON.parse(new TextDecoder().decode(payload)) as StoreLayout);
-        return;
-      } catch (error) {
-        if (hasCode(error, 'CLOSED')) return;
-        // It has just begun, perhaps.
-        await sleep(AGAIN_MS);
-      }
-    }
+    const { cluster, certs } = this.#home;
+    const place = this.#servers.find(({ name }) => name === server)?.place;
+    if (place === undefined || this.#asked.has(server) || this.#isClosed) return;
+    this.#asked.add(server);
+    const question = { type: 'layout', cluster, number: this.#layout.number ?? 0 };
+    const answer = await (async () => {
+      const transport = new SocketTransport(
+        certs === undefined ? undefined : new Certificates(certs),
+      );
+      return await askPlace(transport, parsePlace(place), question, QUESTION_MS);
+    })().catch(() => undefined);
+    this.#asked.delete(server);
+    if (answer?.['layout'] !== undefined)
+      this.#store.placement.learn(answer['layout'] as StoreLayout);
   }
 
   /**
-   * A server is connected before its replicas have booted, and what is sent to them until then is
-   * lost: a client in search of a leader would wait there for its whole time-out. So a replica is
-   * taken for dead until it has answered.
+   * A server connects before its replicas have booted, and messages to them are lost until then. A
+   * client that looks for a leader would wait for a full timeout, so a replica counts as dead until
+   * it has answered.
    */
   async #awaitReplica(server: string, node: string): Promise<void> {
     const { replicas } = this.#store;
@@ -294,7 +234,7 @@ export class Fleet {
         () => isAwaited() && this.#turn(node, true),
         () => {},
       );
-      await sleep(AGAIN_MS);
+      await sleep(PROBE_MS);
     }
   }
 
@@ -303,37 +243,41 @@ export class Fleet {
     this.onTurned(addressOf(this.#layout, node), isAlive);
   }
 
-  /** To whoever is no member yet. */
+  /** Answers a server that is not connected as a member. */
   async #answer(question: Readonly<Record<string, unknown>>): Promise<object> {
     const { cluster, name } = this.#home;
-    const own = this.#known.find((it) => it.name === name);
-    if (question['type'] !== 'join') return introductionOf(cluster, name, own?.place ?? '');
-    const { name: other, place, disk } = question;
-    if (typeof other !== 'string' || typeof place !== 'string' || typeof disk !== 'string') {
-      throw usage('whoever joins says its name, its place and its disk');
+    const layout = this.#layout;
+    if (question['type'] === 'join') return { cluster, layout: await this.#admit(question) };
+    if (question['type'] === 'layout' && question['cluster'] === cluster) {
+      return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
     }
-    const { placement } = this.#store;
-    const admit = (layout: StoreLayout) => withServer(layout, { name: other, place, disk });
-    // A refusal needs no majority, which may be just what has lost its disks.
-    admit(placement.current);
-    await placement.change(admit);
-    return { cluster, layout: placement.current };
+    const place = this.#servers.find((it) => it.name === name)?.place;
+    return introductionOf(cluster, name, place ?? '');
   }
 
-  async #spread(): Promise<void> {
-    if (this.#isClosed) return;
-    try {
-      await this.#claimDisk();
-      if (await this.#isInCharge()) await this.#moveNext();
-      await this.#takeShare();
-    } catch {
-      // A server or a majority is away; the layout says where to go on.
+  async #admit({ name, place, disk }: Readonly<Record<string, unknown>>): Promise<StoreLayout> {
+    if (typeof name !== 'string' || typeof place !== 'string' || typeof disk !== 'string') {
+      throw usage('a joining server must send its name, its address and its disk');
     }
-    if (!this.#isClosed) this.#timer = setTimeout(() => void this.#spread(), SPREAD_MS);
+    const command = { type: 'admitServer', server: { name, place, disk } } as const;
+    // A refusal must not need a majority: the servers that ask may be the majority that is missing.
+    execute(this.#layout, command);
+    const result = await new Promise<TopologyResult | undefined>((resolve) => {
+      this.#store.placement.submit(command, resolve);
+    });
+    if (result === undefined) throw new ConclaveError('TIMEOUT', 'the controller does not answer');
+    if (!result.ok) throw new TopologyRefusal(result.code, result.detail);
+    return result.layout;
+  }
+
+  async #spreadLeaders(): Promise<void> {
+    await this.#takeOverGroup();
+    if (this.#isClosed) return;
+    this.#leaderTimer = setTimeout(() => void this.#spreadLeaders(), SPREAD_LEADERS_MS);
   }
 
   /** Takes over a group from a server that leads too many. */
-  async #takeShare(): Promise<void> {
+  async #takeOverGroup(): Promise<void> {
     const { name: server } = this.#home;
     const layout = this.#layout;
     const isStaying = stayingServers(layout).includes(server);
@@ -345,27 +289,8 @@ export class Fleet {
     this.#takingOver = this.#store.replicas.resign(next.from, [next.to]).catch(() => {});
     await this.#takingOver;
   }
+}
 
-  /** The controller's leader is here. */
-  async #isInCharge(): Promise<boolean> {
-    const { isHere, replicas, controllers } = this.#store;
-    const own = controllers.filter((node) => isHere(node) && !replicas.isDead(node));
-    const said = await Promise.allSettled(own.map((node) => replicas.status(node)));
-    return said.some((it) => it.status === 'fulfilled' && it.value.isLeader);
-  }
-
-  async #moveNext(): Promise<void> {
-    await this.#store.placement.change((layout) => this.#begun(layout));
-    await finishMove(this.#store);
-  }
-
-  #begun(layout: StoreLayout): StoreLayout {
-    if (layout.moving !== undefined) return layout;
-    const wanted = nextMove(layout, (server) => this.#isThere(server));
-    if (wanted === undefined) return layout;
-    const { gid, from, server } = wanted;
-    const next = withNewNode(layout, gid, server);
-    const to = groupOf(next, gid)?.nodes.at(-1) ?? '';
-    return { ...next, moving: { gid, from, to } };
-  }
+function nodesOf(layout: StoreLayout): readonly string[] {
+  return allGroups(layout).flatMap(({ nodes }) => nodes);
 }

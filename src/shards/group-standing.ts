@@ -1,7 +1,7 @@
 /** How the groups stand as seen from this server: which replicas answer, and who of them leads. */
 import type { Status } from '../../actors/raft/clients.js';
+import type { GroupLayout } from '../../machines/topology/layout.js';
 import type { Replicas } from '../rsm/replicas.js';
-import type { GroupLayout } from './store-layout.js';
 
 export interface Standing extends Pick<GroupLayout, 'gid' | 'nodes'> {
   readonly answers: readonly Status[];

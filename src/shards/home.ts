@@ -1,7 +1,8 @@
 /** The server that a part of a store is on, where the store has several. */
+
+import type { StoreServer } from '../../machines/topology/layout.js';
 import { ConclaveError, hasCode, messageOf } from '../errors.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
-import type { StoreServer } from './store-layout.js';
 
 export interface Home extends Pick<ActorSystemOptions, 'listen' | 'certs'> {
   /** By which the others call this server. */
@@ -29,4 +30,10 @@ export function withPortAdvice(cause: unknown): never {
   if (!hasCode(cause, 'LISTEN')) throw cause;
   const remedy = 'the others know this server there, so end the program that has it';
   throw new ConclaveError('LISTEN', `${messageOf(cause)}; ${remedy}`, { cause });
+}
+
+/** The message for a server that an operator has removed from its cluster. */
+export function removalNotice(server: string): string {
+  const remedy = 'to join again, start it with an empty data directory';
+  return `server '${server}' was removed from its cluster: ${remedy}`;
 }

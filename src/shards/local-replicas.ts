@@ -1,26 +1,33 @@
-/** Starts and ends the replicas of a sharded store on this server, each on a thread of its own. */
+/** Starts, stops and retires this server's replicas. Each replica runs on a thread of its own. */
 import type { RsmOptions } from '../../actors/rsm/rsm.js';
 import { DEFAULT_MOVER } from '../../actors/shards/mover.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
-import { ConclaveError } from '../errors.js';
+import {
+  addressOf,
+  CONTROLLER_GROUP,
+  firstConfiguration,
+  type GroupLayout,
+  isOn,
+  retiredNames,
+} from '../../machines/topology/layout.js';
+import { isRepairing } from '../../machines/topology/repair.js';
+import { hasCode, messageOf } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import type { ActorSpec } from '../host/system-options.js';
 import { serverAddress } from '../router/server-address.js';
-import { removeActorDirectory } from '../storage/data-directory.js';
+import { deleteRetired, retireActorDirectory } from '../storage/retired-files.js';
+import { clearInterval, setInterval, unixMs } from '../timers.js';
 import type { ControllerReplicaInput } from './controller-replica.js';
 import type { GroupReplicaInput } from './group-replica.js';
 import type { ShardedLayout } from './sharded-layout.js';
 import type { ShardedOptions } from './sharded-system.js';
-import {
-  addressOf,
-  CONTROLLER_GROUP,
-  type GroupLayout,
-  goneNames,
-  serverOf,
-} from './store-layout.js';
 import { LIMITS_OF_THREADS } from './thread-limits.js';
 
 const CONTROLLER = new URL('./controller-replica.js', import.meta.url);
+
+/** How long the files of a retired replica are kept. */
+const RETENTION_MS = 60 * 60_000;
+const CLEANUP_MS = 5 * 60_000;
 
 export interface LocalReplicasOptions {
   readonly system: ActorSystem;
@@ -28,46 +35,40 @@ export interface LocalReplicasOptions {
   readonly options: RaftOptions;
   readonly rsm: RsmOptions;
   readonly given: ShardedOptions;
+  readonly warn: (message: string) => void;
 }
 
 export class LocalReplicas {
+  /** Why a replica last failed to boot. */
+  lastFailure: unknown;
   readonly #options: LocalReplicasOptions;
+  /** The replicas that have been started and not stopped. Each promise settles when it boots. */
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #stopping = new Set<Promise<void>>();
+  #cleanupTimer: NodeJS.Timeout | undefined;
 
   constructor(options: LocalReplicasOptions) {
     this.#options = options;
   }
 
-  /** Whether a replica of that name is one of this server. */
+  /** Whether the replica with this name belongs to this server. */
   readonly isHere = (node: string): boolean => {
     const { given, layout } = this.#options;
-    const server = serverOf(layout.current, node);
-    return server === undefined || server === given.home?.name;
+    return isOn(layout.current, node, given.home?.name);
   };
 
-  /** Resolves when it has booted. */
-  spawn(group: GroupLayout, name: string): Promise<void> {
-    const { given, layout, options, rsm } = this.#options;
-    const { content, balanceMs = 0, mover } = given;
-    const { shards } = layout.current;
-    const common = {
-      options,
-      configuration: layout.configurationOf(group, name),
-      rsm,
-      beginTogether: this.beginTogether,
-      shards,
-    };
-    if (group.gid === CONTROLLER_GROUP) {
-      const input: ControllerReplicaInput = common;
-      return this.#spawn({ name, module: CONTROLLER, input });
-    }
-    const { controllers } = this;
-    const loadMicros = Math.round(balanceMs * 1000);
-    const input: GroupReplicaInput = {
-      ...common,
-      gid: group.gid,
-      mover: { ...DEFAULT_MOVER, loadMicros, ...mover, controllers },
-    };
-    return this.#spawn({ name, module: content.module, input });
+  isRunning(node: string): boolean {
+    return this.#running.has(node);
+  }
+
+  /** One promise for each started replica. It rejects if the replica cannot boot. */
+  boots(): readonly Promise<void>[] {
+    return [...this.#running].map(([node, booted]) =>
+      booted.catch((error: unknown) => {
+        // A replica that was replaced while this server was down is stopped as it boots.
+        if (this.#running.has(node)) throw error;
+      }),
+    );
   }
 
   /** The controller's replicas, by names that every server understands. */
@@ -76,38 +77,108 @@ export class LocalReplicas {
     return current.controllers.map((node) => addressOf(current, node));
   }
 
-  /** Stops a replica that will never run again, and removes what it has on disk. */
-  async end(node: string): Promise<void> {
-    const { system, given } = this.#options;
-    try {
-      await system.stop(node);
-    } catch (error) {
-      // One that could not boot has left its name already.
-      if (!(error instanceof ConclaveError && error.code === 'NO_SUCH_ACTOR')) throw error;
-    }
-    if (given.dataDir !== undefined) removeActorDirectory(given.dataDir, node);
-  }
-
-  /** Removes what replicas have left behind that never will run again. */
-  removeGone(): void {
+  /** Moves aside what a crash has left of retired replicas, and starts the periodic cleanup. */
+  open(): void {
     const { given, layout } = this.#options;
     const { dataDir, home } = given;
     if (dataDir === undefined) return;
-    for (const name of goneNames(layout.current)) {
-      removeActorDirectory(dataDir, name);
-      if (home !== undefined) removeActorDirectory(dataDir, name + serverAddress(home.name));
+    for (const name of retiredNames(layout.current)) {
+      this.#moveAside(name);
+      if (home !== undefined) this.#moveAside(name + serverAddress(home.name));
+    }
+    this.#cleanupTimer = setInterval(() => this.deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
+  }
+
+  start(group: GroupLayout, node: string, failed: () => void): void {
+    const booted = this.#spawn(this.#specOf(group, node));
+    this.#running.set(node, booted);
+    booted.catch((error: unknown) => {
+      if (!this.#running.has(node)) return;
+      this.lastFailure = error;
+      failed();
+    });
+  }
+
+  /** Stops a replica, and then calls `stopped`. */
+  stop(node: string, stopped: () => void = () => {}): void {
+    this.#running.delete(node);
+    const stopping = this.#options.system
+      .stop(node)
+      .catch((error: unknown) => {
+        // The replica never booted, or has already been stopped.
+        if (!hasCode(error, 'NO_SUCH_ACTOR')) throw error;
+      })
+      .then(stopped, (error: unknown) => {
+        if (!hasCode(error, 'CLOSED'))
+          this.#options.warn(`cannot stop ${node}: ${messageOf(error)}`);
+      })
+      .finally(() => this.#stopping.delete(stopping));
+    this.#stopping.add(stopping);
+  }
+
+  retire(node: string): void {
+    this.stop(node, () => this.#moveAside(node));
+  }
+
+  /** Resolves when all replicas that are being stopped or retired have ended. Never rejects. */
+  async stopped(): Promise<void> {
+    await Promise.all(this.#stopping);
+  }
+
+  /** Deletes the files of the replicas that were retired at least `ageMs` ago. */
+  deleteRetired(ageMs: number): void {
+    const { given, layout, warn } = this.#options;
+    if (given.dataDir === undefined || isRepairing(layout.current)) return;
+    const kept = layout.current.damage?.replicas.flatMap((it) => [it, it.replace(/@.*/, '')]);
+    try {
+      deleteRetired(given.dataDir, unixMs() - ageMs, kept);
+    } catch (error) {
+      warn(`cannot delete the files of retired replicas: ${messageOf(error)}`);
     }
   }
 
-  /** Among several servers the others of a group may have gone on: only its first start is one. */
-  get beginTogether(): boolean {
-    const { given, layout } = this.#options;
-    return given.home === undefined || layout.isNew;
+  close(): void {
+    clearInterval(this.#cleanupTimer);
+  }
+
+  #moveAside(node: string): void {
+    const { given, warn } = this.#options;
+    try {
+      if (given.dataDir !== undefined) retireActorDirectory(given.dataDir, node, unixMs());
+    } catch (error) {
+      warn(`cannot move the files of ${node} aside until the next start: ${messageOf(error)}`);
+    }
+  }
+
+  #specOf(group: GroupLayout, name: string): ActorSpec {
+    const { given, layout, options, rsm } = this.#options;
+    const { content, balanceMs = 0, mover } = given;
+    const common = {
+      options,
+      configuration: firstConfiguration(group, name),
+      rsm,
+      // In a cluster, the other replicas of a group may have run ahead, except at the first start.
+      beginTogether: given.home === undefined || layout.isNew,
+      shards: layout.current.shards,
+    };
+    if (group.gid === CONTROLLER_GROUP) {
+      const input: ControllerReplicaInput = common;
+      return { name, module: CONTROLLER, input };
+    }
+    const { controllers } = this;
+    const [generation = ''] = group.founders;
+    const loadMicros = Math.round(balanceMs * 1000);
+    const input: GroupReplicaInput = {
+      ...common,
+      gid: group.gid,
+      mover: { ...DEFAULT_MOVER, loadMicros, ...mover, controllers, generation },
+    };
+    return { name, module: content.module, input };
   }
 
   #spawn(spec: ActorSpec): Promise<void> {
     const { given, system } = this.#options;
-    // Without its disk a new life would vote a second time in a term: it must stay dead.
+    // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
     const restart = given.dataDir === undefined ? 'never' : 'onFailure';
     return system.spawn({ ...spec, limits: LIMITS_OF_THREADS, supervision: { restart } });
   }

@@ -62,17 +62,23 @@ export class Progress {
     }
   }
 
-  /** Every group answers: it has a leader that has committed something of its term. */
+  /** Resolves when every group has a leader that has committed an entry in its term. */
   async serving(): Promise<void> {
     const { groups } = await this.configuration();
     await Promise.all(groups.map(({ gid, servers }) => this.group(gid, servers)));
   }
 
-  /** What a group says of its shards, linearizably. */
-  group(gid: GroupId, nodes: readonly string[], timeoutMs?: number): Promise<GroupStatus> {
+  /** A client of one group, which asks these replicas from now on. */
+  clientOf(gid: GroupId, nodes: readonly string[]): RsmEndpoint {
     const client = this.#groups.get(gid) ?? this.#makeClient(nodes);
     this.#groups.set(gid, client);
     client.moveTo(nodes);
+    return client;
+  }
+
+  /** What a group says of its shards, linearizably. */
+  group(gid: GroupId, nodes: readonly string[], timeoutMs?: number): Promise<GroupStatus> {
+    const client = this.clientOf(gid, nodes);
     return client.result('read', encodeStatusQuery(), decodeGroupStatus, timeoutMs);
   }
 

@@ -1,36 +1,51 @@
 /**
- * What an operator does with a sharded store while it serves. Each verb resolves when the change is
- * complete. What cannot be is refused by whoever decides it, the controller or a group's leader, so
- * that of two operators one is told; what is refused has changed nothing.
+ * The operator's commands for a sharded store. A topology change is recorded in the controller's
+ * log, and finishes even if the caller stops waiting or this server dies. Each method resolves when
+ * its change is complete. A refused command has changed nothing.
  */
-
 import type { Status } from '../../actors/raft/clients.js';
 import {
   type ControllerError,
   decodeChanged,
   encodeChange,
 } from '../../actors/shards/controller-commands.js';
-import type { Membership } from '../../machines/raft/configuration.js';
 import type { Refusal } from '../../machines/raft/effects.js';
-import type { Change } from '../../machines/shards/changes.js';
 import {
   GROUP_ID_MAX,
   type GroupId,
-  groupIn,
   isGroupId,
   isWeight,
   type Shard,
   type ShardConfiguration,
   WEIGHT_MAX,
 } from '../../machines/shards/configuration.js';
+import {
+  addressOf,
+  CONTROLLER_GROUP,
+  committedVoters,
+  type GroupLayout,
+  hasJoined,
+  isChanging,
+  type ReplicaMove,
+  wantedVoters,
+} from '../../machines/topology/layout.js';
+import {
+  type JoiningGroup,
+  type TopologyRequest,
+  whyCutOff,
+} from '../../machines/topology/requests.js';
+import { type Abortable, abortable, signalOf } from '../aborted.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../errors.js';
+import { warnOfUnknownOptions } from '../misspelt.js';
 import { Deadline } from '../raft/leader-watch.js';
 import { askUntilTaken } from '../raft/patience.js';
-import { performance, setTimeout } from '../timers.js';
+import { TIMEOUT_MS_MAX } from '../rsm/asker.js';
+import { asItsCause } from '../rsm/replicas.js';
+import { clearTimeout, setTimeout, sleep } from '../timers.js';
+import { PendingRequest } from './pending-request.js';
 import { assertRoomFor, type ChangeOfHolders } from './room-for-change.js';
 import type { ShardEndpoint } from './shard-endpoint.js';
 import type { ShardedSystem } from './sharded-system.js';
-import { addressOf, CONTROLLER_GROUP, type GroupLayout, type ReplicaMove } from './store-layout.js';
 
 /** A group that is to join: its number, or more. */
 export type Joining =
@@ -65,10 +80,11 @@ export interface StoreReport {
   readonly shards: number;
   readonly controller: Omit<GroupReport, 'gid' | 'shards'>;
   readonly groups: readonly GroupReport[];
+  /** Shards that an earlier release deleted, and that started again empty. Usually absent. */
+  readonly lostShards?: readonly Shard[];
 }
 
 const REPLICAS_MAX = 31;
-const MEMBERS_MS = 60_000;
 const TRANSFER_MS = 10_000;
 const AGAIN_MS = 20;
 
@@ -86,87 +102,123 @@ const CODES: Readonly<Record<ControllerError, ErrorCode>> = {
 
 export interface AdminOptions {
   /**
-   * An order rejects with `TIMEOUT` after about this long, and may still be carried out, as when a
-   * group has lost most of its replicas; default: it waits as long as it takes.
+   * A command rejects with `TIMEOUT` after about this long, for example when a group has lost most
+   * of its replicas. The change may still happen. Default: it waits as long as it takes.
    */
   readonly timeoutMs?: number;
+  /** Aborting it rejects the pending commands with `INTERRUPTED`. The changes may still happen. */
+  readonly signal?: AbortSignal;
+  /**
+   * Treats a repeated command as done, as `conclave admin` does. By default a repeated `join`,
+   * `leave` or `removeReplica` changes nothing but rejects, and each `addReplica` adds a replica.
+   */
+  readonly idempotent?: boolean;
 }
 
+export interface AddReplicaOptions extends Abortable {
+  /** How many replicas the group should have. Default: one more than now. */
+  readonly count?: number | undefined;
+}
+
+type Work<T> = (signal: AbortSignal | undefined) => Promise<T>;
+
+export const ALONE = 'the store is on this server alone: start it with --join to add other servers';
+
+/**
+ * Changes the groups, replicas, servers and shard assignment of a store while it serves.
+ *
+ * @example
+ * const admin = store.admin({ idempotent: true });
+ * await admin.join(3);
+ * await admin.move([4, 5], 3);
+ */
 export class ShardAdmin {
   readonly #system: ShardedSystem;
   readonly #client: ShardEndpoint;
   readonly #timeoutMs: number | undefined;
+  readonly #signal: AbortSignal | undefined;
+  readonly #isIdempotent: boolean;
 
-  constructor(system: ShardedSystem, client: ShardEndpoint, { timeoutMs }: AdminOptions = {}) {
+  constructor(system: ShardedSystem, client: ShardEndpoint, options: AdminOptions = {}) {
     this.#system = system;
     this.#client = client;
-    this.#timeoutMs = timeoutMs;
+    this.#timeoutMs = options.timeoutMs;
+    this.#signal = options.signal;
+    this.#isIdempotent = options.idempotent === true;
   }
 
   /**
    * Starts groups and gives them their share of the shards. Rejects with `GROUP_EXISTS`, and with
-   * `USAGE` when it is no number of a group.
+   * `USAGE` for an invalid group number or if too many servers are down.
    */
-  async join(...joining: readonly (Joining | readonly Joining[])[]): Promise<void> {
-    const groups = joining.flat().map(joiningOf);
-    if (groups.length === 0) throw usage('join which groups? Give their numbers');
-    const number = await this.#system.orders.alone(async () => {
-      const newest = await this.query();
-      for (const { gid } of groups) {
-        if (groupIn(newest, gid) === undefined) continue;
-        throw new ConclaveError('GROUP_EXISTS', `group ${gid} is there already`);
+  async join(...joining: readonly (Joining | readonly Joining[] | Abortable)[]): Promise<void> {
+    const [given, options] = splitOptions<Joining>(joining);
+    const groups = given.map(joiningOf);
+    if (groups.length === 0) throw usage('join needs the number of at least one group');
+    await this.#change('join', options, async (signal) => {
+      for (const { gid, replicas } of groups) {
+        const group = this.#system.groupOf(gid);
+        if (group === undefined) continue;
+        const sizes = [undefined, group.founders.length, committedVoters(group).length];
+        if (this.#isIdempotent ? !sizes.includes(replicas) : hasJoined(group)) throw exists(gid);
       }
-      const specs = await Promise.all(
-        groups.map(async ({ gid, replicas, weight }) => {
-          const { nodes: servers } = await this.#system.placement.startGroup(gid, replicas);
-          return { gid, servers, weight };
-        }),
-      );
-      return this.#change({ type: 'join', groups: specs });
+      const isNew = await this.#request({ type: 'join', groups }, signal);
+      if (!isNew && !this.#isIdempotent) throw exists(groups[0]?.gid);
     });
-    await this.#complete(number);
   }
 
   /**
-   * Gives the groups' shards to the others, and ends their replicas. Rejects with `UNKNOWN_GROUP`
-   * and `LAST_GROUP`, and with `MEMORY_FULL` when the others cannot hold what it has.
+   * Gives the groups' shards to the other groups, and retires their replicas. Rejects with
+   * `UNKNOWN_GROUP`, `LAST_GROUP`, and `MEMORY_FULL` if the other groups cannot hold the shards.
    */
-  async leave(...leaving: readonly (GroupId | readonly GroupId[])[]): Promise<void> {
-    const gids = leaving.flat().map(checkedGroup);
-    await this.#system.orders.alone(async () => {
+  async leave(...leaving: readonly (GroupId | readonly GroupId[] | Abortable)[]): Promise<void> {
+    const [given, options] = splitOptions<GroupId>(leaving);
+    const gids = given.map(checkedGroup);
+    await this.#change('leave', options, async (signal) => {
+      if (!this.#isIdempotent) for (const gid of gids) this.#group(gid);
       await this.#assertRoom({ verb: 'leave', gids });
-      const number = await this.#change({ type: 'leave', gids, isEmptyAllowed: false });
-      await this.#complete(number);
-      for (const gid of gids) await this.#system.placement.stopGroup(gid);
+      await this.#request({ type: 'leave', gids }, signal);
     });
   }
 
   /**
    * Moves shards to a group, where they stay until a group joins or leaves. Rejects with
-   * `UNKNOWN_GROUP` and `UNKNOWN_SHARD`, and with `MEMORY_FULL`.
+   * `UNKNOWN_GROUP`, `UNKNOWN_SHARD` and `MEMORY_FULL`.
    */
-  async move(moving: Shard | readonly Shard[], gid: GroupId): Promise<void> {
+  async move(moving: Shard | readonly Shard[], gid: GroupId, options?: Abortable): Promise<void> {
     const shards = [moving].flat();
     for (const shard of shards) {
       if (Number.isInteger(shard) && shard >= 0 && shard < this.#system.shards) continue;
       const last = this.#system.shards - 1;
       throw new ConclaveError('UNKNOWN_SHARD', `shards are 0 to ${last}; there is no '${shard}'`);
     }
-    await this.#assertRoom({ verb: 'move', shards, gid: checkedGroup(gid) });
-    const number = await this.#change({ type: 'move', shards, gid });
-    await this.#complete(number);
+    checkedGroup(gid);
+    await this.#change('move', options, async (signal) => {
+      await this.#assertRoom({ verb: 'move', shards, gid });
+      signal?.throwIfAborted();
+      const { controller } = this.#client;
+      const change = encodeChange({ type: 'move', shards, gid });
+      const result = await controller.result('once', change, decodeChanged, this.#timeoutMs);
+      if (!result.ok) throw new ConclaveError(CODES[result.error], result.detail);
+      await this.#system.progress.complete(result.number, this.#timeoutMs);
+    });
   }
 
-  /** A configuration: which group has which shard; default: the newest. Rejects with `INPUT`. */
-  query(number?: number): Promise<ShardConfiguration> {
-    return this.#system.progress.configuration(number, this.#timeoutMs);
+  /** A shard configuration, by default the newest. Rejects with `INPUT` for an unknown number. */
+  query(number?: number, options?: Abortable): Promise<ShardConfiguration> {
+    const { progress } = this.#system;
+    return this.#call('query', options, () => progress.configuration(number, this.#timeoutMs));
   }
 
   /**
-   * Hands a group's leadership to one of its replicas. Rejects with `USAGE`, and with `TIMEOUT` (or
-   * `BUSY`, while others are being made the leader) when this one does not take over.
+   * Makes a replica the leader of its group. Rejects with `USAGE`, with `TIMEOUT` if the replica
+   * does not take over, and with `BUSY` during another transfer.
    */
-  async transfer(gid: GroupId, name: string): Promise<void> {
+  transfer(gid: GroupId, name: string, options?: Abortable): Promise<void> {
+    return this.#call('transfer', options, () => this.#transfer(gid, name));
+  }
+
+  async #transfer(gid: GroupId, name: string): Promise<void> {
     const { nodes } = this.#group(gid);
     const node = this.#replica(gid, name);
     const { replicas } = this.#system;
@@ -190,79 +242,99 @@ export class ShardAdmin {
   }
 
   /**
-   * Starts another replica of a group and makes it a member. Resolves with its name; rejects with
+   * Starts another replica of a group and makes it a voter. Resolves with the name of the newest
+   * voter. With `count`, it does nothing if the group already has that many replicas. Rejects with
    * `MEMORY_FULL`.
    */
-  addReplica(gid: GroupId): Promise<string> {
-    return this.#system.orders.alone(async () => {
-      const group = this.#group(gid);
-      const { voters } = await this.#members(group);
-      if (voters.length >= REPLICAS_MAX)
-        throw usage(`a group has at most ${REPLICAS_MAX} replicas`);
-      await this.#assertRoom({ verb: 'add-replica', gid });
-      // One that was started when somebody was cut off before it became a member.
-      const idle = group.nodes.find((node) => {
-        return !voters.includes(node) && !this.#system.replicas.isDead(node);
-      });
-      const node = idle ?? (await this.#system.placement.startReplica(gid));
-      await this.#setMembers(gid, [...voters, node]);
+  addReplica(gid: GroupId, options?: AddReplicaOptions): Promise<string> {
+    const { count, ...rest } = typeof options === 'object' ? options : {};
+    return this.#change('addReplica', rest, async (signal) => {
+      const { length } = wantedVoters(this.#system.placement.current, this.#group(gid));
+      if ((count ?? length + 1) > length) await this.#assertRoom({ verb: 'add-replica', gid });
+      const request = { type: 'addReplica', gid, ...(count !== undefined && { count }) } as const;
+      const mustAdd = !this.#isIdempotent && count === undefined;
+      // A request that overlaps another one only waits for that one's replica.
+      while (!(await this.#request(request, signal)) && mustAdd);
+      const node = committedVoters(this.#group(gid)).at(-1) as string;
+      await this.#announced(gid);
       return node;
     });
   }
 
-  /** Takes a replica, dead or alive, out of its group and ends it. Rejects with `USAGE`. */
-  removeReplica(gid: GroupId, name: string): Promise<void> {
-    return this.#system.orders.alone(async () => {
-      const group = this.#group(gid);
-      const node = this.#replica(gid, name);
-      const { voters } = await this.#members(group);
-      const left = voters.filter((it) => it !== node);
-      if (left.length === 0) throw usage(`'${node}' is the last replica of group ${gid}`);
-      await this.#setMembers(gid, left);
-      await this.#system.placement.stopReplica(gid, node);
+  /** Takes a replica, dead or alive, out of its group and retires it. Rejects with `USAGE`. */
+  removeReplica(gid: GroupId, name: string, options?: Abortable): Promise<void> {
+    return this.#change('removeReplica', options, async (signal) => {
+      const node = this.#isIdempotent ? name : this.#replica(gid, name);
+      await this.#request({ type: 'removeReplica', gid, node }, signal);
+      await this.#announced(gid);
     });
   }
 
-  /** Tells all who ask for a group where its replicas are, by names that every server knows. */
-  async readdress(): Promise<void> {
-    const { groups } = await this.query();
-    const { current } = this.#system.placement;
-    for (const { gid, servers } of groups) {
-      // Groups with whole names are left alone: their members may be changing.
-      if (servers.some((it) => addressOf(current, it) !== it))
-        await this.#tellMembers(gid, servers);
+  /**
+   * Moves a server's replicas to the other servers. Rejects with `USAGE` if no server is free for
+   * one of them, and with `BUSY` if the drain is cancelled.
+   */
+  drain(server: string, options?: Abortable): Promise<void> {
+    return this.#changeServers({ type: 'drain', server }, options);
+  }
+
+  /** Cancels a drain or a replacement. The server gets its share of the replicas again. */
+  undrain(server: string, options?: Abortable): Promise<void> {
+    return this.#changeServers({ type: 'undrain', server }, options);
+  }
+
+  /** Removes a server that has no replicas from the cluster. The server then stops. */
+  remove(server: string, options?: Abortable): Promise<void> {
+    return this.#changeServers({ type: 'remove', server }, options);
+  }
+
+  /**
+   * Drains `server` and removes it, provided that `by` is a running member. With the same name
+   * twice, it lets a server that has lost its disk join again with an empty data directory.
+   */
+  replace(server: string, by: string, options?: Abortable): Promise<void> {
+    return this.#changeServers({ type: 'replace', server, by }, options);
+  }
+
+  /** @deprecated The controller keeps the addresses of all groups up to date. */
+  readdress(): Promise<void> {
+    return this.#system.progress.complete(undefined, this.#timeoutMs);
+  }
+
+  /** @deprecated Use `removeReplica(gid, from)`; a started replica becomes a voter by itself. */
+  async swapReplica({ gid, from, to }: ReplicaMove): Promise<void> {
+    this.#replica(gid, to);
+    await this.#request({ type: 'removeReplica', gid, node: from });
+  }
+
+  /** Resolves with a group's voters once none of its membership changes is pending. */
+  async settleMembers(gid: GroupId): Promise<readonly string[]> {
+    const deadline = new Deadline(this.#timeoutMs ?? Number.POSITIVE_INFINITY);
+    while (isChanging(this.#group(gid))) {
+      if (deadline.remainingMs <= 0) throw timedOut('the membership change', this.#timeoutMs);
+      await this.query();
+      await sleep(AGAIN_MS);
     }
+    return committedVoters(this.#group(gid));
   }
 
-  /** Has one replica take the place of another, in one step of the group. */
-  swapReplica({ gid, from, to }: ReplicaMove): Promise<void> {
-    return this.#system.orders.alone(async () => {
-      const { voters } = await this.#members(this.#group(gid));
-      const next = [...voters.filter((it) => it !== from && it !== to), to];
-      const isDone = !voters.includes(from) && voters.includes(to);
-      await (isDone ? this.#tellMembers(gid, next) : this.#setMembers(gid, next));
+  /** Makes this server's live replicas of a group write snapshots, so that their logs shrink. */
+  snapshot(gid: GroupId, options?: Abortable): Promise<void> {
+    const { replicas, isHere } = this.#system;
+    return this.#call('snapshot', options, async () => {
+      await replicas.snapshot(this.#group(gid).nodes.filter(isHere));
     });
   }
 
-  /** Ends a change of members that somebody has begun, either way; resolves with the voters. */
-  settleMembers(gid: GroupId): Promise<readonly string[]> {
-    return this.#system.orders.alone(async () => {
-      const { voters } = await this.#members(this.#group(gid));
-      await this.#setMembers(gid, voters);
-      return voters;
-    });
+  /** The status of every replica, and the owner of each shard. */
+  status(options?: Abortable): Promise<StoreReport> {
+    return this.#call('status', options, () => this.#status());
   }
 
-  /** Has every living replica of a group here write a snapshot, behind which its log may go. */
-  async snapshot(gid: GroupId): Promise<void> {
-    const { nodes } = this.#group(gid);
-    await this.#system.replicas.snapshot(nodes.filter(this.#system.isHere));
-  }
-
-  /** What the store's replicas say of themselves, and who has which shard. */
-  async status(): Promise<StoreReport> {
+  async #status(): Promise<StoreReport> {
     const { progress, groups, controllers, shards } = this.#system;
     const [{ newest, complete }, { owners }] = await Promise.all([progress.now(), this.query()]);
+    const { lostShards = [] } = this.#system.placement.current.damage ?? {};
     const reports = groups.map(async ({ gid, nodes }): Promise<GroupReport> => {
       const own = owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
       return { gid, ...(await this.#report(nodes)), shards: own };
@@ -273,6 +345,7 @@ export class ShardAdmin {
       shards,
       controller: await this.#report(controllers),
       groups: await Promise.all(reports),
+      ...(lostShards.length > 0 && { lostShards }),
     };
   }
 
@@ -312,55 +385,79 @@ export class ShardAdmin {
     throw usage(`group ${gid} has no replica '${name}'; it has ${nodes.join(', ')}`);
   }
 
-  /** Resolves with the number of the configuration in which it is so. */
-  async #change(change: Change): Promise<number> {
-    const result = await this.#client.controller.result(
-      'once',
-      encodeChange(change),
-      decodeChanged,
-      this.#timeoutMs,
-    );
-    if (result.ok) return result.number;
-    throw new ConclaveError(CODES[result.error], result.detail);
+  /** Runs `work` until this call's signal, or this admin's signal, is aborted. */
+  #call<T>(name: string, options: Abortable | undefined, work: Work<T>): Promise<T> {
+    const signals = [signalOf(options), this.#signal].filter((it) => it !== undefined);
+    const signal = signals.length > 1 ? AbortSignal.any(signals) : signals[0];
+    warnOfUnknownOptions(name, options, { signal: 0 });
+    return abortable(name, signal, () => work(signal));
   }
 
-  #complete(number: number): Promise<void> {
-    return this.#system.progress.complete(number, this.#timeoutMs);
+  /** Like `#call`, but first catches up with commands that other servers have completed. */
+  #change<T>(name: string, options: Abortable | undefined, work: Work<T>): Promise<T> {
+    const { placement } = this.#system;
+    return this.#call(name, options, async (signal) => {
+      const problem = whyCutOff(placement.current, placement.unreachable);
+      if (problem !== undefined) throw usage(problem);
+      await new Promise((resolve) => placement.refresh(resolve));
+      return work(signal);
+    });
   }
 
-  async #members({ nodes }: GroupLayout): Promise<Membership> {
-    const { replicas } = this.#system;
-    return (await replicas.status(await replicas.leader(nodes))).configuration;
+  async #changeServers(request: TopologyRequest, options: Abortable | undefined): Promise<void> {
+    if (this.#system.fleet === undefined) throw usage(ALONE);
+    await this.#change(request.type, options, (signal) => this.#request(request, signal));
   }
 
-  /** The group agrees first, then everybody is told whom to ask. */
-  async #setMembers(gid: GroupId, voters: readonly string[]): Promise<void> {
-    const { nodes } = this.#group(gid);
-    const request = { type: 'change', membership: { voters, learners: [] } } as const;
-    const end = performance.now() + MEMBERS_MS;
-    for (;;) {
-      const outcome = await this.#system.replicas.administer(nodes, request, MEMBERS_MS);
-      if (outcome.ok) break;
-      if (outcome.error === 'invalid') throw usage(outcome.detail);
-      // A leader that is new, or one that lost its office: it may have been done all the same.
-      if (performance.now() > end) throw new ConclaveError(codeOf(outcome.error), outcome.detail);
-      await pause();
-    }
-    await this.#tellMembers(gid, voters);
-  }
-
-  async #tellMembers(gid: GroupId, voters: readonly string[]): Promise<void> {
-    // Whoever asks the controller knows its replicas by the layout.
-    if (gid === CONTROLLER_GROUP) return;
-    const { current } = this.#system.placement;
-    const servers = voters.map((node) => addressOf(current, node));
+  /** Resolves with false if an earlier command had already asked for the same change. */
+  async #request(request: TopologyRequest, signal?: AbortSignal): Promise<boolean> {
+    const { placement, local } = this.#system;
+    const failureBefore = local.lastFailure;
+    const timeoutMs = this.#timeoutMs;
+    let pending: PendingRequest | undefined;
+    let timer: NodeJS.Timeout | undefined;
+    const begin = (finished: (isNew: boolean) => void, failed: (error: unknown) => void): void => {
+      pending = new PendingRequest(placement, request, { finished, failed });
+      if (timeoutMs === undefined || timeoutMs > TIMEOUT_MS_MAX) return;
+      timer = setTimeout(() => failed(timedOut(request.type, timeoutMs)), timeoutMs);
+    };
     try {
-      await this.#complete(await this.#change({ type: 'readdress', gid, servers }));
+      return await abortable(request.type, signal, () => new Promise<boolean>(begin));
     } catch (error) {
-      // Whoever wanted it to join or to leave was cut off: nobody asks for it.
-      if (!hasCode(error, 'UNKNOWN_GROUP')) throw error;
+      // The controller cancels a command whose replica cannot boot. That failure is the reason.
+      const isBootFailure = hasCode(error, 'BUSY') && local.lastFailure !== failureBefore;
+      throw isBootFailure ? asItsCause(local.lastFailure) : error;
+    } finally {
+      clearTimeout(timer);
+      pending?.abandon();
+      await local.stopped();
     }
   }
+
+  /** Resolves when all groups know the addresses of this group's replicas. */
+  async #announced(gid: GroupId): Promise<void> {
+    if (gid === CONTROLLER_GROUP) return;
+    const { progress } = this.#system;
+    const { newest } = await progress.now(this.#timeoutMs);
+    await progress.complete(newest, this.#timeoutMs);
+  }
+}
+
+/** Separates a last argument such as `{ signal }` from the groups before it. */
+function splitOptions<T>(args: readonly unknown[]): readonly [readonly T[], Abortable | undefined] {
+  const last = args.at(-1);
+  const isOptions = typeof last === 'object' && !Array.isArray(last) && !('gid' in Object(last));
+  const groups = (isOptions ? args.slice(0, -1) : args).flat() as readonly T[];
+  return [groups, isOptions ? (last as Abortable) : undefined];
+}
+
+function exists(gid: GroupId | undefined): ConclaveError {
+  return new ConclaveError('GROUP_EXISTS', `group ${gid} already exists`);
+}
+
+function timedOut(what: string, timeoutMs: number | undefined): ConclaveError {
+  const message = `${what} did not finish in ${timeoutMs} ms; the change may still happen`;
+  return new ConclaveError('TIMEOUT', message);
 }
 
 /** Why a group's leader refused; only when it was busy is it sure that nothing has changed. */
@@ -369,16 +466,12 @@ function codeOf(refusal: Refusal): ErrorCode {
   return refusal === 'busy' ? 'BUSY' : 'TIMEOUT';
 }
 
-function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
-}
-
 function checkedGroup(gid: GroupId): GroupId {
   if (isGroupId(gid)) return gid;
   throw usage(`a group has a whole number of 1 to ${GROUP_ID_MAX}, not '${gid}'`);
 }
 
-function joiningOf(joining: Joining): { gid: GroupId; weight: number; replicas?: number } {
+function joiningOf(joining: Joining): JoiningGroup {
   const given = typeof joining === 'object' ? joining : { gid: joining };
   const { gid, weight = 1, replicas } = given;
   checkedGroup(gid);

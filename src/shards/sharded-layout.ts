@@ -1,14 +1,18 @@
 /**
- * What a data directory of a sharded store has: how many shards, what they hold, the controller's
- * replicas, and those of each group, members or not. It is written before anything that it names
- * runs, so a start after a crash finds everybody who may have written something.
+ * A server's copy of the store's layout, in `shards.json`. The file is written before any replica
+ * that it names is started, so a restart after a crash finds every replica that may have data.
  */
 import { join } from 'node:path';
 import {
-  type Configuration,
-  NO_MEMBERS,
-  simpleConfiguration,
-} from '../../machines/raft/configuration.js';
+  CONTROLLER_GROUP,
+  dataGroups,
+  type GroupLayout,
+  LAYOUT_VERSION,
+  newGroup,
+  type StoreLayout,
+  type StoreServer,
+} from '../../machines/topology/layout.js';
+import { serversForGroup } from '../../machines/topology/placement.js';
 import { ConclaveError } from '../errors.js';
 import {
   assertLayoutKind,
@@ -16,15 +20,9 @@ import {
   readLayoutFile,
   writeLayoutFile,
 } from '../storage/layout-file.js';
-import {
-  CONTROLLER_GROUP,
-  type GroupLayout,
-  newGroup,
-  type StoreLayout,
-  type StoreServer,
-} from './store-layout.js';
 
-const VERSION = 1;
+/** A new layout has version 1 until the controller adopts it. */
+const FIRST_VERSION = 1;
 
 /** What somebody wants a store to have; what is left out is as it is. */
 export interface AskedLayout {
@@ -50,14 +48,19 @@ export function replicaCountOf(
 
 /** The layout of a directory; undefined: no sharded store is there. */
 export function readStoreLayout(dataDir: string): StoreLayout | undefined {
-  return readLayoutFile<StoreLayout>(join(dataDir, LAYOUT_FILES.shards), VERSION, (found) => {
-    const { content, shards, controllers, first, groups } = found;
-    if (typeof content !== 'string' || !Number.isSafeInteger(shards)) throw new Error('no shards');
-    if (!Array.isArray(controllers) || !Array.isArray(groups) || first === undefined) {
-      throw new Error('it names no replicas');
-    }
-    return found as StoreLayout;
-  });
+  return readLayoutFile<StoreLayout>(
+    join(dataDir, LAYOUT_FILES.shards),
+    LAYOUT_VERSION,
+    (found) => {
+      const { content, shards, controllers, first, groups } = found;
+      if (typeof content !== 'string' || !Number.isSafeInteger(shards))
+        throw new Error('no shards');
+      if (!Array.isArray(controllers) || !Array.isArray(groups) || first === undefined) {
+        throw new Error('it names no replicas');
+      }
+      return found as StoreLayout;
+    },
+  );
 }
 
 /** The directory must be this process's. Throws `STORAGE`. */
@@ -92,13 +95,7 @@ export class ShardedLayout {
 
   /** Those that run. */
   get groups(): readonly GroupLayout[] {
-    return this.#layout.groups.filter(({ nodes }) => nodes.length > 0);
-  }
-
-  /** What the log of a group's replica begins with. */
-  configurationOf({ founders }: GroupLayout, node: string): Configuration {
-    if (!founders.includes(node)) return NO_MEMBERS;
-    return simpleConfiguration({ voters: founders, learners: [] });
+    return dataGroups(this.#layout);
   }
 
   /** It is so from now on. Throws `STORAGE`, and is as it was then. */
@@ -117,20 +114,21 @@ function made({ content, servers, ...asked }: AskedLayout): StoreLayout {
   const defaults = servers === undefined ? DEFAULTS : { ...DEFAULTS, groups: 1 };
   const { groups, replicas, shards } = { ...defaults, ...asked };
   const names = servers?.map(({ name }) => name) ?? [];
-  // Who wants no copies of the data wants none of the controller.
-  const controller = newGroup(CONTROLLER_GROUP, {
-    replicas: Math.min(replicas, 3),
-    servers: names,
-  });
+  const groupOf = (gid: number, count: number): GroupLayout => {
+    const places = serversForGroup(names, { gid, replicas: count });
+    return newGroup(
+      gid,
+      Array.from({ length: count }, (_, at) => places[at]),
+    );
+  };
   return {
-    version: VERSION,
+    version: FIRST_VERSION,
     content,
     shards,
-    controllers: controller.nodes,
+    // A store without redundant data does not need a redundant controller.
+    controllers: groupOf(CONTROLLER_GROUP, Math.min(replicas, 3)).nodes,
     first: { groups, replicas },
-    groups: Array.from({ length: groups }, (_, at) =>
-      newGroup(at + 1, { replicas, servers: names }),
-    ),
+    groups: Array.from({ length: groups }, (_, at) => groupOf(at + 1, replicas)),
     ...(servers !== undefined && { servers }),
   };
 }

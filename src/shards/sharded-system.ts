@@ -5,12 +5,22 @@
 
 import type { Status } from '../../actors/raft/clients.js';
 import type { RsmOptions } from '../../actors/rsm/rsm.js';
-import { decodeChanged, encodeChange } from '../../actors/shards/controller-commands.js';
 import type { MoverOptions } from '../../actors/shards/mover.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
+import { specOf } from '../../machines/topology/advance.js';
+import {
+  addressOf,
+  allGroups,
+  committedVoters,
+  type Damage,
+  type GroupLayout,
+  groupOf,
+  type StoreLayout,
+} from '../../machines/topology/layout.js';
 import { aborted } from '../aborted.js';
-import { ConclaveError, hasCode, usage } from '../errors.js';
+import { ConclaveError, hasCode, messageOf, usage } from '../errors.js';
+import { THREAD_LOOP } from '../event-loop.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { SystemEvent } from '../host/system-options.js';
@@ -24,15 +34,14 @@ import { rsmOptions } from '../rsm/rsm-options.js';
 import { setImmediate } from '../timers.js';
 import { Fleet } from './fleet.js';
 import type { ContentSpec } from './group-replica.js';
-import { type Home, systemOptionsOf, withPortAdvice } from './home.js';
+import { type Home, removalNotice, systemOptionsOf, withPortAdvice } from './home.js';
 import { LocalReplicas } from './local-replicas.js';
-import { Orders } from './orders.js';
-import { Placement } from './placement.js';
 import { Progress } from './progress.js';
+import { untilReady } from './readiness.js';
+import { Reconciler, type ReconcilerHost } from './reconciler.js';
 import { type AdminOptions, ShardAdmin } from './shard-admin.js';
 import { ShardEndpoint } from './shard-endpoint.js';
 import { ShardedLayout } from './sharded-layout.js';
-import { addressOf, allGroups, type GroupLayout, groupOf } from './store-layout.js';
 import { assertCounts } from './store-sizes.js';
 import { timedOptions } from './store-times.js';
 
@@ -58,26 +67,35 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
   readonly home?: Home;
 }
 
+/** How long a start may take before it reports what it is waiting for. */
+const QUIET_MS = { alone: 30_000, inCluster: 3_000 };
+
 export class ShardedSystem {
+  #resolveRemoved = (): void => {};
   readonly system: ActorSystem;
   readonly replicas: Replicas;
   readonly progress: Progress;
   readonly admin: ShardAdmin;
-  readonly orders = new Orders();
   /** Given by whoever watches it; without it replicas are given whatever is asked. */
   memory: Pick<MemoryWatch, 'space' | 'memoryOf'> | undefined;
-  readonly placement: Placement;
+  /** Keeps this server's replicas in line with the controller's layout. */
+  readonly placement: Reconciler;
+  readonly local: LocalReplicas;
+  /** Resolves when an operator has removed this server from its cluster. Its owner closes it. */
+  readonly removed = new Promise<void>((resolve) => {
+    this.#resolveRemoved = resolve;
+  });
   /** Undefined: the store is on this server alone. */
   readonly fleet: Fleet | undefined;
   readonly #given: ShardedOptions;
   readonly #rsm: RsmOptions;
   readonly #layout: ShardedLayout;
-  readonly #local: LocalReplicas;
   readonly #client: ShardEndpoint;
   readonly #clients = new Set<ShardEndpoint>();
   /** Empty: all know them since they began. */
   #toldControllers = '';
   #clientCount = 0;
+  #hasSaveFailed = false;
 
   /**
    * Starts the controller and the groups, and resolves when every shard accepts writes. A replica
@@ -136,7 +154,7 @@ export class ShardedSystem {
     try {
       await Promise.race([this.#begin(), this.replicas.lost, aborted(this.#given.signal)]);
     } catch (error) {
-      await this.system.close();
+      await this.close();
       throw asItsCause(error);
     }
   }
@@ -151,23 +169,20 @@ export class ShardedSystem {
     this.#layout = layout;
     this.#given = given;
     this.#rsm = rsmOptions(given, system);
-    this.#local = new LocalReplicas({ system, layout, options, rsm: this.#rsm, given });
-    // A group that cannot be started has nothing that could be lost.
-    const kept = () => this.groups.filter(({ gid }) => !this.placement.starting.has(gid));
-    const groups = () => [this.controllers, ...kept().map(({ nodes }) => nodes)];
+    const warn = (message: string): void => this.#warn(message);
+    this.local = new LocalReplicas({ system, layout, options, rsm: this.#rsm, given, warn });
+    // The failure of a group or a replica that is still being added loses nothing.
+    const groups = () =>
+      allGroups(layout.current)
+        .filter(({ state }) => state !== 'starting')
+        .map(committedVoters);
     this.replicas = new Replicas(system, {
       isDurable: given.dataDir !== undefined,
       groups,
       addressOf: (node) => addressOf(layout.current, node),
     });
     this.#client = this.client('shard-admin');
-    this.placement = new Placement({
-      layout,
-      local: this.#local,
-      controller: given.home === undefined ? undefined : this.#client.controller,
-      ask: (node) => this.replicas.status(node),
-      changed: () => this.#changed(),
-    });
+    this.placement = new Reconciler(this.#reconcilerHost(), layout.current);
     this.progress = new Progress(this.#client, (nodes) => this.#groupClient(nodes));
     this.admin = new ShardAdmin(this, this.#client);
     this.fleet = given.home && new Fleet(this, given.home, options.electionMaxMicros / 1000);
@@ -185,7 +200,7 @@ export class ShardedSystem {
 
   /** Whether a replica of that name is one of this server. */
   get isHere(): (node: string) => boolean {
-    return this.#local.isHere;
+    return this.local.isHere;
   }
 
   /** How many shards there are. */
@@ -216,7 +231,7 @@ export class ShardedSystem {
   /** A client with an endpoint of its own, in this thread. */
   client(name = `client-${++this.#clientCount}`): ShardEndpoint {
     const { sessionTtlMicros } = this;
-    const { controllers } = this.#local;
+    const { controllers } = this.local;
     const { isDead } = this.replicas;
     const endpoint = this.system.endpoint(name);
     const options = { controllers, sessionTtlMicros, isDead };
@@ -231,8 +246,8 @@ export class ShardedSystem {
 
   /** There are other replicas, or servers. */
   #changed(): void {
-    this.fleet?.changed();
-    const { controllers } = this.#local;
+    this.fleet?.changed(this.#layout.current);
+    const { controllers } = this.local;
     if (controllers.join() === this.#toldControllers) return;
     this.#toldControllers = controllers.join();
     for (const client of this.#clients) client.readdress(controllers);
@@ -242,12 +257,12 @@ export class ShardedSystem {
 
   /** Tells a replica of this server whom the controller consists of. */
   #readdress(node: string): void {
-    if (this.#toldControllers === '' || !this.placement.isRunning(node)) return;
+    if (this.#toldControllers === '' || !this.local.isRunning(node)) return;
     try {
       const channel = this.system.channel(node);
       channel.unref();
       // The other end closes it: what is said before this end closes may be lost.
-      channel.postMessage(this.#local.controllers);
+      channel.postMessage(this.local.controllers);
     } catch (error) {
       // It is between two lives.
       if (!hasCode(error, 'NO_SUCH_ACTOR')) throw error;
@@ -313,6 +328,7 @@ export class ShardedSystem {
   async close(): Promise<void> {
     this.fleet?.close();
     this.placement.close();
+    this.local.close();
     this.progress.close();
     this.#client.close();
     await this.system.close();
@@ -331,30 +347,63 @@ export class ShardedSystem {
   }
 
   async #begin(): Promise<void> {
-    await this.replicas.begun(this.placement.begin());
-    const { groups } = this;
-    const { newest } = await this.progress.now();
-    if (newest === 0) await this.#joinFirst(groups);
-    await this.progress.complete();
-    const { groups: joined } = await this.progress.configuration();
-    // Whoever wanted them to join or to leave was cut off: they have nothing.
-    const outside = groups.filter(({ gid }) => !joined.some((it) => it.gid === gid));
-    if (this.fleet === undefined) {
-      await Promise.all(outside.map(({ gid }) => this.placement.stopGroup(gid)));
-    }
-    await this.progress.serving();
-    void this.placement.follow();
-    await this.fleet?.begin();
+    const { home } = this.#given;
+    this.local.open();
+    this.placement.start();
+    const removed = this.removed.then(() => Promise.reject(usage(removalNotice(home?.name ?? ''))));
+    const quietMs = home === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
+    const report = (message: string): void => this.#warn(message);
+    const booted = this.replicas.begun(this.local.boots());
+    await Promise.race([booted.then(() => untilReady(this, { quietMs, report })), removed]);
+    this.fleet?.begin();
+    void this.removed.then(() => this.#warn(removalNotice(home?.name ?? '')));
   }
 
-  /** A start that was cut off after this finds them joined. */
-  async #joinFirst(groups: readonly GroupLayout[]): Promise<void> {
-    const { current } = this.#layout;
-    const joining = groups.map(({ gid, nodes }) => {
-      return { gid, servers: nodes.map((node) => addressOf(current, node)), weight: 1 };
-    });
-    const join = encodeChange({ type: 'join', groups: joining });
-    await this.#client.controller.result('once', join, decodeChanged);
+  #reconcilerHost(): ReconcilerHost {
+    const { local, replicas } = this;
+    const { home } = this.#given;
+    const own = home?.members.find(({ name }) => name === home.name);
+    return {
+      loop: THREAD_LOOP,
+      self: own && { ...own, disk: this.system.servers.diskId ?? null },
+      controller: this.#client.controller,
+      groupClient: (group) => {
+        return this.progress.clientOf(group.gid, specOf(this.#layout.current, group).servers);
+      },
+      askReplica: (node, request, timeoutMs, done) => {
+        replicas.ask(node, request, timeoutMs).then(
+          ({ payload }) => done(payload),
+          () => done(undefined),
+        );
+      },
+      askPeers: () => this.fleet?.askPeers(),
+      isReachable: (server) => this.fleet?.isReachable(server) ?? true,
+      save: (layout) => this.#save(layout),
+      start: (group, node, failed) => local.start(group, node, failed),
+      removed: () => this.#resolveRemoved(),
+      stop: (node) => local.stop(node),
+      retire: (node) => local.retire(node),
+    };
+  }
+
+  #save(layout: StoreLayout): boolean {
+    const before = this.#layout.current;
+    try {
+      this.#layout.replace(layout);
+    } catch (error) {
+      if (!this.#hasSaveFailed) this.#warn(`cannot follow the controller: ${messageOf(error)}`);
+      this.#hasSaveFailed = true;
+      return false;
+    }
+    this.#hasSaveFailed = false;
+    const { damage } = layout;
+    if (damage?.phase === 'done' && before.damage?.phase !== 'done') this.#warn(textOf(damage));
+    this.#changed();
+    return true;
+  }
+
+  #warn(message: string): void {
+    this.hear(this.warning('server', message));
   }
 
   #groupClient(nodes: readonly string[]): RsmEndpoint {
@@ -366,4 +415,11 @@ export class ShardedSystem {
     this.replicas.tell(client);
     return client;
   }
+}
+
+function textOf({ groups, lostShards }: Damage): string {
+  const cause = `an earlier release deleted group ${groups.join(', ')} while it owned shards`;
+  if (lostShards.length === 0) return `${cause}; the other groups still had every shard`;
+  const effect = 'they start again empty, and all other shards are intact';
+  return `DATA LOST: ${cause}; shards ${lostShards.join(', ')} are lost: ${effect}`;
 }

@@ -11,12 +11,15 @@ import { ConclaveError, messageOf } from '../errors.js';
 import { OF_DESKTOP, OF_VOLUME } from '../system.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
-import { removeTree } from './held-files.js';
 import { makeDirectories } from './make-directories.js';
 import { holdDirectory, isLockName } from './process-lock.js';
 
-/** The layout of a data directory; a release that cannot read an older one raises it. */
-export const DATA_VERSION = 1;
+/**
+ * The version of everything in a data directory. It is raised whenever an earlier release could not
+ * read what this one writes. An older directory gets the current version when it is opened.
+ */
+export const DATA_VERSION = 2;
+const OLDER_VERSIONS: readonly unknown[] = [1];
 
 const VERSION_FILE = 'conclave-data.json';
 export const ACTORS = 'actors';
@@ -91,11 +94,6 @@ export function actorPath(dataDir: string, name: Address): string {
   return join(dataDir, ACTORS, directoryNameOf(name));
 }
 
-/** Deletes the data of an actor that will never restart. The data directory must be open. */
-export function removeActorDirectory(dataDir: string, name: Address): void {
-  removeTree(actorPath(dataDir, name));
-}
-
 /**
  * Encodes an actor's name so that it is valid and unique on every file system, including those that
  * ignore case. Every UTF-8 byte other than a–z, 0–9, `_` and `-` becomes `%xx`. Long names end in a
@@ -120,6 +118,10 @@ function checkVersion(directory: string): void {
   if (names.includes(VERSION_FILE)) {
     const version = readVersion(path);
     if (version === DATA_VERSION) return;
+    if (OLDER_VERSIONS.includes(version)) {
+      writeVersion(path);
+      return;
+    }
     throw new ConclaveError(
       'DATA_VERSION',
       `${directory} was written by version ${version} of the data format, this release has ` +
@@ -135,6 +137,10 @@ function checkVersion(directory: string): void {
   }
   // An empty directory that was prepared for us, by systemd for example, is usually 0755.
   makePrivate(directory);
+  writeVersion(path);
+}
+
+function writeVersion(path: string): void {
   const content = JSON.stringify({ format: 'conclave-data', version: DATA_VERSION });
   writeFileAtomic(path, [Buffer.from(`${content}\n`)], PRIVATE_FILE);
 }

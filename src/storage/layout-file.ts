@@ -49,7 +49,8 @@ export function readLayoutFile<T extends Versioned>(
   }
   try {
     const found = (JSON.parse(content) ?? {}) as Partial<T>;
-    if (found.version === version || found.version === undefined) return check(found);
+    const { version: stored = version } = found;
+    if (Number.isInteger(stored) && stored >= 1 && stored <= version) return check(found);
     const message = `${path} was written by version ${found.version}, this release has ${version}`;
     throw new ConclaveError('DATA_VERSION', message);
   } catch (cause) {

@@ -55,17 +55,11 @@ async function foundAgain(t: Test, fleet: Fleet, list: string): Promise<void> {
 }
 
 async function joinTwice(t: Test, fleet: Fleet, list: string): Promise<void> {
-  const { port } = fleet.get('a');
   const first = fleet.start('d', { list });
-  t.match(await admin(await first.ready(), 'replace', 'd', 'a'), { message: /ask another one/ });
-  t.notOk(
-    (await serversAt(port)).some(({ isLeaving }) => isLeaving),
-    'what is refused has changed nothing',
-  );
-  await until(async () => (await admin(port, 'replace', 'd', 'a')) === 'OK');
-  await first.until(() => /one that was removed joins anew/.test(first.stderr));
-  await until(async () => (await ask(first.port, 'SENTINEL', 'MASTERS')) instanceof Error);
-  await first.end('SIGKILL');
+  const port = await first.ready();
+  await until(async () => (await serversAt(port)).every(({ isConnected }) => isConnected));
+  t.equal(await admin(port, 'replace', 'd', 'a'), 'OK', 'a server can be asked to remove itself');
+  t.equal(await first.ended, 0);
   rmSync(fleet.dataOf('d'), { recursive: true });
   t.equal(await ask(await fleet.start('d', { list }).ready(), 'GET', 'key'), 'value');
   await fleet.get('d').end('SIGKILL');

@@ -55,10 +55,15 @@ test('admin: a group gets another member and loses one while it serves', async (
   t.equal(await client.ask('DBSIZE'), 50);
 });
 
-test('admin: what cannot be is refused, and nothing has changed', async (t) => {
+test('admin: repeated and impossible commands change nothing', async (t) => {
   const before = await query();
   const cases: readonly (readonly [string, string | RegExp])[] = [
-    ['join 3', 'GROUP_EXISTS group 3 is there already'],
+    ['join 3', 'OK'],
+    ['join 3:5', 'GROUP_EXISTS group 3 already exists'],
+    ['leave 1', 'OK'],
+    ['add-replica 2 1', 'OK'],
+    ['add-replica 2 3', /^ERR group 2 grows by one replica at a time/],
+    ['remove-replica 2 g2n1', 'OK'],
     ['leave 9', 'UNKNOWN_GROUP there is no group 9'],
     ['leave 2 3', /^LAST_GROUP /],
     ['move 1 9', 'UNKNOWN_GROUP there is no group 9'],
@@ -77,7 +82,7 @@ test('admin: what cannot be is refused, and nothing has changed', async (t) => {
   for (const [words, expected] of cases) t.match(await admin(words), expected, words);
   t.same(await query(), before);
   const both = await Promise.all([admin('join 7'), admin('join 7')]);
-  t.same(both.sort(), ['GROUP_EXISTS group 7 is there already', 'OK'], 'of two one is told');
+  t.same(both.sort(), ['OK', 'OK'], 'overlapping commands both succeed');
 });
 
 test('admin: the command line asks the same', async (t) => {

@@ -64,6 +64,7 @@ function commandOf(bytes: Uint8Array, executor: Executor): string {
   if (executor === 'controller') {
     const command = decodeControllerCommand(bytes);
     if (command.type === 'settled') return `group ${command.gid} reached ${command.number}`;
+    if (command.type === 'topology') return command.command.type;
     if (command.type === 'place') return `placement ${command.placement.number}`;
     return command.type === 'load' ? `load of group ${command.gid}` : command.change.type;
   }
@@ -73,6 +74,8 @@ function commandOf(bytes: Uint8Array, executor: Executor): string {
       return batchText(command.entry, 'store');
     case 'configure':
       return `configuration ${command.configuration.number}`;
+    case 'reset':
+      return `reset to configuration ${command.configuration.number}`;
     case 'chunk':
       return `shard ${command.shard}, chunk ${command.chunk.at + 1}`;
     case 'sourceDeleted':

@@ -133,6 +133,8 @@ export class ControllerAnswers {
         if (step.before.complete !== was.number) return undefined;
         return this.#loads.reported(command, was, is);
       }
+      case 'topology':
+        return 'this scenario sends no topology commands';
       case 'place': {
         const isNext = command.placement.number === this.#placement.number + 1;
         if (isNext) this.#placement = command.placement;

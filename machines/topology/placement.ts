@@ -1,0 +1,146 @@
+/**
+ * Chooses the servers for replicas, so that each group survives the loss of any one server and
+ * all servers carry a similar load. These functions only propose; the controller decides.
+ */
+import type { GroupId } from '../shards/configuration.js';
+import type { ServerCommand } from './commands.js';
+import {
+  allGroups,
+  type GroupLayout,
+  isLost,
+  nodesOn,
+  replicaState,
+  type StoreLayout,
+  serverIn,
+  serverOf,
+  stayingServers,
+  wantedVoters,
+} from './layout.js';
+
+/** A replica moves when its server has more than this many replicas more than another server. */
+const IMBALANCE_MAX = 1;
+
+/**
+ * The servers for a new group. They differ as long as there are enough servers. An unreachable
+ * server comes last, but is still preferred to a second replica on one server. The order depends
+ * on the group's number, so that the replicas that campaign first are spread too.
+ */
+export function serversForGroup(
+  servers: readonly string[],
+  { gid, replicas }: { readonly gid: GroupId; readonly replicas: number },
+  unreachable: readonly string[] = [],
+): readonly string[] {
+  const rotated = servers.map((_, at) => servers[(gid + at) % servers.length] as string);
+  const isDown = (server: string): number => Number(unreachable.includes(server));
+  const ordered = rotated.sort((a, b) => isDown(a) - isDown(b));
+  if (ordered.length === 0) return [];
+  return Array.from({ length: replicas }, (_, at) => ordered[at % ordered.length] as string);
+}
+
+/** The servers that may get new replicas: they are not being drained, and have a known disk. */
+export function usableServers(layout: StoreLayout): readonly string[] {
+  return stayingServers(layout).filter((name) => serverIn(layout, name)?.disk !== null);
+}
+
+/** The usable servers that are reachable, starting with the one that has the fewest replicas. */
+function targetServers(layout: StoreLayout, unreachable: readonly string[]): readonly string[] {
+  return usableServers(layout)
+    .filter((name) => !unreachable.includes(name))
+    .sort((a, b) => nodesOn(layout, a).length - nodesOn(layout, b).length || (a < b ? -1 : 1));
+}
+
+/** The server for one more replica of a group. Undefined in a store on a single server. */
+export function serverForReplica(
+  layout: StoreLayout,
+  group: GroupLayout,
+  unreachable: readonly string[],
+): string | undefined {
+  const homes = wantedVoters(layout, group).map((node) => serverOf(layout, node));
+  const countOn = (server: string): number => homes.filter((it) => it === server).length;
+  return targetServers(layout, unreachable).toSorted((a, b) => countOn(a) - countOn(b))[0];
+}
+
+export interface Reachability {
+  /** The servers that cannot be reached now. They get no replicas. */
+  readonly unreachable: readonly string[];
+  /** Those of them that have been unreachable for so long that groups stop waiting for them. */
+  readonly givenUp: readonly string[];
+}
+
+/** The next command that improves the placement, or undefined if there is nothing to do now. */
+export function nextPlacement(layout: StoreLayout, reach: Reachability): ServerCommand | undefined {
+  const number = layout.number ?? 0;
+  const groups = allGroups(layout);
+  for (const group of groups) {
+    const { gid } = group;
+    const node = group.adding?.find((it) => {
+      return isLost(layout, it) || reach.givenUp.includes(serverOf(layout, it) ?? '');
+    });
+    if (node === undefined) continue;
+    if (node === layout.moving?.to) return { type: 'cancelMove', gid, node };
+    const server = serverForReplica(layout, group, reach.unreachable);
+    if (server !== undefined) return { type: 'moveReplica', number, gid, from: node, server };
+  }
+  if (layout.moving !== undefined) return undefined;
+  const targets = targetServers(layout, reach.unreachable);
+  for (const rule of RULES) {
+    for (const group of groups) {
+      const wanted = wantedVoters(layout, group);
+      const voters = wanted.filter((node) => replicaState(group, node) === 'voting');
+      const homes = wanted.filter((it) => !isLost(layout, it)).map((it) => serverOf(layout, it));
+      const free = (servers: readonly string[]) => servers.filter((it) => !homes.includes(it));
+      const [from, server] = rule({ layout, voters, targets, free });
+      if (from === undefined || server === undefined) continue;
+      return { type: 'moveReplica', number, gid: group.gid, from, server };
+    }
+  }
+  return undefined;
+}
+
+interface GroupView {
+  readonly layout: StoreLayout;
+  /** The replicas of the group that can be moved. */
+  readonly voters: readonly string[];
+  /** See `targetServers`. */
+  readonly targets: readonly string[];
+  /** Keeps the servers that have no intact replica of the group. */
+  readonly free: (servers: readonly string[]) => readonly string[];
+}
+
+/** Returns a replica that should move and its new server. Either is undefined if there is none. */
+type Rule = (view: GroupView) => readonly [from: string | undefined, server: string | undefined];
+
+/** A replica has lost its disk. If a free server exists but is down, the group waits for it. */
+const replaceLost: Rule = ({ layout, voters, targets, free }) => {
+  const isAnyFree = free(stayingServers(layout)).length > 0;
+  return [voters.find((node) => isLost(layout, node)), (isAnyFree ? free(targets) : targets)[0]];
+};
+
+const emptyDraining: Rule = ({ layout, voters, targets, free }) => {
+  const staying = stayingServers(layout);
+  const from = voters.find((node) => !staying.includes(serverOf(layout, node) ?? ''));
+  return [from, free(targets)[0]];
+};
+
+/** One server has two replicas of the group, and another server has none. */
+const separate: Rule = ({ layout, voters, targets, free }) => {
+  const homes = voters.map((node) => serverOf(layout, node));
+  return [voters.find((_, at) => homes.indexOf(homes[at]) !== at), free(targets)[0]];
+};
+
+/** Other servers cannot reach a replica whose name includes no server. */
+const rename: Rule = ({ layout, voters, targets }) => {
+  const isShared = (layout.servers?.length ?? 0) > 1;
+  const from = isShared ? voters.find((node) => !node.includes('@')) : undefined;
+  return [from, targets.find((it) => it === layout.origin)];
+};
+
+const balance: Rule = ({ layout, voters, targets, free }) => {
+  const [least = '', most = ''] = [targets[0], targets.at(-1)];
+  const isUneven = nodesOn(layout, most).length - nodesOn(layout, least).length > IMBALANCE_MAX;
+  const from = isUneven ? voters.find((node) => serverOf(layout, node) === most) : undefined;
+  return [from, free([least])[0]];
+};
+
+/** In order of urgency. */
+const RULES: readonly Rule[] = [replaceLost, emptyDraining, separate, rename, balance];
