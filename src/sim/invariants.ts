@@ -74,6 +74,8 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S20: ['one owner', 'No two groups serve a shard.'],
   S21: ['step by step', 'A group follows one configuration after another.'],
   S22: ['whole shards', 'A group installs what the other has frozen, which deletes only then.'],
+  S80: ['last copy', "No server deletes the last copy of a shard, or of the controller's log."],
+  S81: ['kept appends', 'Reads see every acknowledged append once while the topology changes.'],
   S23: ['one plan', 'A configuration is the same on all controllers, and balanced.'],
   S50: [
     'true controller',
@@ -133,6 +135,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
 
   // What comes true once the faults have stopped: stores and shards.
   L8: ['answers', 'Every client is answered.'],
+  L13: ['finished commands', 'Every admin command finishes, and all servers match the layout.'],
   L9: ['settled shards', 'Every shard is with the group that should have it, and with no other.'],
 
   // What every run promises.

@@ -92,7 +92,7 @@ export class PreparedRun {
       crc: options.crc,
       ...(options.watchdogs && { watchdogs: options.watchdogs }),
       ...scenario.network,
-      capacity: Math.max(64, 4 * this.nodes),
+      capacity: Math.max(scenario.namesMax ?? 64, 4 * this.nodes),
     });
     options.watch?.(this.sim);
     this.run = scenario.start(this.#world());

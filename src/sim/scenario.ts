@@ -188,5 +188,7 @@ export interface Scenario {
   readonly settings?: Readonly<Record<string, Setting>>;
   /** The network's behaviour without faults. Default: 1 ms per message. */
   readonly network?: { readonly hopMicros: Micros; readonly link: LinkSettings };
+  /** How many actors and endpoints a run may create in total. Default: 64, or 4 per node. */
+  readonly namesMax?: number;
   start(world: World): ScenarioRun;
 }

@@ -1,9 +1,9 @@
 /**
- * Scenario `servers`: the replicated store on three servers. All replicas of a server lose their
- * power, pause and die together, and so does its gateway, the only way to the others, on which
- * messages of different lanes overtake each other. A disk may come back empty, or as it was some
- * time ago: then the others know that it is not the server that they knew, and it stays out.
- * Beside that, servers found a cluster (`founders.ts`).
+ * Scenario `servers`: stores on several servers. Three of four seeds run a sharded store whose
+ * topology two operators keep changing (`topology/`). The others, in this file, run one group on
+ * three servers that lose power, pause and die as a whole. Messages in different gateway lanes
+ * overtake each other, and a disk may come back empty or as an old copy, which the other servers
+ * must refuse. Those seeds also bootstrap a cluster (`founders.ts`).
  */
 import type { Address, Micros } from '../../../actors/ports.js';
 import { signOfLife } from '../../../actors/raft/wire.js';
@@ -20,6 +20,8 @@ import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import type { Simulation } from '../simulation.js';
 import { byMajority, Founders, type FoundingRule, withoutConsent } from './founders.js';
 import { kvScenario } from './kv/kv.js';
+import { TOPOLOGY_BUGS, type TopologyBug } from './topology/bugs.js';
+import { TOPOLOGY_RARE_STATES, TopologyRun } from './topology/topology.js';
 import { zooOf } from './zoo.js';
 
 const MILLI = 1000;
@@ -63,17 +65,26 @@ const SERVERS_ZOO: Readonly<Record<string, Mutant>> = {
 
 export const serversScenario: Scenario = {
   name: 'servers',
-  description: 'The replicated store on three servers, which fail whole, and may lose their disks.',
+  description:
+    'Stores on several servers that fail, lose disks, and get conflicting admin commands.',
   defaultNodes: 5,
-  ...zooOf(SERVERS_ZOO),
+  ...zooOf({ ...SERVERS_ZOO, ...TOPOLOGY_BUGS }),
+  namesMax: 160,
   rareStates: [
+    ...TOPOLOGY_RARE_STATES,
     'servers: a gateway died',
     'servers: a disk came back empty',
     'servers: a disk came back old',
     'servers: a cluster was founded',
     'servers: a sign of life went ahead',
   ],
-  start: (world) => new ServersRun(world).run(),
+  start: (world) => {
+    const bug = (Object.keys(TOPOLOGY_BUGS) as TopologyBug[]).find((name) => world.hasBug(name));
+    const isOneGroup =
+      Object.keys(SERVERS_ZOO).some((name) => world.hasBug(name)) ||
+      (bug === undefined && world.sim.stream('servers.kind').chance(1, 4));
+    return isOneGroup ? new ServersRun(world).run() : new TopologyRun(world, bug).run();
+  },
 };
 
 class ServersRun {

@@ -1,0 +1,22 @@
+/** The injected bugs of the topology simulation. The first two were in release ee09b06. */
+
+export const TOPOLOGY_BUGS = {
+  'join-undone-on-timeout': {
+    what: 'a server whose join times out deletes the group, which has joined in the meantime',
+    caughtBy: ['S80'],
+  },
+  'leave-finished-late': {
+    what: 'a server deletes the group when its leave ends, although the group has joined again',
+    caughtBy: ['S80'],
+  },
+  'retired-group-follows': {
+    what: 'a retired group that still runs takes the shards that are meant for its next generation',
+    caughtBy: ['S80', 'S81', 'L13'],
+  },
+  'members-without-epoch': {
+    what: 'a delayed membership change undoes a newer one',
+    caughtBy: ['S80', 'L13'],
+  },
+} as const;
+
+export type TopologyBug = keyof typeof TOPOLOGY_BUGS;

@@ -1,0 +1,22 @@
+/** The scenario `servers` finds the faults by which admin commands once deleted data. */
+import { t as file, test } from 'tap';
+import { simulate } from '../../src/sim/index.js';
+
+file.setTimeout(0);
+
+const durationMicros = 10_000_000;
+const SEEDS_MAX = 100;
+
+for (const bug of ['join-undone-on-timeout', 'leave-finished-late']) {
+  test(`servers: '${bug}' deletes the last copy of a shard, and the real code does not`, (t) => {
+    for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+      const [violation] = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations;
+      if (violation === undefined) continue;
+      t.equal(violation.invariant, 'topology.S80', `seed ${seed}: ${violation.detail}`);
+      t.same(simulate({ scenario: 'servers', seed, durationMicros }).violations, []);
+      return t.end();
+    }
+    t.fail(`not caught in ${SEEDS_MAX} seeds`);
+    return t.end();
+  });
+}
