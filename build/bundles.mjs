@@ -1,7 +1,7 @@
 /**
- * Makes one file of all that a server's main thread loads, one for each of the product's own actors
- * that have a thread, and one for the page: `src/bundle.ts` says who uses them. Part of
- * `npm run build`, behind the compiler.
+ * Builds the bundles: one for a server's main thread, one for each built-in actor that has its own
+ * thread, and one for the live visualizer. `src/bundle.ts` explains when they are used.
+ * `npm run build` runs this script after the compiler.
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -13,7 +13,7 @@ const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
 const OUT = join(DIST, 'bundles');
 const SHAPE = { platform: 'node', format: 'cjs', target: 'node20' };
 
-/** Modules that export an actor; nothing that they load is a user's. */
+/** Modules that export an actor and never load user code. */
 const ACTORS = [
   'kv/kv-group',
   'kv/kv-replica',
@@ -22,10 +22,10 @@ const ACTORS = [
   'shards/controller-replica',
 ];
 
-/** Not where a message speaks of it. */
+/** Matches `import.meta.url`, except inside a string such as an error message. */
 const IMPORT_META_URL = /(?<!"[^"\n]*)import\.meta\.url/g;
 
-/** Modules find files beside them, where they are without the bundle, too. */
+/** Rewrites `import.meta.url` to the module's original location, so that relative paths work. */
 const importMetaUrl = {
   name: 'places',
   setup({ onLoad }) {
@@ -39,7 +39,7 @@ const importMetaUrl = {
   },
 };
 
-/** What is loaded only when it is needed stays outside, but for this. */
+/** Keeps dynamic imports out of the bundle, except for those that match `inside`. */
 const externalLazyImports = (inside) => ({
   name: 'lazy',
   setup({ onResolve }) {
@@ -60,14 +60,14 @@ async function make(name, contents, plugins = []) {
     outfile: file,
     bundle: true,
     write: false,
-    // Comments take time to read, too, and go with the white space.
+    // This also removes comments, which take time to parse.
     minifyWhitespace: true,
     sourcemap: 'inline',
-    // It starts threads with a file of its own.
+    // Piscina starts its threads from a file in its own package.
     external: ['piscina'],
     plugins: [...plugins, importMetaUrl],
   });
-  // Again with lines, for who reads where an error comes from.
+  // Restore the line breaks, so that stack traces are readable.
   const { code, map } = await transform(outputFiles[0].text, {
     ...shared,
     sourcefile: file,

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url';
 const BUNDLES = fileURLToPath(new URL('../dist/bundles/', import.meta.url));
 const MAIN = fileURLToPath(new URL('../dist/src/cli/main.js', import.meta.url));
 const LIBRARY = new URL('../dist/src/index.js', import.meta.url).href;
-/** By then a store serves, and its threads have run what a start needs. */
+/** After this long a store is serving, and its threads have run their startup code. */
 const RUN_MS = 2_000;
 const WAIT_MS_MAX = 60_000;
 
@@ -20,7 +20,7 @@ const names = readdirSync(BUNDLES)
   .filter((name) => name.endsWith('.code.cjs'))
   .map((name) => name.slice(0, -'.code.cjs'.length));
 
-/** Runs the code as `src/compiled.cts` does, and writes the cache after a while. */
+/** A temporary entry point that runs the bundle like `src/compiled.cts`, then writes its cache. */
 const recorder = (name) => `
   const { readFileSync, renameSync, writeFileSync } = require('node:fs');
   const { Script } = require('node:vm');

@@ -1,7 +1,7 @@
 /**
- * Makes the interpreter of scripts: the module of Lua 5.1 that a package has, with bounds on what it
- * does. Part of `npm run build`, behind the compiler. Of the package's JavaScript nothing is used, so
- * that it need not be installed where Conclave is.
+ * Builds the Lua interpreter for Redis scripts: takes the Lua 5.1 WebAssembly module from an npm
+ * package and adds resource limits. `npm run build` runs this script after the compiler. Conclave
+ * uses none of the package's JavaScript, so it is only a development dependency.
  */
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { preparedModule } from '../dist/actors/lua/module.js';
 
 const OUT = new URL('../dist/lua/', import.meta.url);
 const PACKAGE = 'wasmoon-lua5.1';
-/** What is changed in the module relies on its bytes. */
+/** The patches depend on the exact bytes of the module. */
 const SHA256 = 'cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610';
 
 function findModule() {
@@ -23,7 +23,8 @@ function findModule() {
 
 const bytes = readFileSync(findModule());
 const digest = createHash('sha256').update(bytes).digest('hex');
-if (digest !== SHA256) throw new Error(`${PACKAGE} has another module than it had: ${digest}`);
+if (digest !== SHA256)
+  throw new Error(`the Lua module in ${PACKAGE} has an unexpected SHA-256: ${digest}; run npm ci`);
 mkdirSync(OUT, { recursive: true });
 writeFileSync(new URL('lua5.1.wasm', OUT), preparedModule(bytes));
 copyFileSync(new URL('lua-licenses.txt', import.meta.url), new URL('LICENSE', OUT));

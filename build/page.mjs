@@ -1,6 +1,6 @@
 /**
- * Makes the visualiser: one HTML file with everything in it, which opens from a disk. Part of
- * `npm run build`, behind the compiler: the charts are drawn from the compiled machines.
+ * Builds the visualizer as one self-contained HTML file that opens from disk. `npm run build` runs
+ * this script after the compiler, because the charts are drawn from the compiled machines.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,10 +12,10 @@ import { layoutOutline, toSvg } from '../dist/src/charts/index.js';
 const ROOT = new URL('../', import.meta.url);
 const PAGE = new URL('src/viz/page/', ROOT);
 const OUT = new URL('dist/playground/', ROOT);
-/** Not in the package. */
+/** A cache of the chart drawings. The package does not include it. */
 const DRAWINGS = new URL('dist/drawings/', ROOT);
 
-/** The page runs what it holds and asks nobody for anything. */
+/** The content security policy allows only the inline script, and no requests to other origins. */
 function policy(script) {
   const hash = createHash('sha256').update(script).digest('base64');
   return [
@@ -40,11 +40,11 @@ async function bundle() {
     legalComments: 'inline',
     write: false,
   });
-  // An end tag within the script would end it.
+  // A literal `</script` would close the script element.
   return outputFiles[0].text.replaceAll('</script', '<\\/script');
 }
 
-/** To lay them out takes as long as all the rest: they are drawn anew when what draws them changes. */
+/** Layout takes half of this script's time, so the drawings are cached by a hash of their code. */
 async function charts() {
   const hash = createHash('sha256');
   for (const folder of ['dist/machines/', 'dist/src/charts/']) {
@@ -77,7 +77,7 @@ async function drawCharts() {
   return templates.join('\n');
 }
 
-/** All style sheets beside the page, in the order of their names. */
+/** Concatenates the visualizer's style sheets, sorted by name. */
 function styles() {
   const names = readdirSync(PAGE).filter((name) => name.endsWith('.css'));
   return names
@@ -86,7 +86,7 @@ function styles() {
     .join('\n');
 }
 
-/** Writes the page, and returns where it is. */
+/** Writes the HTML file and returns its location. */
 export async function makePage() {
   const [script, drawings] = await Promise.all([bundle(), charts()]);
   const text = (name) => readFileSync(new URL(name, PAGE), 'utf8');

@@ -1,4 +1,4 @@
-/** Says where the page is that `npm ci` has built. Builds it only where there is none. */
+/** Prints the location of the playground that `npm ci` built, and builds it if it is missing. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,7 @@
 /**
- * Before a build: takes out of `dist/` what has no source any more, and nothing that a program may
- * be running from there. What is missing is written anew.
+ * Runs before a build. Removes files from `dist/` whose source no longer exists, and leaves the
+ * others because a running program may be using them. If any output is missing, it forces a full
+ * compilation.
  */
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../', import.meta.url));
 const FOLDERS = ['machines', 'actors', 'src', 'test', 'bench'];
 const OUTPUT = /(\.d\.([cm]?)ts|\.([cm]?)js(\.map)?)$/;
-/** The page in the browser is built by `page.mjs`. */
+/** `page.mjs` builds the visualizer, so the compiler writes no output for these sources. */
 const PAGE = /^src[\\/]viz[\\/]page[\\/]/;
 
 const filesIn = (folder) => {
@@ -30,6 +31,6 @@ const isCompiled = (source) => {
 };
 const sources = FOLDERS.flatMap(filesIn).filter((it) => /(?<!\.d)\.[cm]?ts$/.test(it));
 if (!sources.every((source) => PAGE.test(source) || isCompiled(source))) {
-  // The compiler remembers here what it has written.
+  // Without its incremental state, the compiler writes every file again.
   rmSync(`${ROOT}dist/tsconfig.tsbuildinfo`, { force: true });
 }

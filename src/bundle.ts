@@ -1,25 +1,27 @@
 /**
- * What `build/bundles.mjs` makes: one file in the place of the hundred or two that a thread would
- * find, read and link. A bundle has its own copy of every class, so that only threads use one that
- * load nothing of a user's.
+ * Locates the bundles that `build/bundles.mjs` makes. A bundle is one file that replaces the 100 to
+ * 200 modules which a thread would otherwise resolve, read and link. It has its own copy of every
+ * class, so only threads that load no user code can use it.
  */
 import { statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const SOURCES = new URL('./', import.meta.url);
 const BUNDLES = new URL('../bundles/', import.meta.url);
-/** The compiler changes it whenever it writes anything; the package does not have it. */
+/** The compiler updates this file whenever it writes output. The package does not include it. */
 const BUILD_INFO = new URL('../tsconfig.tsbuildinfo', import.meta.url);
 
-/** The URL of a bundle; undefined: there is none of this build. */
+/**
+ * Returns the URL of a bundle, or undefined if it is missing or older than the compiler's output.
+ */
 export function bundle(name: string): string | undefined {
   const file = new URL(`${name}.cjs`, BUNDLES);
   return changedMs(file) > changedMs(BUILD_INFO) ? file.href : undefined;
 }
 
 /**
- * The URL of a file that has the actors of one of the product's own modules, and what runs them;
- * undefined: there is none.
+ * Returns the URL of the bundle with a built-in module's actors and the code that runs them.
+ * Returns undefined if there is none, or if the actors come from several modules.
  */
 export function bundleOfActors(modules: readonly string[]): string | undefined {
   const [module = '', ...others] = new Set(modules);
@@ -27,7 +29,7 @@ export function bundleOfActors(modules: readonly string[]): string | undefined {
   return bundle(module.slice(SOURCES.href.length).replace('.js', '').replaceAll('/', '-'));
 }
 
-/** 0: it is not there. */
+/** Returns the modification time, or 0 if the file does not exist. */
 function changedMs(file: URL): number {
   return statSync(fileURLToPath(file), { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }

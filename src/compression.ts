@@ -7,6 +7,7 @@ import type { Transform } from 'node:stream';
 import * as zlib from 'node:zlib';
 import { type FramePiece, startsWithZstdFrame, ZstdFrameSplitter } from './zstd-frames.js';
 
+/** A compression format that this version of Node.js can decode. */
 export interface Compression {
   /** Decompresses a whole file. Throws if the result would be larger than `bytesMax`. */
   decompress(file: Uint8Array, bytesMax: number): Buffer;

@@ -1,16 +1,16 @@
 /**
- * Text as people's files have it: with a mark of the byte order, as UTF-16, compressed, in
- * a legacy encoding. A file that says what it is is read as that; what cannot be told is refused
- * with its name, unless the caller names an encoding. Nothing is guessed.
+ * Detects and decodes the formats of text files: byte order marks, UTF-16, compression and legacy
+ * encodings. A file that identifies its format is read in that format. Any other file must be
+ * UTF-8, unless the caller names an encoding. The encoding is never guessed.
  */
 import { isUtf8 } from 'node:buffer';
 import { detectCompression } from './compression.js';
 import { ConclaveError } from './errors.js';
 
-/** So much of a file's beginning tells what it is. */
+/** The number of leading bytes that are used to detect a file's format. */
 export const HEAD_BYTES = 8192;
 
-/** The message says what the bytes are instead, beginning with `it is`. */
+/** The file is not readable text. The message explains why, to follow the file's name. */
 export class NotTextError extends Error {}
 
 /** The file is in a compression format that cannot be decoded here. No encoding can read it. */
@@ -20,9 +20,9 @@ export class CompressedError extends NotTextError {}
 export const COMPRESSION_LAYERS_MAX = 4;
 
 export interface DetectedEncoding {
-  /** Canonical, as `TextDecoder` has it. */
+  /** The canonical `TextDecoder` name. */
   readonly encoding: string;
-  /** Length of the mark at the beginning, which is no part of the text. */
+  /** The length of the byte order mark, which is not part of the text. */
   readonly bomBytes: number;
 }
 
@@ -47,7 +47,7 @@ const COMPRESSED: readonly (readonly [RegExp, format: string, command: string])[
   [/^504b0(304|506)/, 'ZIP, as .docx and .xlsx files are', 'unzip, or export it as text'],
 ];
 
-/** What is no text, by the first bytes in hexadecimal, and what to do. */
+/** Other unreadable formats by their first bytes in hexadecimal, with advice for each. */
 const UNSUPPORTED_FORMATS: readonly (readonly [RegExp, string])[] = [
   [/^(fffe0000|0000feff)/, 'UTF-32: save it as UTF-8'],
   [/^255044462d/, 'a PDF: save it as text'],
@@ -55,8 +55,9 @@ const UNSUPPORTED_FORMATS: readonly (readonly [RegExp, string])[] = [
 const MAGIC_BYTES_MAX = 10;
 
 /**
- * How the text is encoded that begins with `head`: by its mark, else as the caller has `named` it,
- * else UTF-8. Throws NotTextError for what is no text, if the caller has named nothing.
+ * Returns the encoding of the file that starts with `head`. A byte order mark takes precedence,
+ * then the `named` encoding, then UTF-8. Throws NotTextError for compressed data, and for other
+ * binary data unless an encoding is named.
  */
 export function detectEncoding(head: Uint8Array, named?: string): DetectedEncoding {
   const magic = Buffer.from(head.subarray(0, MAGIC_BYTES_MAX)).toString('hex');
@@ -76,23 +77,24 @@ export function detectEncoding(head: Uint8Array, named?: string): DetectedEncodi
 }
 
 /**
- * Text has no zero bytes, but those of UTF-16: the high byte of each letter of Latin-1. A few tell
- * no order, since some signs have a low byte of zero, such as the space of Japanese.
+ * Describes a file that contains NUL bytes, which is either binary or UTF-16. In UTF-16 the high
+ * byte of each Latin-1 character is zero. A few zeros do not reveal the byte order, because some
+ * characters, such as the ideographic space, have a zero low byte.
  */
 function describeNulBytes(head: Uint8Array): string {
   let first = 0;
   let second = 0;
   for (let at = 0; at < head.length; at += 2) {
-    if (head[at] === 0 && head[at + 1] === 0) return 'binary and no text';
+    if (head[at] === 0 && head[at + 1] === 0) return 'binary, not text';
     if (head[at] === 0) first++;
     if (head[at + 1] === 0) second++;
   }
   const most = head.length / 4;
   const order = second > most ? 'utf-16le' : first > most ? 'utf-16be' : 'UTF-16';
-  return `binary, or ${order} without a mark of the byte order: then save it as UTF-8`;
+  return `binary, or ${order} without a byte order mark: save it as UTF-8`;
 }
 
-/** The canonical name. Throws `USAGE` for what `TextDecoder` does not know. */
+/** Returns the canonical name of an encoding. Throws `USAGE` if `TextDecoder` does not know it. */
 export function requireEncoding(name: string): string {
   try {
     return new TextDecoder(name, { fatal: true }).encoding;
@@ -104,19 +106,19 @@ export function requireEncoding(name: string): string {
   }
 }
 
-/** Throws at what the encoding has not. A character may be cut by the end of a piece. */
+/** A streaming decoder that throws on invalid bytes. A character may span two pieces. */
 export interface Decoder {
   decode(piece: Uint8Array): string;
   end(): string;
 }
 
-/** What windows-1252 has in the place of the control characters from 0x80 to 0x9f. */
+/** The characters that windows-1252 assigns to the bytes 0x80 to 0x9f. */
 const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ';
 
-/** `encoding` is canonical. */
+/** `encoding` must be a canonical name. */
 export function decoderOf(encoding: string): Decoder {
   if (encoding === 'windows-1252') {
-    // The decoder of some versions of Node.js takes it for Latin-1, which has no '€'.
+    // Some versions of Node.js decode windows-1252 as Latin-1, which has no '€'.
     const signOf = (control: string) => WINDOWS_1252[control.charCodeAt(0) - 0x80] as string;
     const decode = (piece: Uint8Array) => {
       const latin = Buffer.from(piece.buffer, piece.byteOffset, piece.length).toString('latin1');
@@ -132,13 +134,13 @@ export function decoderOf(encoding: string): Decoder {
 }
 
 export interface DecodeOptions {
-  /** For a text without a mark. UTF-8 then has U+FFFD in the place of what is not UTF-8. */
+  /** The encoding of a file without a byte order mark. `utf-8` turns invalid bytes into U+FFFD. */
   readonly encoding?: string | undefined;
-  /** What a compressed file may grow to. */
+  /** The maximum size after decompression. */
   readonly bytesMax: number;
 }
 
-/** The text of a whole file. Throws NotTextError, or what the decoders throw. */
+/** Decodes a whole file. Throws NotTextError, or an error from decompression or decoding. */
 export function decodeText(file: Uint8Array, { encoding, bytesMax }: DecodeOptions): string {
   let bytes = file;
   for (let layers = 0; layers < COMPRESSION_LAYERS_MAX; layers++) {
@@ -151,14 +153,14 @@ export function decodeText(file: Uint8Array, { encoding, bytesMax }: DecodeOptio
     const decoder = decoderOf(form.encoding);
     return decoder.decode(body) + decoder.end();
   }
-  // With U+FFFD in their places, texts that differ would be the same.
+  // Replacing invalid bytes with U+FFFD would make different texts equal.
   if (encoding === undefined && !isUtf8(body)) {
-    throw new NotTextError(`line ${firstBadLine(body).line} is not UTF-8: save it as that`);
+    throw new NotTextError(`line ${firstBadLine(body).line} is not UTF-8: save the file as UTF-8`);
   }
   return body.toString('utf8');
 }
 
-/** The first line that is not UTF-8: its number, from 1, and where it begins. */
+/** Returns the number (from 1) and the offset of the first line that is not valid UTF-8. */
 export function firstBadLine(bytes: Buffer): { readonly line: number; readonly offset: number } {
   let line = 1;
   for (let offset = 0; ; line++) {

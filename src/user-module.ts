@@ -1,7 +1,7 @@
 /**
- * Finds and loads what a user has written: an app of MapReduce, a state machine, a service, an
- * actor. Where the exports of a module are depends on what made it: `import` finds all of a
- * CommonJS module on its default export, and in there compilers put what was the default export.
+ * Finds and loads user modules: MapReduce apps, state machines, services and actors. The location
+ * of the exports depends on how the module was built. `import` puts the exports of a CommonJS
+ * module on its default export, and compilers nest the original default export inside that.
  */
 import { existsSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
@@ -12,27 +12,27 @@ import { withoutSlashBeforeDrive } from './system.js';
 const RELATIVE = /^\.\.?[\\/]/;
 const MODULE_FILE = /\.[cm]?[jt]s$/;
 const TYPESCRIPT_FILE = /\.([cm]?ts|tsx)$/;
-/** What a path in a URL has in the place of `%`, `?` and `#`. */
+/** The URL escapes for `%`, `?` and `#`. */
 const ESCAPED = /%(25|3F|23)/g;
-/** Nobody wraps a default export more often. */
+/** The maximum depth of nested default exports. */
 const LAYERS_MAX = 5;
 
 /**
- * The URL of a module that is given as one, as a path or by the name of its package. A relative
- * path is from the current folder, as of any file that a program opens.
+ * Converts a URL, path or package name to a specifier for `import`. A relative path starts at the
+ * current directory.
  */
 export function moduleUrl(module: URL | string): string {
   const text = String(module);
   const isPath = isAbsolute(text) || RELATIVE.test(text);
-  // A package may be called like a file.
+  // A package name may look like a file name, so it counts as a file only if that file exists.
   if (!isPath && !(MODULE_FILE.test(text) && existsSync(resolve(text)))) return text;
   const path = resolve(withoutSlashBeforeDrive(text));
   const url = pathToFileURL(path).href;
-  // The `pathname` of a URL is taken for a path, too: its escapes are those of the URL.
+  // The caller may have passed a URL's `pathname`, which is already escaped.
   return existsSync(path) ? url : url.replace(ESCAPED, decodeURIComponent);
 }
 
-/** The path of a `file:` URL; undefined for others, and for one that names another machine. */
+/** Returns the path of a `file:` URL, or undefined for any other URL or a remote host. */
 export function localPath(url: string): string | undefined {
   try {
     return fileURLToPath(url);
@@ -41,7 +41,7 @@ export function localPath(url: string): string | undefined {
   }
 }
 
-/** The flags by which this process runs TypeScript, for others that are to run the same. */
+/** Returns this process's TypeScript flags, to pass on to child processes. */
 export function typescriptFlags(flags: readonly string[] = process.execArgv): string[] {
   return flags.filter((flag) => /^--(no-)?experimental-(strip|transform)-types$/.test(flag));
 }
@@ -49,14 +49,14 @@ export function typescriptFlags(flags: readonly string[] = process.execArgv): st
 type Exports = Readonly<Record<string, unknown>>;
 
 export class UserModule {
-  /** The objects in which its exports may be, from the outside in. */
+  /** The objects that may hold the exports, from the outermost to the innermost. */
   readonly #layers: readonly Exports[];
 
   constructor(layers: readonly Exports[]) {
     this.#layers = layers;
   }
 
-  /** Throws what the module throws, or why Node.js does not load it. */
+  /** Throws the module's own exception, or an error that explains why Node.js cannot load it. */
   static async load(url: string): Promise<UserModule> {
     try {
       return UserModule.of(await import(url));
@@ -65,7 +65,7 @@ export class UserModule {
     }
   }
 
-  /** Takes what `import` has returned. */
+  /** Wraps the result of `import`. */
   static of(namespace: unknown): UserModule {
     const layers = [namespace as Exports];
     for (let inner = layers[0]?.['default']; layers.length < LAYERS_MAX; ) {
@@ -77,17 +77,20 @@ export class UserModule {
   }
 
   /**
-   * The export of that name. A function of an object is called as its method, whoever calls it; a
-   * class becomes a function that makes one.
+   * Returns the export with this name. A function is bound to the object that holds it, and a class
+   * is wrapped in a function that constructs an instance.
    */
   named(name: string): unknown {
     const value = this.#layers.find((layer) => layer[name] !== undefined)?.[name];
-    // Some names of CommonJS are on the module too, where they have lost their object.
+    // Node.js also copies CommonJS exports to the namespace, so bind to the innermost owner.
     const owner = this.#layers.findLast((layer) => layer[name] === value);
     return callable(value, owner);
   }
 
-  /** The default export, or all exports together: the first that is a function, or `fits`. */
+  /**
+   * Returns the first default export that is a function or `fits`, or else the namespace if it
+   * fits.
+   */
   whole(fits: (candidate: Exports) => boolean): unknown {
     const [namespace, ...inner] = this.#layers;
     const all = namespace === undefined ? inner : [...inner, namespace];
@@ -95,7 +98,7 @@ export class UserModule {
     return callable(found, undefined);
   }
 
-  /** With the exports of what its default export makes, if that is a class or a function. */
+  /** If the default export is a class or a factory, calls it and adds the result as a layer. */
   async made(): Promise<UserModule> {
     const make = this.whole(() => false) as (() => unknown) | undefined;
     const it = await make?.();
@@ -113,7 +116,7 @@ function callable(value: unknown, owner: unknown): unknown {
   return value.bind(owner);
 }
 
-/** Also one that was compiled to a function, which has its methods on its prototype. */
+/** Also detects a class that was compiled to a function with methods on its prototype. */
 function isClass(value: object): boolean {
   const own = Object.getOwnPropertyDescriptor(value, 'prototype');
   if (own === undefined) return false;
@@ -121,16 +124,20 @@ function isClass(value: object): boolean {
   return own.writable === false || methods.some((name) => name !== 'constructor');
 }
 
-/** What to do, where the error of Node.js has only what it could not do. */
+/** Adds advice to the errors that Node.js throws for missing files and TypeScript modules. */
 function explained(url: string, error: unknown): unknown {
   const path = localPath(url);
   if (path === undefined) return error;
   const [code = '', message] = [codeOf(error), messageOf(error)];
   if (code === 'ERR_MODULE_NOT_FOUND' && !existsSync(path)) {
-    const where = "a relative path is from the current folder, new URL('./a.js', import.meta.url)";
-    return new Error(`there is no file ${path}; ${where} from that of the program`, {
-      cause: error,
-    });
+    const where = 'a relative path starts at the current directory';
+    return new Error(
+      `there is no file ${path}; ${where}, so use new URL('./a.js', import.meta.url) for a ` +
+        'file next to your program',
+      {
+        cause: error,
+      },
+    );
   }
   const isRefused = error instanceof SyntaxError || code.startsWith('ERR_');
   if (!TYPESCRIPT_FILE.test(path) || !isRefused || /find package/.test(message)) return error;

@@ -1,28 +1,28 @@
 /**
- * The attempts of a MapReduce job, out of what its coordinator's machine was, turn by turn: what an
- * observer sees of the job, and what a Gantt chart is drawn from.
+ * Records the attempts of a MapReduce job by comparing the coordinator's state after each step. The
+ * visualizer draws its Gantt chart from this log.
  */
 import type { JobContext } from '../../machines/mapreduce/job-state.js';
 import type { LiveAttempt, TaskState } from '../../machines/mapreduce/task.js';
 import type { Address, Micros } from '../ports.js';
 
 export interface Attempt {
-  /** `map 3`, `reduce 0`. */
+  /** For example `map 3` or `reduce 0`. */
   readonly task: string;
   readonly kind: 'map' | 'reduce';
   readonly number: number;
   readonly worker: Address;
   readonly isBackup: boolean;
   readonly startedAt: Micros;
-  /** Null while it is live. */
+  /** Null while the attempt is live. */
   readonly endedAt: Micros | null;
-  /** `won`: its output counts. Otherwise it failed, was outrun, or its worker was lost. */
+  /** `won`: the job uses its output. `lost`: it failed, finished second, or lost its worker. */
   readonly end: 'won' | 'lost' | null;
 }
 
 export interface ShownJob {
   readonly type: 'job';
-  /** The latest, in the order of their beginning. */
+  /** The most recent attempts, ordered by start time. */
   readonly attempts: readonly Attempt[];
 }
 
@@ -30,12 +30,12 @@ const SHOWN_MAX = 400;
 
 export class AttemptLog {
   readonly #all = new Map<string, Attempt>();
-  /** Keys of those that are live, by their task. */
+  /** The keys of the live attempts, by task. */
   readonly #live = new Map<string, readonly string[]>();
-  /** As they were last looked at: machines never change a state but make a new one. */
+  /** The tasks after the previous step. States are immutable, so a changed task is a new object. */
   #tasks: readonly TaskState[] = [];
 
-  /** In the order of their beginning. */
+  /** All attempts, ordered by start time. */
   get all(): readonly Attempt[] {
     return [...this.#all.values()];
   }
@@ -44,7 +44,7 @@ export class AttemptLog {
     return { type: 'job', attempts: this.all.slice(-SHOWN_MAX) };
   }
 
-  /** The machine has made a step. */
+  /** Call after each step of the coordinator's machine. */
   step({ maps, reduces }: Pick<JobContext, 'maps' | 'reduces'>, now: Micros): void {
     const tasks = [...maps, ...reduces];
     for (const [at, task] of tasks.entries()) {

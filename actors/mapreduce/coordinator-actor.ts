@@ -1,4 +1,6 @@
-/** The coordinator: the `job` chart behind a mailbox. It needs no storage: the job dies with it. */
+/**
+ * The coordinator actor, which runs the `job` chart. It stores nothing: if it dies, the job fails.
+ */
 import type { JobEffect } from '../../machines/mapreduce/effects.js';
 import { jobMachine } from '../../machines/mapreduce/job.js';
 import type { JobSpec, MapTask } from '../../machines/mapreduce/job-spec.js';
@@ -19,7 +21,7 @@ import {
   eventsOfMessage,
 } from './wire.js';
 
-/** What a coordinator is spawned with. */
+/** The input for spawning a coordinator. */
 export interface CoordinatorInput {
   readonly spec: JobSpec;
   readonly plan: readonly MapTask[];
@@ -52,7 +54,7 @@ function eventsOf(input: Input, now: number, logger: LoggerPort): readonly JobEv
   return eventsOfMessage(input.envelope, logger, (message) => eventsOfRequest(message, now));
 }
 
-/** What a message to the coordinator says. Throws `MalformedMessage`. */
+/** Decodes a message to the coordinator into events. Throws `MalformedMessage`. */
 export function eventsOfRequest(envelope: Envelope, now: number): readonly JobEvent[] {
   switch (envelope.rpc) {
     case 'request':
@@ -64,7 +66,7 @@ export function eventsOfRequest(envelope: Envelope, now: number): readonly JobEv
   }
 }
 
-/** What is told without an answer. */
+/** Decodes a one-way message, which gets no reply. */
 function eventsOfNotification({ kind, payload }: Envelope, now: number): readonly JobEvent[] {
   if (kind !== 'workerLost') return [];
   return [{ type: 'workerLost', now, worker: decodeWorkerLost(payload) }];
@@ -88,7 +90,8 @@ function eventsOfCall(envelope: Envelope, now: number): readonly JobEvent[] {
 }
 
 /**
- * News come with each call until it is answered; the chart takes the first and ignores the rest.
+ * The client repeats its update in every request until it gets a reply. The chart handles the first
+ * copy and ignores the others.
  */
 function newsOf(news: ClientNews, now: number): readonly JobEvent[] {
   switch (news.type) {
@@ -103,7 +106,7 @@ function newsOf(news: ClientNews, now: number): readonly JobEvent[] {
   }
 }
 
-/** The payload of an answer; its kind is the answer's. */
+/** Encodes the payload of a reply. The message kind is `answer.kind`. */
 export function encodeAnswer(answer: Extract<JobEffect, { type: 'reply' }>['answer']): Uint8Array {
   switch (answer.kind) {
     case 'workerConfigResult':

@@ -14,7 +14,7 @@ import {
   eventsOfMessage,
 } from './wire.js';
 
-/** What a worker is spawned with. */
+/** The input for spawning a worker. */
 export interface MrWorkerSpawn {
   readonly coordinator: Address;
 }

@@ -1,8 +1,10 @@
 /**
- * The coordinator as a state machine on rsm: the `job` chart, stepped by entries of the log. Every
- * call of a worker or of the client, and every sweep for overdue attempts, is a command. Its result
- * has all messages that the step sends: a worker that waits is answered by somebody else's command.
- * Time is the log's, so that all replicas come to the same state.
+ * The coordinator as a replicated state machine: log entries drive the `job` chart. Every request
+ * from a worker or the client is a command, and so is every sweep for overdue attempts.
+ *
+ * A command's result contains all replies that the step sends, because one worker's command can
+ * answer another worker that is parked. The chart uses the log's time, so all replicas reach the
+ * same state.
  */
 import type { SnapshotFrom } from 'xstate';
 import type { JobEffect } from '../../machines/mapreduce/effects.js';
@@ -16,13 +18,13 @@ import type { Envelope } from '../ports.js';
 import type { ApplyContext, StateMachine } from '../rsm/state-machine.js';
 import { type CoordinatorInput, encodeAnswer, eventsOfRequest } from './coordinator-actor.js';
 
-/** What the replicas of a coordinator are spawned with. */
+/** The input for spawning a replica of the coordinator. */
 export interface ReplicatedJobInput extends CoordinatorInput {
-  /** Unix time when the job began: the same for every replica and every life of it. */
+  /** The job's start in Unix time. It is the same for all replicas and across restarts. */
   readonly startedMicros: number;
 }
 
-/** An answer that a step sends. */
+/** A reply that a step sends. */
 export interface JobReply {
   readonly to: string;
   readonly correlation: number;
@@ -32,13 +34,13 @@ export interface JobReply {
 
 type JobSnapshot = SnapshotFrom<typeof jobMachine>;
 
-/** Whoever watches the job's steps: the simulator's invariants. */
+/** Observes each step of the job. The simulator checks its invariants here. */
 export type ObserveJob = (before: JobSnapshot | undefined, after: JobSnapshot) => void;
 
 const CALL = 1;
 const SWEEP = 2;
 
-/** Holds nothing between steps: the scope that it reuses is inert (`machines/step.ts`). */
+/** All replicas can share one stepper, because it keeps no state (`machines/step.ts`). */
 const STEPPER = createStepper(jobMachine);
 
 export class ReplicatedJob implements StateMachine {
@@ -56,7 +58,7 @@ export class ReplicatedJob implements StateMachine {
     return this.#state;
   }
 
-  /** A malformed command has no answer: its sender is of another version. */
+  /** A malformed command, such as one from another version, produces no replies. */
   apply(command: Uint8Array, { timeMicros }: ApplyContext): Uint8Array {
     const replies: JobReply[] = [];
     for (const event of eventsOf(command, timeMicros)) {
@@ -69,12 +71,12 @@ export class ReplicatedJob implements StateMachine {
     return encodeReplies(replies);
   }
 
-  /** There is nothing to read: the client asks by commands, so that its answers are new. */
+  /** Reads are unused. The client requests the status with a command, so it is never stale. */
   read(): Uint8Array {
     return encodeReplies([]);
   }
 
-  /** The state is plain data. */
+  /** The state is plain data, so JSON can store it. */
   snapshot(): Uint8Array {
     const { value, context } = this.#state;
     return new TextEncoder().encode(JSON.stringify({ value, context }));
@@ -106,11 +108,11 @@ function readCall(reader: ByteReader): Envelope {
   const rpc = reader.u8() === 1 ? 'request' : 'none';
   const correlation = reader.count();
   const from = reader.text();
-  // The state keeps texts and numbers only, so a view will do.
+  // The payload can be a view, because the state keeps only decoded strings and numbers.
   return { from, to: '', kind, rpc, correlation, incarnation: 0, payload: reader.rest() };
 }
 
-/** The command of a message to the coordinator. */
+/** Encodes a message to the coordinator as a command. */
 export function encodeJobCall({ kind, rpc, correlation, from, payload }: Envelope): Uint8Array {
   return new ByteWriter(64 + payload.byteLength)
     .u8(CALL)
@@ -122,7 +124,7 @@ export function encodeJobCall({ kind, rpc, correlation, from, payload }: Envelop
     .finish();
 }
 
-/** The command that ends overdue attempts. */
+/** Encodes the command that ends overdue attempts. */
 export function encodeJobSweep(): Uint8Array {
   return Uint8Array.of(SWEEP);
 }
@@ -140,7 +142,7 @@ function encodeReplies(replies: readonly JobReply[]): Uint8Array {
   return writer.finish();
 }
 
-/** The result of a command; payloads are views. */
+/** Decodes the result of a command. The payloads are views of `result`. */
 export function decodeJobReplies(result: Uint8Array): readonly JobReply[] {
   const reader = new ByteReader(result);
   const replies: JobReply[] = [];

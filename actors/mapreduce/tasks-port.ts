@@ -1,10 +1,10 @@
 /**
- * How a MapReduce worker runs user code: a port that starts and aborts attempts. On threads an
- * attempt is a short Piscina task with limits of its own, so that its crash, exit or endless loop
- * cannot harm the actor; in the simulator it runs at once and its outcome arrives later in virtual
- * time.
+ * The port through which a MapReduce worker starts and aborts attempts. In production an attempt is
+ * a Piscina task with its own limits, so a crash, an exit or an endless loop in user code cannot
+ * harm the actor. In the simulator an attempt runs immediately, and its outcome arrives later in
+ * virtual time.
  *
- * What an attempt does comes back as `{ type: 'completed', port: TASKS_PORT, event: TaskEvent }`.
+ * The port reports back with `{ type: 'completed', port: TASKS_PORT, event: TaskEvent }`.
  */
 import type {
   Assignment,
@@ -17,22 +17,23 @@ import type {
 } from '../../machines/mapreduce/job-spec.js';
 import type { ActorPorts } from '../ports.js';
 
-/** The `port` of the inputs that this port completes with. */
+/** The value of `port` in the `completed` inputs that this port produces. */
 export const TASKS_PORT = 'tasks';
 
-/** An attempt with all that is needed to run it. */
+/** An assignment together with its job's specification. */
 export type TaskAttempt = Assignment & { readonly job: JobSpec };
 
 export interface TasksPort {
   /**
-   * Begins an attempt. Exactly one `attemptFinished` or `attemptFailed` follows, unless it is
-   * aborted first; any number of `attemptProgress` come before. Never throws for what the attempt
-   * does.
+   * Starts an attempt. Any number of `attemptProgress` events follow, and then exactly one
+   * `attemptFinished` or `attemptFailed`, unless the attempt is aborted first. A failure of the
+   * attempt never makes this method throw.
    */
   start(attempt: TaskAttempt): void;
   /**
-   * Ends an attempt if it still runs, and removes the files it made, finished ones too. Nothing
-   * about it comes back that was not under way already. Unknown and aborted ids do nothing.
+   * Stops an attempt if it is still running, and removes its files, even if it has finished. Only
+   * events that were already in flight can still arrive. An unknown or already aborted id is
+   * ignored.
    */
   abort(attempt: AttemptId): void;
 }
@@ -41,7 +42,7 @@ export type TaskEvent =
   | {
       readonly type: 'attemptFinished';
       readonly attempt: AttemptId;
-      /** One per partition for a map (also where it has no records), one for a reduce. */
+      /** A map has one per partition, including empty partitions. A reduce has one. */
       readonly files: readonly ResultFile[];
       readonly counters: Counters;
     }
@@ -51,8 +52,8 @@ export type TaskEvent =
       readonly failure: AttemptFailure;
     }
   /**
-   * At least once per tenth of the task time-out while there is progress; never without any, save
-   * that it starts and that it has begun.
+   * Sent at least once per tenth of the task timeout while the attempt makes progress. It is also
+   * sent when the attempt is starting and when its thread begins to run.
    */
   | {
       readonly type: 'attemptProgress';

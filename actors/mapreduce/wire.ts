@@ -1,7 +1,7 @@
 /**
- * MapReduce's messages as bytes: positional arrays, in which what is sent often (result files,
- * progress) is positional too. Decoders check what the machines rely on and throw on anything
- * else; an actor drops such a message with a log line.
+ * Encodes MapReduce's messages as positional arrays. Frequent nested values (result files and
+ * progress) are positional too. Decoders validate the fields that the machines rely on and throw
+ * otherwise. The actor then logs and drops the message.
  */
 import type {
   Assignment,
@@ -34,8 +34,8 @@ import type { Envelope, LoggerPort } from '../ports.js';
 export { MalformedMessage };
 
 /**
- * The events of a message, or none if it is malformed: then the operator reads so in the log.
- * What else `decodeEvents` throws goes through.
+ * Decodes a message into events. A malformed message is logged and yields no events. Any other
+ * error from `decodeEvents` propagates.
  */
 export function eventsOfMessage<E>(
   envelope: Envelope,
@@ -131,7 +131,7 @@ export function decodeNextTaskResult(bytes: Uint8Array): NextTaskResult {
 
 function verdict(value: unknown): NextTaskResult['previous'] {
   if (value === 'accepted' || value === 'rejected' || value === 'none') return value;
-  throw new MalformedMessage('a verdict');
+  throw new MalformedMessage('an unknown verdict');
 }
 
 function fromAssignment(assignment: Assignment): Encodable {
@@ -213,7 +213,7 @@ export function decodeClientNews(bytes: Uint8Array): ClientNews {
   const [type, message] = array(unpack(bytes), 1);
   if (type === 'none' || type === 'committed' || type === 'cancel') return { type };
   if (type === 'commitFailed') return { type, message: text(message) };
-  throw new MalformedMessage('news of an unknown type');
+  throw new MalformedMessage('a client update of an unknown type');
 }
 
 export function encodeJobStatusResult(status: JobStatusResult): Uint8Array {
@@ -258,12 +258,12 @@ function toCounters(value: unknown): Counters {
   };
 }
 
-/** Plain data as the codec's type; an interface has no index signature. */
+/** Casts plain data to the codec's type, which an interface does not satisfy on its own. */
 function plain(value: object): Encodable {
   return value as unknown as Encodable;
 }
 
-/** A nested object; its sender is the same version of this program, so its fields are trusted. */
+/** Checks only that the value is an object. The sender runs the same version of this program. */
 function object<T extends object>(value: unknown): T {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as T;
   throw new MalformedMessage('an object is expected');

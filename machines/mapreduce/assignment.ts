@@ -1,14 +1,18 @@
 /**
- * Which task a worker that asks is given. In order: one that no attempt is live at, by index; one
- * whose attempt has made no progress for the time-out; one whose attempt is slow, near the end of
- * the phase (MapReduce §3.6). A task never has more than two live attempts.
+ * Chooses the next task for a worker. In order of priority:
  *
- * The policy for slow ones, so that a tail is cut and no storm begins (K10): no task of the phase
- * is idle; the task's one attempt has run for more than `SLOW_FACTOR` times the median of those
- * that are done; and either it is so far from its end, going by the input it has read, that
- * a new attempt would be done sooner, or it has run for `BACKUP_AFTER` of the time-out (a task
- * that tells nothing of its progress may just be one that takes long, and a second execution of
- * something short costs more than it can win).
+ * 1. An idle task, by index.
+ * 2. A task whose attempt has made no progress for the task timeout.
+ * 3. A task whose attempt is slow near the end of the phase (backup tasks, MapReduce §3.6).
+ *
+ * A task never has more than two live attempts. Backups must shorten the tail of a phase without
+ * flooding the workers, so a slow attempt gets one only if all of these conditions hold:
+ *
+ * - No task of the phase is idle.
+ * - The attempt has run for more than `SLOW_FACTOR` times the median duration of finished tasks.
+ * - Its read rate suggests that a new attempt would finish sooner, or it has run for
+ *   `BACKUP_AFTER_TENTHS` of the timeout. That delay avoids duplicating short tasks that report
+ *   no progress.
  */
 import type { MapAttempt, ReduceAttempt, ReduceInput } from './job-spec.js';
 import { type Assignment, attemptId, LIVE_ATTEMPTS_MAX, type TaskKind } from './job-spec.js';
@@ -16,9 +20,9 @@ import { type JobContext, phaseOf } from './job-state.js';
 import { tasksOf } from './job-tasks.js';
 import type { LiveAttempt, TaskState } from './task.js';
 
-/** An attempt that has run for this many medians is slow. */
+/** An attempt is slow once it has run for this multiple of the median duration. */
 export const SLOW_FACTOR = 2;
-/** As tenths of the time-out: a slow attempt that does not tell how far it is gets a backup. */
+/** After this many tenths of the timeout, a slow attempt gets a backup whatever its progress. */
 export const BACKUP_AFTER_TENTHS = 6;
 
 export interface Choice {
@@ -27,7 +31,7 @@ export interface Choice {
   readonly reason: 'idle' | 'overdue' | 'slow';
 }
 
-/** What is to be given out next at this time; undefined when there is nothing. */
+/** Returns the task to assign next, or undefined if there is none. */
 export function chooseTask(context: JobContext, now: number): Choice | undefined {
   const phase = phaseOf(context);
   if (phase === 'commit' || context.failure !== null || context.ended !== null) return undefined;
@@ -49,7 +53,7 @@ function onlyAttempt(task: TaskState): LiveAttempt {
   return attempt;
 }
 
-/** The one whose progress is the oldest, if it is from before `since`. */
+/** Returns the index of the task that has been stalled longest, if it stalled by `since`. */
 function longestWaiting(running: readonly TaskState[], since: number): number | undefined {
   let found: number | undefined;
   let oldest = since;
@@ -86,7 +90,7 @@ function slowest(
   return found;
 }
 
-/** The lower median of how long the phase's winners took; undefined when there is none yet. */
+/** Returns the lower median duration of the winning attempts, or undefined if there are none. */
 function medianDuration(tasks: readonly TaskState[]): number | undefined {
   const durations: number[] = [];
   for (const task of tasks) {
@@ -96,7 +100,7 @@ function medianDuration(tasks: readonly TaskState[]): number | undefined {
   return durations[Math.trunc((durations.length - 1) / 2)];
 }
 
-/** How much longer an attempt needs at its pace so far; 0 when it has not told its pace. */
+/** Estimates the remaining time from the read rate so far. Returns 0 if nothing has been read. */
 function remaining(attempt: LiveAttempt, bytesTotal: number, elapsed: number): number {
   const { bytes } = attempt.progress;
   if (bytes <= 0) return 0;
@@ -110,7 +114,7 @@ function inputBytes(context: JobContext, kind: TaskKind, index: number): number 
   return bytes;
 }
 
-/** All that a worker needs to run an attempt at this task, made anew each time it is told. */
+/** Builds the assignment for an attempt. It is not stored, but rebuilt for each reply. */
 export function assignmentOf(
   context: JobContext,
   kind: TaskKind,
@@ -128,7 +132,7 @@ export function assignmentOf(
   return { id, attempt, task, skip } satisfies MapAttempt;
 }
 
-/** The sections of a partition, in the order of the input, each pinned to its map's winner. */
+/** Lists a partition's sections in input order, each from the winning attempt of its map. */
 function inputsOf(context: JobContext, partition: number): readonly ReduceInput[] {
   const inputs: ReduceInput[] = [];
   for (const map of context.maps) {

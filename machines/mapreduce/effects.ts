@@ -1,4 +1,4 @@
-/** What the coordinator's and the worker's charts ask for: one union each. */
+/** The effects that the coordinator's chart and the worker's chart emit. */
 import type { Assignment, AttemptId, JobSpec } from './job-spec.js';
 import type {
   JobStatusResult,
@@ -12,7 +12,7 @@ import type {
 
 type Micros = number;
 
-/** Where an answer goes: the asker's address, and the number that pairs it with the call. */
+/** The caller's address, and the correlation number that matches the reply to the request. */
 export interface ReplyTo {
   readonly address: string;
   readonly correlation: number;

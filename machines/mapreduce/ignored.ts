@@ -1,12 +1,12 @@
 /**
- * Which events which states of the charts take no notice of, and why. Every other pair of a state
- * and an event has a transition; a test walks the matrix, so that a new event cannot be forgotten.
+ * The events that each state ignores, with the reason. Every other pair of state and event has a
+ * transition. A test checks all pairs, so a new event cannot be overlooked.
  */
 import type { Ignored } from '../chart.js';
 
-const late = 'late news of an attempt that is not live';
-const notDone = 'only the output of a task that is done can be lost';
-const given = 'the coordinator gives out idle and running tasks only';
+const late = 'a stale event for an attempt that is no longer live';
+const notDone = 'only a finished task can lose its output';
+const given = 'the coordinator assigns only idle and running tasks';
 
 export const ignoredByTask: Ignored = {
   idle: {
@@ -16,27 +16,27 @@ export const ignoredByTask: Ignored = {
     attemptRevoked: late,
     deadlinePassed: 'no attempt is live',
     outputLost: notDone,
-    inputChanged: 'nothing was made of the input yet',
+    inputChanged: 'the task has no result to discard',
   },
   running: { outputLost: notDone },
   done: {
     attemptAssigned: given,
     attemptProgressed: late,
-    attemptFinished: 'late or repeated: a task is won once',
+    attemptFinished: 'a stale or duplicate report: the task already has a winner',
     attemptFailed: late,
     attemptRevoked: late,
     deadlinePassed: 'no attempt is live',
   },
 };
 
-const uncommitted = 'a client commits what it was given in the commit phase, never before';
-const settled = 'the job has ended already';
+const uncommitted = 'the client commits only in the commit phase';
+const settled = 'the job has already ended';
 const afterEnd = {
-  outputCommitted: 'told again because the answer was lost',
+  outputCommitted: 'a retry after a lost reply',
   commitFailed: settled,
   jobCancelled: settled,
   workerLost: settled,
-  sweepDue: 'the timer was disarmed',
+  sweepDue: 'the timer was cancelled',
 };
 
 export const ignoredByJob: Ignored = {
@@ -45,10 +45,10 @@ export const ignoredByJob: Ignored = {
   ended: afterEnd,
 };
 
-const answered = 'an answer that came twice, or after the call was given up';
-const noAttempt = 'late news of an attempt that was given up';
-const notArmed = 'the timer is not armed in this state';
-const noCall = 'no call is out in this state';
+const answered = 'a duplicate reply, or a reply to a request that timed out';
+const noAttempt = 'a stale event for an abandoned attempt';
+const notArmed = 'the timer is not set in this state';
+const noCall = 'no request is in flight in this state';
 const taskReplies = { taskGiven: answered, waitTold: answered, terminateTold: answered };
 const attemptEvents = {
   attemptContinued: noAttempt,

@@ -1,11 +1,11 @@
 /**
- * What must hold of the coordinator's state at any time, and of any one step. The simulator runs
- * both after every step; each returns what is wrong, or undefined.
+ * The invariants of the coordinator's state and of its steps. The simulator checks both after every
+ * step. Each function returns a description of the violation, or undefined.
  */
 import { type JobContext, phaseOf } from './job-state.js';
 import type { LiveAttempt, TaskContext, TaskState } from './task.js';
 
-/** Stated here again, so that a slip in the machine's own constant is seen (K10). */
+/** Duplicates `LIVE_ATTEMPTS_MAX` on purpose, so that a wrong value there is detected. */
 const LIVE_ATTEMPTS_ALLOWED = 2;
 
 /** The coordinator's snapshot as the host sees it. */
@@ -50,21 +50,21 @@ function firstOf<T>(
   return undefined;
 }
 
-/** `working.mapping` of `{ working: 'mapping' }`. */
+/** Converts `{ working: 'mapping' }` to `working.mapping`. */
 function pathOf(value: unknown): string {
   if (typeof value === 'string') return value;
   const [[parent, child] = ['', '']] = Object.entries(value as Record<string, string>);
   return `${parent}.${child}`;
 }
 
-/** Done tasks are counted once (K7). */
+/** Each finished task is counted exactly once. */
 function checkCounts(context: JobContext): string | undefined {
   const done = (tasks: readonly TaskState[]) => tasks.filter((it) => it.value === 'done').length;
   if (done(context.maps) !== context.mapsDone) {
-    return `${context.mapsDone} maps are counted as done, and ${done(context.maps)} are`;
+    return `mapsDone is ${context.mapsDone}, but ${done(context.maps)} maps are done`;
   }
   if (done(context.reduces) !== context.reducesDone) {
-    return `${context.reducesDone} reduces are counted as done, and ${done(context.reduces)} are`;
+    return `reducesDone is ${context.reducesDone}, but ${done(context.reduces)} reduces are done`;
   }
   return undefined;
 }
@@ -75,14 +75,14 @@ const PHASE_STATES = {
   commit: 'working.committing',
 };
 
-/** The chart is in the phase that the tasks say (K11). */
+/** The chart's state matches the phase that the task counts imply. */
 function checkPhase(path: string, context: JobContext): string | undefined {
   if (path.startsWith('ended.')) {
     if (path === `ended.${context.ended}`) return undefined;
     return `the chart is in ${path} and the outcome is ${context.ended}`;
   }
   if (context.ended !== null || context.failure !== null)
-    return `the job is in ${path} past its end`;
+    return `the job has ended but is still in ${path}`;
   const expected = PHASE_STATES[phaseOf(context)];
   return path === expected ? undefined : `the chart is in ${path} instead of ${expected}`;
 }
@@ -100,10 +100,11 @@ function checkTask(task: TaskState, job: JobContext): string | undefined {
     return `${name} is ${task.value} with live attempts`;
   }
   if (live.length === 0 && task.value === 'running') return `${name} runs without an attempt`;
-  if ((winner !== null) !== (task.value === 'done')) return `${name} is ${task.value} and has won`;
-  if (live.length > attemptsCount) return `${name} has attempts that were never given out`;
+  if ((winner !== null) !== (task.value === 'done'))
+    return `the winner of ${name} does not match its state ${task.value}`;
+  if (live.length > attemptsCount) return `${name} has attempts that were never assigned`;
   if (task.value !== 'failed' && failuresCount >= limits.maxAttempts) {
-    return `${name} has failed ${failuresCount} times and goes on`;
+    return `${name} has failed ${failuresCount} times but is still being retried`;
   }
   return winner === null ? undefined : checkWinner(task, job);
 }
@@ -112,23 +113,23 @@ function checkWinner(task: TaskState, job: JobContext): string | undefined {
   const { kind, winner, index } = task.context;
   const name = nameOf(task);
   if (kind === 'reduce') {
-    if (winner?.epoch !== job.epoch) return `${name} was made of another generation of maps (K5)`;
-    return winner.files[0]?.partition === index ? undefined : `${name} has another's result`;
+    if (winner?.epoch !== job.epoch) return `${name} used map output from another epoch`;
+    return winner.files[0]?.partition === index ? undefined : `${name} has the wrong partition`;
   }
   const partitions = winner?.files.map((file) => file.partition).join();
   const all = job.reduces.map((reduce) => reduce.context.index).join();
   return partitions === all ? undefined : `${name} does not have a file for each partition`;
 }
 
-/** A life that is over has no attempt and waits for nothing. */
+/** A dead incarnation has no attempt and no parked request. */
 function checkGone(context: JobContext): string | undefined {
   const ghost = Object.entries(context.workers).find(
     ([, { isGone, attempt, parked }]) => isGone && (attempt !== null || parked !== null),
   );
-  return ghost === undefined ? undefined : `worker ${ghost[0]} is gone and has something still`;
+  return ghost === undefined ? undefined : `dead worker ${ghost[0]} is busy or parked`;
 }
 
-/** Every live attempt is on record for one worker in its present life, and each has at most one. */
+/** Each live attempt belongs to the current incarnation of a worker, which has no other. */
 function checkWorkers(context: JobContext): string | undefined {
   const seen = new Set<string>();
   return firstOf([...context.maps, ...context.reduces], (task) =>
@@ -138,12 +139,12 @@ function checkWorkers(context: JobContext): string | undefined {
       seen.add(attempt.worker);
       const isOnRecord =
         record?.attempt === attempt.id && record.incarnation === attempt.incarnation;
-      return isOnRecord ? undefined : `${attempt.id} is not on ${attempt.worker}'s record`;
+      return isOnRecord ? undefined : `${attempt.id} is not assigned to ${attempt.worker}`;
     }),
   );
 }
 
-/** Every attempt is counted once when it is given out, and once when it comes to nothing. */
+/** Each attempt is counted once when it is assigned, and once more if it has to be retried. */
 function checkAccounts({ maps, reduces, tally }: JobContext): string | undefined {
   let [attempts, backups, retries] = [0, 0, 0];
   for (const { context } of [...maps, ...reduces]) {
@@ -152,7 +153,7 @@ function checkAccounts({ maps, reduces, tally }: JobContext): string | undefined
     retries += context.retriesCount;
     const { live } = context;
     const wrong = live.find((it) => it.startedAt > it.progressAt || it.progressAt > it.heardAt);
-    if (wrong !== undefined) return `${wrong.id} made progress before it began, or unheard`;
+    if (wrong !== undefined) return `the timestamps of ${wrong.id} are out of order`;
   }
   if (attempts !== tally.attempts) return `${attempts} attempts, ${tally.attempts} in the tally`;
   const second = tally.reissues + tally.backups;
@@ -161,7 +162,7 @@ function checkAccounts({ maps, reduces, tally }: JobContext): string | undefined
   return retries === lost ? undefined : `${retries} attempts lost, ${lost} in the tally`;
 }
 
-/** Where two attempts raced, the tally says which one has won. */
+/** When a task with two attempts finishes, the tally records whether the backup won. */
 function checkRaces(before: JobContext, after: JobContext): string | undefined {
   let [won, lost] = [0, 0];
   for (const kind of ['maps', 'reduces'] as const) {
@@ -176,10 +177,10 @@ function checkRaces(before: JobContext, after: JobContext): string | undefined {
   const isRight =
     after.tally.backupsWon - before.tally.backupsWon === won &&
     after.tally.backupsLost - before.tally.backupsLost === lost;
-  return isRight ? undefined : `${won} second attempts have won and ${lost} lost, not so many`;
+  return isRight ? undefined : `the tally misses ${won} won or ${lost} lost backups`;
 }
 
-/** Phases follow each other; only a lost map leads back. Nothing follows the end. */
+/** Phases advance in order. Only lost map output leads back, and an ended job stays ended. */
 function checkOrder(
   from: string,
   to: string,
@@ -187,7 +188,7 @@ function checkOrder(
   after: JobContext,
 ): string | undefined {
   if (from === to) return undefined;
-  if (from.startsWith('ended.')) return `the job left its end: ${from} to ${to}`;
+  if (from.startsWith('ended.')) return `the job changed state after it ended: ${from} to ${to}`;
   const isBack = to === 'working.mapping' || from === 'working.committing';
   if (to.startsWith('working.') && isBack && after.tally.mapsLost === before.tally.mapsLost) {
     return `the job went from ${from} back to ${to} though no map was lost`;
@@ -212,7 +213,7 @@ function checkTaskDelta(
   if (before === undefined || before === after) return undefined;
   const [was, is] = [before.context, after.context];
   const name = nameOf(after);
-  if (is.attemptsCount < was.attemptsCount) return `${name} gave out fewer attempts than before`;
+  if (is.attemptsCount < was.attemptsCount) return `the attempt count of ${name} went down`;
   if (was.winner !== null && is.winner !== was.winner) {
     const isAllowed = is.kind === 'map' ? is.lost === was.winner : job.epoch > jobBefore.epoch;
     if (!isAllowed) return `${name} was won by ${was.winner.id} and then again`;
@@ -224,19 +225,19 @@ function checkTaskDelta(
   );
 }
 
-/** What was given out in this step. */
+/** Checks an attempt that was assigned in this step. */
 function checkGiven(
   { kind, live }: TaskContext,
   attempt: LiveAttempt,
   job: JobContext,
 ): string | undefined {
   if (kind === 'reduce' && job.mapsDone < job.maps.length) {
-    return `${attempt.id} was given out while a map was not done (K11)`;
+    return `${attempt.id} was assigned while a map was not done`;
   }
   const tasks = kind === 'map' ? job.maps : job.reduces;
   if (attempt.isBackup && tasks.some((task) => task.value === 'idle')) {
-    return `${attempt.id} was given out as a second attempt while a task was idle (K10)`;
+    return `${attempt.id} was assigned as a backup while a task was idle`;
   }
   const isSameWorker = live.some((it) => it !== attempt && it.worker === attempt.worker);
-  return isSameWorker ? `${attempt.id} was given to the worker that has the other one` : undefined;
+  return isSameWorker ? `${attempt.id} and the other attempt share a worker` : undefined;
 }

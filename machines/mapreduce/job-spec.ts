@@ -1,8 +1,7 @@
 /**
- * What a MapReduce job is made of, as plain data: what is asked for (`JobSpec`), the tasks it is
- * cut into, an attempt at a task, and what an attempt leaves behind. The coordinator, the workers,
- * the code that runs attempts and the simulator all speak in these terms. Everything here survives
- * `structuredClone` and the wire.
+ * The data model of a MapReduce job: its specification (`JobSpec`), its tasks, the attempts at a
+ * task, and their results. The coordinator, the workers, the attempt runner and the simulator share
+ * these types. All of them are plain data that survives `structuredClone` and the wire.
  */
 
 /** Microseconds, an integer. */
@@ -15,7 +14,7 @@ export type AppReference =
   /** A module, by the URL that imports it. */
   | { readonly type: 'module'; readonly url: string };
 
-/** How keys are spread over the reduce tasks. */
+/** How keys are assigned to reduce tasks. */
 export type Partitioning =
   /** FNV-1a 32 over the key's UTF-8 bytes, `& 0x7fffffff`, mod N; or the app's own `partition`. */
   | { readonly type: 'hash' }
@@ -25,29 +24,29 @@ export type Partitioning =
 /** Values of an app's own options, such as `pattern` of `grep`. */
 export type AppOptions = Readonly<Record<string, string | number | boolean>>;
 
-/** A job as it was asked for; constant while it runs. Sent to each worker once (`WorkerConfig`). */
+/** The job's configuration, which never changes. Each worker requests it once (`WorkerConfig`). */
 export interface JobSpec {
-  /** Unique among the jobs that could meet in one output directory. */
+  /** Unique among the jobs that use one output directory. */
   readonly jobId: string;
   readonly app: AppReference;
   readonly options: AppOptions;
-  /** How many reduce tasks there are, and so how many output files. At least 1. */
+  /** The number of reduce tasks, which is also the number of output files. At least 1. */
   readonly reduces: number;
   readonly partitioning: Partitioning;
   readonly format: 'text' | 'jsonl';
-  /** The app's combiner is to be used. */
+  /** Whether to run the app's combiner. */
   readonly combine: boolean;
-  /** The app takes an input record by record, so that files may be cut and records skipped. */
+  /** The app processes independent records, so files can be split and records skipped. */
   readonly splittable: boolean;
-  /** A record that killed `RECORD_DEATHS_MAX` attempts is left out. Needs `splittable`. */
+  /** Skip a record after `RECORD_DEATHS_MAX` attempts have failed on it. Requires `splittable`. */
   readonly skipBadRecords: boolean;
-  /** The job fails for good when attempts at one task have failed this often. At least 1. */
+  /** The job fails when this many attempts at one task have failed. At least 1. */
   readonly maxAttempts: number;
-  /** Without progress for this long a task is given to another worker too. Positive. */
+  /** After this long without progress, a task is also assigned to a second worker. Positive. */
   readonly taskTimeoutMicros: Micros;
-  /** About how much memory an attempt may use for buffers before it spills to disk. */
+  /** The approximate size that an attempt's buffers may reach before they spill to disk. */
   readonly memoryBytes: number;
-  /** Where attempts write: an absolute path, on the file system of the output directory. */
+  /** The absolute path where attempts write, on the same file system as the output directory. */
   readonly directory: string;
 }
 
@@ -62,15 +61,15 @@ export interface InputFingerprint {
   readonly checksum: number;
 }
 
-/** Part of an input file: whole records, of which the first begins in `[start, end)`. */
+/** A part of an input file: the whole records that start in `[start, end)`. */
 export interface Split {
-  /** Position of the file in the sorted list of inputs; orders values. */
+  /** The file's position in the sorted list of inputs. It determines the order of values. */
   readonly input: number;
-  /** The path as reached: what the app is told. */
+  /** The path as the user wrote it, which the app and error messages use. */
   readonly file: string;
   /** The path to open. */
   readonly path: string;
-  /** First byte, and the byte after the last; `end` is the size for the last split of a file. */
+  /** The byte range. For the last split of a file, `end` is the file's size. */
   readonly start: number;
   readonly end: number;
   /** Absent for a copy in the job's own directory, and in plans of earlier versions. */
@@ -80,7 +79,7 @@ export interface Split {
 /** One map task: one large split, or several small files, in input order. */
 export interface MapTask {
   readonly kind: 'map';
-  /** Position among the map tasks; ascending index is ascending (input, start). */
+  /** The position among the map tasks. Tasks are ordered by (input, start). */
   readonly index: number;
   readonly splits: readonly Split[];
   /** Sum of the splits' sizes. */
@@ -97,8 +96,8 @@ export interface ReduceTask {
 export type TaskKind = 'map' | 'reduce';
 
 /**
- * Names an attempt within its job: `m3.2` is the second attempt at map task 3. Never used twice,
- * not even when a task runs again because its output was lost; so files may be named by it.
+ * Identifies an attempt within its job: `m3.2` is the second attempt at map task 3. An id is never
+ * reused, even if a task runs again because its output was lost, so it can name files.
  */
 export type AttemptId = string;
 
@@ -106,7 +105,7 @@ export function attemptId(kind: TaskKind, index: number, attempt: number): Attem
   return `${kind === 'map' ? 'm' : 'r'}${index}.${attempt}`;
 }
 
-/** What `attemptId` was made of; undefined for a text that it cannot have made. */
+/** The inverse of `attemptId`. Returns undefined for a malformed id. */
 export function parseAttemptId(
   id: AttemptId,
 ): { readonly kind: TaskKind; readonly index: number; readonly attempt: number } | undefined {
@@ -117,30 +116,30 @@ export function parseAttemptId(
 }
 
 /**
- * A complete file, or a section of one, that an attempt made. It stands under its final name for
- * this attempt (written elsewhere and renamed), so whoever sees it sees all of it (S25).
+ * A file, or a section of a file, that an attempt produced. The file is written under a temporary
+ * name and then renamed, so a reader never sees it incomplete.
  */
 export interface ResultFile {
-  /** The partition of the pairs inside; for a reduce task its index. */
+  /** The partition that the pairs belong to. For a reduce task this is its index. */
   readonly partition: number;
   readonly path: string;
   /** Where the section begins; 0 when the file holds nothing else. */
   readonly offset: number;
   readonly bytes: number;
-  /** Pairs of a map's output, lines of a reduce's. */
+  /** The number of pairs in a map's output, or of lines in a reduce's output. */
   readonly records: number;
-  /** CRC-32 of the section, unsigned. Whoever reads the file checks `bytes` and this. */
+  /** The unsigned CRC-32 of the section. A reduce verifies it, and `bytes`, as it reads. */
   readonly checksum: number;
 }
 
-/** One map's section of the partition that a reduce attempt reads, pinned to one attempt (K5). */
+/** One input of a reduce attempt: the section that a specific map attempt wrote for it. */
 export interface ReduceInput {
   readonly map: number;
   readonly attempt: AttemptId;
   readonly file: ResultFile;
 }
 
-/** A record of the input, by where it begins. */
+/** Identifies an input record by its position. */
 export interface RecordId {
   /** Position of the file among the inputs. */
   readonly input: number;
@@ -156,47 +155,46 @@ interface AttemptBase {
 
 export interface MapAttempt extends AttemptBase {
   readonly task: MapTask;
-  /** Records to leave out, in order of (input, offset). */
+  /** The records to skip, ordered by (input, offset). */
   readonly skip: readonly RecordId[];
 }
 
 export interface ReduceAttempt extends AttemptBase {
   readonly task: ReduceTask;
-  /** In order of map task; sections without records are left out. */
+  /** Ordered by map task. Empty sections are omitted. */
   readonly inputs: readonly ReduceInput[];
 }
 
-/** An attempt as it is handed to a worker. */
+/** An attempt in the form that the coordinator sends to a worker. */
 export type Assignment = MapAttempt | ReduceAttempt;
 
 /**
- * How far an attempt is. The numbers only grow; a change of any of them is a sign of progress,
- * which is what the time-out counts from.
+ * The progress of an attempt. The counters only grow, and any increase restarts the task timeout.
  */
 export interface Progress {
-  /** Input bytes handed to the app so far: of the splits, or of the sorted runs. */
+  /** The bytes read so far, from the splits (map) or from the sorted runs (reduce). */
   readonly bytes: number;
   /** Records (map) or keys (reduce) that the app has finished. */
   readonly records: number;
   /** Pairs emitted. */
   readonly pairs: number;
   /**
-   * The record in hand, where the app goes record by record (`skipBadRecords`). The last report
-   * before a stall names the record that stalls, so that an attempt that is aborted can be charged
-   * to it.
+   * The current record, if the app is called once per record (`skipBadRecords`). The last report
+   * before a stall identifies the record that caused it, so the timeout can be attributed to that
+   * record.
    */
   readonly record?: RecordId;
-  /** Its thread or process does not run yet: no time of the attempt has passed. */
+  /** The attempt's thread or process is still starting, so the timeout has not begun. */
   readonly isStarting?: true;
 }
 
-/** What one attempt did. Only the winning attempt of each task is counted in the job's totals. */
+/** The statistics of one attempt. The job's totals include only the winning attempts. */
 export interface Counters {
   readonly bytesIn: number;
   readonly recordsIn: number;
   readonly pairsOut: number;
   readonly bytesOut: number;
-  /** Times that a full buffer was written to disk before the end. */
+  /** How often a full buffer was written to disk before the attempt finished. */
   readonly spills: number;
   /** User plus system time of the thread that ran it. */
   readonly cpuMicros: number;
@@ -206,23 +204,23 @@ export interface Counters {
 export type FailureKind =
   /** User code threw or rejected. */
   | 'exception'
-  /** User code ended its thread. */
+  /** User code exited its thread or process. */
   | 'exit'
   /** The memory limit of the attempt was reached. */
   | 'memory'
-  /** No progress for twice the time-out. */
+  /** The attempt made no progress for twice the task timeout. */
   | 'timeout'
-  /** A section of map output was missing, short or damaged: `lostMap` says whose. */
+  /** A section of map output was missing, truncated or corrupt. `lostMap` identifies the map. */
   | 'inputLost'
   /** Reading an input or writing a result failed. */
   | 'io'
-  /** An input is not the text that it should be; fails the job at once. */
+  /** An input is not valid text, or changed during the job. Fails the job immediately. */
   | 'badInput'
-  /** A key or value cannot be written in the output format; fails the job at once. */
+  /** A key or value cannot be written in the output format. Fails the job immediately. */
   | 'badOutput'
-  /** No attempt has the memory for a line or word; fails the job at once. */
+  /** A line or word does not fit into an attempt's memory. Fails the job immediately. */
   | 'tooLarge'
-  /** The app could not be loaded; fails the job at once. */
+  /** The app could not be loaded. Fails the job immediately. */
   | 'app';
 
 export interface AttemptFailure {
@@ -231,21 +229,21 @@ export interface AttemptFailure {
   readonly message: string;
   /** The stack, for `--verbose`. */
   readonly stack?: string;
-  /** The input file in hand, as reached, where one was. */
+  /** The input file that the attempt was reading, if any. */
   readonly file?: string;
-  /** The record in hand, where the app goes record by record. */
+  /** The current record, if the app is called once per record. */
   readonly record?: RecordId;
   /** With `inputLost`: the attempt whose output is gone. */
   readonly lostMap?: AttemptId;
 }
 
-/** These say nothing that another attempt could change. */
+/** Returns true if a retry would fail in the same way. */
 export function isFatal(failure: AttemptFailure): boolean {
   return ['badInput', 'badOutput', 'tooLarge', 'app'].includes(failure.kind);
 }
 
-/** A record that kills this many attempts is a bad one (MapReduce §4.6; the paper's is 2). */
+/** A record is skipped after this many attempts fail on it (MapReduce §4.6 uses 2). */
 export const RECORD_DEATHS_MAX = 3;
 
-/** At most this many attempts at one task are live at once: the first and one backup (K10). */
+/** A task has at most this many live attempts: the original and one backup. */
 export const LIVE_ATTEMPTS_MAX = 2;

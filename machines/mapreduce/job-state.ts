@@ -1,7 +1,7 @@
 /**
- * The coordinator's state and what can happen to it. Plain data, changed by pure functions and by
- * nothing else: time enters with each event and no order depends on a hash, so that the same
- * events make the same state on every replica of it.
+ * The coordinator's state and events. The state is plain data that only pure functions change. Each
+ * event carries the time, and no iteration order depends on a hash, so the same events produce the
+ * same state on every replica.
  */
 import type { ReplyTo } from './effects.js';
 import type { AttemptId, JobSpec, MapTask } from './job-spec.js';
@@ -21,19 +21,19 @@ import { initialTask, type TaskLimits, type TaskState } from './task.js';
 
 type Micros = number;
 
-/** What the coordinator knows of a worker, whatever life it is in. */
+/** The coordinator's record of one worker. A restart of the worker resets it. */
 export interface WorkerRecord {
-  /** The latest life that was heard of; calls of earlier ones are not answered. */
+  /** The latest known incarnation. Requests from earlier incarnations get no reply. */
   readonly incarnation: number;
-  /** The number of its latest `nextTask`; 0 before the first. */
+  /** The sequence number of the latest `nextTask` request, or 0 before the first. */
   readonly sequence: number;
-  /** What that call was told of the attempt that it reported. */
+  /** The verdict on the attempt which that request reported, kept to answer a retry. */
   readonly verdict: NextTaskResult['previous'];
-  /** What it was given; live or not. At most one attempt of a worker is live. */
+  /** The attempt last assigned to the worker, which may no longer be live. */
   readonly attempt: AttemptId | null;
-  /** It asked and there was nothing to give: the call waits here for up to `parkMicros`. */
+  /** A request that is waiting for a task to become available, for up to `parkMicros`. */
   readonly parked: { readonly replyTo: ReplyTo; readonly since: Micros } | null;
-  /** This life is known to be over: what it had has been taken back, and it is given nothing. */
+  /** This incarnation is dead. Its attempt has been revoked, and it gets no more tasks. */
   readonly isGone: boolean;
 }
 
@@ -44,24 +44,24 @@ export interface JobContext {
   readonly plan: readonly MapTask[];
   readonly maps: readonly TaskState[];
   readonly reduces: readonly TaskState[];
-  /** How many of them are done now: the phase depends on these (K7, K11). */
+  /** The number of tasks that are currently done. These counts determine the phase. */
   readonly mapsDone: number;
   readonly reducesDone: number;
   /**
-   * One more each time that a map which ran again made something else than before. Reduces of an
-   * earlier epoch are void, so that all output is made from one generation of every map (K5).
+   * Incremented whenever a re-executed map produces different output than before. Reduce results
+   * from earlier epochs are discarded, so all output comes from the same execution of each map.
    */
   readonly epoch: number;
-  /** By name. Workers that have gone are kept: their number is bounded by those ever spawned. */
+  /** Indexed by name. Dead workers stay, so the size is the number of workers ever spawned. */
   readonly workers: Readonly<Record<string, WorkerRecord>>;
   readonly tally: Tally;
   readonly skipped: readonly SkippedRecord[];
-  /** The latest `NOTES_MAX` notes, and how many there have been; older ones are dropped. */
+  /** The latest `NOTES_MAX` notes. `notesCount` also counts the dropped ones. */
   readonly notes: readonly Note[];
   readonly notesCount: number;
   readonly ended: 'succeeded' | 'failed' | 'cancelled' | null;
   readonly failure: JobFailure | null;
-  /** When the present phase began, and how long each has taken before. */
+  /** When the current phase began. `wallMicros` has the time spent in each phase before that. */
   readonly phaseSince: Micros;
   readonly wallMicros: { readonly map: Micros; readonly reduce: Micros; readonly commit: Micros };
 }
@@ -79,7 +79,7 @@ export type JobEvent =
   | { readonly type: 'outputCommitted'; readonly now: Micros }
   | { readonly type: 'commitFailed'; readonly now: Micros; readonly message: string }
   | { readonly type: 'jobCancelled'; readonly now: Micros }
-  /** Somebody has seen this life of a worker end; may come late, twice, or never. */
+  /** An incarnation of a worker has died. This event may arrive late, twice or never. */
   | { readonly type: 'workerLost'; readonly now: Micros; readonly worker: WorkerId }
   | { readonly type: 'sweepDue'; readonly now: Micros };
 
@@ -89,7 +89,7 @@ export interface JobInput {
   readonly now: Micros;
 }
 
-/** The coordinator looks for attempts that are late this often. */
+/** Returns the interval at which the coordinator checks for overdue attempts. */
 export function sweepMicros(spec: JobSpec): Micros {
   return Math.max(1_000, Math.min(500_000, Math.trunc(spec.taskTimeoutMicros / 20)));
 }
@@ -149,13 +149,13 @@ export function initialJob({ spec, plan, now }: JobInput): JobContext {
   };
 }
 
-/** The phase that the counts say; the chart is in the state of that name. */
+/** Derives the phase from the task counts. The chart's state follows it. */
 export function phaseOf(context: JobContext): 'map' | 'reduce' | 'commit' {
   if (context.mapsDone < context.maps.length) return 'map';
   return context.reducesDone < context.reduces.length ? 'reduce' : 'commit';
 }
 
-/** Adds one to some of the tally. */
+/** Increments the named counters of the tally. */
 export function tallied(context: JobContext, ...names: readonly (keyof Tally)[]): JobContext {
   const tally: Record<keyof Tally, number> = { ...context.tally };
   for (const name of names) tally[name]++;
@@ -169,7 +169,7 @@ export function noted(context: JobContext, level: Note['level'], message: string
   return { ...context, notes, notesCount: context.notesCount + 1 };
 }
 
-/** Workers by name, in an order that is the same everywhere. */
+/** Returns the workers' names, sorted so that all replicas use the same order. */
 export function workerNames(context: JobContext): readonly string[] {
   return Object.keys(context.workers).sort();
 }

@@ -1,4 +1,4 @@
-/** What the client is told: how far the job is, what it made, and the report at its end. */
+/** Builds the status for the client: the job's progress, its results and its final report. */
 import type { Reduced } from '../reducer.js';
 import type { JobEffect } from './effects.js';
 import type { Counters, ResultFile } from './job-spec.js';
@@ -63,7 +63,7 @@ export function reportOf(context: JobContext): JobReport {
   };
 }
 
-/** Sums the winners, so that a task counts once however often it ran (K7). */
+/** Sums the winning attempts only, so that each task counts once however often it ran. */
 function phaseReport(tasks: readonly TaskState[], wallMicros: number): PhaseReport {
   const winners = tasks.flatMap((task) => task.context.winner?.counters ?? []);
   const sum = (name: keyof Counters) => winners.reduce((total, it) => total + it[name], 0);

@@ -1,7 +1,7 @@
 /**
- * The job's tasks: steps one task's chart and draws the consequences for the job, which are the
- * counts of done tasks, the tally, the job's failure, and a new epoch when a map that ran again
- * made something else.
+ * Steps the chart of one task and applies the consequences to the job: the counts of finished
+ * tasks, the tally, the job's failure, and a new epoch if a re-executed map produced different
+ * output.
  */
 import {
   type AttemptFailure,
@@ -26,7 +26,7 @@ export function tasksOf(context: JobContext, kind: TaskKind): readonly TaskState
   return kind === 'map' ? context.maps : context.reduces;
 }
 
-/** The attempt, if it is live and this life of this worker is the one on record for it. */
+/** Returns the attempt if it is live and assigned to this incarnation of the worker. */
 export function liveAttemptOf(
   context: JobContext,
   { worker, incarnation }: WorkerId,
@@ -44,7 +44,7 @@ export function liveAttempt(context: JobContext, id: AttemptId): LiveAttempt | u
   return task?.context.live.find((attempt) => attempt.id === id);
 }
 
-/** Gives an event to the task that the attempt belongs to. */
+/** Sends an event to the task that the attempt belongs to. */
 export function changeTaskOf(context: JobContext, id: AttemptId, event: TaskEvent): JobContext {
   const parts = parseAttemptId(id);
   if (parts === undefined) throw new Error(`'${id}' names no attempt`);
@@ -68,7 +68,7 @@ export function changeTask(
     const splits = next.plan[index]?.splits ?? [];
     next = { ...next, failure: describeFailure(after, splits) };
   }
-  // It was not done before: all that changes a task that is done makes it idle.
+  // The task has just finished, because any change to a finished task makes it idle.
   return after.value === 'done' && hasOtherOutput(after) ? changeEpoch(next) : next;
 }
 
@@ -108,8 +108,8 @@ function messageOfEnd(
   const input = parts.kind === 'map' ? nameInputs(context.plan[parts.index]?.splits ?? []) : '';
   const task = `${parts.kind} task ${parts.index}${input === '' ? '' : ` (${input})`}`;
   const who = `${task}, attempt ${parts.attempt} on ${attempt.worker}`;
-  if (end === 'silent') return `${who}: nothing heard of the worker`;
-  return failure === null ? `${who}: taken back` : `${who}: ${failure.message}`;
+  if (end === 'silent') return `${who}: the worker is not responding`;
+  return failure === null ? `${who}: revoked` : `${who}: ${failure.message}`;
 }
 
 function namesOfEnd(end: AttemptEnd, isBackup: boolean): readonly (keyof Tally)[] {
@@ -137,7 +137,7 @@ function fileOf(context: JobContext, input: number): string {
   return `input ${input}`;
 }
 
-/** The map ran before, readers may have used what it made, and this is something else. */
+/** Returns true if a re-executed map produced other output than reduces may already have read. */
 function hasOtherOutput({ context: { winner, lost } }: TaskState): boolean {
   return lost !== null && contentOf(winner?.files) !== contentOf(lost.files);
 }
@@ -147,8 +147,8 @@ function contentOf(files: readonly ResultFile[] = []): string {
 }
 
 /**
- * Voids all reduce work: with an app whose map is not deterministic, outputs made of two different
- * generations of a map would not be the output of any run (K5, as SPARK-23243 found).
+ * Discards all reduce work. If `map` is nondeterministic, output built from two executions of one
+ * map task would not match any valid run of the job (see SPARK-23243).
  */
 function changeEpoch(context: JobContext): JobContext {
   let next: JobContext = { ...context, epoch: context.epoch + 1 };
@@ -160,7 +160,7 @@ function changeEpoch(context: JobContext): JobContext {
   return next;
 }
 
-/** A reduce attempt could not read what `lost` made: that map must run again (MapReduce §3.3). */
+/** Re-executes the map whose output a reduce attempt could not read (MapReduce §3.3). */
 export function loseMapOutput(
   context: JobContext,
   lost: AttemptId | undefined,
@@ -173,13 +173,12 @@ export function loseMapOutput(
   return tallied(changeTask(context, 'map', task.context.index, event), 'mapsLost');
 }
 
-/** Why a task has failed for good. `splits` are a map's input, and nothing for a reduce. */
+/** Explains why a task has failed permanently. `splits` is a map's input, unused for a reduce. */
 export function describeFailure(task: TaskState, splits: readonly Split[]): JobFailure {
   const { kind, index, lastFailure: cause, failuresCount } = task.context;
   if (cause === null) throw new Error(`${kind} task ${index} failed without a failure`);
   const input = kind === 'map' ? ` (${cause.file ?? nameInputs(splits)})` : '';
   const times = failuresCount === 1 ? 'failed' : `failed ${failuresCount} times`;
-  const advice =
-    cause.kind === 'timeout' ? '; if it is only slow, give it more time with --task-timeout' : '';
+  const advice = cause.kind === 'timeout' ? '; if the task is just slow, raise --task-timeout' : '';
   return { message: `${kind} task ${index}${input} ${times}: ${cause.message}${advice}`, cause };
 }

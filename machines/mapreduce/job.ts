@@ -1,9 +1,10 @@
 /**
- * The coordinator's chart: map, reduce, commit, and the end. It says in which phase the job is;
- * the tasks have charts of their own (`task.ts`), and the workers' calls are handled by
- * `workers.ts`. After the end it goes on answering, so that every worker that still asks is sent
- * home and a client whose answer was lost can ask again; nobody is told to go before the output
- * stands under its final names.
+ * The coordinator's chart, which tracks the phase of the job: map, reduce, commit and ended. Each
+ * task has its own chart (`task.ts`), and `workers.ts` handles the workers' requests.
+ *
+ * The coordinator keeps replying after the job has ended, so that every worker is told to exit and
+ * a client can retry a lost request. In a successful job, workers exit only after the output is
+ * committed.
  */
 import { setup } from 'xstate';
 import { BOUNDED, type Reduced, reducerFor } from '../reducer.js';
@@ -76,7 +77,7 @@ export const jobMachine = setup({
   },
 }).createMachine({
   id: 'job',
-  description: 'A MapReduce job: its tasks, who runs them, and how it ends.',
+  description: 'The coordinator of a MapReduce job: tracks its tasks, workers and outcome.',
   options: BOUNDED,
   initial: 'working',
   context: ({ input }) => initialJob(input),
@@ -86,7 +87,7 @@ export const jobMachine = setup({
   },
   states: {
     working: {
-      description: 'Gives out tasks and takes in what becomes of them.',
+      description: 'Assigns tasks to workers and records their results.',
       meta: { source: 'MapReduce §3.1', timers: { sweep: 'T/20' } },
       initial: 'mapping',
       entry: 'armSweep',
@@ -101,7 +102,7 @@ export const jobMachine = setup({
       },
       states: {
         mapping: {
-          description: 'Some map task is not done, or the output of one was lost.',
+          description: 'At least one map task is unfinished, or its output was lost.',
           meta: { source: 'MapReduce §3.1 steps 2-4; §3.3' },
           entry: 'beginPhase',
           exit: 'clockMap',
@@ -111,7 +112,7 @@ export const jobMachine = setup({
           ],
         },
         reducing: {
-          description: 'All map output is there; some reduce task is not done.',
+          description: 'All maps have finished, and at least one reduce task is unfinished.',
           meta: { source: 'MapReduce §3.1 steps 5-6' },
           entry: 'beginPhase',
           exit: 'clockReduce',
@@ -121,7 +122,7 @@ export const jobMachine = setup({
           ],
         },
         committing: {
-          description: 'Every task has a winner; the client gives the output its final names.',
+          description: 'All tasks have finished. The client renames the output to its final names.',
           meta: { source: 'docs/inside/mapreduce.md#data' },
           entry: 'beginPhase',
           exit: 'clockCommit',
@@ -133,7 +134,7 @@ export const jobMachine = setup({
       },
     },
     ended: {
-      description: 'Sends home whoever asks, and tells the client how it ended.',
+      description: 'Tells each worker to exit, and reports the outcome to the client.',
       meta: { source: 'MapReduce §3.1 step 7' },
       tags: 'ended',
       initial: 'succeeded',
@@ -144,17 +145,17 @@ export const jobMachine = setup({
       },
       states: {
         succeeded: {
-          description: 'The output stands under its final names.',
+          description: 'The output is committed.',
           meta: { source: 'docs/inside/mapreduce.md#data' },
           entry: 'noteSuccess',
         },
         failed: {
-          description: 'A task has failed for good, or the output could not be committed.',
+          description: 'A task failed permanently, or the output could not be committed.',
           meta: { source: 'docs/inside/mapreduce.md#tasks-and-attempts' },
           entry: 'noteFailure',
         },
         cancelled: {
-          description: 'The client wants no result any more.',
+          description: 'The client cancelled the job.',
           meta: { source: 'docs/inside/mapreduce.md#tasks-and-attempts' },
           entry: 'noteCancellation',
         },
@@ -163,7 +164,7 @@ export const jobMachine = setup({
   },
 });
 
-/** The time that an event carries; the event that starts the machine carries none. */
+/** Returns the event's time. The machine's initial event has none. */
 function nowOf(context: JobContext, event: JobEvent): number {
   return 'now' in event ? event.now : context.phaseSince;
 }
@@ -172,7 +173,7 @@ function armSweep(context: JobContext): Result {
   return [context, [{ type: 'setTimer', timer: 'sweep', delayMicros: sweepMicros(context.spec) }]];
 }
 
-/** Workers that waited for the phase to change are served at once. */
+/** Starts timing a phase, and assigns its tasks to the parked workers. */
 function beginPhase(context: JobContext, event: JobEvent): Result {
   const now = nowOf(context, event);
   return serve({ ...context, phaseSince: now }, now);
@@ -188,7 +189,7 @@ function clock(
   return [{ ...context, wallMicros }, []];
 }
 
-/** Ends what is overdue, gives out what can be given, and lets no worker wait too long. */
+/** Ends overdue attempts, assigns available tasks, and releases workers parked for too long. */
 function sweep(context: JobContext, event: Extract<JobEvent, { type: 'sweepDue' }>): Result {
   const { now } = event;
   let next = context;

@@ -1,8 +1,8 @@
 /**
- * What workers and clients ask of the coordinator, and its answers. Workers only ask: a worker
- * needs no address but the coordinator's, and a lost answer is asked for again. Every call carries
- * who asks and which life of it, so that the coordinator can tell a repeated call from a new one
- * and a new life from the one that died.
+ * The requests that workers and clients send to the coordinator, and its replies. The coordinator
+ * never initiates a call, so a worker needs only the coordinator's address and retries when a reply
+ * is lost. Every request from a worker carries its name and incarnation, so the coordinator can
+ * tell a restarted worker from the one that died.
  */
 import type {
   Assignment,
@@ -18,13 +18,13 @@ import type {
 
 type Micros = number;
 
-/** Who asks: an actor's name, and its incarnation (1 for its first life). */
+/** The caller: an actor's name and its incarnation, which starts at 1 and grows with restarts. */
 export interface WorkerId {
   readonly worker: string;
   readonly incarnation: number;
 }
 
-/** `workerConfig`: a worker's first call. */
+/** `workerConfig`: a worker's first request. */
 export type WorkerConfig = WorkerId;
 
 export interface WorkerConfigResult {
@@ -32,17 +32,19 @@ export interface WorkerConfigResult {
   readonly timings: WorkerTimings;
 }
 
-/** How a worker is to behave; derived from the task time-out (`timingsOf`). */
+/** A worker's timing parameters, derived from the task timeout (`timingsOf`). */
 export interface WorkerTimings {
-  /** A running attempt is spoken of this often. */
+  /** The interval between heartbeats (`taskProgress`) while an attempt runs. */
   readonly beatMicros: Micros;
-  /** The coordinator keeps a worker that asks waiting for at most this long. */
+  /**
+   * The longest time that the coordinator holds a `nextTask` request while no task is available.
+   */
   readonly parkMicros: Micros;
-  /** A worker gives up on an answer after this long, beyond `parkMicros`. */
+  /** The request timeout. For `nextTask` the worker adds `parkMicros`. */
   readonly callTimeoutMicros: Micros;
 }
 
-/** What became of the attempt that the worker had. */
+/** The outcome of the worker's previous attempt. */
 export type Report =
   | {
       readonly type: 'finished';
@@ -53,9 +55,9 @@ export type Report =
   | { readonly type: 'failed'; readonly attempt: AttemptId; readonly failure: AttemptFailure };
 
 /**
- * `nextTask`: a worker that has nothing to run asks for something, reporting what it ran before.
- * `sequence` is 1 for the first call of a life and one more for each new one; a call that is
- * repeated for want of an answer keeps its number, and changes nothing the second time.
+ * `nextTask`: an idle worker reports its previous attempt and requests a task. `sequence` starts at
+ * 1 in each incarnation and grows with each new request. A retry keeps its number, which makes the
+ * request idempotent.
  */
 export interface NextTask extends WorkerId {
   readonly sequence: number;
@@ -64,7 +66,7 @@ export interface NextTask extends WorkerId {
 
 export interface NextTaskResult {
   readonly sequence: number;
-  /** `rejected`: somebody else has won, or it took too long; its files are of no use. */
+  /** `rejected`: another attempt won or this one timed out, so the worker deletes its files. */
   readonly previous: 'accepted' | 'rejected' | 'none';
   readonly next:
     | { readonly type: 'task'; readonly assignment: Assignment }
@@ -72,7 +74,7 @@ export interface NextTaskResult {
     | { readonly type: 'terminate' };
 }
 
-/** `taskProgress`: the worker runs the attempt still; the numbers may be the same as before. */
+/** `taskProgress`: the heartbeat of a running attempt. The counters may be unchanged. */
 export interface TaskProgress extends WorkerId {
   readonly attempt: AttemptId;
   readonly progress: Progress;
@@ -85,19 +87,18 @@ export interface TaskProgressResult {
 }
 
 /**
- * `workerLost`: a message without an answer, from whoever saw a worker's thread die, so that its
- * attempt is given again at once. Nothing depends on its arrival: a worker that is silent without
- * such news is found by the time-out.
+ * `workerLost`: a one-way notification that a worker's thread has died, so that its task is
+ * reassigned immediately. It is only an optimization: the timeout detects a dead worker too.
  */
 export type WorkerLost = WorkerId;
 
-/** `jobStatus`: the client asks how it stands, and tells what it has done meanwhile. */
+/** `jobStatus`: the client requests the status, and includes this update of its own. */
 export type ClientNews =
   | { readonly type: 'none' }
-  /** All output stands under its final names. */
+  /** The output files have their final names. */
   | { readonly type: 'committed' }
   | { readonly type: 'commitFailed'; readonly message: string }
-  /** The caller wants no result any more. */
+  /** The caller cancels the job. */
   | { readonly type: 'cancel' };
 
 export type JobPhase = 'map' | 'reduce' | 'commit' | 'succeeded' | 'failed' | 'cancelled';
@@ -108,39 +109,41 @@ export interface TaskCounts {
   readonly running: number;
 }
 
-/** What happened that is not in the totals of the winners. All only grow. */
+/** Counts the events that the totals of the winning attempts do not show. Counters only grow. */
 export interface Tally {
-  /** Attempts given to workers. */
+  /** Attempts assigned to workers. */
   readonly attempts: number;
-  /** Attempts given out because the one before made no progress for the time-out. */
+  /** Second attempts started because the first made no progress for the task timeout. */
   readonly reissues: number;
-  /** Attempts given out because the one before was slow (MapReduce §3.6). */
+  /** Second attempts started because the first was slow (MapReduce §3.6). */
   readonly backups: number;
   /** Second attempts that finished first. */
   readonly backupsWon: number;
-  /** Second attempts that were outrun by the first. */
+  /** Second attempts that lost to the first. */
   readonly backupsLost: number;
   readonly failures: number;
-  /** Attempts ended after twice the time-out: hanging ones, and those of silent workers. */
+  /** Attempts ended after twice the timeout: hung ones here, unresponsive workers in `silences`. */
   readonly timeouts: number;
   readonly silences: number;
-  /** Attempts taken back from a worker that died or let go of them. */
+  /** Attempts revoked because their worker died or dropped them, or their input became invalid. */
   readonly revocations: number;
-  /** Lives of workers whose end was told. */
+  /** Worker incarnations reported as dead. */
   readonly lostWorkers: number;
-  /** Reports about an attempt that was not, or no longer, the worker's. */
+  /** Reports about an attempt that was not, or was no longer, assigned to the worker. */
   readonly rejectedReports: number;
-  /** Calls that came again, and calls that came too late to matter. */
+  /**
+   * Duplicate requests. `staleCalls` counts those that a newer request or incarnation superseded.
+   */
   readonly repeatedCalls: number;
   readonly staleCalls: number;
-  /** Done map tasks that ran again because their output was gone. */
+  /** Finished map tasks that ran again because their output was lost. */
   readonly mapsLost: number;
-  /** Reduce tasks that ran again because a map's second output was not like its first. */
+  /** Reduce tasks that ran again because a re-executed map produced different output. */
   readonly reducesReset: number;
   readonly terminations: number;
 }
 
-/** A bad record that was left out. */
+/** A bad record that was skipped. */
 export interface SkippedRecord extends RecordId {
   readonly file: string;
   /** Why its attempts failed. */
@@ -153,7 +156,7 @@ export interface PhaseReport extends Counters {
   readonly attempts: number;
   /** Attempts that failed, timed out, or were lost with their worker. */
   readonly retries: number;
-  /** Attempts given out while another one at the task was live. */
+  /** Attempts started while another attempt at the same task was live. */
   readonly backups: number;
   readonly wallMicros: Micros;
 }
@@ -166,14 +169,14 @@ export interface JobReport {
   readonly skipped: readonly SkippedRecord[];
 }
 
-/** Why a job failed for good. */
+/** Why a job failed permanently. */
 export interface JobFailure {
-  /** One line for the user, which says what to do where something can be done. */
+  /** One line for the user, with advice where there is any. */
   readonly message: string;
   readonly cause: AttemptFailure | null;
 }
 
-/** What a user may want to know while the job runs. */
+/** A log message for the user while the job runs. */
 export interface Note {
   readonly level: 'info' | 'warn';
   /** One line. */
@@ -184,17 +187,17 @@ export interface JobStatusResult {
   readonly phase: JobPhase;
   readonly maps: TaskCounts;
   readonly reduces: TaskCounts;
-  /** Input bytes of map tasks that are done or read, of all. */
+  /** The input bytes of finished map tasks, plus the bytes that running ones have read. */
   readonly bytesDone: number;
   readonly bytesTotal: number;
   readonly workers: number;
   readonly tally: Tally;
-  /** How many notes there have been, and the latest of them. */
+  /** The total number of notes so far. `notes` has only the latest ones. */
   readonly notesCount: number;
   readonly notes: readonly Note[];
   /** In `commit` and `succeeded`: one file per partition, in order; else empty. */
   readonly results: readonly ResultFile[];
-  /** Once the job has ended. */
+  /** Null until the job has ended. */
   readonly report: JobReport | null;
   readonly failure: JobFailure | null;
 }

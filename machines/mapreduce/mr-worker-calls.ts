@@ -1,4 +1,4 @@
-/** The reducers and guards of the `mr-worker` chart: its calls, their answers, and its attempt. */
+/** The reducers and guards of the `mr-worker` chart, for its requests, replies and attempts. */
 import { type Reduced, unchanged } from '../reducer.js';
 import type { MrWorkerEffect } from './effects.js';
 import type { AttemptId } from './job-spec.js';
@@ -9,9 +9,9 @@ type Context = MrWorkerContext;
 type Result = Reduced<MrWorkerContext, MrWorkerEffect>;
 type On<T extends MrWorkerEvent['type']> = Extract<MrWorkerEvent, { type: T }>;
 
-/** A worker stops when this many of its calls in a row have had no answer. */
+/** A worker stops after this many consecutive requests without a reply. */
 export const TRIES_MAX = 10;
-/** Before the coordinator has said how long to wait for an answer. */
+/** The request timeout until the coordinator has sent the job's timings. */
 const FIRST_CALL_TIMEOUT_MICROS = 1_000_000;
 const PAUSE_MICROS_MIN = 100_000;
 const PAUSE_MICROS_MAX = 1_000_000;
@@ -24,12 +24,12 @@ export function isLastTry(context: Context, event: MrWorkerEvent): boolean {
   return isCurrentCall(context, event) && context.tries + 1 >= TRIES_MAX;
 }
 
-/** An answer to an earlier call of the same life says nothing any more. */
+/** Filters out replies to earlier `nextTask` requests. */
 export function isCurrentSequence(context: Context, event: MrWorkerEvent): boolean {
   return 'sequence' in event && event.sequence === context.sequence;
 }
 
-/** Late news of an attempt that was given up is none. */
+/** Filters out late events from an attempt that the worker has abandoned. */
 export function isCurrentAttempt(context: Context, event: MrWorkerEvent): boolean {
   return 'attempt' in event && event.attempt === context.assignment?.id;
 }
@@ -47,12 +47,12 @@ export function askConfig(context: Context): Result {
   return [{ ...context, correlation }, [call]];
 }
 
-/** A new question, with a new number. */
+/** Sends `nextTask` with a new sequence number. */
 export function askNext(context: Context): Result {
   return askAgain({ ...context, sequence: context.sequence + 1, isBeatOut: false });
 }
 
-/** The same question once more: the coordinator takes in its report once only. */
+/** Sends `nextTask` with the current sequence number. The coordinator deduplicates the report. */
 export function askAgain(context: Context): Result {
   const { worker, incarnation, sequence, report, timings } = context;
   if (timings === null) throw new Error('a worker that asks for tasks has its configuration');
@@ -86,7 +86,7 @@ export function noteAnswer(context: Context): Result {
   return unchanged({ ...context, tries: 0, isBeatOut: false });
 }
 
-/** The report has been heard. What did not win is of no use: its files go. */
+/** Handles the coordinator's verdict on the report, and deletes the files of a rejected attempt. */
 export function takeVerdict(
   context: Context,
   event: On<'taskGiven' | 'waitTold' | 'terminateTold'>,
@@ -116,10 +116,11 @@ export function wait(context: Context, event: On<'waitTold'>): Result {
   return [context, [{ type: 'setTimer', timer: 'ask', delayMicros: event.micros }]];
 }
 
-/** At most one call is out at a time, so that a silent network counts its tries slowly. */
+/** At most one heartbeat is in flight, so an outage uses up only one try per request timeout. */
 export function sendHeartbeat(context: Context): Result {
   const { worker, incarnation, assignment, progress, timings } = context;
-  if (assignment === null || timings === null) throw new Error('a worker that beats runs a task');
+  if (assignment === null || timings === null)
+    throw new Error('a heartbeat requires a running task');
   const armed: MrWorkerEffect = {
     type: 'setTimer',
     timer: 'beat',

@@ -1,7 +1,8 @@
 /**
- * A worker's chart: it asks the coordinator for the job, then for one task after the other, and
- * runs each by its `tasks` port. It is always the worker that asks, so whatever gets lost is asked
- * for again. After `TRIES_MAX` calls in a row without an answer the coordinator counts as gone.
+ * The worker's chart. A worker requests the job's configuration, then requests one task after
+ * another and runs each through its `tasks` port. The worker initiates every call and retries lost
+ * ones. After `TRIES_MAX` consecutive requests without a reply, it assumes that the coordinator is
+ * gone.
  */
 import { setup } from 'xstate';
 import { firstCorrelation } from '../correlation.js';
@@ -46,20 +47,20 @@ export interface MrWorkerContext {
   readonly incarnation: number;
   /** The address of the coordinator. */
   readonly coordinator: string;
-  /** Pairs answers with calls; one more for each call, repeated or new. */
+  /** Matches replies to requests. Incremented for every request, including retries. */
   readonly correlation: number;
-  /** A `taskProgress` call whose answer is still to come. */
+  /** A heartbeat (`taskProgress`) is in flight. */
   readonly isBeatOut: boolean;
   /** The number of the latest `nextTask` (`NextTask.sequence`). */
   readonly sequence: number;
-  /** Calls in a row without an answer. */
+  /** The number of consecutive requests without a reply. */
   readonly tries: number;
   readonly spec: JobSpec | null;
   readonly timings: WorkerTimings | null;
-  /** What runs, and how far it is. */
+  /** The running attempt. `progress` is its latest progress. */
   readonly assignment: Assignment | null;
   readonly progress: Progress;
-  /** What the next `nextTask` reports; kept until that call is answered. */
+  /** The outcome to report in the next `nextTask`. It is kept until that request gets a reply. */
   readonly report: Report | null;
 }
 
@@ -82,11 +83,11 @@ export type MrWorkerEvent =
       readonly sequence: number;
       readonly previous: NextTaskResult['previous'];
     }
-  /** The coordinator has heard of the attempt and it may go on. */
+  /** The coordinator has acknowledged the heartbeat, and the attempt may continue. */
   | { readonly type: 'attemptContinued'; readonly attempt: AttemptId }
   /** The attempt can no longer win. */
   | { readonly type: 'attemptCancelled'; readonly attempt: AttemptId }
-  /** A call has had no answer. */
+  /** A request has timed out. */
   | { readonly type: 'callUnanswered'; readonly correlation: number }
   | { readonly type: 'retryDue' }
   | { readonly type: 'askDue' }
@@ -123,7 +124,7 @@ interface MrWorkerTypes {
 
 const on = reducerFor<MrWorkerContext, MrWorkerEvent, MrWorkerEffect>();
 
-/** A call without an answer, in either of the states that call: their `pausing` calls again. */
+/** Both `calling` states handle a timeout this way. Their sibling state `pausing` retries. */
 const UNANSWERED = [
   { guard: 'isLastTry', target: '#mr-worker.orphaned', actions: 'logGone' },
   { guard: 'isCurrentCall', target: 'pausing', actions: 'countTry' },
@@ -159,11 +160,11 @@ export const mrWorkerMachine = setup({
   },
 }).createMachine({
   id: 'mr-worker',
-  description: 'A worker of a MapReduce job: asks for tasks and runs them.',
+  description: 'A MapReduce worker: requests tasks and runs them.',
   initial: 'configuring',
   context: ({ input }) => ({
     ...input,
-    // Numbers of this life only: an answer to an earlier life's call pairs with none.
+    // Each incarnation has its own range, so a reply to an earlier one matches no request.
     correlation: firstCorrelation(input.incarnation),
     isBeatOut: false,
     sequence: 0,
@@ -176,13 +177,13 @@ export const mrWorkerMachine = setup({
   }),
   states: {
     configuring: {
-      description: 'Asks what the job is (WorkerConfig).',
+      description: 'Requests the configuration of the job (WorkerConfig).',
       meta: { source: 'docs/inside/mapreduce.md' },
       initial: 'calling',
       on: { configReceived: { target: 'asking', actions: 'noteConfig' } },
       states: {
         calling: {
-          description: 'The call is out.',
+          description: 'The request is in flight.',
           meta: { source: 'docs/inside/mapreduce.md' },
           entry: 'askConfig',
           on: {
@@ -190,7 +191,7 @@ export const mrWorkerMachine = setup({
           },
         },
         pausing: {
-          description: 'Lets some time pass before it calls again.',
+          description: 'Backs off before retrying the request.',
           meta: {
             source: 'docs/inside/mapreduce.md',
             timers: RETRY_TIMER,
@@ -201,7 +202,7 @@ export const mrWorkerMachine = setup({
       },
     },
     asking: {
-      description: 'Reports what it ran before and asks for the next task (NextTask).',
+      description: 'Reports the previous attempt and requests the next task (NextTask).',
       meta: { source: 'MapReduce §3.1 steps 3-7' },
       initial: 'calling',
       entry: 'askNext',
@@ -224,14 +225,14 @@ export const mrWorkerMachine = setup({
       },
       states: {
         calling: {
-          description: 'The call is out.',
+          description: 'The request is in flight.',
           meta: { source: 'docs/inside/mapreduce.md' },
           on: {
             callUnanswered: UNANSWERED,
           },
         },
         pausing: {
-          description: 'Lets some time pass before it repeats the call, under the same number.',
+          description: 'Backs off before retrying the request with the same sequence number.',
           meta: {
             source: 'docs/inside/mapreduce.md',
             timers: RETRY_TIMER,
@@ -242,12 +243,12 @@ export const mrWorkerMachine = setup({
       },
     },
     waiting: {
-      description: 'There was nothing to run; asks again when the time it was told has passed.',
-      meta: { source: 'docs/inside/mapreduce.md', timers: { ask: 'as told' } },
+      description: 'No task was available. Waits for the given delay, then asks again.',
+      meta: { source: 'docs/inside/mapreduce.md', timers: { ask: 'set by the coordinator' } },
       on: { askDue: { target: 'asking' } },
     },
     running: {
-      description: 'An attempt runs; tells the coordinator of it at every beat.',
+      description: 'Runs an attempt and sends heartbeats to the coordinator.',
       meta: { source: 'MapReduce §3.1 steps 3, 6; §3.3', timers: { beat: 'T/10' } },
       exit: 'cancelHeartbeat',
       on: {
@@ -269,12 +270,12 @@ export const mrWorkerMachine = setup({
     },
     dismissed: {
       type: 'final',
-      description: 'Sent home: the job has ended.',
+      description: 'The job has ended, and the worker exits.',
       meta: { source: 'the early-exit test of the labs: workers exit by themselves' },
     },
     orphaned: {
       type: 'final',
-      description: 'The coordinator is gone.',
+      description: 'The coordinator stopped replying, and the worker exits.',
       meta: { source: 'docs/inside/mapreduce.md' },
     },
   },

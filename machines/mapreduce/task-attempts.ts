@@ -1,7 +1,7 @@
 /**
- * What happens to the attempts at one task: the reducers and guards of the `task` chart. An event
- * that names an attempt which is not live is late news and changes nothing: this, together with
- * the coordinator's check of the worker on record, is why no task is ever won twice (K1, K7).
+ * The reducers and guards of the `task` chart, which track the attempts at one task. An event for
+ * an attempt that is not live is stale and changes nothing. The coordinator also accepts a report
+ * only from the assigned worker. Together these rules ensure that a task has only one winner.
  */
 import { type Reduced, unchanged } from '../reducer.js';
 import {
@@ -29,7 +29,7 @@ export function hasNoLiveAttempt(context: TaskContext): boolean {
   return context.live.length === 0;
 }
 
-/** No further attempt is allowed, or none could help. */
+/** Returns true if the task has used up its attempts or failed in a way that a retry cannot fix. */
 export function isExhausted({ failuresCount, limits, lastFailure }: TaskContext): boolean {
   if (lastFailure === null) return false;
   return failuresCount >= limits.maxAttempts || isFatal(lastFailure);
@@ -67,8 +67,9 @@ export function noteProgress(context: TaskContext, event: On<'attemptProgressed'
 }
 
 /**
- * Reports can overtake each other; the numbers of an attempt only grow. While its thread or process
- * starts, which takes long on a busy machine, and once it has, the time-out counts anew.
+ * Returns true if the report restarts the timeout. Reports can arrive out of order, so only larger
+ * counters count. Starting a thread or process is slow on a busy machine, so the timeout also
+ * restarts during startup and when startup ends.
  */
 function isFurther(next: Progress, last: Progress): boolean {
   if (last.isStarting === true || next.isStarting === true) return isUntouched(last);
@@ -80,8 +81,8 @@ function isUntouched({ bytes, records, pairs, record }: Progress): boolean {
 }
 
 /**
- * Between one record and the next only the record in hand changes: no progress, but should that
- * record never end, it is the one to blame.
+ * Updates the current record when the counters are unchanged. That is not progress, but if the
+ * attempt then hangs, the failure is attributed to this record.
  */
 function withLaterRecord(last: Progress, next: Progress): Progress {
   const isSameCount = next.bytes === last.bytes && next.records === last.records;
@@ -90,7 +91,7 @@ function withLaterRecord(last: Progress, next: Progress): Progress {
   return isLater ? { ...last, record: next.record } : last;
 }
 
-/** The first to finish wins; whoever else is live is outrun. */
+/** The first attempt to finish wins, and any other live attempt is dropped. */
 export function finish(context: TaskContext, event: On<'attemptFinished'>): Result {
   const attempt = find(context, event.attempt);
   if (attempt === undefined) return unchanged(context);
@@ -119,9 +120,9 @@ export function revoke(context: TaskContext, event: On<'attemptRevoked'>): Resul
 }
 
 /**
- * Ends what made no progress for twice the time-out. When the worker spoke of the attempt within
- * the last time-out, the attempt hangs, and that is a failure of it. When it did not, the worker
- * is dead or cut off, which says nothing about the task and is not counted against it.
+ * Ends attempts that made no progress for twice the timeout. If the worker sent a heartbeat within
+ * the last timeout, the attempt is hung and counts as a failure. Otherwise the worker is dead or
+ * partitioned, which does not count against the task.
  */
 export function passDeadline(context: TaskContext, event: On<'deadlinePassed'>): Result {
   let next = context;
@@ -142,7 +143,7 @@ export function passDeadline(context: TaskContext, event: On<'deadlinePassed'>):
   return [next, effects];
 }
 
-/** Counted as a failure: an output that is lost again and again must not run the job for ever. */
+/** Counts as a failure, so that output which keeps getting lost eventually fails the job. */
 export function loseOutput(context: TaskContext, event: On<'outputLost'>): Result {
   const { winner } = context;
   if (winner === null || winner.id !== event.attempt) {
@@ -156,7 +157,7 @@ export function reset(context: TaskContext): Result {
   return dropLive({ ...context, winner: null });
 }
 
-/** Gives up what runs still. */
+/** Revokes all live attempts. */
 export function dropLive(context: TaskContext): Result {
   const retriesCount = context.retriesCount + context.live.length;
   return [
@@ -176,9 +177,9 @@ function hanging(attempt: LiveAttempt, taskTimeoutMicros: number): AttemptFailur
 }
 
 /**
- * Counts a failure. Once a record has killed `RECORD_DEATHS_MAX` attempts and skipping is on, it
- * is left out from now on (MapReduce §4.6), and these failures no longer count: their cause is
- * gone, and a split with many bad records can still be finished.
+ * Counts a failure. If skipping is enabled and `RECORD_DEATHS_MAX` attempts have failed on one
+ * record, later attempts skip that record (MapReduce §4.6). Those failures then stop counting, so a
+ * split with many bad records can still finish.
  */
 function blame(context: TaskContext, failure: AttemptFailure): Result {
   const counted = {
@@ -188,7 +189,7 @@ function blame(context: TaskContext, failure: AttemptFailure): Result {
   };
   const { record } = failure;
   if (record === undefined || !context.limits.skipBadRecords) return [counted, []];
-  // A backup that began before the record was skipped can still die of it.
+  // A backup that started before the record was skipped can still fail on it.
   if (context.skip.some((it) => isSame(it, record))) return [context, []];
   const deaths = withDeath(context.deaths, record);
   const count = deaths.find((it) => isSame(it.record, record))?.count ?? 0;
@@ -222,7 +223,7 @@ function find(context: TaskContext, id: AttemptId): LiveAttempt | undefined {
   return context.live.find((attempt) => attempt.id === id);
 }
 
-/** Without an attempt that came to nothing. */
+/** Removes an unsuccessful attempt and counts a retry. */
 function without(context: TaskContext, gone: LiveAttempt): TaskContext {
   const live = context.live.filter((attempt) => attempt.id !== gone.id);
   return { ...context, live, retriesCount: context.retriesCount + 1 };

@@ -1,8 +1,8 @@
 /**
- * The life of one task: waiting, running in one or two attempts, done when one of them has won.
- * The coordinator's reducers step one of these charts per task (`stepTask`); what it emits tells
- * them what became of the attempts. A map task that was done can be needed again (MapReduce §3.3:
- * the output of a map is lost with the machine that has it), so only `failed` is final.
+ * The lifecycle of one task: idle, running with one or two attempts, and done once an attempt has
+ * won. The coordinator steps one of these charts per task (`stepTask`), and the effects report how
+ * attempts ended. A finished map task runs again if its output is lost (MapReduce §3.3), so
+ * `failed` is the only final state.
  */
 import { type SnapshotFrom, setup } from 'xstate';
 import { BOUNDED, reducerFor } from '../reducer.js';
@@ -33,7 +33,7 @@ import {
 
 type Micros = number;
 
-/** What a task needs of the job's specification. */
+/** The parts of the job's specification that a task needs. */
 export interface TaskLimits {
   readonly maxAttempts: number;
   readonly taskTimeoutMicros: Micros;
@@ -43,22 +43,22 @@ export interface TaskLimits {
 /** An attempt that may still win. */
 export interface LiveAttempt {
   readonly id: AttemptId;
-  /** The worker on record: nobody else may report this attempt. */
+  /** The assigned worker. No other worker may report this attempt. */
   readonly worker: string;
   readonly incarnation: number;
-  /** The generation of map output that it reads (`JobContext.epoch`). */
+  /** The epoch of the map output that the attempt reads (`JobContext.epoch`). */
   readonly epoch: number;
   /** Another attempt was live when this one began. */
   readonly isBackup: boolean;
   readonly startedAt: Micros;
-  /** When its progress last changed; at first when it began. The time-out counts from here. */
+  /** When the attempt last made progress, or else started. The timeout counts from here. */
   readonly progressAt: Micros;
-  /** When its worker last spoke of it. */
+  /** When the last heartbeat for the attempt arrived. */
   readonly heardAt: Micros;
   readonly progress: Progress;
 }
 
-/** The attempt that won, and what it left. */
+/** The winning attempt and its results. */
 export interface Winner {
   readonly id: AttemptId;
   readonly files: readonly ResultFile[];
@@ -71,23 +71,23 @@ export interface TaskContext {
   readonly kind: TaskKind;
   readonly index: number;
   readonly limits: TaskLimits;
-  /** Attempts given out so far: the number of the latest one. */
+  /** The number of attempts assigned so far, which is also the number of the latest one. */
   readonly attemptsCount: number;
-  /** How many of them were given out while another one was live. */
+  /** Attempts assigned while another one was live. */
   readonly backupsCount: number;
-  /** How many of them came to nothing without being outrun: each made another one necessary. */
+  /** Attempts that failed, timed out or were revoked. Losing to another attempt does not count. */
   readonly retriesCount: number;
   readonly live: readonly LiveAttempt[];
   /** Failures that count towards `maxAttempts`. */
   readonly failuresCount: number;
   readonly lastFailure: AttemptFailure | null;
-  /** How many attempts died with which record in hand. */
+  /** The number of attempts that failed on each record. */
   readonly deaths: readonly { readonly record: RecordId; readonly count: number }[];
-  /** Bad records, left out by later attempts; ordered by (input, offset). */
+  /** The bad records that later attempts skip, ordered by (input, offset). */
   readonly skip: readonly RecordId[];
   /** Set exactly while the task is done. */
   readonly winner: Winner | null;
-  /** The winner whose output was lost: the next one is compared with it. */
+  /** The previous winner, if its output was lost. The next winner's output is compared with it. */
   readonly lost: Winner | null;
 }
 
@@ -117,13 +117,13 @@ export type TaskEvent =
       readonly attempt: AttemptId;
       readonly failure: AttemptFailure;
     }
-  /** Its worker died, let go of it, or needs input that is gone: nobody's failure. */
+  /** The worker died or dropped the attempt, or its input is lost. This is not a task failure. */
   | { readonly type: 'attemptRevoked'; readonly attempt: AttemptId }
-  /** Time has passed: attempts without progress may have to go. */
+  /** A periodic check that ends attempts which have stalled. */
   | { readonly type: 'deadlinePassed'; readonly now: Micros }
-  /** A reader found the winner's output missing or damaged. */
+  /** A reduce found the winner's output missing or corrupt. */
   | { readonly type: 'outputLost'; readonly attempt: AttemptId; readonly failure: AttemptFailure }
-  /** What this task read has changed: all that it did is void. */
+  /** The map output that this task read has changed, so its work must be discarded. */
   | { readonly type: 'inputChanged' };
 
 /** How an attempt ended. Only `failed` and `timedOut` count as failures. */
@@ -169,7 +169,7 @@ export const taskMachine = setup({
   },
 }).createMachine({
   id: 'task',
-  description: 'One map or reduce task, in one attempt or several.',
+  description: 'One map or reduce task and its attempts.',
   options: BOUNDED,
   initial: 'idle',
   context: ({ input }) => ({
@@ -190,13 +190,13 @@ export const taskMachine = setup({
   output: ({ context }) => context.lastFailure,
   states: {
     idle: {
-      description: 'No attempt is live: the task waits for a worker that asks.',
+      description: 'No attempt is live. The task is waiting for a worker.',
       meta: { source: 'MapReduce §3.2: idle' },
       always: { guard: 'isExhausted', target: 'failed' },
       on: { attemptAssigned: { target: 'running', actions: 'assign' } },
     },
     running: {
-      description: 'One attempt is live, or two of which the first to finish wins.',
+      description: 'One or two attempts are live. The first to finish wins.',
       meta: { source: 'MapReduce §3.2: in-progress; §3.6: backup tasks' },
       always: [
         { guard: 'hasWinner', target: 'done' },
@@ -214,7 +214,8 @@ export const taskMachine = setup({
       },
     },
     done: {
-      description: 'One attempt has won; its files stand until a reader misses them.',
+      description:
+        'An attempt has won. The task runs again only if its output is lost or outdated.',
       meta: { source: 'MapReduce §3.2: completed; §3.3: re-execution of completed maps' },
       on: {
         outputLost: { target: 'idle', actions: 'loseOutput' },
@@ -223,7 +224,7 @@ export const taskMachine = setup({
     },
     failed: {
       type: 'final',
-      description: 'Too many attempts have failed, or one in a way that none can mend.',
+      description: 'Too many attempts have failed, or one failed in a way that a retry cannot fix.',
       meta: { source: 'docs/inside/mapreduce.md#tasks-and-attempts' },
       entry: 'dropLive',
     },
@@ -232,13 +233,13 @@ export const taskMachine = setup({
 
 export type TaskValue = 'idle' | 'running' | 'done' | 'failed';
 
-/** A task's chart as plain data: survives `structuredClone`, a log and the wire. */
+/** A task's state as plain data, which survives `structuredClone`, a log and the wire. */
 export interface TaskState {
   readonly value: TaskValue;
   readonly context: TaskContext;
 }
 
-/** Holds nothing between steps: the scope that it reuses is inert (`machines/step.ts`). */
+/** All tasks can share one stepper, because it keeps no state (`machines/step.ts`). */
 const stepper = createStepper(taskMachine);
 const resolve = createResolver(taskMachine);
 
@@ -246,7 +247,7 @@ export function initialTask(kind: TaskKind, index: number, limits: TaskLimits): 
   return plain(stepper.initial({ kind, index, limits })[0]);
 }
 
-/** One step of one task. An event that its state does not take changes nothing. */
+/** Applies one event to a task. An event that the state does not handle changes nothing. */
 export function stepTask(task: TaskState, event: TaskEvent): [TaskState, readonly TaskEffect[]] {
   if (task.value === 'failed') return [task, []];
   const before = resolve(task.value, task.context);

@@ -1,7 +1,7 @@
 /**
- * The coordinator's side of the workers' calls. Calls may be lost, repeated, late or overtaken, and
- * workers may die and come back: what a call means is decided by the life and the sequence number
- * that it carries and by the attempt on record, never by when it arrives.
+ * Handles the workers' requests in the coordinator. Requests may be lost, duplicated, delayed or
+ * reordered, and workers may die and restart. The coordinator therefore interprets a request by its
+ * incarnation, its sequence number and the assigned attempt, never by its arrival time.
  */
 import { type Reduced, unchanged } from '../reducer.js';
 import { assignmentOf, type Choice, chooseTask } from './assignment.js';
@@ -42,8 +42,8 @@ export function reply(replyTo: ReplyTo, answer: Answer): JobEffect {
 }
 
 /**
- * Makes sure that the worker is known in this life, and takes back what an earlier life had: the
- * thread that ran it is gone. Undefined when the call comes from a life that is over.
+ * Registers this incarnation of the worker, and revokes the attempt of any earlier incarnation.
+ * Returns undefined if the request comes from a dead incarnation.
  */
 function admit(context: JobContext, { worker, incarnation }: WorkerId): JobContext | undefined {
   const record = context.workers[worker];
@@ -54,14 +54,14 @@ function admit(context: JobContext, { worker, incarnation }: WorkerId): JobConte
   return withWorker(free, worker, { incarnation, ...NEW_INCARNATION });
 }
 
-/** Takes the worker's attempt back, if it is live still. */
+/** Revokes the worker's attempt if it is still live. */
 function release(context: JobContext, record: WorkerRecord): JobContext {
   if (record.attempt === null || liveAttempt(context, record.attempt) === undefined) return context;
   const event = { type: 'attemptRevoked', attempt: record.attempt } as const;
   return changeTaskOf(context, record.attempt, event);
 }
 
-/** Takes back what a life had that is over. It may be news of a worker that has not called yet. */
+/** Marks an incarnation as dead and revokes its attempt. The worker may not have called yet. */
 export function loseWorker(context: JobContext, event: On<'workerLost'>): Result {
   const { worker, incarnation } = event.worker;
   const record = context.workers[worker];
@@ -79,7 +79,7 @@ function recordOf(context: JobContext, worker: string): WorkerRecord {
   return record;
 }
 
-/** Answers `workerConfig`. The first call of a new life frees what the last one had. */
+/** Handles `workerConfig`. A restarted worker's first request revokes its previous attempt. */
 export function answerConfig(context: JobContext, event: On<'configAsked'>): Result {
   const admitted = admit(context, event.call);
   if (admitted === undefined) return unchanged(tallied(context, 'staleCalls'));
@@ -89,7 +89,7 @@ export function answerConfig(context: JobContext, event: On<'configAsked'>): Res
   return [next, [answer, ...effects]];
 }
 
-/** Answers `nextTask`: takes the report, and gives out work or lets the call wait. */
+/** Handles `nextTask`: applies the report, then assigns a task or parks the request. */
 export function answerTask(context: JobContext, event: On<'taskAsked'>): Result {
   const { call, replyTo, now } = event;
   const admitted = admit(context, call);
@@ -98,7 +98,7 @@ export function answerTask(context: JobContext, event: On<'taskAsked'>): Result 
   if (call.sequence < record.sequence) return unchanged(tallied(admitted, 'staleCalls'));
   if (call.sequence === record.sequence) return answerAgain(admitted, record, event);
   const settled = settle(admitted, call, now);
-  // Whoever asks has nothing to run: what is on record for it otherwise never reached it.
+  // The worker is idle, so revoke any live attempt that it was assigned and did not report.
   const free = release(settled, record);
   const verdict = verdictOn(admitted, call);
   const parked = { replyTo, since: now };
@@ -107,13 +107,13 @@ export function answerTask(context: JobContext, event: On<'taskAsked'>): Result 
   return serve(withWorker(free, call.worker, asking), now);
 }
 
-/** The call has come again, because its answer was lost or the network repeated it. */
+/** Handles a duplicate `nextTask`: the reply was lost, or the network duplicated the request. */
 function answerAgain(context: JobContext, record: WorkerRecord, event: On<'taskAsked'>): Result {
   const { call, replyTo, now } = event;
   const next = tallied(context, 'repeatedCalls');
   const live = liveAttempt(next, record.attempt ?? '');
   const parts = live && parseAttemptId(live.id);
-  // While a map's output is missing, a reduce cannot be told its inputs again.
+  // A reduce assignment cannot be rebuilt while the output of a map is missing.
   if (parts !== undefined && (parts.kind === 'map' || phaseOf(next) !== 'map')) {
     const assignment = assignmentOf(next, parts.kind, parts.index, parts.attempt);
     return [next, [answerNext(replyTo, record, { type: 'task', assignment })]];
@@ -128,7 +128,7 @@ function verdictOn(context: JobContext, call: NextTask): NextTaskResult['previou
   return liveAttemptOf(context, call, call.previous.attempt) ? 'accepted' : 'rejected';
 }
 
-/** Gives a worker's report to the task, if that worker is on record for the attempt. */
+/** Passes a worker's report to the task, if the attempt is assigned to that worker. */
 function settle(context: JobContext, call: NextTask, now: number): JobContext {
   const report = call.previous;
   if (report === null) return context;
@@ -148,7 +148,7 @@ function settleFailure(context: JobContext, report: Report & { type: 'failed' })
   if (failure.kind !== 'inputLost') {
     return changeTaskOf(context, attempt, { type: 'attemptFailed', attempt, failure });
   }
-  // Not this task's failure, but the map's whose output is gone.
+  // The failure counts against the map whose output is lost, not against this reduce.
   const revoked = changeTaskOf(context, attempt, { type: 'attemptRevoked', attempt });
   return loseMapOutput(revoked, failure.lostMap, failure);
 }
@@ -162,7 +162,7 @@ function answerNext(
   return reply(replyTo, { kind: 'nextTaskResult', body });
 }
 
-/** Gives the workers that wait what there is to give: who has waited longest comes first. */
+/** Assigns available tasks to the parked workers, starting with the one that has waited longest. */
 export function serve(context: JobContext, now: number): Result {
   let next = context;
   const effects: JobEffect[] = [];
@@ -176,7 +176,7 @@ export function serve(context: JobContext, now: number): Result {
   return [next, effects];
 }
 
-/** A worker whose call waits. */
+/** A worker whose `nextTask` request is waiting for a task. */
 interface ParkedWorker extends NonNullable<WorkerRecord['parked']> {
   readonly name: string;
   readonly record: WorkerRecord;
@@ -213,7 +213,7 @@ function tallyNamesOf(reason: Choice['reason']): readonly ('attempts' | 'reissue
   return reason === 'slow' ? ['attempts', 'backups'] : ['attempts'];
 }
 
-/** Tells workers that have waited for `parkMicros` to ask again, so that they hear of us. */
+/** Tells workers parked for `parkMicros` to ask again, before their requests time out. */
 export function unpark(context: JobContext, now: number): Result {
   let next = context;
   const effects: JobEffect[] = [];
@@ -227,7 +227,7 @@ export function unpark(context: JobContext, now: number): Result {
   return [next, effects];
 }
 
-/** Answers `taskProgress`. Only the worker on record keeps an attempt alive. */
+/** Handles `taskProgress`. Only the assigned worker can keep an attempt alive. */
 export function answerProgress(context: JobContext, event: On<'progressReported'>): Result {
   const { call, replyTo, now } = event;
   const admitted = admit(context, call);
@@ -241,7 +241,7 @@ export function answerProgress(context: JobContext, event: On<'progressReported'
   return [changeTaskOf(admitted, attempt, news), [answer]];
 }
 
-/** After the end: every worker that asks is sent home, as often as it asks. */
+/** After the job has ended, answers every `nextTask` with `terminate`. */
 export function terminateCaller(context: JobContext, event: On<'taskAsked'>): Result {
   const { call, replyTo } = event;
   const { incarnation, sequence } = call;
@@ -254,7 +254,7 @@ export function terminateCaller(context: JobContext, event: On<'taskAsked'>): Re
   return [tallied(context, 'terminations'), [answer]];
 }
 
-/** At the end: sends home those that wait. */
+/** When the job ends, answers all parked requests with `terminate`. */
 export function terminateWaiting(context: JobContext): Result {
   let next = context;
   const effects: JobEffect[] = [];
@@ -265,7 +265,7 @@ export function terminateWaiting(context: JobContext): Result {
   return [next, effects];
 }
 
-/** After the end, whatever runs still is of no use. */
+/** After the job has ended, answers every heartbeat with `abort`. */
 export function abortCaller(context: JobContext, event: On<'progressReported'>): Result {
   const body = { attempt: event.call.attempt, verdict: 'abort' } as const;
   return [context, [reply(event.replyTo, { kind: 'taskProgressResult', body })]];

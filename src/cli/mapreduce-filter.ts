@@ -10,12 +10,12 @@ import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 
 const FILTERS = ['map', 'reduce'];
-/** What else a job has options for the engine around a filter decides. */
+/** The options that a filter accepts. The surrounding engine controls everything else. */
 const OPTIONS = ['pattern', 'encoding', 'combine', 'format', 'memoryBytes'];
-/** Hadoop tells in these, the newer one first, which file a map's lines are from. */
+/** Hadoop passes the name of a map's input file in these variables. The newer name is first. */
 const FILE_VARIABLES = ['mapreduce_map_input_file', 'map_input_file'];
 
-/** Neither is an app: apps have names of their own, or are files that end in `.js` or the like. */
+/** These names cannot clash with an app, which is built in or has a suffix such as `.js`. */
 export function isFilter([first = '']: readonly string[]): boolean {
   return FILTERS.includes(first);
 }
@@ -48,7 +48,7 @@ export async function runFilter(invocation: MapReduceInvocation): Promise<ExitCo
   return 0;
 }
 
-/** Standard output has the result alone: what an app prints goes beside it. */
+/** Reserves standard output for the result, and redirects the app's output to standard error. */
 function resultWriter(signal: AbortSignal): (text: string) => Promise<void> {
   const { stdout, stderr } = process;
   const write = stdout.write.bind(stdout) as (text: string) => boolean;

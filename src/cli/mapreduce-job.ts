@@ -1,4 +1,4 @@
-/** Runs a job for `conclave mapreduce`, shows its progress, and says how it went. */
+/** Runs a job for `conclave mapreduce`, shows its progress, and prints a summary. */
 import { relative } from 'node:path';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../errors.js';
@@ -40,7 +40,7 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
         done: tasksDone,
         total: tasksTotal,
         unit: 'tasks',
-        // Few large tasks end late, and together.
+        // Show progress in bytes, because a few large tasks all finish near the end.
         ...(phase === 'map' && bytesTotal > 0
           ? {
               share: bytesDone / bytesTotal,
@@ -76,8 +76,8 @@ async function planOnly(options: MapReduceOptions, output: Output): Promise<Exit
     return `  conclave mapreduce --task ${kind} ${where} --number 0   # to ${count - 1}`;
   };
   output.print(
-    `${plural(maps, 'map task')} and ${plural(reduces, 'reduce task')}, to be started anywhere:\n` +
-      `${line('map', maps)}\n${line('reduce', reduces)}, once the maps are done`,
+    `${plural(maps, 'map task')} and ${plural(reduces, 'reduce task')} planned. Run each ` +
+      `with:\n${line('map', maps)}\n${line('reduce', reduces)}, once the maps are done`,
   );
   return 0;
 }
@@ -96,7 +96,7 @@ async function printManifest(
     throw error;
   }
   const next = `kubectl patch job ${nameOf(job, 'reduce')} -p '{"spec":{"suspend":false}}'`;
-  output.note(`once ${nameOf(job, 'map')} is complete, the reduces begin with:\n  ${next}`);
+  output.note(`once ${nameOf(job, 'map')} is complete, start the reduces with:\n ${next}`);
   return 0;
 }
 

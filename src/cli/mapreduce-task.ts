@@ -1,4 +1,4 @@
-/** `conclave mapreduce --task`: runs one task of a job that is planned for others to run. */
+/** `conclave mapreduce --task`: runs one task of a planned job. */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ConclaveError } from '../errors.js';
@@ -11,10 +11,10 @@ import type { MapReduceInvocation } from './commands/mapreduce.js';
 import { describeFailure } from './failures.js';
 import { formatBytes, formatDuration } from './quantities.js';
 
-/** Where Slurm, Kubernetes and AWS Batch put the number of a task of an array. */
+/** The variables in which Slurm, Kubernetes and AWS Batch pass the index of an array task. */
 const NUMBERS = ['SLURM_ARRAY_TASK_ID', 'JOB_COMPLETION_INDEX', 'AWS_BATCH_JOB_ARRAY_INDEX'];
 
-/** Whatever fails names this machine: who reads it has the logs of many. */
+/** Adds this machine's name to errors, because the user reads the logs of many machines. */
 export async function runMapReduceTask(invocation: MapReduceInvocation): Promise<ExitCode> {
   try {
     return await runTask(invocation);
@@ -22,7 +22,7 @@ export async function runMapReduceTask(invocation: MapReduceInvocation): Promise
     const code = cause instanceof ConclaveError ? cause.code : 'JOB_FAILED';
     if (code === 'USAGE') throw cause;
     const message = `node ${hostOf()}: ${describeFailure(cause).message}`;
-    // The last line of a command that was stopped is the signal's reason.
+    // An interrupted command prints the signal's reason as its last line.
     if (invocation.signal.aborted) invocation.signal.reason.message = message;
     throw new ConclaveError(code, message, { cause });
   }
@@ -32,7 +32,7 @@ async function runTask(invocation: MapReduceInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   const kind = values.task ?? 'map';
   if (operands.length > 0) {
-    const message = '--task runs what is planned in --out, and takes no app or input';
+    const message = '--task runs the job that is planned in --out, and takes no app or input';
     throw new ConclaveError('USAGE', `${message}: ${operands[0]}`);
   }
   const index = values.number ?? numberOfArray();
@@ -43,27 +43,27 @@ async function runTask(invocation: MapReduceInvocation): Promise<ExitCode> {
     return 0;
   };
   const job = await plannedJob(invocation);
-  if (job === undefined) return nothing(`the output stands in ${values.out}`);
+  if (job === undefined) return nothing(`the job has finished in ${values.out}`);
   const result = await runPlannedTask(job, {
     kind,
     index,
     signal,
     onRetry: (message) => output.note(`${name}: ${message}`),
     onSlow: (message) => {
-      const line = `${name} on ${hostOf()} takes long: ${message}`;
+      const line = `${name} on ${hostOf()} is slow: ${message}`;
       output.warn(line);
       try {
         job.leaveNote(line);
       } catch {
-        // It is in the log of the task, which must not fail for a note.
+        // The warning is in the task's own log already, so the task can continue.
       }
     },
   });
-  if (result === undefined) return nothing(`${name} has its result`);
+  if (result === undefined) return nothing(`${name} is already done`);
   output.report({ task: kind, number: index, result });
   const { bytesIn, bytesOut, cpuMicros } = result.counters;
   const sizes = `${formatBytes(bytesIn)} read, ${formatBytes(bytesOut)} written`;
-  output.narrate(`${name}: ${sizes}, ${formatDuration(cpuMicros / 1000)} of processor time`);
+  output.narrate(`${name}: ${sizes}, ${formatDuration(cpuMicros / 1000)} of CPU time`);
   return 0;
 }
 
@@ -73,13 +73,13 @@ function numberOfArray(): number {
     if (text !== undefined && /^\d+$/.test(text)) return Number(text);
   }
   const names = NUMBERS.join(', ');
-  throw new ConclaveError('USAGE', `which task? Give --number; no array has set one of ${names}`);
+  throw new ConclaveError('USAGE', `--task needs --number, because none of ${names} is set`);
 }
 
 /**
- * Undefined: the job is over. An array was submitted after the plan, which may be seen late; until
- * then the output that a job with `--force` replaces looks like its own. So a job that is named is
- * waited for in any case.
+ * Finds the plan, or returns undefined if the job has finished. On a network file system the plan
+ * may become visible late. Until then, old output that `--force` will replace looks like this job's
+ * output. A task with `--job` therefore waits for the plan even if output exists.
  */
 async function plannedJob({
   values,
@@ -92,5 +92,5 @@ async function plannedJob({
   const seen = await waitUntilVisible(look, { signal, visibilityTimeoutMs });
   if (seen instanceof PlannedJob) return seen;
   if (hasOutput()) return undefined;
-  throw new ConclaveError('INPUT', `no planned job is to be seen in ${resolve(out)}`);
+  throw new ConclaveError('INPUT', `found no planned job in ${resolve(out)}`);
 }

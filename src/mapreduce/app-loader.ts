@@ -1,7 +1,7 @@
 /**
- * Finds and loads apps: the built-in ones by name, user modules by path. User code is only ever
- * loaded in a thread of its own (attempt-worker.ts); what is checked here before a job begins is
- * what can be known without running any.
+ * Finds and loads apps: built-in apps by name, and user modules by path. `findApp` validates an app
+ * without running user code. A job calls `loadApp` for a user module only in an isolated thread
+ * (attempt-worker.ts).
  */
 import { existsSync, statSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
@@ -21,8 +21,8 @@ export const BUILTIN_APPS = ['wc', 'indexer', 'grep', 'sort'] as const;
 const MODULE = /\.[cm]?[jt]s$/;
 
 /**
- * What `app` means: a built-in name, a path or a URL of a module. Throws USAGE when it is neither,
- * and when `grep` lacks a valid pattern.
+ * Resolves `app`, which is a built-in name or the path or URL of a module. Throws `USAGE` if it is
+ * none of these, or if `grep` has no valid pattern.
  */
 export function findApp(app: string | URL, options: AppOptions): AppReference {
   if (typeof app === 'string' && (BUILTIN_APPS as readonly string[]).includes(app)) {
@@ -110,7 +110,7 @@ function builtinApp(name: string, options: AppOptions): App {
   }
 }
 
-/** The app that a module's exports make, or what is wrong with them. */
+/** Builds an app from a module's exports. Returns an error message if they are invalid. */
 function appOf(name: string, module: UserModule): App | string {
   const exported = (key: string): unknown => module.named(key);
   const [map, mapBytes] = [exported('map'), exported('mapBytes')];

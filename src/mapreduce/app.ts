@@ -1,33 +1,61 @@
 /**
- * What an app is: the two functions of MapReduce and what it may add to them. Built-in apps and
- * user modules have the same form once loaded (app-loader.ts).
+ * The definition of an app: `map`, `reduce` and the optional functions. Built-in apps and user
+ * modules have the same form once they are loaded (app-loader.ts).
  */
 
 /**
- * Emits one pair, as text: for `emit(word, 1)` `reduce` is given `'1'`. Anything else than a string
- * or number fails the attempt.
+ * Emits one key and value. Both are stored as strings, so after `emit(word, 1)`, `reduce` receives
+ * `'1'`. Any type other than a string or a number fails the attempt.
+ *
+ * @example
+ * export function map(file: string, contents: string, emit: Emit): void {
+ *   for (const word of contents.match(/\p{L}+/gu) ?? []) emit(word, 1);
+ * }
  */
 export type Emit = (key: string | number, value: string | number) => void;
 
-/** Emits the bytes `[start, end)` of the input as a key, with a count (default 1) as its value. */
+/**
+ * Emits the bytes `[start, end)` of the input as a key, with an integer count (default 1) as its
+ * value. The range must not cut through a UTF-8 character.
+ *
+ * @example
+ * export function mapBytes(file: string, bytes: Uint8Array, emit: EmitBytes): void {
+ *   bytes.forEach((byte, at) => {
+ *     if (byte >= 0x30 && byte <= 0x39) emit(at, at + 1); // counts each digit
+ *   });
+ * }
+ */
 export type EmitBytes = (start: number, end: number, count?: number) => void;
 
-/** Where in its file the text that `map` is given begins. */
+/** The position in its file of the text that `map` receives. */
 export interface Place {
   /** In bytes. */
   readonly offset: number;
-  /** Number of its first line, from 1; known unless the file was cut for several tasks. */
+  /** The number of the first line, starting at 1. Undefined if the app is `splittable`. */
   readonly line: number | undefined;
 }
 
+/**
+ * The `[key, value]` pairs that `map` can return instead of calling `emit`.
+ *
+ * @example
+ * export const map = (file: string, contents: string): Pairs =>
+ *   contents.split('\n').map((line) => [line, file]);
+ */
 export type Pairs = Iterable<readonly [string, string]>;
 
 // biome-ignore lint/suspicious/noConfusingVoidType: `=> emit(word, 1)` is a map function too.
 type Nothing = undefined | void;
-/** Pairs may be emitted, returned, or both. */
+/** `map` can emit its pairs, return them, or do both. */
 export type MapResult = Nothing | Pairs;
 
-/** `contents` is the whole file, or with `splittable` some whole lines of it. */
+/**
+ * An app's `map`. `contents` is the whole file, or a run of whole lines if the module exports
+ * `splittable = true`.
+ *
+ * @example
+ * export const map: MapFunction = (file, contents, emit) => emit(file, contents.length);
+ */
 export type MapFunction = (
   file: string,
   contents: string,
@@ -35,6 +63,15 @@ export type MapFunction = (
   place: Place,
 ) => MapResult | Promise<MapResult>;
 
+/**
+ * An alternative to `map` that works on UTF-8 bytes. It is faster because it allocates no strings.
+ *
+ * @example
+ * export const mapBytes: MapBytesFunction = (file, bytes, emit) => {
+ *   const end = bytes.indexOf(10); // counts the first line of each file
+ *   emit(0, end < 0 ? bytes.length : end);
+ * };
+ */
 export type MapBytesFunction = (
   file: string,
   bytes: Uint8Array,
@@ -42,36 +79,50 @@ export type MapBytesFunction = (
 ) => Nothing | Promise<Nothing>;
 
 /**
- * `values` are text, also where `map` emitted numbers: `Number(value)` is one again. They are in
- * the order of (input, position), and all values of a key must fit into memory.
+ * An app's `reduce`, which returns the output value for a key. `values` are strings even if `map`
+ * emitted numbers. They are ordered by input file and position, and must all fit into memory.
+ *
+ * @example
+ * export const reduce: ReduceFunction = (key, values) =>
+ *   String(values.reduce((sum, value) => sum + Number(value), 0));
  */
 export type ReduceFunction = (key: string, values: readonly string[]) => string | Promise<string>;
 
-/** `'sum'`: values are integers, and the engine adds them up in a table of bytes. */
+/**
+ * An app's combiner, which shrinks the output of each map task. It is either a function like
+ * `reduce`, or `'sum'`, which adds up integer values and is much faster.
+ *
+ * @example
+ * export const combine: Combine = 'sum';
+ */
 export type Combine = 'sum' | ReduceFunction;
 
 export interface App {
   readonly name: string;
-  /** Either this or `mapBytes`. */
+  /** An app has either `map` or `mapBytes`. */
   readonly map?: MapFunction;
   /** Works on bytes instead of text: much faster when keys are parts of the input. */
   readonly mapBytes?: MapBytesFunction;
   readonly reduce: ReduceFunction;
-  /** Shrinks a map's output before it is written. May run any number of times, or never. */
+  /** Shrinks a map's output before it is written. It may run any number of times, or never. */
   readonly combine?: Combine;
-  /** Returns 0 to `partitions` - 1; instead of the hash of the key. */
+  /** Replaces the hash of the key. Returns a partition from 0 to `partitions` - 1. */
   readonly partition?: (key: string, partitions: number) => number;
   /**
-   * `lines`: `map` may be given any run of whole lines, so a file may be cut among tasks. `chunks`:
-   * whole lines too, but of one file in order, from one task, which knows their line numbers.
-   * `files`: `map` must see each file whole.
+   * How much input one call of `map` receives:
+   *
+   * - `lines`: any run of whole lines, so a file can be split among tasks.
+   * - `chunks`: runs of whole lines, in order and within one task, so line numbers are known.
+   * - `files`: a whole file.
    */
   readonly granularity: 'lines' | 'chunks' | 'files';
-  /** `keys`: a line is written per value instead, with the key alone; `reduce` is not called. */
+  /**
+   * With `keys`, the output repeats each key as often as it was counted. `reduce` is not called.
+   */
   readonly output: 'pairs' | 'keys';
 }
 
-/** How a job stores the values of its pairs between map and reduce: as text, or as counts. */
+/** Returns how the job stores values between map and reduce: as text, or as integer counts. */
 export function valueKind(app: App, isCombining: boolean): 'text' | 'counts' {
   if (app.combine === 'sum' && isCombining) return 'counts';
   return app.mapBytes !== undefined && (app.combine === undefined || !isCombining)
@@ -79,11 +130,11 @@ export function valueKind(app: App, isCombining: boolean): 'text' | 'counts' {
     : 'text';
 }
 
-/** What can be said of an app without running it. */
+/** The properties of an app that the planner needs. */
 export interface AppTraits {
   readonly splittable: boolean;
   readonly combines: boolean;
-  /** The output files are to follow each other in order: partition by sampled ranges. */
+  /** The output is sorted across files, so keys are partitioned by sampled ranges. */
   readonly sorts: boolean;
   /** `map` gets each file as one string. */
   readonly takesWholeTexts: boolean;

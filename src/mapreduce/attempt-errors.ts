@@ -1,16 +1,16 @@
 /**
- * How an attempt can fail, as exceptions inside the thread that runs it. At its border they become
- * an `AttemptFailure` (attempt-worker.ts), which is what the coordinator decides upon.
+ * The exceptions that an attempt throws inside its thread. attempt-worker.ts converts them to an
+ * `AttemptFailure`, from which the coordinator decides whether to retry.
  */
 import type { AttemptId } from '../../machines/mapreduce/job-spec.js';
 
-/** An input could not be read or a result not written. */
+/** An input could not be read, or a result could not be written. */
 export class IoError extends Error {}
 
-/** An input is not the text that it should be. No other attempt could do better. */
+/** An input is not valid text, or changed during the job. A retry cannot help. */
 export class BadInputError extends Error {}
 
-/** A section of a map's output is missing, short or damaged. */
+/** A section of a map's output is missing, truncated or corrupt. */
 export class InputLostError extends Error {
   readonly lostMap: AttemptId;
 
@@ -20,14 +20,14 @@ export class InputLostError extends Error {
   }
 }
 
-/** A line or word that the heap of the thread cannot hold. No other attempt has a larger one. */
+/** A line or word does not fit into the thread's heap. A retry would have the same heap. */
 export class TooLargeError extends Error {}
 
-/** A key or value that no output line can hold. No other attempt could do better. */
+/** A key or value cannot be written in the output format. A retry cannot help. */
 export class BadOutputError extends Error {}
 
 /** The app's module cannot be loaded. */
 export class AppError extends Error {}
 
-/** The module was loaded, but lacks what an app must export. */
+/** The module loaded, but does not have the exports of an app. */
 export class WrongExportsError extends AppError {}

@@ -1,17 +1,17 @@
-/** Where an attempt writes within its job's directory. Its id is unique, and so are its files. */
+/** The paths of an attempt's files in the job's directory. The attempt's id makes them unique. */
 import { join } from 'node:path';
 
-/** The one file that an attempt leaves behind. */
+/** The result file, which is the only file that outlives the attempt. */
 export function resultPath(directory: string, id: string): string {
   return join(directory, `${id}.out`);
 }
 
-/** What an attempt whose process may die has in hand: what ProgressReader reads, as bytes. */
+/** A copy of the progress buffer, which shows the attempt's position after its process dies. */
 export function positionPath(directory: string, id: string): string {
   return join(directory, `${id}.position`);
 }
 
-/** What an attempt needs only while it runs. */
+/** The directory for the attempt's temporary files. */
 export function scratchPath(directory: string, id: string): string {
   return join(directory, `${id}.scratch`);
 }

@@ -1,6 +1,7 @@
 /**
- * One thread for attempts, by Piscina: a thread is started when it is needed, kept while it
- * behaves, and thrown away with all that user code did to it after any failure or abort.
+ * Runs attempts in one Piscina thread. The thread starts on demand and is reused after a successful
+ * attempt. After a failure or an abort it is discarded, together with any state that user code left
+ * in it.
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
@@ -11,12 +12,12 @@ import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
 import { baseHeapMebibytes, HEAP_MIB_MIN } from './text-limit.js';
 
 const MEBIBYTE = 1 << 20;
-/** A file that is not cut is in memory as bytes and as a string of up to two bytes a character. */
+/** An unsplit file is in memory both as bytes and as a string of up to two bytes per character. */
 const WHOLE_FILE_FACTOR = 4;
-/** An idle thread ends after so long; the next attempt starts another in about 40 ms. */
+/** An idle thread exits after this long. Starting a new one takes about 40 ms. */
 const IDLE_MILLIS = 30_000;
 
-/** How much heap the thread of a job may have: never less than its largest task needs. */
+/** Returns the heap limit for an attempt, which includes its largest unsplit file. */
 export function heapMebibytes(job: JobSpec, attempt: TaskAttempt): number {
   const usual = baseHeapMebibytes(job);
   if (attempt.task.kind === 'reduce' || job.splittable) return usual;
@@ -25,29 +26,32 @@ export function heapMebibytes(job: JobSpec, attempt: TaskAttempt): number {
   return usual + whole;
 }
 
-/** What the user is told when an attempt has used up its heap. */
+/** Returns the error message for an attempt that has exhausted its heap. */
 export function memoryMessage(heapMebibytes: number): string {
-  const limit = `it may use ${heapMebibytes} MiB`;
-  return `the app ran out of memory: ${limit}; --memory above that for each worker raises it`;
+  const limit = `its limit is ${heapMebibytes} MiB`;
+  return (
+    `the app ran out of memory: ${limit}; to raise it, set --memory to more than that per ` +
+    'worker'
+  );
 }
 
 export interface RunningAttempt {
-  /** Settles once its thread or process writes no more for this attempt; never rejects. */
+  /** Resolves once the thread or process has stopped writing for this attempt. Never rejects. */
   readonly ended: Promise<WorkerReply>;
-  /** Terminates it. `ended` settles all the same. */
+  /** Terminates the attempt. `ended` still resolves. */
   kill(): void;
 }
 
-/** Runs attempts where no actor is: here in a thread, or in a process (process-pool.ts). */
+/** Runs attempts in isolation from the actors: in a thread, or in a process (process-pool.ts). */
 export interface AttemptRunner {
-  /** One at a time: the caller awaits `ended` first. */
+  /** Runs one attempt. The caller must await `ended` before it runs the next. */
   run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt;
-  /** Loads an app and says what it is like. */
+  /** Loads an app and returns its traits. */
   inspect(
     request: Extract<WorkerRequest, { type: 'inspect' }>,
     signal: AbortSignal,
   ): Promise<WorkerReply>;
-  /** Ends what the attempts ran in. */
+  /** Terminates the thread or process. */
   close(): Promise<void>;
 }
 
@@ -70,7 +74,7 @@ export class AttemptPool implements AttemptRunner {
         { transferList: [port2], signal: controller.signal },
       )
       .catch((error: unknown): WorkerReply => {
-        // A thread that never began has not taken its end of the channel.
+        // If the thread never started, it never took its end of the channel.
         port2.close();
         return failureOf(error, memoryMessage(this.#heapMebibytes));
       });
@@ -117,7 +121,7 @@ export class AttemptPool implements AttemptRunner {
       concurrentTasksPerWorker: 1,
       idleTimeout: IDLE_MILLIS,
       resourceLimits: { maxOldGenerationSizeMb: this.#heapMebibytes },
-      // What user code leaves behind may fail after its attempt; the thread is replaced then.
+      // Background work of user code can throw after its attempt. Replace the thread if so.
       onStray: () => {
         if (this.#pool === pool) void this.close();
       },
@@ -130,7 +134,7 @@ export class AttemptPool implements AttemptRunner {
 function closeOf(port: MessagePort): Promise<void> {
   return new Promise((resolve) => {
     port.once('close', () => resolve());
-    // A port is only heard, and only keeps its thread alive, once it has been started and held.
+    // A port delivers events and keeps its thread alive only after `start` and `ref`.
     port.start();
     port.ref();
   });
@@ -141,7 +145,7 @@ function failureOf(error: unknown, memory: string): WorkerReply {
   return { type: 'failed', failure: crashOf(error, memory) };
 }
 
-/** What the end of a thread says about the attempt that ran in it. */
+/** Converts the error with which a thread died into the failure of its attempt. */
 function crashOf(error: unknown, memory: string): AttemptFailure {
   const message = messageOf(error);
   const exit = /worker exited with code: (\d+)/i.exec(message);

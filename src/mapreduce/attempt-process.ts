@@ -1,8 +1,8 @@
 /**
- * What a child process runs for the attempts of a user's module. Its main thread does nothing but
- * look on: it hands each attempt to a thread (attempt-pool.ts), tells the worker actor how far it
- * is, and ends at once when that actor is gone. When V8 cannot give the thread the memory that it
- * asks for, it aborts this process and no other. The other end is process-pool.ts.
+ * The child process that runs the attempts of a user module. Its main thread only supervises: it
+ * passes each attempt to a thread (attempt-pool.ts), reports progress to the worker actor, and
+ * exits immediately if that actor is gone. If V8 aborts because the thread is out of memory, only
+ * this process dies. process-pool.ts is the parent's side.
  */
 
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
@@ -12,24 +12,24 @@ import { AttemptPool } from './attempt-pool.js';
 import { makeProgressBuffer, reportMillis } from './attempt-progress.js';
 import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
 
-/** What the process is asked to do; one at a time. */
+/** A request to the process, which handles one at a time. */
 export type ProcessRequest =
   | { readonly type: 'attempt'; readonly attempt: TaskAttempt }
   | Extract<WorkerRequest, { type: 'inspect' }>;
 
 export type ProcessMessage =
-  /** The process has begun. */
+  /** The process has started. */
   | { readonly type: 'up' }
-  /** What has changed in the memory that ProgressReader reads. */
+  /** A copy of the progress buffer, sent when it has changed. */
   | { readonly type: 'progress'; readonly cells: Float64Array }
   | { readonly type: 'reply'; readonly reply: WorkerReply }
-  /** What user code printed. */
+  /** Output that user code printed. */
   | { readonly type: 'output'; readonly text: string | Uint8Array };
 
 const pool = new AttemptPool();
 
 function send(message: ProcessMessage): void {
-  // When the other end is gone so is this process; with a callback nothing is thrown before.
+  // The callback suppresses the error if the parent is gone. The `disconnect` handler then exits.
   process.send?.(message, undefined, undefined, () => {});
 }
 
@@ -45,7 +45,7 @@ async function handle(request: ProcessRequest): Promise<WorkerReply> {
     last = cells;
     send({ type: 'progress', cells });
   };
-  // The actor looks at what arrives here: twice as often, so that both delays are one period.
+  // The actor polls these reports in turn, so report twice as often to keep the total delay low.
   const timer = setInterval(report, reportMillis(attempt.job) / 2);
   const reply = await pool.run(attempt, buffer).ended;
   clearInterval(timer);
@@ -53,7 +53,7 @@ async function handle(request: ProcessRequest): Promise<WorkerReply> {
   return reply;
 }
 
-// Its own error output is left to V8, for the report of a crash; user code's goes to the actor.
+// Send the output of user code to the actor. The real standard error is for V8's crash reports.
 process.stderr.write = (text: string | Uint8Array, ...rest: unknown[]): boolean => {
   send({ type: 'output', text });
   const callback = rest.find((argument) => typeof argument === 'function');
@@ -61,10 +61,10 @@ process.stderr.write = (text: string | Uint8Array, ...rest: unknown[]): boolean 
   return true;
 };
 
-// A Ctrl-C goes to all processes of the terminal, but the job alone decides what it means.
+// Ctrl-C signals every process of the terminal, but only the parent decides how the job stops.
 for (const signal of Object.keys(STOP_SIGNALS)) process.on(signal, () => {});
 
-// No exit can wait for user code.
+// Use SIGKILL, because a normal exit could wait for user code.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 
 process.on('message', (request: ProcessRequest) => {

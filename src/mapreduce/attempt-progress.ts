@@ -1,34 +1,34 @@
 /**
- * How far an attempt is, in memory that its thread shares with the actor that started it: written
- * with plain stores at no cost worth naming, read when the actor likes, and still there when the
- * thread has crashed or been killed, so that it can tell which record it was that killed it.
+ * The progress of an attempt, in memory that its thread shares with the worker actor. The attempt
+ * updates it with cheap plain stores, and the actor polls it. The memory outlives the thread, so
+ * after a crash it identifies the record that caused the crash.
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import type { JobSpec, Progress, RecordId } from '../../machines/mapreduce/job-spec.js';
 import type { FrequentKey } from './frequent-key.js';
 
-/** Progress is looked at no more often than this, and ten times within the task time-out. */
+/** Progress is polled ten times per task timeout, but the interval stays within these bounds. */
 const REPORT_MILLIS_MAX = 100;
 const REPORT_MILLIS_MIN = 5;
 
 const BYTES = 0;
 const RECORDS = 1;
 const PAIRS = 2;
-/** Number of the input in hand plus one; 0 for none. */
+/** The number of the current input plus one, or 0 for none. */
 const INPUT = 3;
 const OFFSET = 4;
-/** 1 while a record is in hand. */
+/** 1 while a record is being processed. */
 const HAS_RECORD = 5;
-/** 1 as soon as the thread of the attempt runs. */
+/** 1 once the attempt's thread is running. */
 const HAS_BEGUN = 6;
-/** Values read of the frequent key in hand, 0 for none; its length; its UTF-16 units. */
+/** The current frequent key: its values read so far (0 for none), its length, its code units. */
 const KEY_VALUES = 7;
 const KEY_LENGTH = 8;
 const KEY = 9;
 const KEY_UNITS_MAX = 48;
 const LENGTH = KEY + KEY_UNITS_MAX;
 
-/** How often progress is looked at. */
+/** Returns the interval at which progress is polled. */
 export function reportMillis(job: JobSpec): number {
   const tenthMillis = job.taskTimeoutMicros / 10_000;
   return Math.max(REPORT_MILLIS_MIN, Math.min(REPORT_MILLIS_MAX, tenthMillis));
@@ -41,7 +41,7 @@ export function makeProgressBuffer(): SharedArrayBuffer {
 /** The writing side, in the thread of the attempt. */
 export class ProgressWriter {
   readonly #cells: Float64Array;
-  /** The same as in its cell: what is added to so often is not read back each time. */
+  /** A local copy of the cell, which saves a read from shared memory for every pair. */
   #pairs = 0;
   #file: number | undefined;
 
@@ -51,9 +51,9 @@ export class ProgressWriter {
   }
 
   /**
-   * Keeps the input, record or key in hand in a file too, for shared memory dies with its
-   * process. It is not synced: the system keeps it when only the process crashes. `close()` ends
-   * it.
+   * Also writes the current input, record or key to a file until `close()`, because shared memory
+   * is lost when the process dies. The file needs no fsync, since it only has to survive a process
+   * crash.
    */
   keepPositionIn(path: string): void {
     this.#file = openSync(path, 'w');
@@ -130,9 +130,9 @@ export class ProgressWriter {
 }
 
 export interface Position {
-  /** The input in hand; undefined when there is none. */
+  /** The current input, if any. */
   readonly input: number | undefined;
-  /** The record in hand, where the app goes record by record. */
+  /** The current record, if the app is called once per record. */
   readonly record: RecordId | undefined;
 }
 

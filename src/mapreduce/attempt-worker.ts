@@ -1,7 +1,8 @@
 /**
- * The thread in which attempts run, apart from all actors: it loads user code, runs one map or
- * reduce attempt at a time, and turns whatever goes wrong into an `AttemptFailure`. What it cannot
- * catch (an exit, no memory, an endless loop) its owner sees from outside (attempt-pool.ts).
+ * The thread that runs attempts, separate from all actors. It loads user code, runs one map or
+ * reduce attempt at a time, and converts exceptions to an `AttemptFailure`. Its owner
+ * (attempt-pool.ts) handles what it cannot catch: an exit, running out of memory, or an endless
+ * loop.
  */
 
 import { readFileSync } from 'node:fs';
@@ -36,19 +37,21 @@ import { BackgroundWork } from './background-work.js';
 import { type AttemptContext, runMapAttempt } from './map-attempt.js';
 import { runReduceAttempt } from './reduce-attempt.js';
 
-// Standard output belongs to the command's result; what user code prints goes beside it.
+// Standard output is reserved for the command's result, so user code prints to standard error.
 process.stdout.write = process.stderr.write.bind(process.stderr) as typeof process.stdout.write;
 
-/** What the thread is asked to do. */
+/** A request to the thread. */
 export type WorkerRequest =
   | {
       readonly type: 'attempt';
       readonly attempt: TaskAttempt;
       readonly progress: SharedArrayBuffer;
-      /** Closes with this thread, or when the attempt is over: only then does it write no more. */
+      /**
+       * Closes when the attempt ends or the thread dies. After that the attempt writes no files.
+       */
       readonly alive: MessagePort;
     }
-  /** Loads the app and says what it exports. */
+  /** Loads the app and returns its traits. */
   | { readonly type: 'inspect'; readonly app: AppReference; readonly options: AppOptions };
 
 export type WorkerReply =
@@ -59,12 +62,12 @@ export type WorkerReply =
     }
   | { readonly type: 'failed'; readonly failure: AttemptFailure }
   | { readonly type: 'traits'; readonly traits: AppTraits }
-  /** The module was loaded, but is no app. */
+  /** The module loaded, but does not have the exports of an app. */
   | { readonly type: 'wrongExports'; readonly message: string }
-  /** There was no thread or process to be had, and nothing has run. */
+  /** No thread or process could be started, so nothing has run. */
   | { readonly type: 'notStarted'; readonly message: string };
 
-/** The app that was loaded last, and what it was loaded for. */
+/** The most recently loaded app. `key` identifies the app and its options. */
 let loaded: { readonly key: string; readonly app: Promise<App> } | undefined;
 
 const backgroundWork = new BackgroundWork({
@@ -77,7 +80,7 @@ function loadOnce(job: JobSpec): Promise<App> {
   return loaded.app;
 }
 
-/** The entry point: what Piscina calls. */
+/** The entry point that Piscina calls. */
 export default async function run(request: WorkerRequest): Promise<WorkerReply> {
   const reply = request.type === 'inspect' ? await inspect(request) : await handleAttempt(request);
   await flushOutput();
@@ -94,7 +97,7 @@ async function handleAttempt(request: WorkerRequest & { type: 'attempt' }): Prom
   }
 }
 
-/** Whoever has the reply may end this thread, and what user code printed would end with it. */
+/** Flushes the output of user code, because the owner may terminate the thread after the reply. */
 async function flushOutput(): Promise<void> {
   if (process.stderr.writableLength === 0) return;
   await new Promise<void>((resolve) => {
@@ -167,8 +170,8 @@ function failureOf(error: unknown): AttemptFailure {
 }
 
 /**
- * Processor time of this thread. Linux tells it by thread; elsewhere Node 20 has only the time that
- * the event loop was busy, which includes waiting for the disk.
+ * Returns the CPU time of this thread. Linux reports it per thread. On other systems Node.js 20
+ * offers only the event loop's active time, which includes waiting for the disk.
  */
 function threadCpuMicros(): number {
   try {

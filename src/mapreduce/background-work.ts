@@ -1,19 +1,19 @@
 /**
- * What user code leaves behind when its map or reduce has returned: work that nobody awaited. Its
- * pairs would be missing from a job that looks well. So an attempt is not over before that work is:
- * then what it throws, or emits too late, costs the attempt.
+ * Tracks asynchronous work that user code starts but does not await. Pairs that such work emits
+ * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
+ * end, and fails if the work throws or emits late.
  */
 import { nextTurn, performance, sleep } from '../timers.js';
 
-/** What never ends, such as a connection of the app's own, holds up one attempt for so long. */
+/** Work that never ends, such as an open connection, delays one attempt by at most this long. */
 const WAIT_MS_MAX = 5_000;
 const POLL_MS = 2;
 const STABLE_SAMPLES = 3;
 
 export interface BackgroundWorkOptions {
-  /** What keeps this thread alive, by kind. */
+  /** Lists the types of the resources that keep this thread alive. */
   readonly active?: () => readonly string[];
-  /** Hears, once, of work that did not end in time. */
+  /** Called at most once, if background work does not end in time. */
   readonly warn: (message: string) => void;
 }
 
@@ -21,19 +21,20 @@ export class BackgroundWork {
   readonly #active: () => readonly string[];
   readonly #warn: (message: string) => void;
   #shouldWait = true;
-  /** When the attempt began. */
+  /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
   #lateEmit: Error | undefined;
 
   constructor({ active, warn }: BackgroundWorkOptions) {
-    // Bun has no such function.
+    // Bun does not have this function.
     this.#active = active ?? (() => process.getActiveResourcesInfo?.() ?? []);
     this.#warn = warn;
   }
 
   /**
-   * The app is loaded, and an attempt begins. What still ends of the loading would hide as much of
-   * the attempt's own: what lasts has been there at each of some looks.
+   * Records the active resources after the app has loaded and before an attempt starts. A resource
+   * left over from loading could end and mask one that the attempt creates, so only resources that
+   * are present in several consecutive samples count.
    */
   async begin(): Promise<void> {
     this.#lateEmit = undefined;
@@ -46,37 +47,44 @@ export class BackgroundWork {
     }
   }
 
-  /** A pair has come too late: whoever emitted it may catch this, and the attempt fails anyway. */
+  /**
+   * Throws for a pair emitted after `map` returned. The attempt fails even if the app catches it.
+   */
   emittedLate(): never {
-    this.#lateEmit ??= new Error('emit was called after map had ended; await what calls it');
+    this.#lateEmit ??= new Error(
+      'emit was called after map had ended; await the code that calls it',
+    );
     throw this.#lateEmit;
   }
 
   /**
-   * Resolves when nothing is left; rejects when something came too late. It waits for less than the
-   * time after which the attempt would count as stalled.
+   * Resolves when the background work has ended, and rejects if it emitted a pair. The wait is
+   * shorter than `stalledMs`, after which the attempt would count as stalled.
    */
   async ended(stalledMs: number): Promise<void> {
     const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
-    // Promises that wait for nothing but each other are settled by then.
+    // One turn of the event loop settles all promises that wait only for other promises.
     await nextTurn();
     while (this.#shouldWait && this.#lateEmit === undefined && this.#pending().length > 0) {
       if (performance.now() > endMs) {
         this.#shouldWait = false;
         const kinds = [...new Set(this.#pending())].join(', ');
-        this.#warn(`the app goes on after its end (${kinds}): what it emits then is lost`);
+        this.#warn(
+          `the app is still running background work (${kinds}); any pairs that it emits now ` +
+            'are lost',
+        );
       } else await sleep(POLL_MS);
     }
     if (this.#lateEmit !== undefined) throw this.#lateEmit;
   }
 
-  /** What has begun since the attempt did, and still goes on. */
+  /** Lists the resources that were created during the attempt and are still active. */
   #pending(): readonly string[] {
     return without(this.#active(), this.#before);
   }
 }
 
-/** Each of the others takes one of its kind away. */
+/** Multiset difference: each element of `others` removes one equal element of `kinds`. */
 function without(kinds: readonly string[], others: readonly string[]): readonly string[] {
   const rest = [...others];
   return kinds.filter((kind) => {

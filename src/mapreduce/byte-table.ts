@@ -1,39 +1,41 @@
 /**
- * Counts keys given as ranges of bytes: a hash table without an object, a string or garbage per
- * key. This is the hot path of counting jobs. What it costs is misses of the processor's caches,
- * so the part that is looked up at random is small: four bytes a slot, which are a piece of the
- * hash and the number of an entry. Entries lie in the order in which keys were first met, which
- * brings the frequent ones together at the front; each holds all that an occurrence needs, the
- * key's first 16 bytes beside its count. Only longer keys are compared in the arena, in which all
- * keys lie end to end.
+ * A hash table that counts keys given as byte ranges, with no allocation per key. It is the hot
+ * path of counting jobs, and its cost is dominated by CPU cache misses.
  *
- * The hash is this table's own; where a key goes is decided by another one (partition.ts), once per
+ * The randomly accessed part is therefore small: a slot has four bytes, with part of the hash and
+ * the number of an entry. Entries are stored in insertion order, which tends to put frequent keys
+ * together at the front. An entry holds the count and the first 16 bytes of the key. Only longer
+ * keys need a comparison in the arena, which stores all keys contiguously.
+ *
+ * The table's hash is private. A different hash (partition.ts) chooses the partition, once per
  * distinct key.
  */
 import { type KeyList, SORTABLE_KEYS_MAX } from './key-sort.js';
 
-/** A slot's lower 24 bits are the number of its entry, from 1; the upper 8 those of the hash. */
+/** The low 24 bits of a slot are the entry's number, from 1. The high 8 bits are from the hash. */
 const NUMBER_MASK = 0xffffff;
 const TAG_MASK = ~NUMBER_MASK;
-/** What it holds is listed to be sorted. */
+/** The keys are sorted later, so the sorter's limit applies too. */
 export const TABLE_KEYS_MAX = Math.min(SORTABLE_KEYS_MAX, NUMBER_MASK);
 
 const INITIAL_ARENA_BYTES = 1 << 18;
 const INITIAL_SLOTS = 1 << 14;
-/** Half full at most: a key is mostly in the slot where it is looked for first. */
+/** The table is at most half full, so most lookups need one probe. */
 const SLOTS_PER_KEY = 2;
-/** An entry: the key's first 16 bytes, where it lies, its length, and a 64-bit count. */
+/**
+ * An entry has the key's first 16 bytes, its offset in the arena, its length and a 64-bit count.
+ */
 const ENTRY_WORDS = 8;
 const OFFSET = 4;
 const LENGTH = 5;
 /** The count is the last of the entry's four doubles. */
 const COUNT = 3;
-/** What of a key is in its entry. */
+/** The number of key bytes stored in the entry itself. */
 const HEAD_BYTES = 16;
-/** Bytes that a key takes beside itself: entry and slots, and what listing and sorting take. */
+/** The overhead per key: its entry, its slots, and the memory to list and sort it. */
 const KEY_OVERHEAD_BYTES = ENTRY_WORDS * 4 + SLOTS_PER_KEY * 4 + 36;
 
-/** By length up to 16: which bits of each of the four numbers read from there on are the key's. */
+/** For each of the head's four words, and each key length up to 16: the mask of the key's bytes. */
 const HEAD_MASKS = [0, 4, 8, 12].map((from) =>
   Int32Array.from({ length: HEAD_BYTES + 1 }, (_, length) => {
     const bytes = Math.max(0, Math.min(4, length - from));
@@ -47,7 +49,7 @@ const [MASKS_A, MASKS_B, MASKS_C, MASKS_D] = HEAD_MASKS as [
   Int32Array,
 ];
 
-/** Odd numbers whose bits are well mixed: multiplying by them spreads what differs. */
+/** Odd constants with well-mixed bits, for multiplicative hashing. */
 const MIX_A = 0x9e3779b1 | 0;
 const MIX_B = 0x85ebca77 | 0;
 const MIX_C = 0xc2b2ae3d | 0;
@@ -59,31 +61,31 @@ export interface CountedKeys extends KeyList {
 }
 
 export class ByteTable {
-  /** 0 is a free slot. Their number is a power of two. */
+  /** A free slot is 0. The number of slots is a power of two. */
   #slots = new Int32Array(INITIAL_SLOTS);
   #entries = new Int32Array((INITIAL_SLOTS / SLOTS_PER_KEY) * ENTRY_WORDS);
-  /** The same memory. */
+  /** A view of the same memory as `#entries`. */
   #counts = new Float64Array(this.#entries.buffer);
   #arena = new Uint8Array(INITIAL_ARENA_BYTES);
   #arenaUsed = 0;
   #size = 0;
-  /** What keys were last added from, and a view of it. */
+  /** The buffer that the last key came from, cached together with its DataView. */
   #source = new Uint8Array(0);
   #view = new DataView(this.#source.buffer);
-  /** For the keys at the very end of a source, where 16 bytes cannot be read. */
+  /** Scratch space for a key that starts less than 16 bytes before the end of its buffer. */
   readonly #tail = new DataView(new ArrayBuffer(HEAD_BYTES));
 
-  /** How many distinct keys it holds. */
+  /** The number of distinct keys. */
   get size(): number {
     return this.#size;
   }
 
-  /** Roughly what the table occupies when it is just large enough; grows with every new key. */
+  /** The approximate memory in use, not counting spare capacity. */
   get usedBytes(): number {
     return this.#arenaUsed + this.#size * KEY_OVERHEAD_BYTES;
   }
 
-  /** All keys and counts: a copy but for the arena, which is valid until the next `add`. */
+  /** Returns a copy of the keys and counts. The arena is shared, and valid until the next `add`. */
   list(): CountedKeys {
     const size = this.#size;
     const entries = this.#entries;
@@ -99,10 +101,7 @@ export class ByteTable {
     return { arena: this.#arena, offsets, lengths, counts };
   }
 
-  /**
-   * Adds `count` to the key `bytes[start, end)`, whose bytes are copied when it is new: then the
-   * result is true.
-   */
+  /** Adds `count` to the key `bytes[start, end)`. If the key is new, copies it and returns true. */
   add(bytes: Uint8Array, start: number, end: number, count: number): boolean {
     if (bytes !== this.#source) this.#use(bytes);
     const length = end - start;
@@ -145,7 +144,7 @@ export class ByteTable {
     }
   }
 
-  /** Forgets all keys but keeps the memory for the next ones. */
+  /** Removes all keys, but keeps the memory for reuse. */
   clear(): void {
     this.#slots.fill(0);
     this.#arenaUsed = 0;
@@ -157,14 +156,14 @@ export class ByteTable {
     this.#view = new DataView(bytes.buffer as ArrayBuffer, bytes.byteOffset, bytes.byteLength);
   }
 
-  /** What there is from `start` on, with zeros behind it. */
+  /** Copies the bytes from `start` to the end, padded with zeros. */
   #copyTail(bytes: Uint8Array, start: number): DataView<ArrayBuffer> {
     const tail = this.#tail;
     for (let i = 0; i < HEAD_BYTES; i++) tail.setUint8(i, bytes[start + i] ?? 0);
     return tail;
   }
 
-  /** Whether what follows the first 16 bytes is the same too; the lengths are. */
+  /** Compares the bytes after the first 16. The caller has checked that the lengths are equal. */
   #hasRest(entry: number, bytes: Uint8Array, start: number, end: number): boolean {
     const arena = this.#arena;
     let at = (this.#entries[entry + OFFSET] as number) + HEAD_BYTES;
@@ -172,7 +171,7 @@ export class ByteTable {
     return true;
   }
 
-  /** Makes the next entry; its slot has been taken. */
+  /** Appends an entry. The caller has already filled its slot. */
   #append(
     a: number,
     b: number,
@@ -228,7 +227,7 @@ export class ByteTable {
     this.#slots = slots;
   }
 
-  /** The hash by which the entry was added. */
+  /** Recomputes the hash of an entry. */
   #hashOf(entry: number): number {
     const entries = this.#entries;
     const length = entries[entry + LENGTH] as number;
@@ -245,7 +244,7 @@ export class ByteTable {
   }
 }
 
-/** A hash of a key's head, all of whose bits depend on all bits of the numbers. */
+/** Hashes the first 16 bytes of a key and its length. */
 function mix(a: number, b: number, c: number, d: number, length: number): number {
   const low = Math.imul(a, MIX_A) ^ Math.imul(b, MIX_B);
   const high = Math.imul(c, MIX_C) ^ Math.imul(d ^ length, MIX_D);

@@ -8,7 +8,7 @@ export interface CoordinatorReplicaInput extends RsmSpawnInput {
   readonly job: ReplicatedJobInput;
 }
 
-/** The `BindingFactory` of such a replica. */
+/** The replica's `BindingFactory`. */
 export function actor(input: unknown): ActorBinding {
   const { job } = input as CoordinatorReplicaInput;
   return replicaBinding(input, () => new ReplicatedJob(job));

@@ -1,4 +1,4 @@
-/** What a thread runs as a job's coordinator. */
+/** The module that a thread loads to run a job's coordinator. */
 import { AttemptLog } from '../../actors/mapreduce/attempt-log.js';
 import { coordinatorActor } from '../../actors/mapreduce/coordinator-actor.js';
 import type { JobContext } from '../../machines/mapreduce/job-state.js';

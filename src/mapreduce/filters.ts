@@ -1,7 +1,7 @@
 /**
- * An app's `map` and its `reduce` as two filters, from text to lines of text, for engines that
- * bring their own sorting, placing and starting again. The map is an attempt like any other, with
- * its combiner and its spills; its result is written as lines.
+ * Runs an app's `map` and `reduce` as text filters, for engines that do their own sorting,
+ * scheduling and retries. The map filter runs an ordinary attempt, with combining and spilling, and
+ * then writes its result as lines.
  */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,26 +25,26 @@ import { groupsOf, lineOfPair } from './pair-lines.js';
 import { requireWholeTexts } from './text-limit.js';
 
 const MEMORY_BYTES = 64 << 20;
-/** What is written at a time. */
+/** Output is written in batches of about this many UTF-16 code units. */
 const TEXT_UNITS = 1 << 16;
-/** As long as a job waits for what an app has not awaited. */
+/** The default task timeout of a job. It bounds the wait for the app's background work. */
 const STALLED_MS = 10_000;
 
 export interface FilterOptions {
   readonly app: string;
   readonly pattern?: string | undefined;
   readonly encoding?: string | undefined;
-  /** Default: if the app has a combiner. */
+  /** Default: true if the app has a combiner. */
   readonly combine?: boolean | undefined;
   readonly format: 'text' | 'jsonl';
   readonly memoryBytes?: number | undefined;
   readonly signal: AbortSignal;
-  /** Resolves when there is room for more. */
+  /** Writes output. The promise provides backpressure. */
   readonly write: (text: string) => Promise<void>;
   readonly warn: (message: string) => void;
 }
 
-/** Maps standard input, which `map` is told to be `file`. Rejects with `USAGE`, `APP`, `INPUT`. */
+/** Maps standard input, passing `file` as its name. Rejects with `USAGE`, `APP` or `INPUT`. */
 export async function filterMap(options: FilterOptions, file: string): Promise<void> {
   const progress = startProgress(options);
   const { job, app } = await prepare(options);
@@ -66,7 +66,7 @@ export async function filterMap(options: FilterOptions, file: string): Promise<v
   }
 }
 
-/** Reduces sorted lines. Rejects with `USAGE`, `APP`, `INPUT`. */
+/** Reduces sorted lines. Rejects with `USAGE`, `APP` or `INPUT`. */
 export async function filterReduce(
   options: FilterOptions,
   lines: AsyncIterable<string>,
@@ -111,7 +111,7 @@ async function prepare(options: FilterOptions): Promise<{ job: JobSpec; app: App
   const app = await loadOrThrow(() => loadApp(reference, appOptions));
   const { combines, splittable } = traitsOf(app);
   if (options.combine === true && !combines) {
-    throw new ConclaveError('USAGE', `${options.app} has no combiner: leave --combine out`);
+    throw new ConclaveError('USAGE', `${options.app} has no combiner: remove --combine`);
   }
   const job: JobSpec = {
     jobId: 'filter',
@@ -140,7 +140,7 @@ async function loadOrThrow(load: () => Promise<App>): Promise<App> {
   }
 }
 
-/** What an app throws is its failure, not ours. */
+/** Reports an exception from the app as an `APP` error. */
 async function callApp<T>({ name }: App, call: () => T | Promise<T>): Promise<T> {
   try {
     return await call();
@@ -158,7 +158,7 @@ async function mapAndWrite(
 ): Promise<void> {
   const backgroundWork = new BackgroundWork({ warn });
   const scratch = join(job.directory, 'scratch');
-  // Lines can hold what a text output of the job could not: `reduce` decides about that.
+  // Intermediate lines escape line feeds, so skip the checks of the text format until `reduce`.
   const context = {
     app,
     job: { ...job, format: 'jsonl' as const },
@@ -188,7 +188,7 @@ async function mapAndWrite(
   await text.end();
 }
 
-/** As in an output file of a job; `value` is undefined for apps whose result is their keys. */
+/** Formats a line like a job's output. `value` is undefined for apps that output only keys. */
 function lineOf({ format }: JobSpec, key: string, value?: string): string {
   if (format === 'jsonl') return `${JSON.stringify([key, value ?? ''])}\n`;
   requireText(key, 'key');
@@ -203,7 +203,7 @@ function sumOf(values: readonly string[]): number {
   throw new ConclaveError('INPUT', `a count must be an integer, not ${quoted(String(wrong))}`);
 }
 
-/** Writes some thousand lines at a time. */
+/** Batches lines into larger writes. */
 class TextWriter {
   readonly #write: (text: string) => Promise<void>;
   #text = '';

@@ -1,27 +1,27 @@
 /**
- * All values of a key go to one call of `reduce`, on however many machines a job runs. When that
- * takes long or fails, the user is told which key it is.
+ * Reports hot keys. All values of a key go to one call of `reduce`, however many machines the job
+ * uses. If that call is slow or fails, the message names the key.
  */
 import type { AttemptFailure } from '../../machines/mapreduce/job-spec.js';
 import { quoted } from './output-line.js';
 
-/** A key is frequent from so many values on, or from so many bytes of them. */
+/** A key is frequent if it has this many values, or this many bytes of values. */
 export const FREQUENT_VALUES = 100_000;
 export const FREQUENT_BYTES = 16 << 20;
 
 export interface FrequentKey {
-  /** Its beginning, if it is long. */
+  /** The key, truncated if it is long. */
   readonly key: string;
-  /** How many have been read. */
+  /** The number of values read so far. */
   readonly values: number;
 }
 
 export function describeKey({ key, values }: FrequentKey): string {
   const remedy = 'combine them, or spread them over several keys';
-  return `the key ${quoted(key)} has ${values} values or more (${remedy})`;
+  return `the key ${quoted(key)} has at least ${values} values (${remedy})`;
 }
 
-/** A failure for want of memory or time, with the key that was in hand. */
+/** Adds the current frequent key to the message of a timeout or an out-of-memory failure. */
 export function withFrequentKey(
   failure: AttemptFailure,
   key: FrequentKey | undefined,

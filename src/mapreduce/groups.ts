@@ -1,11 +1,11 @@
-/** Reads a sorted stream key by key, and the values of each. */
+/** Groups a sorted stream by key, and iterates over the values of each key. */
 import { FREQUENT_BYTES, FREQUENT_VALUES } from './frequent-key.js';
 import { type RecordStream, readCount } from './record-stream.js';
 
 export class Groups {
   readonly #stream: RecordStream;
   readonly #kind: 'text' | 'counts';
-  /** The stream stands on a pair that has not been handed out. */
+  /** The stream's current pair has not been returned yet. */
   #isPending = false;
   #isStarted = false;
   /** The current key is `key[0, keyLength)`. */
@@ -17,7 +17,7 @@ export class Groups {
     this.#kind = kind;
   }
 
-  /** Moves to the next key, past what is left of the current one's values. False at the end. */
+  /** Moves to the next key, skipping any unread values. Returns false at the end. */
   next(): boolean {
     if (this.#isStarted) while (this.nextValue());
     else this.#isPending = this.#stream.next();
@@ -32,7 +32,7 @@ export class Groups {
     return true;
   }
 
-  /** Moves to the current key's next value. False when there is none. */
+  /** Moves to the current key's next value. Returns false if there is none. */
   nextValue(): boolean {
     if (!this.#isPending) {
       if (!this.#stream.next()) return false;
@@ -43,7 +43,7 @@ export class Groups {
     return true;
   }
 
-  /** The value in hand as text; a count in decimal. */
+  /** The current value as a string. A count is formatted in decimal. */
   get valueText(): string {
     if (this.#kind === 'counts') return String(this.valueCount);
     const { bytes, valueStart, valueEnd } = this.#stream;
@@ -58,7 +58,7 @@ export class Groups {
     return textOf(this.key, 0, this.keyLength);
   }
 
-  /** All values that are left of the current key. `onMany` hears now and then if they are many. */
+  /** Reads the key's remaining values. Calls `onMany` periodically if the key is frequent. */
   values(onMany?: (count: number) => void): string[] {
     const values: string[] = [];
     let unreportedBytes = 0;
@@ -72,7 +72,7 @@ export class Groups {
     return values;
   }
 
-  /** The sum of the counts that are left of the current key. */
+  /** Sums the key's remaining counts. */
   sum(): number {
     let sum = 0;
     while (this.nextValue()) sum += this.valueCount;

@@ -1,7 +1,8 @@
 /**
- * `conclave/mapreduce`: runs jobs, and has the types of what a user module exports.
+ * `conclave/mapreduce`: the function that runs a job, and the types for writing an app.
  *
- *     const report = await mapReduce({ app: 'wc', inputs: ['books'], out: 'counts' });
+ * @example
+ * const report = await mapReduce({ app: 'wc', inputs: ['books'], out: 'counts' });
  */
 export type {
   Combine,

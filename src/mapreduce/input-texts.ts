@@ -1,8 +1,8 @@
 /**
- * Between the files that a job is given and the splits that they are cut into: all that is read
- * from there on is UTF-8 in files that have a size. What is so already stays where it is. The rest
- * (other encodings, compressed files, pipes, the files of `/proc`) is written anew, once, into the
- * job's directory, so that any number of attempts in any process can read any part of it.
+ * Prepares a job's inputs for splitting, so that tasks read only regular UTF-8 files. A file that
+ * is already in that form is read in place. Anything else (other encodings, compressed files, pipes
+ * and files in `/proc`) is converted once into the job's directory, where any attempt in any
+ * process can read any part of it.
  */
 import {
   closeSync,
@@ -31,21 +31,23 @@ import { BadInputError } from './attempt-errors.js';
 import { inputChanged, requireUnchanged, takeFingerprint } from './input-fingerprint.js';
 import type { InputFile } from './inputs.js';
 
-/** What leads to this process's standard input. It may be a socket, which cannot be opened. */
+/**
+ * The paths of this process's standard input. It may be a socket, which cannot be opened by path.
+ */
 const STANDARD_INPUT = /^\/(dev\/stdin|dev\/fd\/0|proc\/self\/fd\/0)$/;
 const READ_BYTES = 1 << 16;
 
 export interface TextOptions {
-  /** Where texts are written anew; its owner removes it. */
+  /** The directory for converted copies. The caller removes it. */
   readonly directory: string;
-  /** Canonical; of files without a mark. Those are then read whatever they hold. */
+  /** The canonical encoding of files without a byte order mark. It disables binary detection. */
   readonly encoding?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * The same inputs, each as a file of UTF-8. Rejects with `INPUT` for what is no text; whether all
- * of a file is UTF-8 is seen when it is read.
+ * Returns the inputs as UTF-8 files. Rejects with `INPUT` if one is not text. For a UTF-8 file only
+ * the start is checked here, and the map task validates the rest.
  */
 export async function textsOf(
   inputs: readonly InputFile[],
@@ -76,7 +78,7 @@ function asInputError({ file }: InputFile, cause: unknown): ConclaveError {
   if (cause instanceof BadInputError) return new ConclaveError('INPUT', cause.message, { cause });
   const advice =
     cause instanceof NotTextError && !(cause instanceof CompressedError)
-      ? '; --encoding reads it all the same, as what it names, such as utf-8 or utf-16le'
+      ? '; to read it anyway, give its encoding with --encoding, such as utf-8 or utf-16le'
       : '';
   const code = isDiskFull(cause) ? 'OUTPUT' : 'INPUT';
   return new ConclaveError(code, `cannot read ${file}: ${messageOf(cause)}${advice}`, { cause });
@@ -147,7 +149,7 @@ async function* plannedBytesOf(input: InputFile): AsyncGenerator<Buffer> {
   }
 }
 
-/** The text in a file's bytes, without a mark. */
+/** Decompresses and decodes a file to UTF-8, without a byte order mark. */
 async function* utf8Of(
   file: AsyncIterable<Buffer>,
   encoding: string | undefined,
@@ -173,7 +175,7 @@ async function* utf8Of(
   yield Buffer.from(decoder.end());
 }
 
-/** Reads until it is known what the file is; `chunks` are all of it, the first being `head`. */
+/** Reads enough to detect the file's format. `chunks` yields the whole file, including `head`. */
 async function peekHead(
   file: AsyncIterable<Buffer>,
 ): Promise<{ readonly head: Buffer; readonly chunks: AsyncIterable<Buffer> }> {

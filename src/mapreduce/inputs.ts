@@ -1,6 +1,6 @@
 /**
- * Finds the files of a job: files, directories and globs as they were named, each file once, in the
- * order of the bytes of its path. `file` is the path as reached, which is what an app is told.
+ * Expands a job's arguments (files, directories and globs) into a list of files. Each file is
+ * listed once, and the list is sorted by the bytes of the paths.
  */
 import {
   accessSync,
@@ -21,27 +21,27 @@ import { HAS_SHELL_GLOBS, HIDES_LINKS, MAY_IGNORE_CASE, OF_VOLUME, slashed } fro
 import { isNameOfJob } from './output-directory.js';
 
 export interface InputFile {
-  /** The path as reached: the argument, and what follows it, joined with `/`. */
+  /** The path that the app sees: the argument and any names below it, joined with `/`. */
   readonly file: string;
-  /** Absolute. */
+  /** The absolute path. */
   readonly path: string;
   readonly sizeBytes: number;
-  /** It can be read once, from its beginning to its end, and by this process alone. */
+  /** The input can be read only once, sequentially, and only by this process. */
   readonly isStream?: true;
-  /** Set by `textsOf` for a file that tasks read in place. */
+  /** Set by `textsOf` for a regular file. */
   readonly fingerprint?: InputFingerprint;
 }
 
 export interface InputOptions {
-  /** Relative arguments start here; default: the current directory. */
+  /** The base of relative arguments; default: the current directory. */
   readonly cwd?: string;
-  /** The output directory: what jobs write there is no input, and all else in it is. */
+  /** The output directory. Files that jobs write there are excluded, but other files are not. */
   readonly out: string;
 }
 
-/** What this process has open; the same names mean something else to every other. */
+/** Paths of this process's file descriptors. In another process they refer to other files. */
 const OWN_FILES = /^\/(dev\/stdin|dev\/fd\/\d+|proc\/self\/fd\/\d+)$/;
-/** Also where the system has no file of that name. */
+/** `/dev/stdin` is accepted even on systems that have no such file. */
 const STANDARD_INPUT: InputFile = {
   file: '/dev/stdin',
   path: '/dev/stdin',
@@ -50,8 +50,8 @@ const STANDARD_INPUT: InputFile = {
 };
 
 /**
- * All input files. Throws `INPUT` when an argument does not exist or cannot be read, a glob matches
- * nothing, or there is no file at all.
+ * Lists all input files. Throws `INPUT` if an argument is missing or unreadable, if a glob matches
+ * nothing, or if there are no files at all.
  */
 export function findInputs(args: readonly string[], options: InputOptions): readonly InputFile[] {
   const finder = new InputFinder(options);
@@ -63,11 +63,11 @@ export function findInputs(args: readonly string[], options: InputOptions): read
   }
   throw new ConclaveError(
     'INPUT',
-    `no input: ${args.join(' ')} holds no file (dot-files and the output of jobs do not count)`,
+    `no input: ${args.join(' ')} contains no files (dot-files and job output are ignored)`,
   );
 }
 
-/** A file or directory that was not named itself. */
+/** A file or directory that was found in a directory or by a glob. */
 interface Entry {
   readonly reached: string;
   readonly path: string;
@@ -76,9 +76,9 @@ interface Entry {
 class InputFinder {
   readonly #cwd: string;
   readonly #out: string;
-  /** By `keyOf` their paths. */
+  /** Indexed by `keyOf(path)`. */
   readonly #found = new Map<string, InputFile>();
-  /** What is behind links to directories. */
+  /** Entries that were reached through a symbolic link to a directory. */
   readonly #linked: Entry[] = [];
 
   constructor(options: InputOptions) {
@@ -87,13 +87,13 @@ class InputFinder {
   }
 
   add(arg: string): void {
-    // The current directory, as a path; more likely a variable of a script that is not set.
+    // An empty path would mean the current directory, but is probably an unset shell variable.
     if (arg === '') throw new ConclaveError('INPUT', "there is no file or directory ''");
     const path = resolve(this.#cwd, arg);
     const kind = kindOf(path);
     if (kind === 'file') this.#addFile(arg, path);
     else if (kind === 'directory') this.#addDirectory(withoutSlash(arg), path);
-    // A pipe, for one. What is only found in a directory is not read: it may wait for ever.
+    // A special file such as a pipe is read only if it is named, because it may block forever.
     else if (kind === 'other') this.#addFile(arg, path, 'other');
     else if (arg === STANDARD_INPUT.file) this.#found.set(arg, STANDARD_INPUT);
     else if (isDynamicPattern(arg)) this.#addGlob(arg);
@@ -110,7 +110,7 @@ class InputFinder {
     return files.map(({ input }) => input);
   }
 
-  /** Reached as a shell would: what the pattern has as plain text stays as it stands. */
+  /** Names the matches as a shell would, keeping the literal prefix of the pattern unchanged. */
   #addGlob(pattern: string): void {
     const { base, wildcards } = dividePattern(pattern, this.#cwd);
     const cwd = resolve(this.#cwd, base);
@@ -148,15 +148,15 @@ class InputFinder {
   }
 
   /**
-   * Comes last, and reads nothing that was reached before: links may lead round in circles, and
-   * files keep the names that they have without them.
+   * Adds the linked entries last, and skips anything already seen. This breaks cycles of links, and
+   * a file that is also reachable without a link keeps that name.
    */
   #followLinks(): void {
     if (this.#linked.length === 0) return;
     const seen = new Set([...this.#found.values()].map(({ path }) => realPlace(path)));
-    // What several links lead to has the shortest of its names.
+    // If several links lead to one file, use the path with the fewest components.
     this.#linked.sort((a, b) => depthOf(a.reached) - depthOf(b.reached));
-    // The list grows meanwhile.
+    // The loop appends to the list as it finds more entries.
     for (const { reached, path } of this.#linked) {
       const kind = kindOf(path);
       const place = kind === 'directory' ? realPath(path) : realPlace(path);
@@ -187,7 +187,7 @@ class InputFinder {
     if (this.#found.has(key) || this.#isOutput(path)) return;
     try {
       accessSync(path, constants.R_OK);
-      // Another process has another standard input, also where it is a file.
+      // Treat `/dev/stdin` as a stream even if it is a file, because tasks run in other processes.
       const isStream = kind === 'other' || OWN_FILES.test(path);
       const input = { file, path, sizeBytes: isStream ? 0 : statSync(path).size };
       this.#found.set(key, isStream ? { ...input, isStream } : input);
@@ -202,12 +202,12 @@ class InputFinder {
   }
 }
 
-/** The same for two spellings of one absolute path, where the file system ignores case. */
+/** Returns the same key for all spellings of a path on a case-insensitive file system. */
 function keyOf(path: string): string {
   return MAY_IGNORE_CASE ? `${path.normalize().toLowerCase()}\0${realPath(path)}` : path;
 }
 
-/** Undefined: there is nothing, or a link that leads nowhere. */
+/** Returns undefined for a missing file or a broken link. */
 function kindOf(path: string): 'file' | 'directory' | 'other' | undefined {
   const stats = statsOf(path);
   if (stats === undefined) return undefined;
@@ -219,13 +219,15 @@ function statsOf(path: string): Stats | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false });
   } catch (cause) {
-    // Links that lead to each other, or to themselves.
+    // A cycle of symbolic links.
     if ((cause as NodeJS.ErrnoException).code === 'ELOOP') return undefined;
     throw new ConclaveError('INPUT', `cannot read ${path}: ${messageOf(cause)}`, { cause });
   }
 }
 
-/** A name that is not UTF-8 is listed with U+FFFD in it, and nothing can be opened by that. */
+/**
+ * Node.js lists a name that is not UTF-8 with U+FFFD in it, and cannot open the file by that name.
+ */
 function requireUtf8Name(reached: string, path: string): void {
   if (!path.includes('\ufffd')) return;
   if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return;
@@ -249,29 +251,27 @@ function namesIn(reached: string, path: string): string[] {
   }
 }
 
-/**
- * Splits a pattern before its first part that is not plain text; `base` is empty or ends in `/`.
- */
+/** Splits a pattern before its first component with a wildcard. `base` is empty or ends in `/`. */
 function dividePattern(pattern: string, cwd: string): { base: string; wildcards: string } {
   const parts = pattern.split('/');
-  // Where nothing can be escaped, `Program Files (x86)` is plain text because it is there.
+  // Windows has no escapes, so a path that exists, such as `Program Files (x86)`, is literal.
   const isName = (at: number) =>
     !HAS_SHELL_GLOBS && existsSync(resolve(cwd, parts.slice(0, at + 1).join('/')));
   const first = parts.findIndex((part, at) => isDynamicPattern(part) && !isName(at));
-  // A brace may hold a slash, so that no part alone is a pattern.
+  // Braces can contain a slash, in which case no single component is a pattern.
   if (first <= 0) return { base: '', wildcards: pattern };
   return { base: `${parts.slice(0, first).join('/')}/`, wildcards: parts.slice(first).join('/') };
 }
 
 /**
- * Lists directories for a glob, with links to directories as directories. Links may lead round in
- * circles, which `**` would follow for ever: behind links of one name it sees a directory again
- * only on a shorter way.
+ * Returns a `readdirSync` for globbing that treats links to directories as directories. `**` would
+ * follow a cycle of links forever. Below links of the same name, a directory is therefore listed
+ * again only if the new path to it is shorter.
  */
 function readerThroughLinks(pattern: string): typeof readdirSync {
   const isEndless = pattern.includes('**');
   const depths = new Map<string, number>();
-  /** By path: the name of the last link on the way. */
+  /** Maps a path to the name of the last link in it. */
   const links = new Map<string, string>();
   const read = (listed: string): Dirent[] => {
     const path = resolve(listed);
@@ -293,11 +293,11 @@ function readerThroughLinks(pattern: string): typeof readdirSync {
     }
     return entries;
   };
-  // Globs ask for entries only.
+  // The glob library always calls it with `withFileTypes`.
   return read as unknown as typeof readdirSync;
 }
 
-/** Whether one of the directories on the way is a symbolic link. */
+/** Returns true if any parent directory in `match` is a symbolic link. */
 function leadsThroughLink(cwd: string, match: string): boolean {
   const parts = match.split('/');
   return parts.slice(1).some((_, i) => isLink(resolve(cwd, parts.slice(0, i + 1).join('/'))));
@@ -315,7 +315,7 @@ function depthOf(path: string): number {
   return slashed(path).split('/').length;
 }
 
-/** Where a file, or the link to one, really is. */
+/** Resolves the links in a path's directories, but not in its last component. */
 function realPlace(path: string): string {
   return resolve(realPath(dirname(path)), basename(path));
 }

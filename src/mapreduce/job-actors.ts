@@ -1,6 +1,6 @@
 /**
- * The actors of one job on threads: starts the coordinator, or its replicas, and the workers, keeps
- * at least one worker alive, and ends them all.
+ * Manages the actors of one job. It starts the coordinator (or its replicas) and the workers, keeps
+ * at least one worker alive, and stops them all at the end.
  */
 
 import type { CoordinatorInput } from '../../actors/mapreduce/coordinator-actor.js';
@@ -23,7 +23,7 @@ type OnEvent = NonNullable<MapReduceOptions['onEvent']>;
 export class JobActors implements JobControl {
   readonly system: ActorSystem;
   readonly client: Endpoint;
-  /** Rejects when the job cannot go on: its coordinator has died, or no worker lives any more. */
+  /** Rejects if the job cannot continue because the coordinator or all workers have died. */
   readonly lost: Promise<never>;
   readonly #alive = new Set<Address>();
   readonly #onEvent: OnEvent;
@@ -64,7 +64,7 @@ export class JobActors implements JobControl {
     this.lost = new Promise<never>((_, reject) => {
       this.#fail = reject;
     });
-    // Whoever waits for it hears of it; before that nobody needs to.
+    // Prevent an unhandled rejection before the caller awaits the promise.
     this.lost.catch(() => {});
   }
 
@@ -72,7 +72,7 @@ export class JobActors implements JobControl {
     return COORDINATOR;
   }
 
-  // Fields, not methods: a caller may take them out of the control object.
+  // These are arrow functions so that a caller can destructure the control object.
   readonly workers = (): readonly string[] => [...this.#alive].sort();
 
   readonly killWorker = (name: string): Promise<void> => this.system.kill(name);
@@ -87,11 +87,11 @@ export class JobActors implements JobControl {
 
   readonly killCoordinator = (): Promise<string> => {
     if (this.#replicated !== undefined) return this.#replicated.killLeader();
-    const message = 'a coordinator that is not replicated has no other life';
+    const message = 'killCoordinator requires the option replicatedCoordinator';
     return Promise.reject(new ConclaveError('USAGE', message));
   };
 
-  /** Ends all actors, and the attempts that run. */
+  /** Stops all actors and their running attempts. */
   async close(): Promise<void> {
     this.#isClosing = true;
     await Promise.all([this.system.close(), this.#replicated?.close()]);
@@ -102,7 +102,7 @@ export class JobActors implements JobControl {
     workersCount: number,
     isReplicated: boolean,
   ): Promise<void> {
-    // It comes first, so that the workers' first calls have somewhere to wait for it.
+    // Start the coordinator first, so that its mailbox can queue the workers' first requests.
     const coordinator = isReplicated ? this.#replicate(input) : this.#spawnCoordinator(input);
     const workers = Array.from({ length: workersCount }, () => this.addWorker());
     await Promise.all([coordinator, ...workers]);
@@ -121,7 +121,7 @@ export class JobActors implements JobControl {
     });
   }
 
-  /** One that was killed comes back; one that died of itself and stays dead is a mistake. */
+  /** A killed replica is restarted. A replica that crashes and is not restarted fails the job. */
   #replicaExited({ actor, death, restartInMs }: Exit): void {
     const why = death.error === undefined ? death.cause : messageOf(death.error);
     this.#onEvent({
@@ -129,11 +129,11 @@ export class JobActors implements JobControl {
       message: `replica ${actor} of the coordinator has died: ${why}`,
     });
     if (death.cause === 'killed' || restartInMs !== undefined) return;
-    const message = `replica ${actor} of the job's coordinator has died for good: ${why}`;
+    const message = `replica ${actor} of the job's coordinator has failed permanently: ${why}`;
     this.#fail(new ConclaveError('ACTOR_FAILED', message, { cause: death.error }));
   }
 
-  /** What the system tells of its threads. */
+  /** Tracks the actors as they start and exit. */
   handleSystemEvent(event: SystemEvent): void {
     switch (event.type) {
       case 'spawned':
@@ -151,14 +151,14 @@ export class JobActors implements JobControl {
   #exited({ actor, incarnation, death, restartInMs }: Exit): void {
     const why = death.error === undefined ? death.cause : messageOf(death.error);
     this.#alive.delete(actor);
-    // Sent home at the end of the job, or gone home because the coordinator does not answer.
+    // A worker exits normally when the job has ended or the coordinator stops replying.
     if (death.cause === 'finished') return;
     if (actor === COORDINATOR) {
       const message = `the job's coordinator has died: ${why}`;
       this.#fail(new ConclaveError('ACTOR_FAILED', message, { cause: death.error }));
       return;
     }
-    // Without waiting for the time-out, which is for workers of which nobody knows this.
+    // Notify the coordinator, so that it does not have to wait for the timeout.
     this.client.send({
       to: COORDINATOR,
       kind: 'workerLost',

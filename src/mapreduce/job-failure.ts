@@ -1,4 +1,4 @@
-/** A job that has failed for good, as its caller hears of it. */
+/** Converts the permanent failure of a job into the error for its caller. */
 import type { JobFailure } from '../../machines/mapreduce/messages.js';
 import { ConclaveError } from '../errors.js';
 

@@ -1,6 +1,7 @@
 /**
- * From what a caller of `mapReduce()` asks for to a job that can run: the app is found, the input
- * listed and cut, the output directory taken. What is wrong is said here, before a thread starts.
+ * Turns the options of `mapReduce()` into a runnable job: finds the app, lists and splits the
+ * input, and locks the output directory. Invalid options are reported here, before any worker
+ * starts.
  */
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -26,7 +27,7 @@ const DEFAULT_OUT = './mr-out';
 const DEFAULT_REDUCES = 10;
 const DEFAULT_TASK_TIMEOUT_MS = 10_000;
 const DEFAULT_MAX_ATTEMPTS = 10;
-/** What one attempt may use; all workers together use this times their number. */
+/** The buffer memory of one attempt. The job's total is this value times the number of workers. */
 const DEFAULT_MEMORY_BYTES_PER_WORKER = 64 << 20;
 const MEMORY_BYTES_MIN = 1 << 20;
 const WORKERS_MAX = 64;
@@ -90,7 +91,7 @@ export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
   }
 }
 
-/** The base names that several inputs have, for `indexer` to tell these apart. */
+/** Lists the base names that several inputs share. `indexer` uses full paths for those files. */
 function sharedNames(inputs: readonly InputFile[]): AppOptions {
   const names = new Set<string>();
   const shared = new Set<string>();
@@ -111,7 +112,7 @@ function partitioningOf(
   return { type: 'ranges', bounds: sampleBounds(inputs, reduces) };
 }
 
-/** For callers in plain JavaScript; the compiler has told the others. */
+/** Checks the option types for callers in plain JavaScript. */
 function requireTypes({ inputs, out, format }: MapReduceOptions): void {
   if (!Array.isArray(inputs) || inputs.some((input) => typeof input !== 'string')) {
     throw new ConclaveError('USAGE', 'inputs must be an array of paths or globs, all strings');
@@ -159,14 +160,13 @@ function requireTraits(
   traits: AppTraits,
 ): void {
   if (options.combine === true && !traits.combines) {
-    throw new ConclaveError('USAGE', `${name} has no combiner: leave --combine out`);
+    throw new ConclaveError('USAGE', `${name} has no combiner: remove --combine`);
   }
   if (options.skipBadRecords === true && !traits.splittable) {
     const remedy = isModule ? ', or export splittable from the module' : '';
     throw new ConclaveError(
       'USAGE',
-      `${name} takes whole files, so no record of it can be skipped: leave --skip-bad-records ` +
-        `out${remedy}`,
+      `${name} takes whole files, so it cannot skip records: remove --skip-bad-records${remedy}`,
     );
   }
 }

@@ -1,4 +1,4 @@
-/** Tells a caller how a job goes on: seldom enough for a terminal, and at the end of each phase. */
+/** Reports a job's progress to the caller, at a limited rate and at the end of each phase. */
 
 import type { JobStatusResult, TaskCounts } from '../../machines/mapreduce/messages.js';
 import { performance } from '../timers.js';
@@ -41,7 +41,7 @@ export class JobProgressReporter {
       phase,
       tasksDone: tasks.done,
       tasksTotal: tasks.total,
-      // An attempt that is repeated reads its input again.
+      // A retried attempt reads its input again.
       bytesDone: Math.min(bytesDone, this.#bytesTotal),
       bytesTotal: this.#bytesTotal,
     });

@@ -1,7 +1,7 @@
 /**
- * `mapReduce()`: runs one job on worker threads from start to report. The calling thread is the
- * job's client: it asks the coordinator how things stand, and when every task has a winner it gives
- * the output its final names. It does that in one go, so that no signal can come between.
+ * `mapReduce()` runs one job on worker threads. The calling thread is the job's client: it polls
+ * the coordinator, and commits the output once every task has finished. The commit is synchronous,
+ * so a signal handler cannot interrupt it.
  */
 
 import { decodeJobStatusResult, encodeClientNews } from '../../actors/mapreduce/wire.js';
@@ -16,15 +16,22 @@ import { JobProgressReporter } from './job-progress.js';
 import { JOB_OPTIONS, type MapReduceOptions, type MapReduceReport } from './options.js';
 import { reportOf } from './report.js';
 
-/** The client asks this often: what a job's end waits for at most. */
+/**
+ * The polling interval, which bounds how long the client takes to notice that the job has ended.
+ */
 const POLL_MILLIS = 15;
 const ANSWER_MILLIS_MAX = 500;
 
 /**
- * Runs a job and resolves with its report once the output stands under its final names. Rejects
- * with a `ConclaveError`: `USAGE`, `APP`, `INPUT`, `OUTPUT` before it starts, `JOB_FAILED` when a
- * task has failed for good, `INTERRUPTED` when `signal` aborts. Whatever happens, nothing is left
- * in the output directory but the output.
+ * Runs a MapReduce job, and resolves with its report once the output files are in place.
+ *
+ * Rejects with a `ConclaveError`: `USAGE`, `APP`, `INPUT` or `OUTPUT` before the job starts,
+ * `JOB_FAILED` if a task fails permanently, and `INTERRUPTED` if `signal` aborts. In every case the
+ * job removes its temporary files from the output directory.
+ *
+ * @example
+ * const report = await mapReduce({ app: 'wc', inputs: ['books'], out: 'counts' });
+ * console.log(report.files); // the absolute paths of mr-out-0 to mr-out-9
  */
 export async function mapReduce(options: MapReduceOptions): Promise<MapReduceReport> {
   refuseMisspelt('mapReduce', options, JOB_OPTIONS);
@@ -50,7 +57,7 @@ async function runJob(
   const input = { spec: plan.spec, plan: plan.tasks };
   const actors = await JobActors.start(input, plan.workersCount, options);
   const client = new JobClient(plan, actors, new JobProgressReporter(options, plan.tasks));
-  // What has been committed is done: an abort that comes later changes nothing.
+  // An abort after the commit has no effect.
   const interruption = interruptionOf(options.signal, () => !client.isCommitted);
   try {
     options.onStart?.(actors);
@@ -84,12 +91,12 @@ class JobClient {
     return this.#news.type === 'committed';
   }
 
-  /** From now on it commits nothing. */
+  /** Stops polling, and prevents any later commit. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Asks until the job has ended, and commits on the way. */
+  /** Polls until the job has ended, and commits the output when it is ready. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
       const status = await this.#requestStatus();
@@ -108,14 +115,14 @@ class JobClient {
     }
   }
 
-  /** How it ended. Throws when not well. */
+  /** Returns the result of a successful job, or throws its failure. */
   outcome(): { status: JobStatusResult; files: readonly string[] } {
     if (this.#status === undefined) throw new Error('the job has not ended');
     if (this.#status.phase === 'succeeded') return { status: this.#status, files: this.#files };
     throw asJobFailed(this.#status.failure);
   }
 
-  /** Undefined when the network swallowed the question or the answer: it is asked again. */
+  /** Returns undefined if the request or its reply was lost. The caller retries. */
   async #requestStatus(): Promise<JobStatusResult | undefined> {
     try {
       const reply = await this.#actors.client.request({
@@ -142,7 +149,7 @@ function interrupted(signal: AbortSignal): ConclaveError {
   });
 }
 
-/** A promise that rejects when the signal aborts, and how to stop listening. */
+/** Returns a promise that rejects when the signal aborts, and a function that stops listening. */
 function interruptionOf(
   signal: AbortSignal | undefined,
   isWanted: () => boolean,

@@ -1,11 +1,11 @@
 /**
- * The order of keys: that of their UTF-8 bytes, which is the order of their code points. It is not
- * the order of JavaScript's `sort()`, which compares UTF-16 units.
+ * Keys are ordered by their UTF-8 bytes, which is also the order of their code points. JavaScript's
+ * `sort()` compares UTF-16 code units, which gives a different order.
  */
 
 /**
- * Negative, zero or positive as `a[aStart, aEnd)` comes before, equals or follows `b[bStart,
- * bEnd)`.
+ * Compares `a[aStart, aEnd)` with `b[bStart, bEnd)`. Returns a negative number if the first range
+ * sorts first, zero if they are equal, and a positive number otherwise.
  */
 export function compareBytes(
   a: Uint8Array,
@@ -24,7 +24,7 @@ export function compareBytes(
   return aEnd - i - (bEnd - j);
 }
 
-/** The first `size` bytes of the key as one integer, zeros after its end; `size` is at most 6. */
+/** Returns the key's first `size` bytes (at most 6) as an integer, padded with zeros. */
 export function keyPrefix(bytes: Uint8Array, start: number, end: number, size: number): number {
   let prefix = 0;
   const stop = start + size;

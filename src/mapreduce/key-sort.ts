@@ -1,11 +1,11 @@
 /**
- * Sorts keys that lie as bytes in an arena, without an object per key: five bytes of a key and its
- * number are packed into 64 bits, which the engine's native sort orders; keys that agree in those
- * bytes are sorted again by the next five. Equal keys keep the order of their numbers.
+ * Sorts keys that are stored as bytes in an arena, without an object per key. Five bytes of each
+ * key and the key's number are packed into 64 bits and sorted natively. Keys that share those bytes
+ * are sorted again by the next five. The sort is stable.
  */
 import { compareBytes } from './key-order.js';
 
-/** Where keys lie: key `e` is `arena[offsets[e], offsets[e] + lengths[e])`. */
+/** Key `e` is `arena[offsets[e], offsets[e] + lengths[e])`. */
 export interface KeyList {
   readonly arena: Uint8Array;
   readonly offsets: Uint32Array;
@@ -16,19 +16,19 @@ export interface KeyList {
 export const SORTABLE_KEYS_MAX = 1 << 24;
 const NUMBER_MASK = SORTABLE_KEYS_MAX - 1;
 const PREFIX_BYTES = 5;
-/** Groups up to this size are sorted by insertion. */
+/** Groups up to this size use insertion sort. */
 const SMALL_GROUP = 12;
-/** Which half of a 64-bit element is the low one on this machine. */
+/** The index of the low half of a 64-bit element, which depends on the machine's byte order. */
 const LOW = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? 0 : 1;
 const HIGH = 1 - LOW;
 
-/** Sorts slices of a list of key numbers. One sorter serves many slices of one list of keys. */
+/** Sorts slices of a list of key numbers. A sorter can be reused for many slices of one list. */
 export class KeySorter {
   readonly #keys: KeyList;
   readonly #packed: BigUint64Array;
   readonly #words: Uint32Array;
 
-  /** `capacity` is the length of the longest list that it will sort. */
+  /** `capacity` is the length of the longest slice to sort. */
   constructor(keys: KeyList, capacity: number) {
     this.#keys = keys;
     this.#packed = new BigUint64Array(capacity);
@@ -45,7 +45,7 @@ export class KeySorter {
     }
   }
 
-  /** Sorts elements that agree in their first `depth` bytes. */
+  /** Sorts elements whose first `depth` bytes are equal. */
   #sortRange(from: number, to: number, depth: number): void {
     this.#pack(from, to, depth);
     this.#packed.subarray(from, to).sort();
@@ -67,7 +67,7 @@ export class KeySorter {
     }
   }
 
-  /** Puts the five bytes from `depth` on above each element's number; zeros after the key's end. */
+  /** Packs the five key bytes at `depth`, padded with zeros, above each element's number. */
   #pack(from: number, to: number, depth: number): void {
     const { arena, offsets, lengths } = this.#keys;
     const words = this.#words;
@@ -85,7 +85,7 @@ export class KeySorter {
     }
   }
 
-  /** Sorts elements whose zero-padded first `depth` bytes agree; they stand in order of number. */
+  /** Sorts elements whose zero-padded first `depth` bytes are equal. They are ordered by number. */
   #sortGroup(from: number, to: number, depth: number): void {
     if (to - from <= SMALL_GROUP) {
       this.#insertionSort(from, to);
@@ -96,8 +96,8 @@ export class KeySorter {
   }
 
   /**
-   * Keys that end within `depth` come before those that go on. Returns where the latter begin.
-   * Among the former only keys with trailing zero bytes can differ, and then in length.
+   * Moves the keys of at most `depth` bytes to the front, and returns the index of the first longer
+   * key. The short keys can differ only in trailing zero bytes, so they are sorted by length.
    */
   #moveEndedFirst(from: number, to: number, depth: number): number {
     const { lengths } = this.#keys;

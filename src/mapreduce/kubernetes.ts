@@ -1,7 +1,7 @@
 /**
- * A planned job as Kubernetes takes it: an indexed job for each phase, whose pods share a volume.
- * The reduces are suspended until somebody knows that the maps are done, so that no pod waits in
- * the place of one that has work.
+ * Builds the Kubernetes manifest for a planned job: one indexed Job per phase, with a shared
+ * volume. The reduce Job is suspended until the user resumes it after the maps, so that waiting
+ * reduce pods do not take capacity from map pods.
  */
 import { fileURLToPath } from 'node:url';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
@@ -9,23 +9,23 @@ import { ConclaveError } from '../errors.js';
 import type { PlannedJob } from './planned-job.js';
 
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
-/** Pods at once, where nobody says how many; the scheduler has the last word. */
+/** The default `parallelism`. The scheduler may run fewer pods. */
 const PODS = 100;
 /** How often Kubernetes replaces the pod of one task before it fails the job. */
 const POD_RETRIES_MAX = 6;
 
 export interface PodOptions {
-  /** The claim of the volume that all pods see. */
+  /** The name of the PersistentVolumeClaim that all pods share. */
   readonly claim: string;
-  /** Where it is mounted, here as in the pods. */
+  /** The volume's mount path, which must be the same on this machine and in the pods. */
   readonly mount: string;
-  /** An image with Node.js. */
+  /** A container image that has Node.js. */
   readonly image: string;
 }
 
 const NAMES = ['claim', 'mount', 'image'];
 
-/** From `name=value` each. Throws `USAGE`. */
+/** Parses options of the form `name=value`. Throws `USAGE`. */
 export function podOptionsOf(words: readonly string[]): PodOptions {
   const given: Record<string, string> = {};
   for (const word of words) {
@@ -38,8 +38,7 @@ export function podOptionsOf(words: readonly string[]): PodOptions {
   }
   const { claim, mount, image = `node:${process.versions.node.split('.')[0]}` } = given;
   if (claim !== undefined && mount !== undefined) return { claim, mount, image };
-  const message =
-    '--on kubernetes needs the volume that all pods see, and where it is mounted here';
+  const message = '--on kubernetes needs a shared volume and its mount path on this machine';
   throw new ConclaveError('USAGE', `${message}: --on-option claim=<name> --on-option mount=<path>`);
 }
 
@@ -47,7 +46,7 @@ export function nameOf(job: PlannedJob, kind: TaskKind): string {
   return `conclave-${job.plan.spec.jobId}-${kind}`;
 }
 
-/** Both jobs, as a list. Throws `USAGE` when a pod would not see what it needs. */
+/** Returns a List of both Jobs. Throws `USAGE` if a file that pods need is not on the volume. */
 export function manifestOf(job: PlannedJob, pods: PodOptions, podsMax = PODS): object {
   requireOnVolume(job, pods.mount);
   const items = (['map', 'reduce'] as const).map((kind) => jobOf(job, kind, pods, podsMax));
@@ -64,7 +63,7 @@ function requireOnVolume({ out, plan }: PlannedJob, mount: string): void {
   const root = mount.endsWith('/') ? mount : `${mount}/`;
   const outside = paths.find((path) => !`${path}/`.startsWith(root));
   if (outside === undefined) return;
-  throw new ConclaveError('USAGE', `no pod would see ${outside}: it is not below ${mount}`);
+  throw new ConclaveError('USAGE', `pods cannot read ${outside}: it is outside ${mount}`);
 }
 
 function jobOf(
@@ -78,7 +77,7 @@ function jobOf(
     name: kind,
     image,
     command: ['node', MAIN, ...job.argumentsOf(kind)],
-    // The host name is the pod's.
+    // Errors should name the node, but a pod's host name is the name of the pod.
     env: [{ name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } }],
     workingDir: process.cwd(),
     volumeMounts: [{ name: 'shared', mountPath: mount }],
@@ -102,7 +101,7 @@ function jobOf(
       template: {
         spec: {
           restartPolicy: 'Never',
-          // What pods write on the volume belongs to whoever planned the job.
+          // Run as the user who planned the job, so that this user owns the files on the volume.
           securityContext: {
             runAsUser: process.getuid?.() ?? 0,
             runAsGroup: process.getgid?.() ?? 0,

@@ -1,5 +1,5 @@
 /**
- * Runs one map attempt: reads its splits, calls the app, and leaves a sorted section a partition.
+ * Runs one map attempt: reads its splits, calls the app, and writes a sorted section per partition.
  */
 import { constants, isUtf8 } from 'node:buffer';
 import type {
@@ -28,9 +28,9 @@ import {
 } from './text-limit.js';
 
 const LINE_FEED = 10;
-/** What `map` is given at a time: the longer, the more an app can combine on its own. */
+/** The chunk size for `map`. Larger chunks let an app aggregate more before it emits. */
 const TEXT_CHUNK_BYTES = 1 << 20;
-/** What `mapBytes` is given stays in the processor's nearest cache, beside what it counts. */
+/** Chunks for `mapBytes` are small, so that they fit into the CPU cache with the hash table. */
 const BYTES_CHUNK_BYTES = 1 << 16;
 
 export interface AttemptContext {
@@ -38,9 +38,9 @@ export interface AttemptContext {
   readonly job: JobSpec;
   readonly progress: ProgressWriter;
   readonly backgroundWork: BackgroundWork;
-  /** A directory for what is needed only while the attempt runs; its owner removes it. */
+  /** The directory for temporary files. The caller removes it. */
   readonly scratch: string;
-  /** Where the result is to stand. */
+  /** The path of the result file. */
   readonly path: string;
 }
 
@@ -64,16 +64,16 @@ export async function runMapAttempt(
   return { files: await output.finish(), spills: output.spills };
 }
 
-/** Feeds splits to the app in the pieces that it can take. */
+/** Passes splits to the app as whole files, chunks or single lines. */
 class MapRunner {
   readonly #context: AttemptContext;
   readonly #output: MapOutput;
-  /** Offsets of records to leave out, by input. */
+  /** The offsets of the records to skip, by input. */
   readonly #skip = new Map<number, Set<number>>();
-  /** Built-in apps are known to emit nothing once their map has ended. */
+  /** Built-in apps never emit after their map has returned, so they need no check for that. */
   readonly #isBuiltin: boolean;
   #buffer: Buffer;
-  /** What `mapBytes` works on, and where it begins. */
+  /** The chunk that `mapBytes` is processing. `#place` is its position in the file. */
   #bytes: Buffer = Buffer.alloc(0);
   #place: TextPlace = { file: '', offset: 0 };
 
@@ -127,7 +127,9 @@ class MapRunner {
     }
   }
 
-  /** One call per line, so that whatever happens can be charged to a record (MapReduce §4.6). */
+  /**
+   * Calls `map` once per line, so that a failure can be attributed to a record (MapReduce §4.6).
+   */
   async #runEachLine(
     split: Split,
     bytes: Buffer,
@@ -159,7 +161,7 @@ class MapRunner {
     const textPlace = { file: split.file, offset: place.offset };
     this.#place = textPlace;
     if (this.#isBuiltin && bytes.length > SHORT_TEXT_BYTES) {
-      // Bytes that are UTF-8 are never text as a whole.
+      // Valid UTF-8 for `mapBytes` is never converted to one string, so it needs no heap.
       if (app.mapBytes === undefined || !isUtf8(bytes)) requireHeapFor(bytes, textPlace);
     }
     let isOpen = true;
@@ -199,15 +201,15 @@ class MapRunner {
     } catch (cause) {
       if (codeOf(cause) !== 'ERR_STRING_TOO_LONG') throw cause;
       const { granularity } = this.#context.app;
-      const line = `the line at byte ${offset} is longer than any text can be`;
+      const line = `the line at byte ${offset} exceeds the maximum length of a string`;
       throw new BadInputError(granularity === 'files' ? FILE_TOO_LARGE_MESSAGE : line, { cause });
     }
   }
 
   /**
-   * Text is UTF-8. Where it is not, its encoding is one that nobody has named: with U+FFFD in the
-   * place of its letters different words would be the same. Lines that are only moved stay as they
-   * are. Whoever has named an encoding wants the rest of the text all the same.
+   * Validates UTF-8. By default invalid bytes fail the job, because replacing them with U+FFFD
+   * could merge different words. They are replaced if the user has given an encoding. `sort` with
+   * text output only moves lines, so it keeps their bytes unchanged.
    */
   #asText(bytes: Buffer, offset: number): Buffer {
     if (isUtf8(bytes)) return bytes;
@@ -215,13 +217,14 @@ class MapRunner {
     if (job.options['encoding'] !== undefined) return Buffer.from(bytes.toString('utf8'));
     if (app.output === 'keys' && job.format === 'text') return bytes;
     throw new BadInputError(
-      `the line at byte ${offset + firstBadLine(bytes).offset} is not UTF-8; say what it is, ` +
-        'such as --encoding windows-1252, or with --encoding utf-8 read U+FFFD for what is not',
+      `the line at byte ${offset + firstBadLine(bytes).offset} is not UTF-8; give the file's ` +
+        'encoding, such as --encoding windows-1252, or use --encoding utf-8 to replace invalid ' +
+        'bytes with U+FFFD',
     );
   }
 
   #emit(key: unknown, value: unknown): void {
-    // A file that is not cut has a larger heap than the reduce that is to write its lines.
+    // A map of an unsplit file has a larger heap than the reduce that must hold this value.
     if (this.#isBuiltin && typeof value === 'string' && value.length > SHORT_TEXT_BYTES) {
       const heap = baseHeapMebibytes(this.#context.job);
       requireHeapFor(Buffer.from(value), this.#place, heap);
@@ -230,7 +233,7 @@ class MapRunner {
     this.#output.emitText(key, value);
   }
 
-  /** What `map` returned, if it returns its pairs. */
+  /** Emits the pairs that `map` returned, if any. */
   #emitAll(pairs: MapResult): void {
     if (pairs === undefined || pairs === null) return;
     if (typeof pairs[Symbol.iterator] !== 'function') {
@@ -245,8 +248,8 @@ class MapRunner {
   }
 
   /**
-   * Emits a part of the bytes in hand. One function for the whole attempt: a new one for each chunk
-   * would be a new target to call, for which V8 throws away what it has compiled.
+   * Emits a range of the current chunk. The same function serves the whole attempt, because a new
+   * closure per chunk would make V8 deoptimize the caller.
    */
   readonly #emitBytes: EmitBytes = (start, end, count = 1) => {
     const bytes = this.#bytes;
@@ -270,7 +273,7 @@ function isThenable<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof (value as { then?: unknown } | undefined)?.then === 'function';
 }
 
-/** Smaller chunks when memory is short. */
+/** Returns the chunk size, which is smaller if the memory limit is low. */
 function chunkBytes({ app, job }: AttemptContext): number {
   const most = app.mapBytes === undefined ? TEXT_CHUNK_BYTES : BYTES_CHUNK_BYTES;
   return Math.max(4096, Math.min(most, Math.floor(job.memoryBytes / 8)));

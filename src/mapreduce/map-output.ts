@@ -1,7 +1,7 @@
 /**
- * Where the pairs that a map attempt emits go: into a buffer in memory, from there as sorted runs
- * to disk whenever the buffer is full, and in the end into one file with a sorted section per
- * partition (MapReduce §3.1, §4.2, §4.3).
+ * Collects the pairs that a map attempt emits. They go into a memory buffer, which spills to disk
+ * as a sorted run whenever it is full. At the end all runs are merged into one file with a sorted
+ * section per partition (MapReduce §3.1, §4.2, §4.3).
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,24 +20,24 @@ import { RunWriter } from './run-writer.js';
 import { type SortedBuffer, sortCounts, sortPairs } from './sorted-buffer.js';
 
 const LINE_FEED = 10;
-/** Tables and arenas double when they grow, so that they may take twice what they use. */
+/** Tables and arenas grow by doubling, so they may allocate twice the memory that they use. */
 const GROWTH = 2;
-/** Texts up to this length are encoded by a loop, if they are ASCII. */
+/** ASCII strings up to this length are encoded with a loop. */
 const SHORT_UNITS = 32;
 
 export interface MapOutputOptions {
   readonly app: App;
   readonly job: JobSpec;
   readonly id: AttemptId;
-  /** For runs that are merged before the attempt ends; its owner removes it. */
+  /** The directory for spilled runs. The caller removes it. */
   readonly scratch: string;
   /** Where the result is written. */
   readonly path: string;
 }
 
 /**
- * The table of this thread's last attempt, if that went well: to make one as large costs as much as
- * to fill it.
+ * The table of this thread's last successful attempt. It is reused because growing a new table
+ * costs as much as filling it.
  */
 let spareTable: ByteTable | undefined;
 
@@ -58,7 +58,7 @@ export class MapOutput {
   readonly #table: ByteTable;
   readonly #spillBytes: number;
   readonly #count = new Uint8Array(COUNT_BYTES_MAX);
-  /** A key that is text, as bytes, on its way into the table. */
+  /** Scratch space for encoding a string key before it is added to the table. */
   #keyBytes = Buffer.allocUnsafeSlow(256);
   /** The sections of each spill, one per partition. */
   readonly #spills: ResultFile[][] = [];
@@ -73,7 +73,7 @@ export class MapOutput {
     this.#table = takeTable();
   }
 
-  /** How often a full buffer went to disk. */
+  /** How often the buffer has spilled to disk. */
   get spills(): number {
     return this.#spills.length;
   }
@@ -109,7 +109,7 @@ export class MapOutput {
     this.#spillIfFull();
   }
 
-  /** Writes the result: a section per partition, in their order. */
+  /** Writes the result file, with one section per partition, in order. */
   async finish(): Promise<readonly ResultFile[]> {
     const { app, job, path } = this.#options;
     const last = this.#sorted();
@@ -155,7 +155,7 @@ export class MapOutput {
     if (isFull || this.#table.size === TABLE_KEYS_MAX) this.#spill();
   }
 
-  /** Differs from the paper: a combiner that is a function runs only once, when all is merged. */
+  /** Unlike in the paper, a combiner function does not run here, but once in the final merge. */
   #spill(): void {
     const { job, scratch } = this.#options;
     mkdirSync(scratch, { recursive: true });
@@ -218,7 +218,7 @@ export class MapOutput {
   }
 }
 
-/** Writes UTF-8 and returns its length. A call into the engine costs more than a short loop. */
+/** Writes UTF-8 and returns its length. For short strings a loop is faster than a native call. */
 function writeText(to: Buffer, text: string): number {
   const { length } = text;
   if (length > SHORT_UNITS) return to.write(text, 0, 'utf8');

@@ -7,7 +7,7 @@ import type { RecordStream } from './record-stream.js';
 import { SectionReader } from './run-reader.js';
 import { RunWriter } from './run-writer.js';
 
-/** At most so many sections are open at once. */
+/** The maximum number of sections that are open at once. */
 const FAN_IN_MAX = 64;
 const READ_BYTES_MAX = 1 << 18;
 const READ_BYTES_MIN = 1 << 12;
@@ -18,17 +18,18 @@ export interface Section {
 }
 
 export interface MergeOptions {
-  /** About how much the read buffers may take together. */
+  /** The approximate total size of the read buffers. */
   readonly memoryBytes: number;
-  /** A directory for runs between passes; its owner removes it. */
+  /** The directory for the runs of intermediate passes. The caller removes it. */
   readonly scratch: string;
-  /** Hears of every read of a section: how many bytes it brought. */
+  /** Called with the number of bytes after each read. */
   readonly onBytes?: (bytes: number) => void;
 }
 
 /**
- * One stream of all pairs, equal keys in the order of `sections`. When there are too many sections
- * to read at once, neighbours are merged into longer runs first, in as many passes as it takes.
+ * Merges the sections into one stream. Equal keys keep the order of `sections`. If there are too
+ * many sections to open at once, adjacent ones are first merged into longer runs, in as many passes
+ * as necessary.
  */
 export function mergeSections(sections: readonly Section[], options: MergeOptions): RecordStream {
   const fanIn = Math.max(2, Math.min(FAN_IN_MAX, Math.floor(options.memoryBytes / READ_BYTES_MIN)));

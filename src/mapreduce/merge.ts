@@ -1,19 +1,19 @@
 /**
- * Merges sorted streams into one. Equal keys come in the order of their streams, and within a
- * stream in its own order; so values keep the order of (input, position) through any number of
- * passes, as long as neighbours are merged with neighbours.
+ * Merges sorted streams into one. The merge is stable: equal keys keep the order of their streams,
+ * and their order within a stream. Values therefore stay ordered by (input, position) through any
+ * number of passes, provided that only adjacent runs are merged.
  */
 import { compareBytes, keyPrefix } from './key-order.js';
 import type { RecordStream } from './record-stream.js';
 
-/** Bytes of a key that are compared as one number, exact in a double. */
+/** This many leading key bytes are compared as one number, which a double holds exactly. */
 const PREFIX_BYTES = 6;
 const NO_BYTES = new Uint8Array(0);
 
 /** A heap of streams, ordered by (key, stream). */
 export class Merge implements RecordStream {
   readonly #streams: readonly RecordStream[];
-  /** Per stream, the first bytes of its current key. */
+  /** The prefix of each stream's current key. */
   readonly #prefixes: Float64Array;
   /** Stream numbers; the first `#live` form a heap whose top is the current pair. */
   readonly #heap: Uint32Array;

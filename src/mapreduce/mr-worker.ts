@@ -1,4 +1,4 @@
-/** What a thread runs as a MapReduce worker; its attempts run in a thread of their own below it. */
+/** The module that a thread loads to run a worker. Attempts run in a separate thread or process. */
 import { mrWorkerActor } from '../../actors/mapreduce/mr-worker-actor.js';
 import type { ActorBinding } from '../host/binding.js';
 import { PiscinaTasks } from './piscina-tasks.js';

@@ -1,60 +1,70 @@
 /**
- * What a caller of `mapReduce()` says and gets: the terms of the library and of the command line.
- * `machines/mapreduce/job-spec.ts` has the terms inside the system.
+ * The public options and results of `mapReduce()`, which the command line uses too. The internal
+ * types are in `machines/mapreduce/job-spec.ts`.
  */
 import type { RecordId, TaskKind } from '../../machines/mapreduce/job-spec.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import type { NamesOf } from '../misspelt.js';
 
-/** Units are in the names; the defaults are the command line's. */
+/**
+ * The options of `mapReduce()`. The defaults are the same as on the command line.
+ *
+ * @example
+ * const options: MapReduceOptions = { app: 'grep', pattern: 'error', inputs: ['logs'] };
+ * await mapReduce(options);
+ */
 export interface MapReduceOptions {
-  /** `wc`, `indexer`, `grep`, `sort`, or a module: a path or a file URL. */
+  /** `wc`, `indexer`, `grep`, `sort`, or the path or file URL of a module. */
   readonly app: string | URL;
-  /** Files, directories, globs; relative paths are from the current directory. */
+  /** Files, directories and globs. Relative paths start at the current directory. */
   readonly inputs: readonly string[];
   /** Output directory; default `./mr-out`. */
   readonly out?: string | undefined;
-  /** Reduce tasks, and so output files; default 10. */
+  /** Number of reduce tasks and of output files; default 10. */
   readonly reduces?: number | undefined;
-  /** Workers, each on a thread of its own; default one per core. */
+  /** Number of workers, each on its own thread; default one per core. */
   readonly workers?: number | undefined;
-  /** Without progress for this long a task goes to another worker too; default 10 000. */
+  /** A task that makes no progress for this long also goes to a second worker; default 10,000. */
   readonly taskTimeoutMs?: number | undefined;
-  /** Failed attempts at a task that fail the job; default 10. */
+  /** The job fails after this many failed attempts at one task; default 10. */
   readonly maxAttempts?: number | undefined;
-  /** Leaves out records that killed 3 attempts, and reports them; default false. */
+  /** Skips and reports a record after 3 attempts have failed on it; default false. */
   readonly skipBadRecords?: boolean | undefined;
-  /** Combines values before they are written; default: if the app has a combiner. */
+  /** Runs the app's combiner on the output of each map task; default: true if it has one. */
   readonly combine?: boolean | undefined;
-  /** How much input a map task has; default: by the size of all input. */
+  /** Input bytes per map task, if the app is splittable; default: 4 to 64 MiB, by input size. */
   readonly splitSizeBytes?: number | undefined;
-  /** Buffers of all workers together, beyond which they spill; default 64 MiB a worker. */
+  /**
+   * Total buffer memory of all workers, which spill to disk beyond it; default 64 MiB per worker.
+   */
   readonly memoryBytes?: number | undefined;
-  /** `text`: `key value` lines. `jsonl`: `["key","value"]` lines. Default `text`. */
+  /**
+   * `text` writes `key value` lines, and `jsonl` writes `["key","value"]` lines. Default `text`.
+   */
   readonly format?: 'text' | 'jsonl' | undefined;
-  /** Replaces the output of an earlier job, an `OUTPUT` error otherwise; default false. */
+  /** Replaces the output of an earlier job instead of failing with `OUTPUT`; default false. */
   readonly force?: boolean | undefined;
   /**
-   * Makes the coordinator three replicas, each on a thread of its own: the job outlives the death
-   * of any of them. Default false.
+   * Runs the coordinator as three Raft replicas on separate threads, so that the job survives the
+   * loss of any one. Default false.
    */
   readonly replicatedCoordinator?: boolean | undefined;
-  /** Encoding of files that do not say it, by a name that `TextDecoder` knows; default UTF-8. */
+  /** Encoding of files without a byte order mark, as a `TextDecoder` name; default UTF-8. */
   readonly encoding?: string | undefined;
-  /** What `grep` looks for: a JavaScript regular expression, flag `u`. */
+  /** The JavaScript regular expression (flag `u`) that `grep` searches for. */
   readonly pattern?: string | undefined;
-  /** How the network between the job's actors behaves; default: it loses nothing. */
+  /** Faults and delays of the network between the job's actors; default: reliable. */
   readonly network?: ActorSystemOptions['network'] | undefined;
-  /** The `epochMicros` of another system, whose time the job shares; default: it begins at 0. */
+  /** The `epochMicros` of another actor system, to share its clock; default: a new clock. */
   readonly epochMicros?: number | undefined;
-  /** Stops the job cleanly; `mapReduce` then rejects with `INTERRUPTED`. */
+  /** Cancels the job and removes its files. `mapReduce` then rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** Called at most some ten times a second, and at the end of each phase. */
+  /** Called up to ten times per second, and at the end of each phase. */
   readonly onProgress?: ((progress: JobProgress) => void) | undefined;
-  /** Called with what a user may want to know: a retry, a skipped record, a lost worker. */
+  /** Called with log messages, such as a retry or a lost worker. */
   readonly onEvent?: ((event: JobEvent) => void) | undefined;
-  /** Called once when the workers run: to kill or add some while the job runs. */
+  /** Called once the workers are running, with controls to kill or add workers. */
   readonly onStart?: ((control: JobControl) => void) | undefined;
 }
 
@@ -83,68 +93,113 @@ export const JOB_OPTIONS: NamesOf<MapReduceOptions> = {
   onStart: 0,
 };
 
+/**
+ * The progress of the current phase, as `onProgress` receives it.
+ *
+ * @example
+ * const onProgress = ({ phase, tasksDone, tasksTotal }: JobProgress) =>
+ *   console.log(`${phase}: ${tasksDone} of ${tasksTotal} tasks`);
+ * await mapReduce({ app: 'wc', inputs: ['books'], onProgress });
+ */
 export interface JobProgress {
   readonly phase: TaskKind;
   readonly tasksDone: number;
   readonly tasksTotal: number;
-  /** What maps have read of the job's input; 0 in the reduce phase. */
+  /** The input bytes that map tasks have read. It is 0 in the reduce phase. */
   readonly bytesDone: number;
   /** The size of the job's input. */
   readonly bytesTotal: number;
 }
 
+/**
+ * A log message from a running job, as `onEvent` receives it.
+ *
+ * @example
+ * const onEvent = ({ level, message }: JobEvent) => console.error(`${level}: ${message}`);
+ * await mapReduce({ app: 'wc', inputs: ['books'], onEvent });
+ */
 export interface JobEvent {
   readonly level: 'debug' | 'info' | 'warn';
-  /** One line. */
+  /** A single line of text. */
   readonly message: string;
 }
 
-/** Faults on demand, for tests and demonstrations. Its methods need no receiver. */
+/**
+ * Injects faults into a running job, for tests and demonstrations. The methods can be destructured.
+ *
+ * @example
+ * const onStart = async ({ workers, killWorker, addWorker }: JobControl) => {
+ *   for (const name of workers()) await killWorker(name);
+ *   await addWorker();
+ * };
+ * await mapReduce({ app: 'wc', inputs: ['books'], onStart });
+ */
 export interface JobControl {
-  /** The threads of the job, to observe them. */
+  /** The job's actor system, for observing it. */
   readonly system: ActorSystem;
-  /** Names of the workers that live. */
+  /** Returns the names of the live workers. */
   workers(): readonly string[];
-  /** Ends a worker's thread at once, with the attempt that it runs. Resolves when it is gone. */
+  /** Kills a worker's thread and its current attempt. Resolves when the thread has exited. */
   killWorker(name: string): Promise<void>;
-  /** Adds one; resolves with its name when it runs. */
+  /** Starts another worker, and resolves with its name once it is running. */
   addWorker(): Promise<string>;
   /**
-   * Ends the thread of the replica that leads the coordinator, and gives it a new life; resolves
-   * with its name when that lives. Rejects with `USAGE` when the coordinator is not replicated.
+   * Kills and restarts the coordinator's leader replica, and resolves with its name once it is
+   * running again. Rejects with `USAGE` if the coordinator is not replicated.
    */
   killCoordinator(): Promise<string>;
 }
 
+/**
+ * The statistics of the map or reduce phase. Records and bytes count each task once.
+ *
+ * @example
+ * const { map } = await mapReduce({ app: 'wc', inputs: ['books'] });
+ * console.log(`${map.bytesIn / map.wallSeconds} bytes/s, ${map.retries} retries`);
+ */
 export interface PhaseReport {
   readonly tasks: number;
   readonly attempts: number;
   /** Attempts that failed, timed out or were lost with their worker. */
   readonly retries: number;
-  /** Attempts given to a second worker near the end of the phase. */
+  /** Second attempts at tasks that were slow or stalled. */
   readonly backups: number;
   readonly recordsIn: number;
   readonly pairsOut: number;
   readonly bytesIn: number;
   readonly bytesOut: number;
   readonly wallSeconds: number;
-  /** User and system time of the attempts. */
+  /** The user and system CPU time of the winning attempts. */
   readonly cpuSeconds: number;
 }
 
+/**
+ * An input line that `skipBadRecords` skipped. `offset` is its byte position in `file`.
+ *
+ * @example
+ * const report = await mapReduce({ app: './app.mjs', inputs: ['logs'], skipBadRecords: true });
+ * for (const { file, offset } of report.skippedRecords) console.log(file, offset);
+ */
 export interface SkippedRecord extends RecordId {
   readonly file: string;
   /** Why its attempts failed. */
   readonly message: string;
 }
 
+/**
+ * The result of a successful job: its output files and statistics.
+ *
+ * @example
+ * const report: MapReduceReport = await mapReduce({ app: 'wc', inputs: ['books'] });
+ * console.log(`${report.reduce.pairsOut} lines in ${report.files.length} files`);
+ */
 export interface MapReduceReport {
   readonly jobId: string;
   /** The name of a built-in app, or the absolute path of a module. */
   readonly app: string;
-  /** Absolute. */
+  /** The absolute path of the output directory. */
   readonly out: string;
-  /** `mr-out-0` … in order, absolute. */
+  /** The absolute paths of `mr-out-0`, `mr-out-1` and so on, in order. */
   readonly files: readonly string[];
   readonly inputs: number;
   readonly workers: number;

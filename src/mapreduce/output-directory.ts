@@ -1,9 +1,9 @@
 /**
- * The directory that a job writes to. While it runs everything is in `DIR/.conclave-<job>/`; the
- * output files `mr-out-N` appear when all of them are complete, by renames. One job at a time.
+ * A job's output directory, which one job at a time can lock. While the job runs, all of its files
+ * are in `DIR/.conclave-<job>/`. When all output is complete, it is renamed to `mr-out-N`.
  *
- * A process that is killed leaves its `.conclave-` directory; the next job removes it, or, if the
- * renames had begun, finishes them first, so that old and new files never stand side by side.
+ * A killed process leaves its `.conclave-` directory behind, and the next job removes it. If the
+ * renames had started, the next job completes them first, so old and new output do not stay mixed.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -19,14 +19,14 @@ import { holdDirectory } from '../storage/process-lock.js';
 import { unixMs } from '../timers.js';
 
 const PREFIX = '.conclave-';
-/** A job's own directory. Others that begin with the prefix are somebody's data. */
+/** Matches a job's working directory. Other names with the same prefix are user data. */
 const JOB_DIRECTORY = /^\.conclave-[0-9a-z]+-[0-9a-f]{8}$/;
 const LOCK = `${PREFIX}lock`;
-/** Lists what is renamed; once it stands, the job has been committed. */
+/** Lists the renames. The job is committed as soon as this file exists. */
 const COMMIT_FILE = 'commit.json';
-/** Stands as long as others run the job's tasks: no lock of a process tells of them. */
+/** Exists while a cluster runs the job's tasks. No process holds the lock during that time. */
 export const PLAN_FILE = 'plan.json';
-/** Beside the plan: nobody runs its tasks any more, and another job may remove it. */
+/** Marks a planned job as failed: no tasks are running, and another job may remove it. */
 export const FAILED_FILE = 'failed';
 const OUTPUT_NAME = /^mr-out-\d+$/;
 
@@ -34,12 +34,12 @@ export function outputName(partition: number): string {
   return `mr-out-${partition}`;
 }
 
-/** Whether jobs give this name to what they write into their output directory. */
+/** Returns true for the names that jobs create in their output directory. */
 export function isNameOfJob(name: string): boolean {
   return OUTPUT_NAME.test(name) || JOB_DIRECTORY.test(name) || name === LOCK;
 }
 
-/** The name of a job, which is in that of its directory. */
+/** Returns a unique job id, which becomes part of the name of the job's directory. */
 export function newJobId(): string {
   return `${unixMs().toString(36)}-${randomBytes(4).toString('hex')}`;
 }
@@ -49,7 +49,7 @@ export function directoryOfJob(out: string, jobId: string): string {
 }
 
 export interface OutputOptions {
-  /** DIR; made if need be. */
+  /** The output directory, which is created if necessary. */
   readonly out: string;
   /** From `newJobId()`. */
   readonly jobId: string;
@@ -58,19 +58,19 @@ export interface OutputOptions {
 }
 
 export class OutputDirectory {
-  /** DIR, absolute. */
+  /** The absolute path of the output directory. */
   readonly out: string;
   /** Where the job's attempts write: `JobSpec.directory`. */
   readonly directory: string;
   readonly #force: boolean;
   readonly #release: () => void;
-  /** DIR was not there before. */
+  /** This job created the output directory. */
   readonly wasMade: boolean;
   #isOpen = true;
 
   /**
-   * Takes DIR for a job. Rejects with `OUTPUT` when it cannot be made, holds output already and
-   * `force` is not set, or another job is writing to it.
+   * Locks the output directory for a job. Rejects with `OUTPUT` if it cannot be created, if it
+   * already has output and `force` is not set, or if another job is using it.
    */
   static async open(options: OutputOptions): Promise<OutputDirectory> {
     const out = resolve(options.out);
@@ -95,7 +95,9 @@ export class OutputDirectory {
     }
   }
 
-  /** Makes the files of all partitions the output. Old output goes only now. */
+  /**
+   * Renames the files of all partitions to their final names. Old output stays until this point.
+   */
   commit(files: readonly ResultFile[]): readonly string[] {
     try {
       for (const file of files) requireWhole(file);
@@ -112,14 +114,14 @@ export class OutputDirectory {
     }
   }
 
-  /** Leaves the job's own directory to others, who run what is planned in it (planned-job.ts). */
+  /** Releases the lock but keeps the job's directory, for a cluster to run (planned-job.ts). */
   handOver(): void {
     this.#isOpen = false;
     this.#release();
     removeIfEmpty(join(this.out, LOCK));
   }
 
-  /** Removes all that is not output, whether the job succeeded or not. */
+  /** Removes everything except the output, whether or not the job succeeded. */
   close(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
@@ -139,13 +141,13 @@ export class OutputDirectory {
     if (old === undefined) return;
     throw new ConclaveError(
       'OUTPUT',
-      `${this.out} holds ${old} already; choose another directory with --out, or replace the ` +
-        'old output with --force',
+      `${this.out} already contains ${old}; choose another directory with --out, or replace ` +
+        'the old output with --force',
     );
   }
 }
 
-/** From a path to a name in the output directory. */
+/** `from` is a path, and `to` is a name in the output directory. */
 export interface Rename {
   readonly from: string;
   readonly to: string;
@@ -158,14 +160,14 @@ async function takeLock(out: string): Promise<() => void> {
       makeDirectories(lock);
       return await holdDirectory(lock);
     } catch (error) {
-      // A job that ends removes the directory of the lock, perhaps between these two steps.
+      // A finishing job may remove the lock directory between these two steps.
       const isRace = (error as NodeJS.ErrnoException).code === 'ENOENT' && attempt < 3;
       if (!isRace) throw asOutputError(out, error);
     }
   }
 }
 
-/** The directories of jobs in `out`, running and left. */
+/** Lists the job directories in `out`, both active and abandoned. */
 export function jobsIn(out: string): readonly string[] {
   if (!existsSync(out)) return [];
   const names = readdirSync(out).filter((name) => JOB_DIRECTORY.test(name));
@@ -173,11 +175,11 @@ export function jobsIn(out: string): readonly string[] {
 }
 
 function unfinished(out: string, directory: string): string {
-  const remedy = `end it (on Slurm the command that began it takes it up), or remove ${directory}`;
-  return `a job whose tasks others run is not over in ${out}: ${remedy}`;
+  const remedy = `let it finish (on Slurm, repeat its command to reattach), or remove ${directory}`;
+  return `${out} has an unfinished cluster job: ${remedy}`;
 }
 
-/** What earlier jobs left whose processes are gone: this one holds the lock. */
+/** Cleans up after dead jobs. The caller holds the lock, so no local job is running here. */
 function removeLeftovers(out: string): void {
   for (const directory of jobsIn(out)) {
     if (existsSync(join(directory, PLAN_FILE)) && !existsSync(join(directory, FAILED_FILE))) {
@@ -188,7 +190,7 @@ function removeLeftovers(out: string): void {
   }
 }
 
-/** May be repeated after a crash at any point: what has been renamed is not renamed again. */
+/** Idempotent, so it can be repeated after a crash at any point. */
 function finishCommit(out: string, directory: string): void {
   const path = join(directory, COMMIT_FILE);
   renameAll(out, JSON.parse(readFileSync(path, 'utf8')) as readonly Rename[]);
@@ -196,8 +198,8 @@ function finishCommit(out: string, directory: string): void {
 }
 
 /**
- * Makes these files the output of a directory, and removes what else was. Several may do it at
- * once, and again after a crash.
+ * Moves the files into the output directory and removes any other output files. It is idempotent,
+ * and several processes may run it concurrently.
  */
 export function renameAll(out: string, renames: readonly Rename[]): void {
   const isNew = new Set(renames.map(({ to }) => to));
@@ -208,7 +210,7 @@ export function renameAll(out: string, renames: readonly Rename[]): void {
     try {
       renameFile(from, join(out, to));
     } catch (error) {
-      // It has been renamed already.
+      // The file has already been renamed.
       if (codeOf(error) !== 'ENOENT') throw error;
     }
   }
@@ -224,7 +226,7 @@ export function removeIfEmpty(path: string): void {
   try {
     rmdirSync(path);
   } catch {
-    // It is not empty, or has gone already.
+    // The directory is not empty, or no longer exists.
   }
 }
 

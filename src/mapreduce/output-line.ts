@@ -1,9 +1,9 @@
-/** What a key or value may be, and the lines of an output file. */
+/** Validates keys and values, and quotes them for error messages. */
 import { BadOutputError } from './attempt-errors.js';
 
 const QUOTED_UNITS_MAX = 120;
 
-/** A string as it is, a number in decimal. Throws for anything else, saying `what` it was. */
+/** Converts a string or number to a string. Otherwise throws an error that starts with `what`. */
 export function asText(value: unknown, what: string): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return String(value);
@@ -45,7 +45,7 @@ export function requireText(text: string, what: 'key' | 'value', ofKey?: string)
   );
 }
 
-/** As a JSON string, so that what cannot be seen is visible; cut when long. */
+/** Quotes a string as JSON, which shows invisible characters. Long strings are truncated. */
 export function quoted(text: string): string {
   const isLong = text.length > QUOTED_UNITS_MAX;
   return JSON.stringify(isLong ? `${text.slice(0, QUOTED_UNITS_MAX)}…` : text);

@@ -1,12 +1,12 @@
 /**
- * Gathers emitted pairs as bytes, in the order of their emission, until they are sorted and
- * written. Keys and values lie in one arena; nothing of a pair stays an object.
+ * Buffers emitted pairs as bytes, in order, until they are sorted and written. Keys and values
+ * share one arena, so no object is kept per pair.
  */
 import type { KeyList } from './key-sort.js';
 
 const INITIAL_PAIRS = 1 << 10;
 const INITIAL_ARENA_BYTES = 1 << 16;
-/** What a pair takes beside its bytes: four numbers here, and 12 bytes while it is sorted. */
+/** The overhead per pair: four 32-bit numbers here, and 12 bytes during sorting. */
 const PAIR_OVERHEAD_BYTES = 28;
 /** UTF-8 takes at most this many bytes per UTF-16 unit. */
 const BYTES_PER_UNIT_MAX = 3;
@@ -24,7 +24,7 @@ export class PairBuffer {
     return this.#size;
   }
 
-  /** What the pairs occupy, with what sorting them will take. */
+  /** The memory in use, including the memory that sorting will need. */
   get usedBytes(): number {
     return this.#used + this.#size * PAIR_OVERHEAD_BYTES;
   }
@@ -33,7 +33,7 @@ export class PairBuffer {
     return { arena: this.#arena, offsets: this.#offsets, lengths: this.#keyLengths };
   }
 
-  /** A value lies right behind its key. */
+  /** Each value directly follows its key in the arena. */
   get valueLengths(): Uint32Array {
     return this.#valueLengths;
   }
@@ -42,7 +42,7 @@ export class PairBuffer {
     return this.#partitions;
   }
 
-  /** Begins a pair with a key that is text; `endPair` completes it. */
+  /** Starts a pair with a string key. `endPairText` or `endPairBytes` completes it. */
   addKeyText(key: string): void {
     this.#beginPair();
     const start = this.#used;
@@ -50,14 +50,14 @@ export class PairBuffer {
     this.#keyLengths[this.#size] = this.#used - start;
   }
 
-  /** Begins a pair with a key that is bytes; `endPair` completes it. */
+  /** Starts a pair with a key given as bytes. `endPairText` or `endPairBytes` completes it. */
   addKeyBytes(bytes: Uint8Array, start: number, end: number): void {
     this.#beginPair();
     this.#appendBytes(bytes, start, end);
     this.#keyLengths[this.#size] = end - start;
   }
 
-  /** Where the key of the pair that is being added lies in `arena`. */
+  /** The position in `arena` of the key of the incomplete pair. */
   get currentKey(): { arena: Uint8Array; start: number; end: number } {
     const start = this.#offsets[this.#size] as number;
     return { arena: this.#arena, start, end: start + (this.#keyLengths[this.#size] as number) };
@@ -74,7 +74,7 @@ export class PairBuffer {
     this.#endPair(end - start, partition);
   }
 
-  /** Forgets all pairs but keeps the memory for the next ones. */
+  /** Removes all pairs, but keeps the memory for reuse. */
   clear(): void {
     this.#used = 0;
     this.#size = 0;
@@ -95,7 +95,7 @@ export class PairBuffer {
     this.#reserve(text.length * BYTES_PER_UNIT_MAX);
     const arena = this.#arena;
     let at = this.#used;
-    // A call into the engine costs more than a short loop; most keys are short and ASCII.
+    // Most keys are short and ASCII, and for those a loop is faster than a native call.
     if (text.length <= 32) {
       let i = 0;
       for (; i < text.length; i++) {

@@ -1,7 +1,7 @@
 /**
- * Pairs as lines of text, `key TAB value`, which Hadoop Streaming, Spark's `pipe` and `sort` put in
- * order between a map and a reduce. What would end a key or a line is written as `\t`, `\n`, `\r`,
- * and `\` as `\\`.
+ * The `key TAB value` lines that Hadoop Streaming, Spark's `pipe` or `sort` sorts between the map
+ * and reduce filters. Tabs, line feeds, carriage returns and backslashes are escaped as `\t`, `\n`,
+ * `\r` and `\\`.
  */
 import { ConclaveError } from '../errors.js';
 
@@ -25,8 +25,8 @@ function unescaped(text: string): string {
 }
 
 /**
- * Lines as they were written: they end in a line feed and nowhere else, whatever Unicode calls the
- * end of a line, or in CR LF. Rejects with `INPUT` for what is not UTF-8.
+ * Splits the input at LF or CRLF only, not at other Unicode line separators. Rejects with `INPUT`
+ * if the input is not UTF-8.
  */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   // A leading U+FEFF belongs to the first key.
@@ -62,8 +62,8 @@ export interface KeyValues {
 }
 
 /**
- * Groups lines by their keys. A key whose lines are apart would be reduced twice, so lines that
- * nothing has sorted are refused: `INPUT`. A line without a tab is a key with an empty value.
+ * Groups lines by key. Rejects unsorted lines with `INPUT`, because a key whose lines are not
+ * adjacent would be reduced twice. A line without a tab is a key with an empty value.
  */
 export async function* groupsOf(lines: AsyncIterable<string>): AsyncGenerator<KeyValues> {
   let last: string | undefined;
@@ -86,9 +86,8 @@ export async function* groupsOf(lines: AsyncIterable<string>): AsyncGenerator<Ke
 }
 
 /**
- * Hadoop compares the bytes of keys, `sort` those of whole lines, and Java, which Spark sorts with,
- * UTF-16 units. Any other order, such as that of a language, may have other keys between two equal
- * ones.
+ * Accepts three orders: Hadoop compares the bytes of keys, `sort` the bytes of whole lines, and
+ * Spark (Java) UTF-16 code units. Other orders, such as a locale's, may separate equal keys.
  */
 function requireOrder(before: string, after: string): void {
   if (before < after) return;

@@ -1,7 +1,7 @@
 /**
- * Which output file a key belongs to. All workers must agree for ever, whatever their locale or
- * age, so this is part of the file format: FNV-1a 32 over the key's UTF-8 bytes, `& 0x7fffffff`,
- * modulo the number of partitions; or, for sorted output, the range between sampled boundaries.
+ * Assigns keys to output files. All workers must agree regardless of locale or version, so the
+ * function is part of the file format: FNV-1a 32 over the key's UTF-8 bytes, `& 0x7fffffff`, modulo
+ * the number of partitions. Sorted output uses ranges between sampled boundaries instead.
  */
 import type { Partitioning } from '../../machines/mapreduce/job-spec.js';
 import { compareBytes } from './key-order.js';
@@ -22,8 +22,8 @@ export function partitionOfHash(hash: number, partitions: number): number {
 }
 
 /**
- * The range that the key falls into: the number of boundaries that are not greater than it.
- * `boundaries` ascend; n of them make n + 1 partitions.
+ * Returns the key's range, which is the number of boundaries less than or equal to the key.
+ * `boundaries` must be ascending, and n boundaries make n + 1 partitions.
  */
 export function partitionOfRange(
   boundaries: readonly Uint8Array[],
@@ -42,7 +42,7 @@ export function partitionOfRange(
   return low;
 }
 
-/** `text` is the key as a string where that is at hand. Returns 0 to `reduces` - 1. */
+/** Returns a partition from 0 to `reduces` - 1. `text` is the key as a string, if available. */
 export type Partitioner = (
   bytes: Uint8Array,
   start: number,
@@ -50,7 +50,7 @@ export type Partitioner = (
   text: string | undefined,
 ) => number;
 
-/** Sampled ranges if the job has them, else the app's own `partition`, else the hash. */
+/** Uses the job's sampled ranges if it has any, else the app's `partition`, else the hash. */
 export function makePartitioner(
   job: { readonly reduces: number; readonly partitioning: Partitioning },
   app: { readonly partition?: (key: string, partitions: number) => number },

@@ -1,7 +1,7 @@
 /**
- * The tasks port on threads: runs the attempts of one worker actor, one at a time, and reports on
- * them as events of the actor. Attempts of a built-in app run in a nested thread of their own,
- * those of a user's module in a process.
+ * The production tasks port. It runs the attempts of one worker actor, one at a time, and reports
+ * their progress and outcome as events. A built-in app runs in a nested thread, and a user module
+ * runs in a child process.
  */
 
 import {
@@ -34,7 +34,7 @@ interface Current {
   isAborted: boolean;
 }
 
-/** An actor's, or that of whoever runs a task without one. */
+/** The context of an actor, or the subset that a standalone task provides. */
 type TasksContext = Pick<PortContext, 'complete' | 'onStop'> & Partial<PortContext>;
 
 export class PiscinaTasks implements TasksPort {
@@ -44,13 +44,15 @@ export class PiscinaTasks implements TasksPort {
     builtin: new AttemptPool(),
     module: new ProcessPool(),
   };
-  /** Directories of attempts that have ended, so that a late abort can remove their files. */
+  /**
+   * The directory of each attempt, so that an abort after the attempt's end can remove its files.
+   */
   readonly #directories = new Map<AttemptId, string>();
   /** Attempts that wait for the thread, oldest first. */
   #queue: TaskAttempt[] = [];
   #current: Current | undefined;
 
-  /** `notStarted` hears that there is no thread or process; by default that ends the actor. */
+  /** `notStarted` is called if no thread or process can be started. By default it throws. */
   constructor(
     context: TasksContext,
     notStarted: (message: string) => void = (message) => {
@@ -80,7 +82,7 @@ export class PiscinaTasks implements TasksPort {
     if (directory !== undefined) this.#remove(id, directory);
   }
 
-  /** That which the running attempt has in hand. */
+  /** The frequent key that the running attempt is reducing, if any. */
   get frequentKey(): FrequentKey | undefined {
     return this.#current?.progress.frequentKey;
   }
@@ -112,13 +114,13 @@ export class PiscinaTasks implements TasksPort {
       const failure = withPosition(reply.failure, attempt, progress);
       this.#report({ type: 'attemptFailed', attempt: attempt.id, failure });
     } else if (reply.type === 'notStarted') {
-      // A worker that cannot work is none: others get its tasks, and after a pause it tries again.
+      // Crash the worker. Other workers take over its task, and it restarts after a backoff.
       this.#notStarted(reply.message);
     }
     this.#startNext();
   }
 
-  /** Reports progress whenever there has been some since the last look, and that it starts. */
+  /** Reports that the attempt is starting, then polls its progress and reports each change. */
   #watch(attempt: TaskAttempt, reader: ProgressReader): NodeJS.Timeout {
     let last: Progress = reader.read();
     this.#report({ type: 'attemptProgress', attempt: attempt.id, progress: last });
@@ -166,7 +168,7 @@ function isSame(a: Progress, b: Progress): boolean {
   );
 }
 
-/** Adds what the attempt had in hand when it failed. */
+/** Adds the file, record or key that the attempt was processing to its failure. */
 function withPosition(
   failure: AttemptFailure,
   attempt: TaskAttempt,

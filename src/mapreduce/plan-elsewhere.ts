@@ -1,4 +1,4 @@
-/** Plans a job for others to run its tasks: `conclave mapreduce --task` on any machine. */
+/** Plans a job whose tasks run on other machines, with `conclave mapreduce --task`. */
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -10,7 +10,7 @@ import { planJob } from './job-plan.js';
 import type { MapReduceOptions } from './options.js';
 import { PlannedJob } from './planned-job.js';
 
-/** The same text for the same command in the same directory, however many run it at once. */
+/** Identifies a command by its directory and options, ignoring `workers` and `force`. */
 export function requestOf(options: MapReduceOptions): string {
   const { signal, force, workers, ...rest } = options;
   const entries = Object.entries(rest).filter(([, value]) => typeof value !== 'function');
@@ -18,8 +18,8 @@ export function requestOf(options: MapReduceOptions): string {
 }
 
 /**
- * The same text as long as Conclave, the input and the module's own file are unchanged. Undefined
- * where that cannot be told: of a pipe, and of what is not there.
+ * Hashes the version of Conclave and the path, size and modification time of the inputs and of the
+ * module's own file. Returns undefined if an input is a pipe or a file is missing.
  */
 export function hashSources(options: MapReduceOptions): string | undefined {
   const { inputs, out = 'mr-out', pattern } = options;
@@ -35,25 +35,26 @@ export function hashSources(options: MapReduceOptions): string | undefined {
     }
     return hash.digest('hex');
   } catch {
-    // Planning says what is wrong.
+    // `planJob` reports the error.
     return undefined;
   }
 }
 
 /**
- * Rejects as `planJob` does, and with `OUTPUT` when another planned job is not over in the output
- * directory. `isAwaited`: whoever plans it takes the report.
+ * Rejects like `planJob`, and with `OUTPUT` if the output directory has an unfinished planned job.
+ * `isAwaited` means that the caller will collect the report.
  */
 export async function planElsewhere(
   options: MapReduceOptions,
   isAwaited: boolean,
 ): Promise<PlannedJob> {
   if (options.replicatedCoordinator === true) {
-    const message = 'there is no coordinator to replicate: leave --replicated-coordinator out';
+    const message =
+      'a cluster job has no coordinator to replicate: remove --replicated-coordinator';
     throw new ConclaveError('USAGE', message);
   }
   const sources = isAwaited ? hashSources(options) : undefined;
-  // What is planned for one worker, such as its memory, is for each task.
+  // Plan for one worker, so that limits such as the memory apply to each task.
   const plan = await planJob({ ...options, out: resolve(options.out ?? 'mr-out'), workers: 1 });
   try {
     return PlannedJob.create(plan, { request: requestOf(options), sources, isAwaited });

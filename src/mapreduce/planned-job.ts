@@ -1,18 +1,18 @@
 /**
- * A job whose tasks others start, one process each, on any machine that sees its directory. It is
- * planned once, into `DIR/.conclave-<job>/`:
+ * A job whose tasks an external scheduler starts, one process each, on any machine that shares the
+ * job's directory. `DIR/.conclave-<job>/` contains:
  *
- *     plan.json              all that a task must know; stands until the output does
- *     arrays.json, logs/     what a batch system calls its arrays, and what their processes say
- *     failed                 in place of arrays.json: the results wait for the job to be resumed
- *     notes/                 what tasks have to tell whoever waits for the job
+ *     plan.json              everything that a task needs; removed when the output is committed
+ *     arrays.json, logs/     the batch system's array ids, and the logs of its processes
+ *     failed                 replaces arrays.json when the job has failed and can be resumed
+ *     notes/                 warnings from tasks for the command that waits for the job
  *     due/                   an empty file for each reduce that has no result yet
- *     map-3.1f0c…/           what one process at that task writes
- *     map-3/                 the same, complete: the first to rename its directory has won
- *     report.json            the output stands; the rest has gone
+ *     map-3.1f0c…/           the working directory of one process that runs map task 3
+ *     map-3/                 the task's result: the first process to rename its directory wins
+ *     report.json            the final report, written when the output is committed
  *
- * To rename a directory onto one that has files fails everywhere, also on network file systems: so
- * no task has two results, however many processes were at it.
+ * Renaming a directory onto a non-empty one fails on every file system, including network file
+ * systems. A task therefore has only one result, however many processes run it.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -51,7 +51,7 @@ import {
 
 const REPORT_FILE = 'report.json';
 const RESULT_FILE = 'result.json';
-/** What the processes of a batch system say goes there. */
+/** The directory for the logs of the batch system's processes. */
 export const LOGS = 'logs';
 const ARRAYS_FILE = 'arrays.json';
 const NOTES = 'notes';
@@ -59,13 +59,13 @@ const DUE = 'due';
 const RESULT_NAME = /^(map|reduce)-(\d+)$/;
 
 export interface Plan {
-  /** The version of Conclave that made it: no other runs its tasks. */
+  /** The version of Conclave that planned the job. Only this version may run its tasks. */
   readonly version: string;
-  /** What was asked for, to know the same command again. */
+  /** Identifies the command (`requestOf`), so that a repeated command finds its job. */
   readonly request: string;
-  /** What it reads, to know whether that has changed (`sourcesOf`). */
+  /** A hash of the job's sources (`hashSources`), to detect changes before resuming. */
   readonly sources: string | undefined;
-  /** Somebody waits for the report, and removes it. */
+  /** A command is waiting for the report, and will remove it. */
   readonly isAwaited: boolean;
   /** The output directory was made for this job. */
   readonly madeOut: boolean;
@@ -75,18 +75,20 @@ export interface Plan {
   readonly tasks: readonly MapTask[];
 }
 
-/** What the process that won a task leaves beside its file. */
+/** The metadata that the winning process stores next to its result file. */
 export interface TaskResult {
   readonly attempt: AttemptId;
-  /** The name of its file. */
+  /** The name of the result file. */
   readonly file: string;
-  /** Bytes, records and checksum of each section. They follow each other, by partition. */
+  /**
+   * The size, record count and checksum of each section. They are contiguous, in partition order.
+   */
   readonly sections: readonly (readonly [number, number, number])[];
   readonly counters: Counters;
   readonly attempts: number;
   readonly retries: number;
   readonly skipped: readonly SkippedRecord[];
-  /** The machine that it ran on. */
+  /** The machine that ran the task. */
   readonly host: string;
 }
 
@@ -102,7 +104,7 @@ export class PlannedJob {
   readonly directory: string;
   readonly plan: Plan;
 
-  /** Leaves the plan's directory to whoever runs its tasks. */
+  /** Writes the plan, and releases the output directory so that tasks can run. */
   static create(
     { spec, tasks, output, appName, inputsCount }: JobPlan,
     about: Pick<Plan, 'request' | 'sources' | 'isAwaited'>,
@@ -118,7 +120,7 @@ export class PlannedJob {
     return new PlannedJob(output.out, output.directory, plan);
   }
 
-  /** The job that is planned in an output directory, or that one; undefined when none is. */
+  /** Loads the planned job in an output directory, optionally by id. Undefined if there is none. */
   static find(out: string, jobId?: string): PlannedJob | undefined {
     const path = resolve(out);
     for (const directory of jobId === undefined ? jobsIn(path) : [directoryOfJob(path, jobId)]) {
@@ -128,7 +130,7 @@ export class PlannedJob {
     return undefined;
   }
 
-  /** Takes the report of a job that was over before anybody waited for it. */
+  /** Returns and removes the stored report of a finished job that has this request. */
   static takeReport(out: string, request: string): StoredReport | undefined {
     for (const directory of jobsIn(resolve(out))) {
       const stored = readJson<StoredReport>(join(directory, REPORT_FILE));
@@ -163,7 +165,7 @@ export class PlannedJob {
     return readJson<TaskResult>(join(this.#resultDirectory(kind, index), RESULT_FILE));
   }
 
-  /** What a result's file holds, as its readers want it. */
+  /** Lists the sections of a task's result file. */
   filesOf(kind: TaskKind, index: number, result: TaskResult): readonly ResultFile[] {
     const path = join(this.#resultDirectory(kind, index), result.file);
     let end = 0;
@@ -175,17 +177,17 @@ export class PlannedJob {
     });
   }
 
-  /** A directory for one process at a task. */
+  /** Creates a working directory for one process that runs a task. */
   makeAttempt(kind: TaskKind, index: number): string {
     const directory = `${this.#resultDirectory(kind, index)}.${randomBytes(6).toString('hex')}`;
     mkdirSync(directory);
     return directory;
   }
 
-  /** Makes what is in that directory the task's result. False: another process was faster. */
+  /** Makes the working directory the task's result. Returns false if another process was first. */
   publish(kind: TaskKind, index: number, attempt: string, result: TaskResult): boolean {
     const by = basename(attempt);
-    // This machine may vanish, with all that it has not yet sent to the file server.
+    // Flush to the file server first, because this machine may crash after the rename.
     syncFile(join(attempt, result.file));
     writeFileAtomic(join(attempt, RESULT_FILE), [Buffer.from(JSON.stringify({ ...result, by }))]);
     try {
@@ -193,15 +195,16 @@ export class PlannedJob {
       return true;
     } catch (error) {
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(codeOf(error) ?? '')) throw error;
-      // A network file system may do it, lose the answer, and find it done when it asks again.
+      // NFS may perform the rename, lose the reply, and then report an error for its own retry.
       const stored: (TaskResult & { by?: string }) | undefined = this.resultOf(kind, index);
       return stored?.by === by;
     }
   }
 
   /**
-   * Says that a reduce has its result; true when all have. Two that end together may each not see
-   * the other's. But whether a directory can be removed the file server decides, not a cache.
+   * Marks a reduce as done, and returns true if all are. Two reduces that finish together may not
+   * see each other's results because of client caching. `rmdir` is reliable, because the file
+   * server decides whether the directory is empty.
    */
   markReduceDone(reduce: number): boolean {
     try {
@@ -214,13 +217,13 @@ export class PlannedJob {
     return true;
   }
 
-  /** Leaves a line for whoever waits for the job. */
+  /** Stores a warning for the command that waits for the job. */
   leaveNote(line: string): void {
     const path = join(this.directory, NOTES, randomBytes(6).toString('hex'));
     writeFileAtomic(path, [Buffer.from(JSON.stringify(line))]);
   }
 
-  /** The lines that nobody has taken yet. */
+  /** Returns and removes the stored warnings. */
   takeNotes(): readonly string[] {
     const names = this.#names(NOTES).filter((name) => !name.endsWith(TEMPORARY_SUFFIX));
     return names.flatMap((name) => {
@@ -231,12 +234,12 @@ export class PlannedJob {
     });
   }
 
-  /** What follows `conclave` in the command of a task, but for its number. */
+  /** Returns the arguments of `conclave` that run a task, except for `--number`. */
   argumentsOf(kind: TaskKind): readonly string[] {
     return ['mapreduce', '--task', kind, '--out', this.out, '--job', this.plan.spec.jobId];
   }
 
-  /** The batch system's ids of the arrays that run the phases; of those that were submitted. */
+  /** The batch system's array id for each phase that has been submitted. */
   get arrays(): Arrays {
     return readJson<Arrays>(join(this.directory, ARRAYS_FILE)) ?? {};
   }
@@ -245,7 +248,7 @@ export class PlannedJob {
     writeFileAtomic(join(this.directory, ARRAYS_FILE), [Buffer.from(JSON.stringify(arrays))]);
   }
 
-  /** When the latest result of a phase came, or the plan: by the clock of the file system. */
+  /** Returns the file system's timestamp of the plan, or of the latest result of a phase. */
   endedMs(kind: TaskKind | 'plan'): number {
     if (kind === 'plan') return mtimeOf(join(this.directory, PLAN_FILE));
     const times = Array.from({ length: this.countOf(kind) }, (_, index) => {
@@ -254,7 +257,7 @@ export class PlannedJob {
     return times.reduce((latest, time) => Math.max(latest, time), 0);
   }
 
-  /** The output stands: only the report remains, for who waits for it. */
+  /** Cleans up after the commit. If a command is waiting, the report and the logs remain. */
   end(report: MapReduceReport): void {
     if (this.plan.isAwaited) {
       const { request, sources } = this.plan;
@@ -262,7 +265,7 @@ export class PlannedJob {
       writeFileAtomic(join(this.directory, REPORT_FILE), [Buffer.from(JSON.stringify(stored))]);
     }
     removeFile(join(this.directory, PLAN_FILE));
-    // `map-3.1f0c…` before `map-3`, or a process that is still at it would find the place free.
+    // Remove `map-3.1f0c…` before `map-3`, or a process that is still running could publish again.
     for (const name of [...this.#names()].sort().reverse()) {
       if (name === REPORT_FILE || name === LOGS) continue;
       removeDirectory(join(this.directory, name));
@@ -274,26 +277,26 @@ export class PlannedJob {
     return existsSync(join(this.directory, FAILED_FILE));
   }
 
-  /** Its arrays are over, its results stay. By a rename, for a quota may be why. */
+  /** Marks the job as failed and keeps its results. A rename works even if the quota is full. */
   fail(): void {
     if (this.hasFailed) return;
     renameFile(join(this.directory, ARRAYS_FILE), join(this.directory, FAILED_FILE));
   }
 
-  /** Makes a failed job one of which nothing is submitted. */
+  /** Resets a failed job so that its unfinished tasks can be submitted again. */
   resume(): void {
     for (const name of this.#names(LOGS)) removeFile(join(this.directory, LOGS, name));
     this.arrays = {};
     removeFile(join(this.directory, FAILED_FILE));
   }
 
-  /** Gives up the job, with all that it has done. */
+  /** Deletes the job and all of its intermediate results. */
   remove(): void {
     removeDirectory(this.directory);
     if (this.plan.madeOut) removeIfEmpty(this.out);
   }
 
-  /** The output stands, or the job was given up. */
+  /** True once the output is committed or the job is deleted. */
   get isOver(): boolean {
     return !existsSync(join(this.directory, PLAN_FILE));
   }
@@ -312,12 +315,12 @@ export class PlannedJob {
   }
 }
 
-/** A network file system keeps what a process has open, for as long, under another name. */
+/** Retries, because NFS keeps a deleted file under another name while a process has it open. */
 function removeDirectory(path: string): void {
   rmSync(path, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
 }
 
-/** `ESTALE`: another machine has removed it. */
+/** Returns true if a file does not exist. `ESTALE` means that another machine has removed it. */
 export function isGone(error: unknown): boolean {
   return ['ENOENT', 'ESTALE'].includes(codeOf(error) ?? '');
 }
@@ -326,7 +329,7 @@ function mtimeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }
 
-/** Undefined when there is no such file. */
+/** Returns undefined if the file does not exist. */
 function readJson<T>(path: string): T | undefined {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as T;

@@ -1,4 +1,4 @@
-/** The end of a planned job: its reduces' files become the output, its results the report. */
+/** Finishes a planned job: commits the reduces' files as the output, and builds the report. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Counters, TaskKind } from '../../machines/mapreduce/job-spec.js';
@@ -9,9 +9,9 @@ import { isGone, type PlannedJob, type TaskResult } from './planned-job.js';
 import { type VisibilityWait, waitUntilVisible } from './visibility-wait.js';
 
 /**
- * Gives the output its final names and ends the job; every reduce must have a result, seen here or
- * not. Several processes may be at it together, and one may go on where another was killed.
- * Undefined: another has ended the job. Rejects with `OUTPUT`.
+ * Commits the output and ends the job. Every reduce must have a result, even if it is not visible
+ * here yet. Several processes may commit concurrently, and one can continue after another was
+ * killed. Returns undefined if another process has ended the job. Rejects with `OUTPUT`.
  */
 export async function commit(
   job: PlannedJob,
@@ -22,7 +22,7 @@ export async function commit(
     const reduces = await resultsOf(job, 'reduce', wait);
     const files = reduces.flatMap((result, index) => job.filesOf('reduce', index, result));
     const report = reportOf(job, maps, reduces);
-    // A process that stood still up to here must not touch what a later job has written.
+    // A process that was paused until now must not touch the output of a later job.
     if (job.isOver) return undefined;
     renameAll(
       job.out,
@@ -34,14 +34,14 @@ export async function commit(
     job.end(report);
     return report;
   } catch (error) {
-    // Who ends the job removes what the others are at, and that may show before its end does.
+    // Another process may have ended the job. Its deletions can become visible before the end does.
     if (job.isOver) return undefined;
     if (isGone(error) && (await waitUntilVisible(() => job.isOver, wait))) return undefined;
     throw error;
   }
 }
 
-/** The result of a task that should have one; undefined when none shows, or the job is over. */
+/** Waits for a task's result to become visible. Undefined on timeout, or if the job is over. */
 export async function awaitResult(
   job: PlannedJob,
   kind: TaskKind,
@@ -63,10 +63,10 @@ async function resultsOf(
     if (result === undefined) {
       throw new ConclaveError(
         'OUTPUT',
-        `${job.directory} shows no result of ${kind} task ${index}`,
+        `the result of ${kind} task ${index} is missing from ${job.directory}`,
       );
     }
-    // Those of the maps are as many as maps times reduces, and of no use any more.
+    // Drop the maps' sections. There are maps × reduces of them, and they are no longer needed.
     results.push(kind === 'map' ? { ...result, sections: [] } : result);
   }
   return results;

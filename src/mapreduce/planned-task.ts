@@ -1,7 +1,7 @@
 /**
- * One task of a planned job, from its number to its result. It may run in any number of processes
- * at once, and again after a crash: one result counts, and who comes later has nothing to do. The
- * process that makes the last result of all gives the output its final names.
+ * Runs one task of a planned job. Any number of processes may run the same task, concurrently or
+ * after a crash. Only the first result counts, and later processes do nothing. The process that
+ * finishes the last reduce commits the output.
  */
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
@@ -19,19 +19,19 @@ import { awaitResult, commit } from './planned-output.js';
 import { runStandaloneTask, type StandaloneTaskOptions } from './standalone-task.js';
 import type { VisibilityWait } from './visibility-wait.js';
 
-/** A reduce is told of when it has so many times the bytes of the others, on average. */
+/** A reduce warns about skew if its input is this many times the average of the others. */
 const UNEVEN = 5;
 
 export interface PlannedTaskOptions extends VisibilityWait {
   readonly kind: TaskKind;
   readonly index: number;
-  /** One line. */
+  /** Called with a one-line message when an attempt fails. */
   readonly onRetry: (message: string) => void;
-  /** One line: why the task takes long. */
+  /** Called with a one-line message that explains why the task is slow. */
   readonly onSlow: (message: string) => void;
 }
 
-/** The result; undefined when there was nothing to do, because another process has made it. */
+/** Returns the task's result, or undefined if another process has produced it. */
 export async function runPlannedTask(
   job: PlannedJob,
   options: PlannedTaskOptions,
@@ -53,7 +53,7 @@ function requireTask(job: PlannedJob, kind: TaskKind, index: number): void {
   }
   const count = job.countOf(kind);
   if (index < count) return;
-  const message = `there is no ${kind} task ${index}: the job has ${count}, from 0 on`;
+  const message = `there is no ${kind} task ${index}: the tasks are numbered 0 to ${count - 1}`;
   throw new ConclaveError('USAGE', message);
 }
 
@@ -88,7 +88,7 @@ async function makeResult(
     };
     return job.publish(kind, index, directory, result) ? result : undefined;
   } catch (error) {
-    // Another process may have made it meanwhile, and even have ended the job.
+    // Another process may have finished the task, or even the whole job, in the meantime.
     if (!signal.aborted && (job.isOver || job.resultOf(kind, index) !== undefined))
       return undefined;
     throw error;
@@ -97,7 +97,7 @@ async function makeResult(
   }
 }
 
-/** The name that a cluster has for this machine. */
+/** Returns the cluster's name for this machine. */
 export function hostOf(): string {
   return process.env['SLURMD_NODENAME'] ?? process.env['NODE_NAME'] ?? hostname();
 }
@@ -117,7 +117,7 @@ async function reduceOf(
   return (id, attempt): Assignment => ({ id, attempt, task: { kind: 'reduce', index }, inputs });
 }
 
-/** The sections of a partition, in the order of the input. */
+/** Lists the sections of this reduce's partition, in input order. */
 async function inputsOf(
   job: PlannedJob,
   options: PlannedTaskOptions,
@@ -128,12 +128,12 @@ async function inputsOf(
   for (let map = 0; map < job.countOf('map'); map++) {
     const result = await awaitResult(job, 'map', map, options);
     if (result === undefined) {
-      const message = `reduce task ${partition} needs map task ${map}, and sees no result of it`;
+      const message = `reduce task ${partition} cannot find the result of map task ${map}`;
       throw new ConclaveError('INPUT', `${message} in ${job.directory}`);
     }
     allBytes += result.counters.bytesOut;
     const file = job.filesOf('map', map, result)[partition];
-    // Each map's attempts have a directory of their own, so that their names need no number.
+    // The id appears only in error messages, so the actual attempt number is not needed.
     const attempt = attemptId('map', map, 1);
     if (file !== undefined && file.records > 0) inputs.push({ map, attempt, file });
   }
@@ -141,7 +141,7 @@ async function inputsOf(
   const { reduces, memoryBytes } = job.plan.spec;
   if (bytes > memoryBytes && bytes * (reduces - 1) > UNEVEN * (allBytes - bytes)) {
     const share = `${Math.round((100 * bytes) / allBytes)}% of the input of ${reduces} reduces`;
-    options.onSlow(`it has ${share}: a key is frequent, or the partition uneven`);
+    options.onSlow(`it has ${share}: a key is frequent, or the partitioning is uneven`);
   }
   return inputs;
 }

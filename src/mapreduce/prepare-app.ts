@@ -1,6 +1,6 @@
 /**
- * Finds an app and learns what it is like before a job begins. A user's module is loaded in a
- * process of its own, so that nothing in it can end, stop or write into the process.
+ * Finds an app and determines its traits before a job starts. A user module is loaded in a child
+ * process, so it cannot exit, block or modify the calling process.
  */
 import type { AppOptions, AppReference } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../errors.js';
@@ -8,7 +8,7 @@ import { type AppTraits, traitsOf } from './app.js';
 import { findApp, loadApp } from './app-loader.js';
 import { ProcessPool } from './process-pool.js';
 
-/** A module that has not been loaded by then never will be. */
+/** The timeout for loading a module. */
 const LOAD_MILLIS_MAX = 30_000;
 
 export interface PreparedApp {
@@ -17,8 +17,8 @@ export interface PreparedApp {
 }
 
 /**
- * Throws `USAGE` for an unknown app, a module without map and reduce or with exports of the wrong
- * kind, and a `grep` without a pattern; `APP` for a module that throws while it is loaded.
+ * Throws `USAGE` for an unknown app, a module with missing or invalid exports, or `grep` without a
+ * pattern. Throws `APP` if the module throws while it loads.
  */
 export async function prepareApp(app: string | URL, options: AppOptions): Promise<PreparedApp> {
   const reference = findApp(app, options);

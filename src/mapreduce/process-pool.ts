@@ -1,8 +1,10 @@
 /**
- * One process for the attempts of a user's module, as AttemptPool is one thread for those of the
- * built-in apps: started when it is needed, kept while it lives, and replaced after a crash or an
- * abort. A thread alone cannot hold what runs out of memory: V8 lets it have some more, and when
- * one allocation exceeds that it aborts the whole process (Node 20).
+ * Runs the attempts of a user module in one child process, as AttemptPool does in one thread for
+ * built-in apps. The process starts on demand, is reused, and is replaced after a crash or an
+ * abort.
+ *
+ * A thread is not enough to contain an out-of-memory error. V8 allows only a small margin above the
+ * heap limit, and aborts the whole process if one allocation exceeds it (Node.js 20).
  */
 
 import { type ChildProcess, fork } from 'node:child_process';
@@ -23,11 +25,11 @@ import {
 import type { ProcessMessage, ProcessRequest } from './attempt-process.js';
 import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
 
-/** How much of a crash report is kept; V8 begins it with what matters. */
+/** How much of a crash report is kept. V8 prints the important part first. */
 const DUMP_LENGTH_MAX = 16_384;
-/** What a dead process wrote arrives within this, unless a child of its own holds the pipe open. */
+/** How long to wait for a dead process's output. Its own children may keep the pipe open. */
 const DUMP_MILLIS_MAX = 200;
-/** A process that gets too few threads may stand still for ever before it begins. */
+/** The startup timeout. A process that cannot create its threads may hang forever. */
 const UP_MILLIS_MAX = 20_000;
 
 export class ProcessPool implements AttemptRunner {
@@ -69,9 +71,9 @@ export class ProcessPool implements AttemptRunner {
 }
 
 interface PendingRequest {
-  /** Where progress goes. */
+  /** The buffer that receives progress updates. */
   readonly cells: Float64Array;
-  /** What to say when memory was the cause of death. */
+  /** The error message to use if the process runs out of memory. */
   readonly memory: string;
   readonly settle: (reply: WorkerReply) => void;
 }
@@ -82,12 +84,12 @@ class AttemptProcess {
   #pending: PendingRequest | undefined;
   #dump = '';
   #isKilled = false;
-  /** Why it has not begun; undefined once it has. */
-  #startError: Error | undefined = new Error('it ended before it began');
+  /** The error to report if the process dies during startup. Undefined once it has started. */
+  #startError: Error | undefined = new Error('it exited during startup');
   isDead = false;
 
   constructor() {
-    // No other options of the parent: an --eval or --inspect would be the child's as well.
+    // Pass no other flags of the parent, because --eval or --inspect would apply to the child.
     this.#child = fork(new URL('./attempt-process.js', import.meta.url), [], {
       execArgv: typescriptFlags(),
       serialization: 'advanced',
@@ -100,8 +102,8 @@ class AttemptProcess {
     this.#child.stderr?.setEncoding('utf8').on('data', keep);
     this.#child.on('message', (message) => this.#handle(message as ProcessMessage));
     const late = setTimeout(() => {
-      const why = 'it gets too few threads, or the machine is too busy';
-      this.#startError = new Error(`it was not up after ${UP_MILLIS_MAX / 1000} s: ${why}`);
+      const why = 'it cannot create enough threads, or the machine is too busy';
+      this.#startError = new Error(`it did not start within ${UP_MILLIS_MAX / 1000} s: ${why}`);
       this.#child.kill('SIGKILL');
     }, UP_MILLIS_MAX);
     for (const event of ['message', 'exit', 'error']) {
@@ -110,11 +112,13 @@ class AttemptProcess {
     this.#exited = new Promise((resolve) => {
       this.#child.once('exit', (code, endedBy) => {
         const died = () => {
-          // Who is killed has no last words; an exception has, and on Windows the same code.
+          // On Windows a kill and an exception both exit with 1, but only an exception prints
+          // output.
           const hasThrown = code === 1 && this.#dump !== '';
           const signal = hasThrown ? null : (endedBy ?? signalBehind(code));
-          // Node.js aborts when it gets none of the threads that it begins with.
-          if (signal === 'SIGABRT') this.#startError &&= new Error('it got no thread (EAGAIN)');
+          // Node.js aborts if it cannot create its initial threads.
+          if (signal === 'SIGABRT')
+            this.#startError &&= new Error('it could not create a thread (EAGAIN)');
           this.#die((pending) => this.#deathOf(code, signal, pending.memory));
           resolve();
         };
@@ -122,7 +126,7 @@ class AttemptProcess {
         setTimeout(died, DUMP_MILLIS_MAX);
       });
       this.#child.on('error', (error) => {
-        // Others are of messages to a process that is ending.
+        // With a pid, the error is from a message to an exiting process, and `exit` follows.
         if (this.#child.pid !== undefined) return;
         this.#startError = error;
         this.#die(() => ({ kind: 'exit', message: error.message }));
@@ -131,7 +135,7 @@ class AttemptProcess {
     });
   }
 
-  /** Never rejects. After a kill it settles once the process is gone. */
+  /** Never rejects. After a kill, it resolves once the process has exited. */
   async request(
     request: ProcessRequest,
     memory: string,
@@ -139,14 +143,14 @@ class AttemptProcess {
   ): Promise<WorkerReply> {
     const reply = await new Promise<WorkerReply>((settle) => {
       this.#pending = { settle, memory, cells };
-      // An error of sending is followed by the end of the process.
+      // A send error can be ignored, because the exit of the process follows.
       this.#child.send(request, () => {});
     });
     if (this.#isKilled) await this.#exited;
     return reply;
   }
 
-  /** Resolves when it has gone. */
+  /** Resolves when the process has exited. */
   async kill(): Promise<void> {
     this.#isKilled = true;
     this.#child.kill('SIGKILL');
@@ -185,14 +189,14 @@ class AttemptProcess {
     } else this.#settle({ type: 'failed', failure: failureOf(this.#pending) });
   }
 
-  /** V8 aborts for want of memory; the system kills for it. */
+  /** Classifies a death. Running out of memory shows as a V8 abort or as the kernel's SIGKILL. */
   #deathOf(code: number | null, signal: string | null, memory: string): AttemptFailure {
     const stack = this.#dump;
     if (/out of memory|allocation failed|invalid size/i.test(stack)) {
       return { kind: 'memory', message: memory, stack };
     }
     if (signal === 'SIGKILL') {
-      const message = "the app's process was killed; most often the system lacks memory then";
+      const message = "the app's process was killed, probably because the system ran out of memory";
       return { kind: 'memory', message };
     }
     const how = signal ?? `exit code ${code}`;
@@ -200,12 +204,12 @@ class AttemptProcess {
   }
 }
 
-/** Which input and record a process had in hand when it died; what it reported may be older. */
+/** Reads a dead process's position from its file, which is newer than its last progress message. */
 function readPosition(attempt: TaskAttempt, cells: Float64Array): void {
   try {
     const bytes = readFileSync(positionPath(attempt.job.directory, attempt.id));
     if (bytes.length === cells.byteLength) new Uint8Array(cells.buffer).set(bytes);
   } catch {
-    // It died before its first input.
+    // The process died before it read its first input.
   }
 }

@@ -1,16 +1,16 @@
 /**
- * A sorted sequence of (key, value) pairs as bytes: what a buffer in memory, a section on disk and
- * a merge of many of them have in common.
+ * A sorted sequence of key/value pairs as bytes. Memory buffers, sections on disk and merges all
+ * implement this interface.
  */
 
 /**
- * `next()` moves to the following pair; it and the fields that it sets are the whole interface, so
- * that no object is made per pair. The fields are valid until the next call of `next()`.
+ * A cursor over pairs. `next()` advances it and sets the fields, so no object is allocated per
+ * pair. The fields are valid until the next call of `next()`.
  */
 export interface RecordStream {
-  /** False at the end, and from then on. Throws when the data cannot be read. */
+  /** Returns false at the end, and on every later call. Throws if the data cannot be read. */
   next(): boolean;
-  /** What the positions below point into. */
+  /** The buffer that the offsets below refer to. */
   readonly bytes: Uint8Array;
   readonly keyStart: number;
   readonly keyEnd: number;
@@ -18,14 +18,14 @@ export interface RecordStream {
   readonly valueEnd: number;
 }
 
-/** Five bytes of seven bits hold a length below 2^35; nothing here is longer than 2^32. */
+/** Five varint bytes hold a length below 2^35, and no key or value is longer than 2^32. */
 export const VARINT_BYTES_MAX = 5;
 /** A count takes up to 53 bits and a sign. */
 export const COUNT_BYTES_MAX = 8;
-/** Counts beyond this would lose digits when doubled for the sign. */
+/** A larger count would lose precision when it is doubled to encode the sign. */
 export const COUNT_MAX = 2 ** 52 - 1;
 
-/** Writes an unsigned integer below 2^53, seven bits a byte, low ones first; returns the end. */
+/** Writes an unsigned integer below 2^53 as a varint (LEB128). Returns the end offset. */
 export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
   let rest = value;
   let to = at;
@@ -37,7 +37,7 @@ export function writeVarint(bytes: Uint8Array, at: number, value: number): numbe
   return to;
 }
 
-/** Reads what `writeVarint` wrote between `at` and `end`. */
+/** Reads the varint between `at` and `end`. */
 export function readVarint(bytes: Uint8Array, at: number, end: number): number {
   let value = 0;
   let scale = 1;
@@ -50,7 +50,7 @@ export function readVarint(bytes: Uint8Array, at: number, end: number): number {
   return value;
 }
 
-/** A count as the value of a pair: the sign in the lowest bit. Returns the end. */
+/** Writes a count as a zigzag varint, with the sign in the lowest bit. Returns the end offset. */
 export function writeCount(bytes: Uint8Array, at: number, count: number): number {
   return writeVarint(bytes, at, count < 0 ? -count * 2 - 1 : count * 2);
 }

@@ -33,7 +33,7 @@ export async function runReduceAttempt(
   return { files: [output.commit(attempt.task.index)], spills: 0 };
 }
 
-/** For apps whose result is their keys: one line per value, and no call of `reduce`. */
+/** Writes each key as often as it was counted, without calling `reduce`. */
 function writeKeys(groups: Groups, output: LineWriter, { progress }: AttemptContext): void {
   while (groups.next()) {
     while (groups.nextValue()) {
@@ -55,7 +55,7 @@ async function reduceAll(
   const onMany = (values: number) => progress.beginFrequentKey({ key: groups.keyText, values });
   while (groups.next()) {
     const key = groups.keyText;
-    // The combiner once more: reduce is handed the sum, as if one map had seen all.
+    // With `combine = 'sum'`, combine once more, so that `reduce` receives only the total.
     const values = isSumming ? [String(groups.sum())] : groups.values(onMany);
     const result = callReduce(app, key, values);
     const value = typeof result === 'string' ? result : await result;

@@ -1,9 +1,10 @@
 /**
- * A job's coordinator as three replicas on threads of their own, and the proxy in front of them: an
- * endpoint under the coordinator's name that hands every message to whichever replica leads, as a
- * command, and passes the answers on. So workers and client need not know that there are several.
- * The proxy keeps nothing that matters: a call that is lost with a leader is taken to the next one,
- * and one that is lost altogether is made again by its caller.
+ * Runs a job's coordinator as three replicas on separate threads, behind a proxy. The proxy is an
+ * endpoint with the coordinator's name. It submits each message to the leader as a command and
+ * forwards the replies, so workers and the client are unaware of the replication.
+ *
+ * The proxy has no durable state. It resubmits a command to the new leader after a failover, and
+ * the caller retries a request that is lost entirely.
  */
 
 import { join } from 'node:path';
@@ -26,9 +27,9 @@ const REPLICA = {
   module: new URL('./coordinator-replica.js', import.meta.url),
   content: 'mapreduce',
 };
-/** Whoever called has given up by then, and calls again. */
+/** After this long the caller has timed out and retried. */
 const CALL_MILLIS_MAX = 5_000;
-/** The state of a job of some hundred tasks is a tenth of it. */
+/** The log size that triggers a snapshot: about ten times the state of a few hundred tasks. */
 const MAX_RAFT_STATE = 8 * 1024 * 1024;
 
 export class ReplicatedCoordinator {
@@ -39,9 +40,9 @@ export class ReplicatedCoordinator {
   #isSweeping = false;
 
   /**
-   * `proxy` must have no other user. The replicas keep their logs under the job's own directory,
-   * which goes when the job ends: what they outlive is the death of a thread, not of the process,
-   * so nothing waits for the disk.
+   * `proxy` must not be used for anything else. The replicas keep their logs in the job's
+   * directory, which is removed when the job ends. They only need to survive the death of a thread,
+   * not of the process, so they do not fsync.
    */
   static async start(
     proxy: Endpoint,
@@ -51,7 +52,7 @@ export class ReplicatedCoordinator {
     const dataDir = join(input.spec.directory, 'coordinator');
     const job: ReplicatedJobInput = { ...input, startedMicros: unixMs() * 1000 };
     const options = { dataDir, fsync: false, maxRaftState: MAX_RAFT_STATE, onEvent };
-    // Workers that have booted before the replicas wait for them.
+    // Queue the requests of workers that start before the replicas are ready.
     const early: Uint8Array[] = [];
     proxy.onMessage = (envelope) => early.push(encodeJobCall(envelope));
     const group = await ReplicaGroup.start(REPLICA, options, { job });
@@ -68,7 +69,7 @@ export class ReplicatedCoordinator {
     this.#sweeper = setInterval(() => this.#sweep(), Math.ceil(sweepMicros(spec) / 1000));
   }
 
-  /** Ends the leader's thread at once, and gives it a new life. Resolves with its name. */
+  /** Kills and restarts the leader's thread. Resolves with the leader's name. */
   async killLeader(): Promise<string> {
     const leader = await this.#group.leader();
     await this.#group.kill(leader);
@@ -82,7 +83,7 @@ export class ReplicatedCoordinator {
     await this.#group.close();
   }
 
-  /** What is overdue is looked for by a command, so that all replicas find the same. */
+  /** Checks for overdue attempts through the log, so that all replicas reach the same result. */
   #sweep(): void {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
@@ -104,7 +105,7 @@ export class ReplicatedCoordinator {
     try {
       this.#proxy.send(message);
     } catch (error) {
-      // The job has ended meanwhile, and nobody waits any more.
+      // The job has ended in the meantime, so the reply is no longer needed.
       if (!(error instanceof ConclaveError) || error.code !== 'CLOSED') throw error;
     }
   }

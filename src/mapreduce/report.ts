@@ -1,4 +1,4 @@
-/** The report of a job that succeeded, in the terms of its caller. */
+/** Converts the coordinator's report of a successful job to the public `MapReduceReport`. */
 import type {
   JobStatusResult,
   PhaseReport as PhaseTotals,
@@ -9,7 +9,7 @@ import type { MapReduceReport, PhaseReport } from './options.js';
 export interface ReportInput {
   readonly plan: JobPlan;
   readonly status: JobStatusResult;
-  /** The output files, absolute, in order. */
+  /** The absolute paths of the output files, in order. */
   readonly files: readonly string[];
   readonly wallSeconds: number;
 }

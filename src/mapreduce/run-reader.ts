@@ -7,20 +7,20 @@ import { type RecordStream, VARINT_BYTES_MAX } from './record-stream.js';
 
 export interface SectionOptions {
   readonly file: ResultFile;
-  /** Which attempt wrote it: named when it turns out to be damaged. */
+  /** The attempt that wrote the section. The error names it if the section is corrupt. */
   readonly writer: AttemptId;
-  /** How much is read at a time; a longer pair makes the buffer grow. */
+  /** The size of the read buffer, which grows if a pair is larger. */
   readonly bufferBytes: number;
-  /** Hears of every read: how many bytes it brought. */
+  /** Called with the number of bytes after each read. */
   readonly onBytes?: (bytes: number) => void;
 }
 
-/** The file is opened when first read and closed at the section's end; `close` ends it early. */
+/** Opens the file on the first read, and closes it at the end of the section or on `close`. */
 export class SectionReader implements RecordStream {
   readonly #options: SectionOptions;
   #buffer: Buffer;
   #fd: number | undefined;
-  /** What of the buffer is filled, where the pair in hand begins, how far it has been read. */
+  /** Buffer offsets: the end of the data, the start of the current pair, and the read position. */
   #filled = 0;
   #start = 0;
   #at = 0;
@@ -83,7 +83,9 @@ export class SectionReader implements RecordStream {
     if (this.#at + bytes > this.#filled) this.#refill(bytes);
   }
 
-  /** Moves the pair that is being read to the front, and reads until `bytes` of it lie ahead. */
+  /**
+   * Moves the current pair to the front of the buffer, and reads until `bytes` more are available.
+   */
   #refill(bytes: number): void {
     const total = this.#at - this.#start + bytes;
     if (total - (this.#filled - this.#start) > this.#unread) {
@@ -113,14 +115,14 @@ export class SectionReader implements RecordStream {
     } catch (error) {
       throw this.#corrupt(`cannot be read: ${(error as Error).message}`);
     }
-    if (count === 0) throw this.#corrupt('is shorter than it was');
+    if (count === 0) throw this.#corrupt('is truncated');
     const fresh = this.#buffer.subarray(this.#filled, this.#filled + count);
     this.#checksum = crc32(fresh, this.#checksum);
     this.#filled += count;
     this.#unread -= count;
     this.#options.onBytes?.(count);
-    // Checked before the last pairs are used; the ones before them cannot be taken back, but
-    // nothing of this attempt is seen by anyone when it fails.
+    // Earlier pairs have already been used. That is safe, because the output of a failed attempt is
+    // discarded.
     if (this.#unread === 0 && this.#checksum !== file.checksum) {
       throw this.#corrupt('does not match its checksum');
     }

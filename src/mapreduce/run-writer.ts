@@ -1,7 +1,7 @@
 /**
- * Writes sorted runs: files of one or more sections, each a sequence of pairs
- * `varint key length, key, varint value length, value`. A section is what one reduce task reads of
- * one map's output; its length and CRC-32 are registered with the coordinator.
+ * Writes sorted runs. A run is a file of one or more sections, and a section is a sequence of
+ * `varint key length, key, varint value length, value`. Each reduce task reads one section of each
+ * map's output. The coordinator stores the length and CRC-32 of every section.
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
@@ -13,7 +13,7 @@ import { VARINT_BYTES_MAX, writeVarint } from './record-stream.js';
 
 const BUFFER_BYTES = 1 << 18;
 
-/** A file under a temporary name until it is complete; appended to through one buffer. */
+/** A buffered, append-only file that has a temporary name until it is committed. */
 export class AtomicFile {
   readonly #path: string;
   readonly #temporary: string;
@@ -34,7 +34,7 @@ export class AtomicFile {
     return this.#written + this.#used;
   }
 
-  /** Room for `sizeBytes` in the buffer, which is returned; `at` is where to write. */
+  /** Returns the buffer with at least `sizeBytes` free. The caller writes at the offset `at`. */
   reserve(sizeBytes: number): Buffer {
     if (this.#used + sizeBytes > this.#buffer.length) {
       this.#flush();
@@ -47,12 +47,12 @@ export class AtomicFile {
     return this.#used;
   }
 
-  /** What `reserve` gave room for has been written up to `end`. */
+  /** Records that the caller has filled the reserved space up to `end`. */
   advance(end: number): void {
     this.#used = end;
   }
 
-  /** CRC-32 of what was appended since the last call. */
+  /** Returns the CRC-32 of the bytes appended since the last call. */
   takeChecksum(): number {
     this.#flush();
     const checksum = this.#checksum;
@@ -60,7 +60,7 @@ export class AtomicFile {
     return checksum;
   }
 
-  /** Closes it under its final name: whoever sees that name sees the whole file. */
+  /** Closes the file and renames it, so that the final name always refers to a complete file. */
   commit(): void {
     this.#flush();
     attempt(this.#path, () => {
@@ -89,7 +89,7 @@ function attempt<T>(path: string, work: () => T): T {
   }
 }
 
-/** Sections follow each other in the order of `endSection`. */
+/** Writes sections one after another. `endSection` completes each one. */
 export class RunWriter {
   readonly #path: string;
   readonly #file: AtomicFile;
@@ -106,7 +106,7 @@ export class RunWriter {
     return this.#file.size;
   }
 
-  /** Appends a pair; its key must not come before that of the pair before it in the section. */
+  /** Appends a pair. Within a section, keys must be in ascending order. */
   write(
     keyBytes: Uint8Array,
     keyStart: number,
@@ -149,7 +149,7 @@ export class RunWriter {
   }
 }
 
-/** Short ranges are copied by a loop, which is faster than a call into the engine. */
+/** Copies short ranges with a loop, which is faster than a native call. */
 function copy(from: Uint8Array, start: number, end: number, to: Buffer, at: number): number {
   if (end - start > 64) {
     to.set(from.subarray(start, end), at);

@@ -1,6 +1,6 @@
 /**
- * Chooses the boundaries of `sort`'s output files, from lines taken at even distances over the
- * whole input: the same input gives the same boundaries.
+ * Chooses the key boundaries between `sort`'s output files by sampling evenly spaced lines of the
+ * input. The same input always gives the same boundaries.
  */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../errors.js';
@@ -9,12 +9,12 @@ import { compareStrings } from './key-order.js';
 
 const SAMPLES_PER_PARTITION = 200;
 const SAMPLES_MAX = 10_000;
-/** A sample is the first line that begins in a block of this size; longer lines count as cut. */
+/** A sample is the first line that starts in a block of this size, truncated at the block's end. */
 const BLOCK_BYTES = 8192;
 const BOUND_UNITS_MAX = 256;
 const LINE_FEED = 10;
 
-/** `reduces` - 1 boundaries, ascending by UTF-8 bytes; equal ones leave a file empty. */
+/** Returns `reduces` - 1 boundaries in byte order. Equal boundaries produce an empty file. */
 export function sampleBounds(inputs: readonly InputFile[], reduces: number): string[] {
   const samples = takeSamples(inputs, Math.min(SAMPLES_MAX, reduces * SAMPLES_PER_PARTITION));
   samples.sort(compareStrings);
@@ -31,7 +31,7 @@ function takeSamples(inputs: readonly InputFile[], wanted: number): string[] {
   const step = Math.max(1, Math.floor(totalBytes / wanted));
   const samples: string[] = [];
   const block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-  /** Where in the current file the next sample is due. */
+  /** The offset of the next sample in the current file. */
   let due = 0;
   for (const { file, path, sizeBytes } of inputs) {
     if (due < sizeBytes) {
@@ -52,7 +52,7 @@ function takeSamples(inputs: readonly InputFile[], wanted: number): string[] {
   return samples;
 }
 
-/** The first line that begins in the block; undefined when none does. */
+/** Returns the first line that starts in the block, if any. */
 function firstLine(block: Buffer, isFileStart: boolean): string | undefined {
   const start = isFileStart ? 0 : block.indexOf(LINE_FEED) + 1;
   if (!isFileStart && start === 0) return undefined;

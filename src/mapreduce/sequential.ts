@@ -1,6 +1,6 @@
 /**
- * The reference: runs an app over files one after the other, in one thread, with a Map. It shares
- * nothing with the engine but how an app is loaded, so that it can tell whether that is right.
+ * The reference implementation, which runs an app over the files in one thread, with a Map. It
+ * shares only the app loader with the engine, so tests can use it to check the engine's results.
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -8,7 +8,7 @@ import type { AppOptions, AppReference } from '../../machines/mapreduce/job-spec
 import { ConclaveError } from '../errors.js';
 import { loadApp } from './app-loader.js';
 
-/** An app in its simplest form; `map` may emit or return its pairs, at once or later. */
+/** An app in its simplest form. `map` can emit or return its pairs, and may be asynchronous. */
 export interface SequentialApp {
   map?(file: string, contents: string, emit: (key: string, value: string) => void): unknown;
   mapBytes?(
@@ -17,17 +17,17 @@ export interface SequentialApp {
     emit: (start: number, end: number, count?: number) => void,
   ): unknown;
   reduce(key: string, values: string[]): unknown;
-  /** Lines are keys alone, one per value (`sort`). */
+  /** The output has only the key, once per value (`sort`). */
   readonly keysOnly?: boolean;
 }
 
 export interface SequentialFile {
-  /** What the app is told. */
+  /** The file name that the app sees. */
   readonly file: string;
   readonly path: string;
 }
 
-/** The lines `key value` of a job, in the order of the bytes of their keys. */
+/** Returns the job's `key value` lines, sorted by the bytes of their keys. */
 export async function runSequentially(
   app: SequentialApp,
   files: readonly SequentialFile[],
@@ -68,7 +68,7 @@ async function mapOne(
   );
 }
 
-/** The built-in apps once more, as plainly as they can be written; or a user's module. */
+/** Returns a simple, independent version of a built-in app, or loads a user module. */
 export async function sequentialApp(
   reference: AppReference,
   { pattern }: AppOptions,
@@ -90,7 +90,7 @@ export async function sequentialApp(
   }
 }
 
-/** Letters, each with the marks that belong to it. */
+/** A word is a run of letters with their combining marks. */
 const WORD = /\p{L}[\p{L}\p{M}\u200c\u200d]*/gu;
 
 const wc: SequentialApp = {

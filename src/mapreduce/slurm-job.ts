@@ -1,7 +1,7 @@
 /**
- * A whole job on Slurm: planned here, run there as two arrays, of which the second waits for the
- * first. This process only looks on, in the job's directory and at Slurm; when it is gone the job
- * goes on, and the same command takes it up.
+ * Runs a whole job on Slurm. This process plans the job and submits two arrays, with the reduces
+ * depending on the maps. After that it only monitors the job's directory and Slurm. If this process
+ * exits, the job continues, and the same command can reattach to it.
  */
 
 import { existsSync } from 'node:fs';
@@ -25,24 +25,24 @@ import {
 } from './slurm.js';
 import { POLL_MS, VISIBILITY_TIMEOUT_MS, waitUntilVisible } from './visibility-wait.js';
 
-/** What the last reduce may take to commit before somebody else does it. */
+/** If the last reduce has not committed the output after this long, this process commits it. */
 const COMMIT_MS = 10_000;
-/** Slurm's controller has more to do than to answer us: it is asked ever more seldom. */
+/** The interval between `squeue` calls backs off, to limit the load on Slurm's controller. */
 const ASK_MS_MIN = 1_000;
 const ASK_MS_MAX = 15_000;
 
 export interface SlurmJobOptions extends MapReduceOptions {
-  /** Options for `sbatch`, one word each. */
+  /** Extra arguments for `sbatch`. */
   readonly onOptions: readonly string[];
-  /** Go on with the results of the same job that has failed, if there is one. */
+  /** Reuse the finished tasks of a failed run of the same job, if there is one. */
   readonly resume: boolean;
   readonly signal: AbortSignal;
 }
 
 /**
- * Resolves with the report once the output stands. Rejects as `mapReduce` does; the arrays are then
- * cancelled, and only the results of a job that may be resumed are left. When the terminal was
- * closed the job goes on.
+ * Resolves with the report once the output is committed. Rejects like `mapReduce`. On failure it
+ * cancels the arrays and removes the job's files, except for results that `--resume` can use. If
+ * the terminal is closed, the job keeps running.
  */
 export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceReport> {
   const { onOptions, resume, ...asked } = options;
@@ -51,7 +51,7 @@ export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceRep
   await requireSlurm();
   const report = earlierReport(asked);
   if (report !== undefined) {
-    onEvent({ level: 'warn', message: 'the job had ended before this command was back' });
+    onEvent({ level: 'warn', message: 'the job had already finished' });
     return report;
   }
   const known = knownJob(asked, resume);
@@ -62,7 +62,7 @@ export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceRep
     const ended = await watched.end();
     return known === undefined ? watched.timed(ended, beganMs) : ended;
   } catch (error) {
-    // The terminal was closed; whoever comes back finds the job running.
+    // The terminal was closed. Leave the job running, so that the user can reattach.
     if (signal.aborted && (signal.reason as Error).cause === 'SIGHUP') throw error;
     await cancel(Object.values(job.arrays)).catch((cause: Error) => {
       onEvent({ level: 'warn', message: `the arrays were not cancelled: ${cause.message}` });
@@ -74,7 +74,7 @@ export async function runOnSlurm(options: SlurmJobOptions): Promise<MapReduceRep
   }
 }
 
-/** The report of the same job, unless its output has gone or is to be replaced. */
+/** Returns the report of a finished run of this job, unless its output is gone or outdated. */
 function earlierReport(options: MapReduceOptions): MapReduceReport | undefined {
   const stored = PlannedJob.takeReport(options.out ?? 'mr-out', requestOf(options));
   if (stored === undefined || !stored.report.files.every((file) => existsSync(file)))
@@ -86,14 +86,17 @@ function hasChanged(sources: string | undefined, options: MapReduceOptions): boo
   return sources === undefined || sources !== hashSources(options);
 }
 
-/** The job to go on with. One that has failed only if asked: nobody sees what a module imports. */
+/**
+ * Returns the existing job to continue. A failed job requires `--resume`, because changes to the
+ * files that a module imports cannot be detected.
+ */
 function knownJob(options: MapReduceOptions, resume: boolean): PlannedJob | undefined {
   const job = PlannedJob.find(options.out ?? 'mr-out');
   if (job === undefined) return undefined;
   const isSame = job.plan.request === requestOf(options);
   if (!job.hasFailed) {
     if (!isSame) return undefined;
-    options.onEvent?.({ level: 'warn', message: 'takes up the job that runs already' });
+    options.onEvent?.({ level: 'warn', message: 'reattaching to the running job' });
     return job;
   }
   if (!resume) return undefined;
@@ -101,19 +104,19 @@ function knownJob(options: MapReduceOptions, resume: boolean): PlannedJob | unde
     const why = isSame
       ? 'its input, its module or Conclave has changed'
       : 'the command differs in more than --on-option and --workers';
-    const message = `cannot resume the job in ${job.out}: ${why}; without --resume it starts anew`;
+    const message = `cannot resume the job in ${job.out}: ${why}; remove --resume to start over`;
     throw new ConclaveError('USAGE', message);
   }
   job.resume();
-  options.onEvent?.({ level: 'warn', message: `goes on with ${mapsOf(job)} done` });
+  options.onEvent?.({ level: 'warn', message: `resuming with ${mapsOf(job)} done` });
   return job;
 }
 
-/** Keeps the results of a job, and adds that to its error. */
+/** Keeps the results of a failed job, and adds a hint about `--resume` to its error. */
 function keepForResume(job: PlannedJob, cause: unknown): ConclaveError {
   job.fail();
   const code = cause instanceof ConclaveError ? cause.code : 'JOB_FAILED';
-  const message = `${messageOf(cause)} (--resume goes on with ${mapsOf(job)} done)`;
+  const message = `${messageOf(cause)} (--resume continues with ${mapsOf(job)} done)`;
   return new ConclaveError(code, message, { cause });
 }
 
@@ -121,7 +124,7 @@ function mapsOf(job: PlannedJob): string {
   return `${job.done('map').size} of ${job.countOf('map')} maps`;
 }
 
-/** Submits what has not been. */
+/** Submits the phases that have not been submitted yet. */
 async function submitAll(job: PlannedJob, options: SlurmJobOptions): Promise<void> {
   const { onOptions: more, workers: processes, onEvent = () => {} } = options;
   let { arrays } = job;
@@ -139,11 +142,11 @@ class SlurmJob {
   readonly #job: PlannedJob;
   readonly #options: SlurmJobOptions;
   readonly #bytesTotal: number;
-  /** Since when all maps have results. */
+  /** When this process first saw results for all maps. */
   #mappedSinceMs: number | undefined;
-  /** Since when all reduces have results. */
+  /** When this process first saw results for all reduces. */
   #completeSinceMs: number | undefined;
-  /** Since when a process is over whose results are not to be seen. */
+  /** For each task, when its process was first seen to have ended without a visible result. */
   readonly #missingSinceMs = new Map<string, number>();
   readonly #reportedReasons = new Set<string>();
 
@@ -170,7 +173,7 @@ class SlurmJob {
     }
   }
 
-  /** With the times of this process: those of files may be by the clocks of several machines. */
+  /** Replaces the report's times with local ones. File timestamps may come from several clocks. */
   timed(report: MapReduceReport, beganMs: number): MapReduceReport {
     const endMs = performance.now();
     const mappedMs = this.#mappedSinceMs ?? endMs;
@@ -182,7 +185,7 @@ class SlurmJob {
     };
   }
 
-  /** The job is over. Whoever has the report reads the output next, on this machine. */
+  /** Collects the report, and waits until the output is visible on this machine. */
   async #report(): Promise<MapReduceReport> {
     const { plan, out, directory } = this.#job;
     const look = () => PlannedJob.takeReport(out, plan.request)?.report ?? !existsSync(directory);
@@ -193,10 +196,13 @@ class SlurmJob {
     const bytes = () => report.files.reduce((sum, file) => sum + (sizeOf(file) ?? Number.NaN), 0);
     if (await waitUntilVisible(() => bytes() === report.reduce.bytesOut, this.#options))
       return report;
-    throw new ConclaveError('OUTPUT', `the job is done, but ${out} does not show its output here`);
+    throw new ConclaveError(
+      'OUTPUT',
+      `the job is done, but its output in ${out} is not visible here`,
+    );
   }
 
-  /** Tells how far the job is. */
+  /** Reports progress and warnings from the job's directory. */
   async #pollDirectory(): Promise<void> {
     const job = this.#job;
     for (const message of job.takeNotes()) this.#options.onEvent?.({ level: 'warn', message });
@@ -206,7 +212,7 @@ class SlurmJob {
     if (done.size < job.countOf(phase)) return;
     this.#mappedSinceMs ??= performance.now();
     if (phase === 'map') return;
-    // The last reduce commits; should it have been killed in the middle, that is done here.
+    // The last reduce normally commits. Take over in case it was killed while doing so.
     this.#completeSinceMs ??= performance.now();
     if (performance.now() - this.#completeSinceMs > COMMIT_MS) await commit(job, this.#options);
   }
@@ -225,7 +231,7 @@ class SlurmJob {
     this.#options.onProgress?.({ phase, tasksDone, tasksTotal, bytesDone, bytesTotal });
   }
 
-  /** Throws when a process has ended without the results that it was to make. */
+  /** Throws if a process has ended without producing its results. */
   async #pollSlurm(): Promise<void> {
     const kind = this.#phase;
     const id = this.#job.arrays[kind];
@@ -234,7 +240,7 @@ class SlurmJob {
     for (const { reason } of states.filter(isStuck)) {
       if (this.#reportedReasons.has(reason)) continue;
       this.#reportedReasons.add(reason);
-      const message = `Slurm holds back ${kind}s: ${reason}; see scontrol show job ${id}`;
+      const message = `Slurm cannot start the ${kind}s: ${reason}; see scontrol show job ${id}`;
       this.#options.onEvent?.({ level: 'warn', message });
     }
     const alive = new Set(states.filter((it) => !it.isOver).map(({ element }) => element));
@@ -248,7 +254,7 @@ class SlurmJob {
     }
   }
 
-  /** Undefined when Slurm does not answer: its controller may be started again. */
+  /** Returns undefined if Slurm does not respond, because its controller may be restarting. */
   async #statesOf(id: string): Promise<readonly SlurmState[] | undefined> {
     try {
       return await statesOf(id);

@@ -1,7 +1,6 @@
 /**
- * Slurm by its own commands: submits a phase of a planned job as an array, asks what has become of
- * the processes, cancels them. Placing, queueing and starting again after the loss of a node are
- * Slurm's.
+ * Calls Slurm's commands to submit a phase of a planned job as an array, query its processes, and
+ * cancel them. Slurm handles scheduling, queueing, and requeueing after the loss of a node.
  */
 import { type ExecFileException, execFile } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
@@ -12,7 +11,7 @@ import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError, codeOf } from '../errors.js';
 import { isGone, LOGS, type PlannedJob } from './planned-job.js';
 
-/** Slurm's own limit, unless somebody has changed it, is 1001 to an array. */
+/** Slurm's default `MaxArraySize` is 1001. */
 const ARRAY_MAX = 1000;
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
 /** A line in the format that `statesOf` asks for. A site's banner may contain `|` too. */
@@ -25,31 +24,31 @@ const STATE_LINE = /^\s*[^|\s]+\|[A-Z_]+\|.*\|/;
 const IGNORED_VARIABLE = /^(SQUEUE_|SCANCEL_|SBATCH_(WAIT|ERROR)$)/;
 
 export interface SlurmOptions {
-  /** What the user adds to the options of `sbatch`. */
+  /** The user's extra arguments for `sbatch`. */
   readonly more: readonly string[];
-  /** At most so many processes at once. */
+  /** The maximum number of concurrent processes. */
   readonly processes: number | undefined;
-  /** The array that this one waits for. */
+  /** The id of the array that must succeed first. */
   readonly after?: string | undefined;
 }
 
-/** What Slurm says of one process of an array. */
+/** The state of one process of an array, according to `squeue`. */
 export interface SlurmState {
-  /** Its number in the array. */
+  /** The index in the array. */
   readonly element: number;
   readonly isOver: boolean;
-  /** As `TIMEOUT`; `reason` may say more. */
+  /** For example `TIMEOUT`. `reason` may have details. */
   readonly state: string;
   readonly reason: string;
   readonly node: string;
 }
 
-/** The processes of a phase: with more tasks than an array can have, each runs several. */
+/** Returns the array size. Beyond `ARRAY_MAX` tasks, each process runs several. */
 export function elementsOf(tasks: number): number {
   return Math.min(tasks, ARRAY_MAX);
 }
 
-/** The processes that have a task without a result, as `0-3,7`. */
+/** Lists the array indexes that have an unfinished task, in the form `0-3,7`. */
 export function pendingElements(tasks: number, done: ReadonlySet<number>): string {
   const due = new Set<number>();
   for (let task = 0; task < tasks; task++) if (!done.has(task)) due.add(task % ARRAY_MAX);
@@ -63,7 +62,7 @@ export function pendingElements(tasks: number, done: ReadonlySet<number>): strin
   return ranges.join();
 }
 
-/** Submits what is left of a phase, if anything, and resolves with the id of its array. */
+/** Submits the unfinished tasks of a phase. Resolves with the array's id, or undefined if none. */
 export async function submit(
   job: PlannedJob,
   kind: TaskKind,
@@ -78,7 +77,7 @@ export async function submit(
     `--job-name=conclave-${kind}`,
     `--array=${elements}${processes === undefined ? '' : `%${processes}`}`,
     `--output=${join(job.directory, LOGS).replaceAll('%', '%%')}/${kind}-%a`,
-    // After the loss of a node.
+    // Run a task again if its node is lost.
     '--requeue',
     ...(awaited === undefined
       ? []
@@ -108,15 +107,16 @@ function parseJobId(stdout: string): string {
   );
 }
 
-/** An id is `7`, or `7;far` on another cluster: here that number is another job's. */
+/** Converts an id to arguments. `7;far` is job 7 on the cluster `far`, not the local job 7. */
 function addressOf(id: string): readonly string[] {
   const [number = '', cluster] = id.split(';');
   return cluster === undefined ? [number] : [number, `--clusters=${cluster}`];
 }
 
 /**
- * What each process of the array runs: it says in one line what its node lacks. After `SIGTERM` it
- * waits for its task, for Slurm kills what outlives the script.
+ * Returns the batch script for the processes of an array. It prints a one-line error if the node
+ * lacks Node.js or Conclave. After `SIGTERM` it waits for its task to clean up, because Slurm kills
+ * any process that outlives the script.
  */
 export function scriptOf(
   job: Pick<PlannedJob, 'argumentsOf' | 'countOf'>,
@@ -147,7 +147,7 @@ function quoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** What Slurm still knows of an array; of what is over it forgets all after some minutes. */
+/** Queries the states of an array's processes. Slurm forgets finished ones after a few minutes. */
 export async function statesOf(id: string): Promise<readonly SlurmState[]> {
   const format = '--format=%K|%T|%r|%N';
   const [number, ...where] = addressOf(id);
@@ -167,7 +167,7 @@ export async function statesOf(id: string): Promise<readonly SlurmState[]> {
     });
 }
 
-/** What nothing comes after, unless Slurm starts it again; then it is `PENDING` at once. */
+/** The final states. A process that Slurm requeues is `PENDING` again immediately. */
 const TERMINAL_STATES = new Set([
   ...['BOOT_FAIL', 'CANCELLED', 'COMPLETED', 'DEADLINE', 'FAILED', 'NODE_FAIL'],
   ...['OUT_OF_MEMORY', 'PREEMPTED', 'REVOKED', 'TIMEOUT'],
@@ -177,14 +177,14 @@ export async function cancel(ids: readonly string[]): Promise<void> {
   await Promise.all(ids.map((id) => run('scancel', addressOf(id))));
 }
 
-/** Whether it waits for what does not come by itself: it is held, or asks for too much. */
+/** Returns true if a pending process needs intervention, because it is held or exceeds a limit. */
 export function isStuck({ state, reason }: SlurmState): boolean {
   return (
     state === 'PENDING' && /held|hold|^Partition|PerJob|^Invalid|^BadConstraints/i.test(reason)
   );
 }
 
-/** What a process of an array has said; undefined: its log is not to be seen. */
+/** Returns the log of an array's process, or undefined if it is not visible. */
 export function logOf(job: PlannedJob, kind: TaskKind, element: number): string | undefined {
   try {
     return readFileSync(join(job.directory, LOGS, `${kind}-${element}`), 'utf8');
@@ -195,17 +195,17 @@ export function logOf(job: PlannedJob, kind: TaskKind, element: number): string 
 }
 
 export interface Ending {
-  /** As `map task 3`. */
+  /** For example `map task 3`. */
   readonly task: string;
   readonly directory: string;
-  /** Undefined: Slurm has forgotten the process. */
+  /** Undefined if Slurm has forgotten the process. */
   readonly state: SlurmState | undefined;
   readonly log: string | undefined;
 }
 
 /**
- * Why a process has ended without a result, and on which node. Not `isCertain`: its result or its
- * log may yet show.
+ * Explains why a process ended without a result, and on which node. `isCertain` is false if its
+ * result or its log may still become visible.
  */
 export function causeOf({ task, directory, state, log }: Ending): {
   readonly message: string;
@@ -215,27 +215,29 @@ export function causeOf({ task, directory, state, log }: Ending): {
   const node = state?.node || last(/^node: (.+)$/gm);
   const where = node === undefined ? '' : ` on ${node}`;
   const certain = (message: string) => ({ message, isCertain: true });
-  // The task knows only the signal, not that its time was up.
+  // Prefer Slurm's state, because the task's log shows only a signal and not the reason for it.
   if (state !== undefined && !['COMPLETED', 'FAILED'].includes(state.state)) {
     return certain(`${task} was ended by Slurm${where}: ${state.state}`);
   }
   const error = last(/^error: (node .+)$/gm);
   if (error !== undefined && state?.state !== 'COMPLETED') return certain(error);
   if (state?.state !== 'FAILED') {
-    const message = `${task} has ended${where}, and ${directory} has no result of it`;
+    const message = `${task} has ended${where}, but left no result in ${directory}`;
     return { message, isCertain: false };
   }
-  // Most often Slurm cannot open the file for what the process says.
+  // The usual cause is that Slurm cannot open the log file.
   if (/^(JobLaunchFailure|RaisedSignal:53)/.test(state.reason) && !log) {
-    return certain(`${task} could not start${where}: does that node see ${directory}, with room?`);
+    return certain(
+      `${task} could not start${where}: check that the node can write to ${directory}`,
+    );
   }
-  const full = `it could not write its log: is the disk or the quota of ${directory} full?`;
+  const full = `it could not write its log: check the free space and the quota of ${directory}`;
   const output = last(/^(\w*Error\b.+)$/gm) ?? last(/^(?!node: )(.+)$/gm);
   const why = log === '' ? full : (output ?? state.reason);
   return { message: `${task} has failed${where}: ${why}`, isCertain: log !== undefined };
 }
 
-/** Throws when there is no Slurm here, before anything is made. */
+/** Throws if Slurm is not installed. Call it before creating any files. */
 export async function requireSlurm(): Promise<void> {
   await run('sbatch', ['--version']);
 }
@@ -248,7 +250,7 @@ function run(command: string, args: readonly string[], stdin = ''): Promise<stri
       if (error === null) resolve(stdout);
       else reject(failureOf(command, error, stderr));
     });
-    // A command that refuses its options does not read.
+    // A command that rejects its options exits without reading its input.
     child.stdin?.on('error', () => {});
     child.stdin?.end(stdin);
   });
@@ -256,7 +258,7 @@ function run(command: string, args: readonly string[], stdin = ''): Promise<stri
 
 function failureOf(command: string, error: ExecFileException, stderr: string): ConclaveError {
   if (codeOf(error) === 'ENOENT') {
-    const message = `there is no ${command} here: run this where Slurm's commands are`;
+    const message = `${command} was not found: run this on a machine with Slurm's commands`;
     return new ConclaveError('USAGE', message, { cause: error });
   }
   const output = stderr.trim().split('\n').join('; ') || error.message;

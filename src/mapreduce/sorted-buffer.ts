@@ -1,10 +1,10 @@
-/** Sorts what a buffer in memory holds by (partition, key, order of emission). */
+/** Sorts the pairs in a memory buffer by (partition, key, emission order). */
 import type { CountedKeys } from './byte-table.js';
 import { type KeyList, KeySorter } from './key-sort.js';
 import type { PairBuffer } from './pair-buffer.js';
 import { COUNT_BYTES_MAX, type RecordStream, writeCount } from './record-stream.js';
 
-/** Key numbers by partition, sorted within each. */
+/** Key numbers, grouped by partition and sorted within each. */
 class SortedNumbers {
   readonly #numbers: Uint32Array;
   /** Partition p is `numbers[starts[p], starts[p + 1])`. */
@@ -41,7 +41,7 @@ class SortedNumbers {
   }
 }
 
-/** A buffer's pairs, sorted; valid until the buffer is changed. */
+/** The sorted pairs of a buffer. They are valid until the buffer changes. */
 export interface SortedBuffer {
   stream(partition: number): RecordStream;
 }
@@ -52,7 +52,7 @@ export function sortPairs(buffer: PairBuffer, partitions: number): SortedBuffer 
   return { stream: (partition) => new PairStream(buffer, sorted.of(partition)) };
 }
 
-/** `of` has the partition of each key. */
+/** `of` contains the partition of each key. */
 export function sortCounts(keys: CountedKeys, of: Uint32Array, partitions: number): SortedBuffer {
   const sorted = new SortedNumbers(keys, of, { size: of.length, partitions });
   return { stream: (partition) => new CountStream(keys, sorted.of(partition)) };
@@ -87,7 +87,7 @@ class PairStream implements RecordStream {
   }
 }
 
-/** Puts each key beside its count, in a buffer of its own. */
+/** Copies each key and its encoded count into one buffer, as `RecordStream` requires. */
 class CountStream implements RecordStream {
   readonly #keys: CountedKeys;
   readonly #numbers: Uint32Array;

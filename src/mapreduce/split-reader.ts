@@ -1,7 +1,7 @@
 /**
- * Reads a split of an input file: whole, or in chunks of whole lines through one buffer. A split
- * `[start, end)` owns the lines that begin in it, so that neighbours share no line and miss none,
- * and a cut needs no look at the file beforehand.
+ * Reads a split of an input file, either whole or in chunks of whole lines. A split `[start, end)`
+ * owns the lines that start in it. Each line therefore belongs to exactly one split, and the
+ * planner can cut a file without looking for line boundaries.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import type { Split } from '../../machines/mapreduce/job-spec.js';
@@ -10,13 +10,13 @@ import { BadInputError, IoError } from './attempt-errors.js';
 import { inputChanged, requireUnchanged } from './input-fingerprint.js';
 
 const LINE_FEED = 10;
-/** What one call of the system reads at most. */
+/** The maximum size of one `read` system call. */
 const READ_BYTES_MAX = 1 << 30;
 
 export interface Chunk {
-  /** Whole lines; the last of a file may lack its line feed. Valid until the next chunk. */
+  /** Whole lines, valid until the next chunk. The file's last line may lack a line feed. */
   readonly bytes: Buffer;
-  /** Where in the file it begins. */
+  /** The chunk's offset in the file. */
   readonly offset: number;
 }
 
@@ -73,15 +73,15 @@ export function readWhole(split: Split): Buffer {
   }
 }
 
-/** The chunks of a split, in order. Only a line longer than a chunk makes the buffer grow. */
+/** Reads a split in chunks. The buffer grows only if a line does not fit into it. */
 export class ChunkReader {
   readonly #split: Split;
   readonly #fd: number;
-  /** A split's last line may reach beyond its end, but not beyond this. */
+  /** The file's size when it was opened. The split's last line may extend up to here. */
   readonly #fileEnd: number;
   #buffer: Buffer;
   #filled = 0;
-  /** How much of the buffer has been handed out. */
+  /** The number of bytes at the front of the buffer that were returned as the last chunk. */
   #taken = 0;
   /** File offset of the buffer's first byte. */
   #base: number;
@@ -102,7 +102,7 @@ export class ChunkReader {
     }
   }
 
-  /** The largest buffer that was needed, for the next reader. */
+  /** The buffer, which may have grown. The next reader can reuse it. */
   get buffer(): Buffer {
     return this.#buffer;
   }
@@ -135,7 +135,7 @@ export class ChunkReader {
     closeSync(this.#fd);
   }
 
-  /** The first line of the split is the one after the first line feed at or after `start` - 1. */
+  /** Skips to the split's first line, which follows the first line feed at or after `start` - 1. */
   #skipLineBegunBefore(): void {
     this.#base = this.#split.start - 1;
     while (this.#base < this.#split.end) {
@@ -169,7 +169,7 @@ export class ChunkReader {
     this.#filled = end;
   }
 
-  /** Where the whole lines of the split end in the buffer; 0 when more must be read first. */
+  /** Returns the end of the split's whole lines in the buffer, or 0 if more must be read first. */
   #endOfLines(): number {
     const isFileEnd = this.#base + this.#filled >= this.#fileEnd;
     const splitEnd = this.#split.end - this.#base;
@@ -188,13 +188,13 @@ export class ChunkReader {
   }
 }
 
-/** Four line feeds side by side, and what makes the comparison of four bytes at a time. */
+/** A line feed in each byte of a word, and the mask for comparing four bytes at once. */
 const LINE_FEEDS = 0x0a0a0a0a;
 const LOW_BITS = 0x7f7f7f7f;
-/** A byte of the sum of four bytes side by side overflows after so many additions. */
+/** The four one-byte counters in a word would overflow after more additions than this. */
 const ADDITIONS_MAX = 255;
 
-/** How many line feeds there are. Looks at four bytes at a time. */
+/** Counts the line feeds, four bytes at a time. */
 export function countLineFeeds(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const end = bytes.length & ~3;
@@ -204,8 +204,8 @@ export function countLineFeeds(bytes: Uint8Array): number {
     const stop = Math.min(end, i + 4 * ADDITIONS_MAX);
     let sums = 0;
     for (; i < stop; i += 4) {
-      // A byte of `other` is zero where there is a line feed; the highest bit of each byte of
-      // `~(…)` is set exactly there.
+      // A byte of `other` is zero exactly where the input has a line feed. `~(…)` sets the high bit
+      // of those bytes.
       const other = view.getInt32(i, true) ^ LINE_FEEDS;
       sums = (sums + (~(((other & LOW_BITS) + LOW_BITS) | other | LOW_BITS) >>> 7)) | 0;
     }

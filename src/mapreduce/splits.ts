@@ -1,8 +1,8 @@
 /**
- * Cuts the input into map tasks: a task per file, but large files of apps that allow it are cut,
- * and their smaller ones share tasks as long as there are enough tasks for all workers, because
- * what a task has combined need not be merged; very many small files share tasks in any case
- * (MapReduce §3.1: 16 to 64 MB a task).
+ * Divides the input into map tasks (MapReduce §3.1: 16 to 64 MB per task). By default each file is
+ * one task. For a splittable app, large files are split, and smaller files share a task as long as
+ * all workers have enough tasks. Larger tasks combine more, which leaves less to merge. A very
+ * large number of small files share tasks for any app.
  */
 import type { MapTask, Split } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../errors.js';
@@ -11,27 +11,27 @@ import type { InputFile } from './inputs.js';
 const MEBIBYTE = 1 << 20;
 const SPLIT_BYTES_MIN = 4 * MEBIBYTE;
 const SPLIT_BYTES_MAX = 64 * MEBIBYTE;
-/** So many tasks a worker: enough to even out what they take, few enough to cost little. */
+/** Enough tasks per worker to balance the load, but few enough to keep the overhead low. */
 const TASKS_PER_WORKER = 2;
-/** More files than this share tasks; up to here every file is a task of its own. */
+/** With more files than this, small files share tasks. */
 const FILES_UNGROUPED_MAX = 256;
 const GROUP_BYTES_MAX = 4 * MEBIBYTE;
-/** About how many tasks many small files make. */
+/** The approximate number of tasks that many small files are grouped into. */
 const GROUPED_TASKS = 128;
-/** What a `--split-size` may cut the input into: a task costs some milliseconds, and memory. */
+/** The most tasks that `--split-size` may produce. Each costs memory and a few milliseconds. */
 const TASKS_MAX = 100_000;
 
 export interface SplitOptions {
-  /** The app takes files in parts. */
+  /** The app accepts parts of files. */
   readonly splittable: boolean;
   readonly workers: number;
-  /** Default: by the size of the input and the number of workers, 4 to 64 MiB. */
+  /** Default: 4 to 64 MiB, depending on the input size and the number of workers. */
   readonly splitSizeBytes?: number | undefined;
 }
 
 /**
- * The map tasks, in the order of the inputs and of the positions in them. Throws `USAGE` when the
- * split size asked for would make far too many.
+ * Returns the map tasks, ordered by input and position. Throws `USAGE` if the requested split size
+ * would produce too many tasks.
  */
 export function planMapTasks(inputs: readonly InputFile[], options: SplitOptions): MapTask[] {
   const totalBytes = inputs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
@@ -40,7 +40,8 @@ export function planMapTasks(inputs: readonly InputFile[], options: SplitOptions
     : Number.POSITIVE_INFINITY;
   if (options.splitSizeBytes !== undefined) requireFewTasks(totalBytes, splitBytes);
   const even = totalBytes / (Math.max(1, options.workers) * TASKS_PER_WORKER);
-  // Small files are tasks of their own, as in the labs: sharing saves nothing, and evens out less.
+  // For a small input, keep one task per file as in the labs. Sharing would only worsen the
+  // balance.
   const isShared = options.splittable && options.splitSizeBytes === undefined;
   const shareBytes = isShared && even >= SPLIT_BYTES_MIN ? Math.min(splitBytes, even) : 0;
   const groups = new Grouping(inputs.length, shareBytes);
@@ -55,8 +56,8 @@ function requireFewTasks(totalBytes: number, splitBytes: number): void {
   if (tasks <= TASKS_MAX) return;
   throw new ConclaveError(
     'USAGE',
-    `--split-size ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, and ` +
-      `${TASKS_MAX} is the most; use at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
+    `--split-size ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, but ` +
+      `the limit is ${TASKS_MAX}; use at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
   );
 }
 
@@ -65,7 +66,7 @@ function defaultSplitBytes(totalBytes: number, workers: number): number {
   return Math.max(SPLIT_BYTES_MIN, Math.min(SPLIT_BYTES_MAX, even));
 }
 
-/** Parts of nearly equal size, none larger than `splitBytes`. An empty file is one part. */
+/** Splits a file into nearly equal parts of at most `splitBytes`. An empty file is one part. */
 function cut(input: number, inputFile: InputFile, splitBytes: number): Split[] {
   const { file, path, sizeBytes, fingerprint } = inputFile;
   const parts = Math.max(1, Math.ceil(sizeBytes / splitBytes));
@@ -88,7 +89,7 @@ class Grouping {
   #totalBytes = 0;
   #share = 0;
 
-  /** Neighbours share a task whatever their number: one task for about each `shareBytes`. */
+  /** If `shareBytes` is positive, adjacent splits are grouped into tasks of about that size. */
   constructor(files: number, shareBytes: number) {
     this.#shareBytes = shareBytes;
     this.#filesPerTask = files > FILES_UNGROUPED_MAX ? Math.ceil(files / GROUPED_TASKS) : 1;
@@ -97,8 +98,8 @@ class Grouping {
   add(split: Split): void {
     const bytes = split.end - split.start;
     const last = this.#groups.at(-1);
-    // By where its middle lies in the whole input: so what is too much or too little in one task
-    // is made up for in the next, and there are not more tasks than shares.
+    // Assign a split by the position of its midpoint in the whole input. Rounding errors then do
+    // not accumulate, and there are never more tasks than shares.
     const share = Math.floor((this.#totalBytes + bytes / 2) / this.#shareBytes);
     const isSameShare = this.#shareBytes > 0 && share === this.#share;
     const together = this.#groupBytes + bytes;

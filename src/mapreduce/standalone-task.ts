@@ -1,6 +1,6 @@
 /**
- * Runs one task of a job by itself, where no coordinator is: the same `task` chart decides what
- * becomes of its attempts, and the same port runs them. For jobs whose tasks others start.
+ * Runs one task without a coordinator, for jobs whose tasks an external scheduler starts. It uses
+ * the same `task` chart for retries and the same port for attempts as a local job.
  */
 
 import type { TaskEvent as PortEvent } from '../../actors/mapreduce/tasks-port.js';
@@ -35,14 +35,14 @@ export interface StandaloneTaskOptions {
   readonly job: JobSpec;
   readonly kind: TaskKind;
   readonly index: number;
-  /** A map's input; none for a reduce. */
+  /** The input of a map. Empty for a reduce. */
   readonly splits: readonly Split[];
-  /** What an attempt is to do; `skip` are the records that it leaves out. */
+  /** Builds the assignment for an attempt. `skip` lists the records to skip. */
   readonly assign: (id: AttemptId, attempt: number, skip: readonly RecordId[]) => Assignment;
   readonly signal: AbortSignal;
-  /** Hears, in one line, why an attempt came to nothing. */
+  /** Called with a one-line message when an attempt fails. */
   readonly onRetry: (message: string) => void;
-  /** Hears, in one line, why the task takes long. */
+  /** Called with a one-line message that explains why the task is slow. */
   readonly onSlow: (message: string) => void;
 }
 
@@ -54,9 +54,9 @@ export interface StandaloneTaskResult {
 }
 
 /**
- * Resolves once an attempt has left its files in the job's directory. Rejects with `JOB_FAILED`
- * when the task has failed for good, and with the signal's reason when that aborts; then it has
- * left none.
+ * Resolves once an attempt has written its files to the job's directory. Rejects with `JOB_FAILED`
+ * if the task fails permanently, or with the signal's reason if it aborts. In both cases no files
+ * remain.
  */
 export async function runStandaloneTask(
   options: StandaloneTaskOptions,
@@ -78,7 +78,7 @@ class StandaloneTask {
   readonly #skipped: SkippedRecord[] = [];
   #state: TaskState;
   #progress: Progress = NO_PROGRESS;
-  /** The frequent key that was last seen in hand, in this attempt or one before. */
+  /** The most recent frequent key, from this attempt or an earlier one. */
   #held: { readonly key: string; readonly since: number; isReported: boolean } | undefined;
   #resolve: (result: StandaloneTaskResult) => void = () => {};
   #reject: (error: unknown) => void = () => {};
@@ -140,7 +140,7 @@ class StandaloneTask {
     }
   }
 
-  /** The attempt is in this process: what makes no progress hangs, and is never just unheard of. */
+  /** Sends the chart a heartbeat and checks the deadline, so a stalled attempt counts as hung. */
   #tick(): void {
     const [attempt] = this.#state.context.live;
     if (attempt === undefined) return;
@@ -174,7 +174,7 @@ class StandaloneTask {
     } else if (after.value === 'idle') this.#begin();
   }
 
-  /** The chart finds that an attempt hangs, and knows nothing of keys. */
+  /** Adds the frequent key to a timeout, because the chart detects timeouts but not keys. */
   #failure(state: TaskState): ConclaveError {
     const last = state.context.lastFailure;
     const lastFailure =

@@ -1,6 +1,7 @@
 /**
- * How long a line or a word may be in the thread of a built-in app: one that its heap cannot hold
- * would make V8 abort the whole process. User modules have a process to lose (process-pool.ts).
+ * Limits the length of a line or word for built-in apps. They run in a thread, where a string that
+ * is too large for the heap would make V8 abort the whole process. User modules need no limit,
+ * because they run in a child process (process-pool.ts).
  */
 import { constants, isAscii } from 'node:buffer';
 import { resourceLimits } from 'node:worker_threads';
@@ -10,54 +11,54 @@ import { TooLargeError } from './attempt-errors.js';
 import type { InputFile } from './inputs.js';
 
 const MEBIBYTE = 1 << 20;
-/** As text, as the key of a pair and as a part of the output: so often a text is in memory. */
+/** The number of copies of a text to allow for: as input, as the key of a pair, and as output. */
 const COPIES = 4;
-/** Any heap has room for this, so that the usual is not looked at. */
+/** Every heap can hold a text of this size, so shorter texts are not checked. */
 export const SHORT_TEXT_BYTES = MEBIBYTE;
 
-/** A unit of a string is at most so many bytes of UTF-8: no string holds more than this. */
+/** A code unit takes at most 3 bytes of UTF-8, so a larger file cannot fit into one string. */
 const WHOLE_TEXT_BYTES_MAX = constants.MAX_STRING_LENGTH * 3;
-/** Said of a file that is more than one string or one buffer can hold. */
+/** The error message for a file that exceeds the maximum size of a string or buffer. */
 export const FILE_TOO_LARGE_MESSAGE =
-  'it is too large to be given to the app as a whole; export splittable = true from the module, ' +
-  'and it gets some whole lines at a time';
+  'it is too large to pass to the app as a whole; export splittable = true from the module to ' +
+  'receive it in chunks of whole lines';
 
-/** Whether smaller ones fit is seen when they are read: it depends on what they hold. */
+/** Rejects files that cannot fit into a string. Smaller files are checked when they are read. */
 export function requireWholeTexts(inputs: readonly InputFile[]): void {
   const large = inputs.find(({ sizeBytes }) => sizeBytes > WHOLE_TEXT_BYTES_MAX);
   if (large === undefined) return;
   throw new ConclaveError('INPUT', `cannot read ${large.file}: ${FILE_TOO_LARGE_MESSAGE}`);
 }
 
-/** Any thread gets at least so much heap. */
+/** The minimum heap limit of an attempt's thread. */
 export const HEAP_MIB_MIN = 256;
 
-/** The heap of a thread that runs reduces, and maps of what is cut into splits. */
+/** Returns the heap limit for reduces, and for the maps of a splittable app. */
 export function baseHeapMebibytes(job: JobSpec): number {
   return Math.max(HEAP_MIB_MIN, Math.ceil(job.memoryBytes / MEBIBYTE));
 }
 
-/** Where the text begins. */
+/** The position at which a text starts. */
 export interface TextPlace {
   readonly file: string;
   readonly offset: number;
 }
 
-/** Throws TooLargeError for bytes that this thread, or one with that heap, cannot have as text. */
+/** Throws TooLargeError if the text would not fit into this thread's heap or `heapMebibytes`. */
 export function requireHeapFor(
   bytes: Uint8Array,
   place: TextPlace,
   heapMebibytes = Number.POSITIVE_INFINITY,
 ): void {
   if (bytes.length <= SHORT_TEXT_BYTES) return;
-  // None in the main thread, where tests run attempts.
+  // The main thread, in which tests and filters run attempts, has no resource limits.
   const own = resourceLimits.maxOldGenerationSizeMb ?? Number.POSITIVE_INFINITY;
   const heapBytes = Math.min(own, heapMebibytes) * MEBIBYTE;
   const textBytes = bytes.length * (isAscii(bytes) ? 1 : 2);
   if (textBytes * COPIES <= heapBytes) return;
   const needed = Math.ceil((textBytes * COPIES) / MEBIBYTE);
   throw new TooLargeError(
-    `${place.file}: the line or word at byte ${place.offset} has ${bytes.length} bytes, too many ` +
-      `for the memory of a worker; by --memory each worker should have ${needed} MiB`,
+    `${place.file}: the line or word at byte ${place.offset} has ${bytes.length} bytes, which ` +
+      `is too large for a worker's memory; set --memory to at least ${needed} MiB per worker`,
   );
 }

@@ -1,20 +1,20 @@
 /**
- * A network file system answers from what a machine has seen before, so what another machine has
- * made may show late. Whoever knows that something must be there waits for it here.
+ * Waits for files to become visible. A network file system caches directories on each client, so a
+ * file that another machine has created may appear late.
  */
 import { performance, sleep } from '../timers.js';
 
-/** NFS believes what it knows of a directory for up to 60 s (`acdirmax`). */
+/** NFS caches the attributes of a directory for up to 60 s (`acdirmax`). */
 export const VISIBILITY_TIMEOUT_MS = 70_000;
 export const POLL_MS = 250;
 
 export interface VisibilityWait {
   readonly signal: AbortSignal;
-  /** Default: `LATE_MS`. */
+  /** Default: `VISIBILITY_TIMEOUT_MS`. */
   readonly visibilityTimeoutMs?: number;
 }
 
-/** The first that `look` finds; undefined when it is not just late. Rejects when aborted. */
+/** Polls `probe` until it finds something. Returns undefined on timeout, and rejects on abort. */
 export async function waitUntilVisible<T>(
   probe: () => T | undefined | false,
   { signal, visibilityTimeoutMs = VISIBILITY_TIMEOUT_MS }: VisibilityWait,

@@ -1,44 +1,47 @@
 /**
- * Finds words in UTF-8 bytes. A word is a run of Unicode letters (\p{L}) with the marks that belong
- * to them: the vowels of Hindi and Thai, accents that are code points of their own, the joiners in
- * words of Persian (UAX #29, WB4). Of ASCII text 32 bytes at a time become 32 bits that say which
- * of them are letters, and words begin and end where neighbouring bits differ: no branch depends on
- * a single byte. Where a longer sequence is among the 32 they are decoded one by one, and what a
- * code point is to words is looked up in blocks of 256 that are filled when first met.
+ * Finds words in UTF-8 bytes. A word is a run of Unicode letters (\p{L}) with their marks, such as
+ * Hindi and Thai vowels, combining accents, and the joiners in Persian words (UAX #29, WB4).
+ *
+ * ASCII text is processed 32 bytes at a time, without a branch per byte. The bytes become a 32-bit
+ * mask of letters, and words start and end where adjacent bits differ. A span that contains other
+ * characters is decoded one character at a time, and each code point is classified with lazily
+ * built tables of 256 entries.
  */
 
-/** So many bytes have their bits in one number, the first byte in the highest bit. */
+/** The number of bytes per bit mask. The first byte corresponds to the highest bit. */
 const SPAN_BYTES = 32;
 const FIRST_BIT = 0x80000000 | 0;
 
-/** Four bytes side by side in a number: what tells upper from lower case, ASCII from the rest. */
+/** Masks for four bytes in a word: the bit for lower case, and the bit for non-ASCII. */
 const CASE_BITS = 0x20202020;
 const HIGH_BITS = 0x80808080 | 0;
-/** Added to a byte below 0x80 they set its highest bit if it is `a` or more; if more than `z`. */
+/** Adding these to an ASCII byte sets its high bit if it is at least `a`, or above `z`. */
 const FROM_A = 0x1f1f1f1f;
 const BEYOND_Z = 0x05050505;
-/** A product with this gathers bits 0, 8, 16 and 24 in the four highest bits, in that order. */
+/** Multiplying by this gathers bits 0, 8, 16 and 24 in the four highest bits, in that order. */
 const GATHER = (1 << 31) | (1 << 22) | (1 << 13) | (1 << 4);
 
-/** Four bits, the first byte's highest: which of four bytes, all of them ASCII, are letters. */
+/**
+ * Returns a 4-bit mask of the letters among four ASCII bytes. The first byte is the highest bit.
+ */
 function lettersOf(four: number): number {
   const lower = four | CASE_BITS;
   const isLetter = ((lower + FROM_A) ^ (lower + BEYOND_Z)) & HIGH_BITS;
   return Math.imul(isLetter >>> 7, GATHER) >>> 28;
 }
 
-/** A word as an expression, for text in strings. */
+/** The same definition of a word as a regular expression, for strings. */
 export const WORD = /\p{L}[\p{L}\p{M}\u200c\u200d]*/gu;
 
 const isLetter = /^\p{L}$/u;
 const isMark = /^[\p{M}\u200c\u200d]$/u;
 const BLOCK_BITS = 8;
-/** What a code point is to words; 0 is no part of any. */
+/** The classes of code points. Class 0 is not part of any word. */
 const LETTER = 1;
-/** It belongs to the letter before it. */
+/** A mark belongs to the preceding letter. */
 const MARK = 2;
 
-/** What code points are to words, remembered by blocks of 256. */
+/** Classifies code points, and caches the result in blocks of 256. */
 class LetterBlocks {
   readonly #blocks: (Uint8Array | undefined)[] = new Array(0x110000 >> BLOCK_BITS).fill(undefined);
 
@@ -62,13 +65,13 @@ class LetterBlocks {
 const letters = new LetterBlocks();
 
 /**
- * Calls `found(start, end)` for each word in `bytes`, in order. Bytes that are not UTF-8 belong to
- * no word (they stand for U+FFFD, which is no letter).
+ * Calls `found(start, end)` for each word in `bytes`, in order. Invalid UTF-8 is treated like
+ * U+FFFD, which is not a letter.
  */
 export function forEachWord(bytes: Uint8Array, found: (start: number, end: number) => void): void {
   const { length } = bytes;
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
-  /** Where the word in hand begins; -1 between words. */
+  /** The start of the current word, or -1 between words. */
   let start = -1;
   for (let at = 0; at < length; ) {
     if (at + SPAN_BYTES <= length) {
@@ -121,8 +124,8 @@ export function forEachWord(bytes: Uint8Array, found: (start: number, end: numbe
 }
 
 /**
- * The number of bytes of the letter that starts at `at`, or inside a word of the mark; 0 if it is
- * neither.
+ * Returns the size in bytes of the letter at `at`, or of the mark if `isInWord`. Otherwise returns
+ * 0.
  */
 function letterSize(bytes: Uint8Array, at: number, isInWord: boolean): number {
   const lead = bytes[at] as number;
@@ -133,7 +136,7 @@ function letterSize(bytes: Uint8Array, at: number, isInWord: boolean): number {
   return longLetterSize(bytes, at, isInWord);
 }
 
-/** The same of what starts with a byte ≥ 0x80. */
+/** Like `letterSize`, for a character whose first byte is at least 0x80. */
 function longLetterSize(bytes: Uint8Array, at: number, isInWord: boolean): number {
   const lead = bytes[at] as number;
   if (lead < 0xc2 || lead > 0xf4) return 0;

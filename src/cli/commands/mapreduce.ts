@@ -15,51 +15,51 @@ import {
 const options = {
   out: text('--out <dir>', { text: 'output directory', initial: './mr-out' }),
   reduces: integer('--reduces <n>', {
-    text: 'reduce tasks, and so output files, 1 to 10000',
+    text: 'number of reduce tasks and of output files, 1 to 10000',
     min: 1,
     max: 10_000,
     initial: 10,
   }),
   workers: integer('--workers <n>', {
-    text: 'workers, each on a thread of its own, 1 to 64',
+    text: 'number of workers, each on its own thread, 1 to 64',
     min: 1,
     max: 64,
     initial: undefined,
     shown: 'one per core',
   }),
   taskTimeoutMs: integer('--task-timeout <ms>', {
-    text: 'milliseconds without progress after which a task goes to another worker too',
+    text: 'milliseconds without progress before a task also goes to a second worker',
     min: 10,
     max: 86_400_000,
     initial: 10_000,
   }),
   maxAttempts: integer('--max-attempts <n>', {
-    text: 'failed attempts at a task that fail the job, 1 to 1000',
+    text: 'fail the job after this many failed attempts at one task, 1 to 1000',
     min: 1,
     max: 1000,
     initial: 10,
   }),
   skipBadRecords: toggle(
     '--skip-bad-records',
-    'leave out records that killed 3 attempts, and report them',
+    'skip and report a record after 3 attempts have failed on it',
   ),
   combine: choiceOfTwo('combine', {
-    text: 'combine values before they are written',
-    shown: 'if the app has a combiner',
+    text: 'run the combiner on the output of each map task',
+    shown: 'on if the app has a combiner',
   }),
   splitSizeBytes: bytes('--split-size <bytes>', {
-    text: 'bytes of input for a map task',
+    text: 'input bytes per map task',
     min: 1,
     max: 2 ** 40,
     initial: undefined,
-    shown: 'by the size of the input',
+    shown: '4M to 64M, by input size',
   }),
   memoryBytes: bytes('--memory <bytes>', {
-    text: 'bytes of buffers of all workers together, beyond which they spill to disk',
+    text: 'total buffer memory of all workers, which spill to disk beyond it',
     min: 2 ** 20,
     max: 2 ** 40,
     initial: undefined,
-    shown: '64M a worker',
+    shown: '64M per worker',
   }),
   format: oneOf('--format <format>', {
     text: 'text: \'key value\' lines; jsonl: ["key","value"] lines',
@@ -67,56 +67,53 @@ const options = {
     initial: 'text',
   }),
   pattern: text('--pattern <expression>', {
-    text: "what 'grep' looks for: a JavaScript regular expression, flag u",
+    text: "the JavaScript regular expression (flag u) that 'grep' searches for",
     initial: undefined,
-    shown: 'none; grep needs it',
-    // An expression that matches every line.
+    shown: 'none; required for grep',
+    // The empty expression matches every line.
     mayBeEmpty: true,
   }),
   encoding: text('--encoding <name>', {
-    text: 'encoding of files that do not say it, such as windows-1252, shift_jis or utf-16le',
+    text: 'encoding of files without a byte order mark, such as windows-1252 or utf-16le',
     initial: undefined,
-    shown: 'UTF-8; other files are refused',
+    shown: 'UTF-8; invalid files are rejected',
   }),
   replicatedCoordinator: toggle(
     '--replicated-coordinator',
-    'replicate the coordinator, on three threads: the job outlives the death of one',
+    'run the coordinator as three replicas, so that the job survives losing one',
   ),
   force: toggle('--force', 'replace the output of an earlier job'),
   on: oneOf('--on <where>', {
     text:
-      'where tasks run: threads, here; slurm; kubernetes: plans them and prints the manifest; ' +
-      'elsewhere: plans them and says how to start each',
+      'where tasks run: threads (this machine), slurm, kubernetes (prints a manifest) or ' +
+      'elsewhere (prints the command for each task)',
     words: ['threads', 'slurm', 'kubernetes', 'elsewhere'],
     initial: 'threads',
   }),
   onOptions: texts('--on-option <option>', {
     text:
-      'as often as needed, with slurm: an option for sbatch, such as --partition=long; with ' +
-      'kubernetes: claim=<volume>, mount=<path> and, if need be, image=<name>',
+      'repeatable; for slurm, an sbatch option such as --partition=long; for kubernetes, ' +
+      'claim=<volume>, mount=<path> and optionally image=<name>',
     shown: 'none',
   }),
-  resume: toggle(
-    '--resume',
-    'with slurm: go on with the finished tasks of the job that has failed',
-  ),
+  resume: toggle('--resume', 'with slurm: resume a failed job, keeping its finished tasks'),
   task: oneOf('--task <phase>', {
-    text: 'run one task, map or reduce, of the job that is planned in --out, instead of a job',
+    text: 'run a single map or reduce task of the job that is planned in --out',
     words: ['map', 'reduce'],
     initial: undefined,
     shown: 'none',
   }),
   number: integer('--number <n>', {
-    text: 'with --task: which one, from 0 on',
+    text: 'with --task: the number of the task, starting at 0',
     min: 0,
     max: 10_000_000,
     initial: undefined,
-    shown: 'that of the array job that it is part of',
+    shown: 'the index in the array job',
   }),
   job: text('--job <id>', {
-    text: 'with --task: of this job only, whose plan it waits for if the folder shows it late',
+    text: "with --task: the job's id; waits for its plan to appear on a shared file system",
     initial: undefined,
-    shown: 'the one in --out',
+    shown: 'the job in --out',
   }),
 };
 
@@ -125,17 +122,17 @@ export type MapReduceInvocation = Invocation<ValuesOf<typeof options>>;
 export const mapreduce = defineCommand({
   name: 'mapreduce',
   summary: 'run a MapReduce job over files on worker threads',
-  first: "All that reduce is given is text: for emit(word, 1) it gets '1', not 1.",
+  first: "reduce receives strings: after emit(word, 1) it gets '1', not 1.",
   usage: '<app> <input…> [options]',
   operands: [
     {
       name: 'app',
       text: 'wc, indexer, grep, sort, or the path of a module (.js, .mjs, .cjs, .ts)',
-      // With --task there is none.
+      // `--task` takes no app.
       isRequired: false,
       isVariadic: false,
     },
-    // Not required here: a job without input is a job that failed, not wrong usage.
+    // Optional here, so that missing input is reported as an INPUT error instead of a usage error.
     {
       name: 'input',
       text: 'files, directories (recursively, without dot-files) or globs',
@@ -145,22 +142,23 @@ export const mapreduce = defineCommand({
   ],
   options,
   notes: [
-    'Sizes are bytes, or have a suffix: 64K is 65536, 16M is 16777216, 1G is 1073741824.',
-    'Files in UTF-16 with a mark of the byte order, and files that gzip or zstd has compressed, ' +
-      'are read as the text in them.',
+    'Sizes are in bytes, with an optional suffix: 64K is 65536, 16M is 16777216, 1G is ' +
+      '1073741824.',
+    'UTF-16 files with a byte order mark, and gzip or zstd files, are decoded automatically.',
     'A module exports map(file, contents, emit) or mapBytes(file, bytes, emit), and ' +
-      'reduce(key, values); and if it likes combine, partition and splittable.',
-    "'mapreduce map <app>' and 'mapreduce reduce <app>' are filters for Hadoop Streaming, Spark " +
-      'and the shell: from standard input to standard output, pairs as lines with a tab.',
+      'reduce(key, values). It may also export combine, partition and splittable.',
+    "'mapreduce map <app>' and 'mapreduce reduce <app>' are filters for Hadoop Streaming, " +
+      'Spark and the shell. They use standard input and output, with one tab-separated pair ' +
+      'per line.',
   ],
   examples: [
     { line: "mapreduce wc 'books/*.txt' --out counts", does: 'count the words of some books' },
     { line: "mapreduce grep --pattern 'err(or)?' logs", does: 'find lines in a directory' },
     { line: 'mapreduce ./my-app.mjs data --reduces 4', does: 'run your own map and reduce' },
-    { line: 'mapreduce ./my-app.mjs data --on slurm', does: 'the same on a cluster' },
+    { line: 'mapreduce ./my-app.mjs data --on slurm', does: 'run a job on a cluster' },
     {
       line: 'mapreduce map wc <in | LC_ALL=C sort | conclave mapreduce reduce wc',
-      does: 'the same as filters',
+      does: 'count words with filters',
     },
   ],
   run: async (invocation) => {

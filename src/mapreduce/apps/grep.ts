@@ -1,9 +1,9 @@
-/** Finds the lines, without their ends, that match a JavaScript expression, with flag `u`. */
+/** Finds the lines that match a JavaScript regular expression (flag `u`), ignoring line endings. */
 import type { Emit, Place } from '../app.js';
 
 /**
- * Makes the app for one pattern. Key `file:line-number`, value the line. Throws a SyntaxError for a
- * pattern that is none.
+ * Creates the app for a pattern. The key is `file:line-number` and the value is the line. Throws a
+ * SyntaxError for an invalid pattern.
  */
 export function makeGrep(pattern: string) {
   const expression = new RegExp(pattern, 'u');

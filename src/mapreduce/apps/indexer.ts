@@ -1,21 +1,21 @@
 /**
- * Builds an inverted index: for each word, how many files have it and which, by base name, or by
- * path where several files have one base name.
+ * Builds an inverted index: for each word, the number of files that contain it and their names. A
+ * file is listed by its base name, or by its path if several files share that base name.
  */
 import type { Emit } from '../app.js';
 import { compareStrings } from '../key-order.js';
 import { WORD } from '../words.js';
 
-/** What is found twice, in two parts of one file, `reduce` counts once. */
+/** Files can be split, because `reduce` removes duplicate names. */
 export const splittable = true;
 
-/** `shared` has the base names of more than one file. */
+/** `shared` contains the base names that belong to more than one file. */
 export function makeMap(shared: ReadonlySet<string>) {
   return (file: string, contents: string, emit: Emit): undefined => {
     const base = file.slice(file.lastIndexOf('/') + 1);
     const name = shared.has(base) ? file : base;
     const expression = new RegExp(WORD);
-    // One by one: the words of a long line, all in one array, are more than a thread's heap holds.
+    // Match one word at a time. An array of all words of a long line can exhaust the heap.
     const words = new Set<string>();
     for (let found = expression.exec(contents); found; found = expression.exec(contents)) {
       words.add(found[0]);
@@ -26,11 +26,11 @@ export function makeMap(shared: ReadonlySet<string>) {
 
 export const map = makeMap(new Set());
 
-/** Where the order of UTF-16 units may not be that of the bytes. */
+/** With surrogates, the order of UTF-16 code units can differ from the order of UTF-8 bytes. */
 const SURROGATE = /[\ud800-\udfff]/;
 
 export function reduce(_word: string, names: readonly string[]): string {
-  // The engine's own order is hundreds of times as fast, and thousands of files can have a word.
+  // Try the native sort first: it is far faster, and a word can occur in thousands of files.
   const files = [...new Set(names)].sort();
   const list = files.join(',');
   return `${files.length} ${SURROGATE.test(list) ? files.sort(compareStrings).join(',') : list}`;

@@ -1,7 +1,7 @@
 /**
- * Sorts lines by their bytes, without their ends: LF or CRLF. The line is the key; the engine sorts
- * by keys anyway, and ranges that are sampled beforehand (sample.ts) make the output files follow
- * each other in order.
+ * Sorts lines by their bytes, ignoring the LF or CRLF at the end. Each line is a key, and the
+ * engine already sorts by key. Sampled key ranges (sample.ts) make the order continue from one
+ * output file to the next.
  */
 import type { EmitBytes } from '../app.js';
 
@@ -10,7 +10,7 @@ const CARRIAGE_RETURN = 13;
 
 export const splittable = true;
 
-/** Equal lines are kept once with their number. */
+/** Equal lines are stored once, with a count. */
 export const combine = 'sum';
 
 export function mapBytes(_file: string, bytes: Uint8Array, emit: EmitBytes): undefined {

@@ -1,12 +1,12 @@
 /**
- * Counts words. The example of an app that works on bytes: `mapBytes` finds the words where they
- * lie in the file and names them by their position, and with `combine = 'sum'` the engine counts
- * them in a table of bytes; no string is made per word.
+ * Counts words, and shows how an app works on bytes. `mapBytes` emits each word as a range of the
+ * input, and with `combine = 'sum'` the engine counts the ranges in a hash table. No string is
+ * allocated per occurrence.
  */
 import type { EmitBytes } from '../app.js';
 import { forEachWord } from '../words.js';
 
-/** A word never reaches beyond its line, so a file may be cut among tasks at any line. */
+/** A word never spans lines, so a file can be split at any line. */
 export const splittable = true;
 
 export const combine = 'sum';
