@@ -1,5 +1,5 @@
 /** The pipes to the process that runs user code, with many messages in flight. */
-import { writeFileSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
@@ -54,7 +54,7 @@ test('process pool: each attempt gets its own reply and progress, and all that i
     const path = join(directory, `input-${number}`);
     writeFileSync(path, lines.join('\n'));
     const name = number % 20 === 7 ? 'endless' : 'plain';
-    const split = { input: number, file: name, path, start: 0, end: 1_000_000 };
+    const split = { input: number, file: name, path, start: 0, end: statSync(path).size };
     const task = { kind: 'map', index: number, splits: [split], bytes: 1 } as const;
     const attempt: TaskAttempt = { id: `m${number}.1`, attempt: 1, task, skip: [], job };
     const buffer = makeProgressBuffer();
