@@ -108,8 +108,8 @@ function messageOfEnd(
   const input = parts.kind === 'map' ? nameInputs(context.plan[parts.index]?.splits ?? []) : '';
   const task = `${parts.kind} task ${parts.index}${input === '' ? '' : ` (${input})`}`;
   const who = `${task}, attempt ${parts.attempt} on ${attempt.worker}`;
-  if (end === 'silent') return `${who}: the worker is not responding`;
-  return failure === null ? `${who}: revoked` : `${who}: ${failure.message}`;
+  if (end === 'silent') return `${who}: nothing heard of the worker`;
+  return failure === null ? `${who}: taken back` : `${who}: ${failure.message}`;
 }
 
 function namesOfEnd(end: AttemptEnd, isBackup: boolean): readonly (keyof Tally)[] {
@@ -179,6 +179,7 @@ export function describeFailure(task: TaskState, splits: readonly Split[]): JobF
   if (cause === null) throw new Error(`${kind} task ${index} failed without a failure`);
   const input = kind === 'map' ? ` (${cause.file ?? nameInputs(splits)})` : '';
   const times = failuresCount === 1 ? 'failed' : `failed ${failuresCount} times`;
-  const advice = cause.kind === 'timeout' ? '; if the task is just slow, raise --task-timeout' : '';
+  const advice =
+    cause.kind === 'timeout' ? '; if it is only slow, give it more time with --task-timeout' : '';
   return { message: `${kind} task ${index}${input} ${times}: ${cause.message}${advice}`, cause };
 }

@@ -177,7 +177,7 @@ export interface PhaseReport {
  * An input line that `skipBadRecords` skipped. `offset` is its byte position in `file`.
  *
  * @example
- * const report = await mapReduce({ app: './app.mjs', inputs: ['logs'], skipBadRecords: true });
+ * const report = await mapReduce({ app: myAppUrl, inputs: ['logs'], skipBadRecords: true });
  * for (const { file, offset } of report.skippedRecords) console.log(file, offset);
  */
 export interface SkippedRecord extends RecordId {

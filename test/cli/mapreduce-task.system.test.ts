@@ -63,12 +63,12 @@ test('mapreduce --task: takes its number from the array that it is part of', asy
   t.equal((await conclave(plan, { cwd })).code, 0);
   const run = (task: string, env: NodeJS.ProcessEnv) =>
     conclave(['mapreduce', '--task', task], { cwd, env });
-  t.match(await run('map', {}), { code: 2, stderr: /which task\? Give --number/ });
+  t.match(await run('map', {}), { code: 2, stderr: /--task needs --number/ });
   t.match(await run('map', { SLURM_ARRAY_TASK_ID: '0' }), { stdout: /^map task 0: / });
   t.match(await run('map', { JOB_COMPLETION_INDEX: '1' }), { stdout: /^map task 1: / });
   t.match(await run('map', { SLURM_ARRAY_TASK_ID: '2' }), { code: 2, stderr: /no map task 2/ });
   const other = await conclave(['mapreduce', 'sort', 'in'], { cwd });
-  t.match(other, { code: 1, stderr: /^error: a job whose tasks others run is not over in / });
+  t.match(other, { code: 1, stderr: /^error: .* has an unfinished cluster job/ });
   t.match(await run('reduce', { AWS_BATCH_JOB_ARRAY_INDEX: '0' }), { stdout: /^reduce task 0: / });
   t.same(readdirSync(join(cwd, 'mr-out')), ['mr-out-0']);
 });

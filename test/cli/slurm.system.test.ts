@@ -104,14 +104,14 @@ test('mapreduce --on slurm: the same command takes up its job, Ctrl-C ends it', 
   await said(join(cwd, 'map-on'));
   terminal.kill('SIGKILL');
   const other = await conclave(['mapreduce', 'wc', 'in', '--on', 'slurm'], { cwd, env });
-  t.match(other, { code: 1, stderr: /a job whose tasks others run is not over/ });
+  t.match(other, { code: 1, stderr: /has an unfinished cluster job/ });
   const again = conclave(job, {
     ...{ cwd, env },
     onStderr: () => writeFileSync(join(cwd, 'map-go'), ''),
   });
   await said(join(cwd, 'reduce-on'));
   writeFileSync(join(cwd, 'reduce-go'), '');
-  t.match(await again, { code: 0, stderr: 'takes up the job that runs already\n' });
+  t.match(await again, { code: 0, stderr: 'reattaching to the running job\n' });
   t.same(outputOf(join(cwd, 'mr-out')), WAITED);
   for (const name of ['map-on', 'map-go', 'mr-out']) rmSync(join(cwd, name), { recursive: true });
   const stopWhen = { exists: join(cwd, 'map-on'), signal: 'SIGINT' } as const;
@@ -155,7 +155,7 @@ test('mapreduce --on slurm: what goes wrong is one line with its cause', { skip 
   t.match(bad, { code: 1, stdout: '', stderr: one });
   t.match(unseen, {
     code: 1,
-    stderr: /^error: map task 0 could not start on n[12]: does that node see .*\n$/,
+    stderr: /^error: map task 0 could not start on n[12]: check that the node can write to .*\n$/,
   });
   t.match(refused, { code: 1, stderr: /^error: Slurm refused: .*partition.*\n$/ });
   t.same(readdirSync(cwd).sort(), ['bad.mjs', 'in'], 'nothing is left');
@@ -169,7 +169,7 @@ export const reduce = () => fs.readFileSync('needed', 'utf8');`;
   const cwd = workshop(t, { ...BOOKS, 'app.mjs': app });
   const job = 'mapreduce ./app.mjs in/a.txt --reduces 1 --max-attempts 1 --on slurm'.split(' ');
   const here = { cwd, env: slurm.env };
-  const stderr = /^error: node n.*needed.*--resume goes on with 1 of 1 maps done\)\n$/;
+  const stderr = /^error: node n.*needed.*--resume continues with 1 of 1 maps done\)\n$/;
   t.match(await conclave(job, here), { code: 1, stderr });
   writeFileSync(join(cwd, 'needed'), 'there');
   const resumed = await conclave([...job, '--resume', '--on-option', '--hold'], {
@@ -179,7 +179,7 @@ export const reduce = () => fs.readFileSync('needed', 'utf8');`;
       if (id !== undefined) slurm.ask('scontrol', 'release', id);
     },
   });
-  t.match(resumed, { code: 0, stderr: /^goes on .*\nSlurm holds back reduces: .*\n$/ });
+  t.match(resumed, { code: 0, stderr: /^resuming .*\nSlurm cannot start the reduces: .*\n$/ });
   t.same(readdirSync(join(cwd, 'mr-out')), ['mr-out-0']);
   t.same(outputOf(join(cwd, 'mr-out')), ['a there']);
   t.equal(readFileSync(join(cwd, 'maps'), 'utf8'), 'x');
@@ -232,7 +232,7 @@ test('mapreduce --on slurm: what a node or the folder does reaches the user', {
   t.match(late, { code: 0 });
   t.same(outputOf(join(cwd, 'late')), ['and 1', 'cat 1', 'dog 1', 'the 2']);
   t.ok(JSON.parse(late.stdout).wallSeconds < 86_400, "the nodes' clocks do not count");
-  t.match(uneven, { code: 0, stderr: /^reduce task . on n[12] takes long: it has 100% .*\n$/ });
+  t.match(uneven, { code: 0, stderr: /^reduce task . on n[12] is slow: it has 100% .*\n$/ });
   const causes = ['module.mjs failed to load', 'has no Node.js', 'SIGTERM', 'quota exceeded'];
   for (const [i, cause] of causes.entries()) {
     t.match(failed[i], { code: 1, stderr: new RegExp(`^error: node n[12].*${cause}.*\n$`) });

@@ -32,7 +32,7 @@ test('mapreduce --on kubernetes: jobs by the schema, whose commands do the job',
   t.match(await conclave(plan, { cwd }), { code: 2, stderr: /--on-option claim=/ });
   const elsewhere = ['--on-option', 'claim=shared', '--on-option', 'mount=/elsewhere'];
   const unseen = await conclave([...plan, ...elsewhere], { cwd });
-  t.match(unseen, { code: 2, stdout: '', stderr: /no pod would see .* not below \/elsewhere/ });
+  t.match(unseen, { code: 2, stdout: '', stderr: /pods cannot read .* outside \/elsewhere/ });
   const volume = ['--on-option', 'claim=shared', '--on-option', 'mount=/'];
   const planned = await conclave([...plan, ...volume], { cwd });
   t.match(planned, { code: 0, stderr: /kubectl patch job conclave-[\w-]+-reduce / });

@@ -142,7 +142,12 @@ test('attempts: what goes wrong in user code costs the attempt and says what it 
       `[...new Array(3e7).fill(1.5)].map((x) => [x, 1])`,
     ].map(
       (act) =>
-        [act, `export function map() { ${act} } ${REDUCE}`, 'memory', /256 MiB; --memory/] as const,
+        [
+          act,
+          `export function map() { ${act} } ${REDUCE}`,
+          'memory',
+          /256 MiB; .*--memory/,
+        ] as const,
     ),
     [
       'an end of the process',
@@ -223,7 +228,7 @@ test('attempts: what goes wrong in user code costs the attempt and says what it 
 test('attempts: what nobody awaited costs the attempt, and says so', async (t) => {
   const directory = scratchDirectory(t);
   const worker = new Worker(t);
-  const late = /emit was called after map had ended; await what calls it/;
+  const late = /emit was called after map had ended; await the code that calls it/;
   const cases: readonly (readonly [string, RegExp])[] = [
     [`setTimeout(() => emit('k', 1), 30)`, late],
     [`wait(30).then(() => emit('k', 1))`, late],

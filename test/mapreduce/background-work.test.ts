@@ -10,14 +10,14 @@ test('mapreduce: work that never ends holds up one attempt, and is told once', a
   t.same(told, [], 'what was there before is not waited for');
   active = [...active, 'Timeout', 'TCPSocketWrap'];
   await backgroundWork.ended(10);
-  t.match(told, [/goes on after its end \(Timeout, TCPSocketWrap\): what it emits then is lost/]);
+  t.match(told, [/background work \(Timeout, TCPSocketWrap\); any pairs .* are lost/]);
   active = [...active, 'Timeout'];
   await backgroundWork.ended(10);
   t.equal(told.length, 1);
-  t.throws(() => backgroundWork.emittedLate(), { message: /await what calls it/ });
+  t.throws(() => backgroundWork.emittedLate(), { message: /await the code that calls it/ });
   await t.rejects(
     backgroundWork.ended(10),
-    { message: /await what calls it/ },
+    { message: /await the code that calls it/ },
     'also if it was caught',
   );
   await backgroundWork.begin();

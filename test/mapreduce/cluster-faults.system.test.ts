@@ -107,7 +107,7 @@ test('cluster: a node lacks the module, the input, or a part of what a map wrote
   }
   t.match(await run('map', 0), DONE);
   truncateSync(join(out, allIn(out).find((name) => name.endsWith('.out')) ?? ''), 3);
-  failsWith(t, await run('reduce', 0), /map-0.* is shorter than it was/);
+  failsWith(t, await run('reduce', 0), /map-0.* is truncated/);
 });
 
 test('cluster: SIGTERM ends a task whose app never returns, and it leaves nothing', async (t) => {
@@ -140,10 +140,14 @@ export async function reduce() {
   const { stderr } = await slow.run('reduce', 0, {
     onStderr: (text, kill) => text.includes('the key') && kill('SIGTERM'),
   });
-  t.match(stderr, /^warning: reduce task 0 on n7 takes long: it has 100% of the input of 10 /);
-  t.match(stderr, /on n7 takes long: the key "the" has \d00000 values or more/);
+  t.match(stderr, /^warning: reduce task 0 on n7 is slow: it has 100% of the input of 10 /);
+  t.match(stderr, /on n7 is slow: the key "the" has at least \d00000 values/);
   writeFileSync(join(cwd, 'greedy'), '');
   const { run } = await plan(t, cwd, `${job} --task-timeout 3600000 --max-attempts 1 --out other`);
   t.match(await run('map', 0), DONE);
-  failsWith(t, await run('reduce', 0), /the key "the" has \d00000 values .* ran out of memory/);
+  failsWith(
+    t,
+    await run('reduce', 0),
+    /the key "the" has at least \d00000 values .* ran out of memory/,
+  );
 });

@@ -159,7 +159,7 @@ test('plan: options of the wrong type are refused with a typed error', async (t)
   await refused({ out: '' }, /out must be the path/);
   await refused({ out: new URL('file:///a') }, /out must be the path/);
   await refused({ format: 'xml' }, /format must be 'text' or 'jsonl', not 'xml'/);
-  await refused({ app: 'grep', pattern: 'x', skipBadRecords: true }, /-records out$/);
+  await refused({ app: 'grep', pattern: 'x', skipBadRecords: true }, /-records$/);
   t.notOk(existsSync(out));
 });
 
@@ -196,7 +196,7 @@ test('output: old files are refused, or replaced at the commit if forced', async
   const out = scratchDirectory(t);
   write(out, { 'mr-out-0': 'old', 'mr-out-7': 'old', 'notes.txt': 'mine' });
   const open = (force: boolean) => OutputDirectory.open({ out, jobId: 'two', force });
-  await t.rejects(open(false), { code: 'OUTPUT', message: /mr-out-0 already.*--force/ });
+  await t.rejects(open(false), { code: 'OUTPUT', message: /already contains mr-out-0.*--force/ });
   t.same(readdirSync(out).sort(), ['mr-out-0', 'mr-out-7', 'notes.txt'], 'and nothing was touched');
   const given = await open(true);
   given.close();

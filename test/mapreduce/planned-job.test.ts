@@ -53,7 +53,7 @@ test('planned job: of two processes that end a task one has made its result', as
 test('planned job: a reduce without a map says what it misses, and where', async (t) => {
   const { job } = await planned(t);
   const options = { kind: 'reduce', index: 0, onRetry() {}, onSlow() {}, ...AT_ONCE } as const;
-  const message = /^reduce task 0 needs map task 0, and sees no result of it in /;
+  const message = /^reduce task 0 cannot find the result of map task 0 in /;
   await t.rejects(runPlannedTask(job, options), { code: 'INPUT', message });
   await t.rejects(runPlannedTask(job, { ...options, index: 1 }), { code: 'USAGE' });
 });
@@ -61,7 +61,7 @@ test('planned job: a reduce without a map says what it misses, and where', async
 test('planned job: a commit that was cut short is finished, and leaves the report', async (t) => {
   const { folder, job } = await planned(t);
   finish(job, 'map', 'm');
-  await t.rejects(commit(job, AT_ONCE), { message: /no result of reduce task 0/ });
+  await t.rejects(commit(job, AT_ONCE), { message: /result of reduce task 0 is missing/ });
   finish(job, 'reduce', 'a 1\n');
   const out = join(folder, 'out');
   // Another process was killed after it had renamed the file.

@@ -39,7 +39,7 @@ async function begun(t: Test, count: number) {
 
 test('slurm job: finished maps are kept, for the same job alone', inShell, async (t) => {
   const { job, run, change, asked } = await begun(t, 1);
-  const kept = { ...REFUSED, message: /--resume goes on with 1 of 2 maps done/ };
+  const kept = { ...REFUSED, message: /--resume continues with 1 of 2 maps done/ };
   await t.rejects(run(), kept);
   await t.rejects(run({ resume: true, workers: 3, onOptions: ['--mem=1G'] }), kept);
   t.match(asked(), /conclave-map --array=1%3 .* --mem=1G$/m);

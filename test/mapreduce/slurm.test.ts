@@ -43,7 +43,7 @@ test('slurm: a machine without its commands is told so', async (t) => {
     process.env['PATH'] = PATH;
   });
   process.env['PATH'] = '/nowhere';
-  const message = /^there is no sbatch here/;
+  const message = /^sbatch was not found/;
   await t.rejects(requireSlurm(), { code: 'USAGE', message });
 });
 

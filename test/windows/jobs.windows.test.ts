@@ -28,7 +28,10 @@ test('mapreduce: a glob that no shell has expanded, and standard input', async (
 
 const DEATHS = [
   ["'ab '.repeat(1e8).match(/\\w+/g)", /the app ran out of memory: .*--memory/],
-  ["process.kill(process.pid, 'SIGKILL')", /was killed; most often the system lacks memory/],
+  [
+    "process.kill(process.pid, 'SIGKILL')",
+    /was killed, probably because the system ran out of memory/,
+  ],
 ] as const;
 
 test('mapreduce: an attempt without memory is called what it is called elsewhere', async (t) => {
