@@ -5,12 +5,12 @@
  */
 import { ConclaveError } from './errors.js';
 
-/** The names of all options of a kind; the compiler sees that none is left out. */
+/** An object with a key for every option. The compiler checks that none is missing. */
 export type NamesOf<Options> = { readonly [Name in keyof Required<Options>]: unknown };
 
-/** Shorter names are near to too much. */
+/** Shorter option names are not checked for typos, because too many words resemble them. */
 const LENGTH_MIN = 5;
-/** `data-dir` and `data_dir` are `dataDir`, and who leaves out a unit means the name with it. */
+/** Separators and unit suffixes are ignored: `data_dir` matches `dataDir`. */
 const UNSAID = /[-_]|(ms|bytes)$/g;
 
 /** Each warning is emitted once. After this many different ones, no more are emitted. */
@@ -78,7 +78,7 @@ function isNear(name: string, option: string): boolean {
   return a === b || (option.length >= LENGTH_MIN && isOneSlip(a, b));
 }
 
-/** One letter is missing, too many or another, or two have changed places; but not the first. */
+/** True if one letter is missing, added or replaced, or two are swapped, after the first. */
 function isOneSlip(a: string, b: string): boolean {
   let start = 0;
   while (start < a.length && a[start] === b[start]) start++;

@@ -31,7 +31,7 @@ export interface MapReduceOptions {
   readonly maxAttempts?: number | undefined;
   /** Skips and reports a record after 3 attempts have failed on it; default false. */
   readonly skipBadRecords?: boolean | undefined;
-  /** Runs the app's combiner on the output of each map task; default: true if it has one. */
+  /** Runs the app's combiner on the output of each map task; default: true if the app has one. */
   readonly combine?: boolean | undefined;
   /** Input bytes per map task, if the app is splittable; default: 4 to 64 MiB, by input size. */
   readonly splitSizeBytes?: number | undefined;
