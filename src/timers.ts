@@ -7,6 +7,8 @@
  * This module also loads in a browser, where `setImmediate` and `process` do not exist.
  */
 
+import type { performance as NodePerformance } from 'node:perf_hooks';
+
 export const {
   clearInterval,
   clearTimeout,
@@ -16,7 +18,8 @@ export const {
   setTimeout,
 } = globalThis;
 
-const realPerformance = globalThis.performance;
+// In a browser the global has another type, and no `eventLoopUtilization`.
+const realPerformance = globalThis.performance as unknown as typeof NodePerformance;
 
 /** The parts of the global `performance` that the library uses. */
 export const performance = {
