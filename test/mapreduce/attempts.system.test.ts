@@ -363,7 +363,7 @@ test('attempts: damaged map output is found, and whose it was', async (t) => {
   t.match(await worker.fails(reduce(3)), {
     kind: 'inputLost',
     lostMap: map.id,
-    message: /shorter/,
+    message: /is truncated/,
   });
   worker.tasks.abort(map.id);
   t.match(await worker.fails(reduce(4)), { kind: 'inputLost', lostMap: map.id, message: /ENOENT/ });
