@@ -1,16 +1,12 @@
 /**
- * The time of a log. It never goes back, and runs on at the pace of the leaders' steady clocks, so
- * times to live count in it. What the machines' clocks show is Unix time, which may be set: an
- * offset, which is part of the replicated state, turns one into the other.
+ * Log time, in which TTLs count. It never goes back and never runs ahead of real time
+ * (`time-keeper.ts`). An offset in the replicated state converts it to Unix time.
  */
 
-/** A difference of so much was made by somebody who set a clock; a smaller one is slewed away. */
+/** The offset follows the wall clock when they differ by this much. Less is slewed away. */
 export const SET_MICROS = 1_000_000;
 
-/**
- * Time in which nobody served counts as the clock shows it when somebody serves again, up to that.
- * Beyond it the clock is not believed: its year is wrong.
- */
+/** A longer downtime is not counted: it more likely means that the clock's year is wrong. */
 export const AWAY_MICROS_MAX = 300 * 86_400_000_000;
 
 /** What entries have before a log has a time: 0 would mean that nobody has stamped them. */
@@ -23,9 +19,20 @@ export interface LogTime {
   readonly offsetMicros: number;
 }
 
+/** How log time relates to the wall clock, for all entries up to the next such record. */
+export interface WallRelation {
+  /** As in `LogTime`. */
+  readonly offsetMicros: number;
+  /**
+   * An upper bound on how far log time plus the offset was behind the wall clock when an entry was
+   * stamped. Infinity: the leader had no agreed wall clock.
+   */
+  readonly lagMicros: number;
+}
+
 /**
- * The log's time after a leader has said what its machine's clock shows. Up to `awayMicrosMax` more
- * than expected have passed, if it shows that; otherwise the clock was set, and the offset follows.
+ * Replays a clock entry of data format 1, which holds a leader's wall clock. An advance of up to
+ * `awayMicrosMax` counts as downtime. Any other difference changes the offset.
  */
 export function afterReading(
   { timeMicros, offsetMicros }: LogTime,

@@ -119,6 +119,7 @@ export class PacedRsm extends Rsm {
     let inputs = given;
     if (given.some(isSlice)) {
       inputs = given.filter(isNoSlice);
+      this.beginTurn(turn.now);
       if (this.#slice !== undefined) this.#runSlice(this.#slice, turn, ports.timers);
     }
     this.#paced.beginTurn();

@@ -9,7 +9,7 @@ import { UnitReader } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/paced-service.js';
 import { concatenate } from '../raft/snapshot-store.js';
 import { closing } from './closing.js';
-import { afterReading, type LogTime } from './log-time.js';
+import { afterReading, type LogTime, type WallRelation } from './log-time.js';
 import type { Session, Sessions } from './sessions.js';
 import type { ApplyContext, StateMachine, Whole } from './state-machine.js';
 import {
@@ -24,15 +24,17 @@ import {
 /** A client has at most so many commands of one session under way. */
 export const SESSION_WINDOW = 65_536;
 
-/** A log whose time is Unix time has the first, one with an offset the second. */
+/** Version 1 has the log's time, version 2 adds the offset, and version 3 adds the lag. */
 const SNAPSHOT_VERSION = 1;
 const SNAPSHOT_VERSION_OFFSET = 2;
+const SNAPSHOT_VERSION_LAG = 3;
 
 export class Replicated implements LogTime {
   readonly machine: StateMachine;
   readonly #sessions: Sessions;
   #timeMicros = 0;
   #offsetMicros = 0;
+  #lagMicros: number | undefined;
   #lastApplied = 0;
   /** Commands of this life; no part of the state. */
   #commandCount = 0;
@@ -51,6 +53,11 @@ export class Replicated implements LogTime {
 
   get offsetMicros(): number {
     return this.#offsetMicros;
+  }
+
+  /** See `WallRelation`. Undefined in a shard, and in a log of data format 1. */
+  get lagMicros(): number | undefined {
+    return this.#lagMicros;
   }
 
   get lastApplied(): number {
@@ -102,6 +109,11 @@ export class Replicated implements LogTime {
     this.shift(after.offsetMicros - this.#offsetMicros);
   }
 
+  relate({ offsetMicros, lagMicros }: WallRelation): void {
+    this.#lagMicros = lagMicros;
+    this.shift(offsetMicros - this.#offsetMicros);
+  }
+
   /** Unix time has jumped; the log's has not. */
   shift(byMicros: number): void {
     if (byMicros === 0) return;
@@ -112,10 +124,12 @@ export class Replicated implements LogTime {
   /** All of it as it is now; in chunks when the state machine has it so. */
   snapshot(): Uint8Array | Iterable<Uint8Array> {
     const head = new ByteWriter();
-    if (this.#offsetMicros === 0) head.u8(SNAPSHOT_VERSION).number(this.#timeMicros);
-    else {
+    if (this.#lagMicros !== undefined) {
+      head.u8(SNAPSHOT_VERSION_LAG).number(this.#timeMicros).number(this.#offsetMicros);
+      head.number(this.#lagMicros);
+    } else if (this.#offsetMicros !== 0) {
       head.u8(SNAPSHOT_VERSION_OFFSET).number(this.#timeMicros).number(this.#offsetMicros);
-    }
+    } else head.u8(SNAPSHOT_VERSION).number(this.#timeMicros);
     this.#sessions.write(head);
     const state = this.machine.snapshot();
     if (state instanceof Uint8Array) return head.raw(state).finish();
@@ -157,11 +171,12 @@ export class Replicated implements LogTime {
 
   #readHead(reader: ByteReader): void {
     const version = reader.u8();
-    if (version !== SNAPSHOT_VERSION && version !== SNAPSHOT_VERSION_OFFSET) {
+    if (version < SNAPSHOT_VERSION || version > SNAPSHOT_VERSION_LAG) {
       throw new MalformedMessage(`a snapshot of version ${version}`);
     }
     this.#timeMicros = reader.count();
     this.#offsetMicros = version === SNAPSHOT_VERSION ? 0 : reader.number();
+    this.#lagMicros = version === SNAPSHOT_VERSION_LAG ? reader.number() : undefined;
     this.#sessions.read(reader);
   }
 }
@@ -209,8 +224,12 @@ class BatchExecutor implements EntryVisitor {
     timeMicros: number | undefined,
   ): Uint8Array | undefined {
     this.#outerMicros = timeMicros;
-    const { offsetMicros } = this.#replicated;
-    this.#context = { index, timeMicros: 0, offsetMicros, whole: this.whole };
+    const { offsetMicros, lagMicros } = this.#replicated;
+    const { whole } = this;
+    this.#context =
+      lagMicros === undefined
+        ? { index, timeMicros: 0, offsetMicros, whole }
+        : { index, timeMicros: 0, offsetMicros, whole, isNeverEarly: true };
     this.#session = undefined;
     this.#isExpired = false;
     this.#hasCommands = false;
@@ -231,6 +250,13 @@ class BatchExecutor implements EntryVisitor {
     this.#replicated.readClock(unixMicros, awayMicrosMax);
     this.#context.timeMicros = this.#replicated.timeMicros;
     this.#context.offsetMicros = this.#replicated.offsetMicros;
+  }
+
+  wallRelation(relation: WallRelation): void {
+    if (this.#outerMicros !== undefined) throw new MalformedMessage('a clock in another log');
+    this.#replicated.relate(relation);
+    this.#context.offsetMicros = relation.offsetMicros;
+    this.#context.isNeverEarly = true;
   }
 
   open(): void {

@@ -55,13 +55,16 @@ export function defineRsmActor(machine: typeof raftMachine): Definition {
   return defineActor<typeof raftMachine, RsmPorts, RsmSpawnInput>(machine, {
     boot: (boot, ports) => {
       ports.service.begin(boot.incarnation, ports.router);
+      ports.service.beginTurn(boot.now);
       return raft.boot(boot, ports);
     },
     receive: (inputs, turn, ports) => {
       const events: RaftEvent[] = [];
       const rest = ports.service.receive(inputs, turn, ports, events);
-      // Peers and timers first, as ever: what they say about the office holds for what is asked.
-      return [...eventsOf(rest, turn, ports), ...events];
+      const others = eventsOf(rest, turn, ports);
+      // A leader first learns whether it still leads. Any other node refuses requests before it can
+      // win an election in this turn, because its proposals do not carry a valid time.
+      return ports.service.leads ? [...others, ...events] : [...events, ...others];
     },
     perform: {
       ...raft.perform,

@@ -14,6 +14,7 @@ import type {
   Envelope,
   Input,
   LoggerPort,
+  Micros,
   Outgoing,
   RouterPort,
   TimersPort,
@@ -27,7 +28,7 @@ import { PACKED_HEAD_BYTES, type Proposal, proposeEvents } from './proposals.js'
 import { Reads, type ReadWaiter } from './reads.js';
 import type { Replicated } from './replicated.js';
 import { SnapshotRule } from './snapshot-rule.js';
-import { type ClockReading, later, type Reckoning, TimeKeeper } from './time-keeper.js';
+import { type ClockReading, TimeKeeper, type TimeKeeperOptions } from './time-keeper.js';
 import { Waiters } from './waiters.js';
 import { type BatchStatus, checkEntry, decodeQueries, encodeRefused, encodeTime } from './wire.js';
 
@@ -36,7 +37,7 @@ export interface RsmOptions {
   readonly maxRaftState: number;
   /** A session that is not used for so long, by the log's time, is forgotten. */
   readonly sessionTtlMicros: number;
-  /** Unix time in microseconds when the actor's clock was 0. `ClockReading`s correct it. */
+  /** Unix time in microseconds when the actor's clock was 0. `RsmHost.readClock` replaces it. */
   readonly epochMicros: number;
   /** Time in which nobody served counts up to that; default `AWAY_MICROS_MAX`. */
   readonly awayMicrosMax?: number;
@@ -54,6 +55,9 @@ const DUE_CHECK_MICROS = 100_000;
 /** While something is due some time, the log has the time that often at least. */
 const SILENT_MICROS = 60_000_000;
 
+/** A new leader holds this many bytes of proposals until it can stamp them, then answers `busy`. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+
 /** What the host of a replica gives to its service. */
 export interface RsmHost {
   readonly log: LogCache;
@@ -66,6 +70,8 @@ export interface RsmHost {
   snapshot(index: number, take: () => Uint8Array | Iterable<Uint8Array>): boolean;
   /** What the last snapshot takes. See `SnapshotRule`. */
   readonly snapshotBytes?: () => number;
+  /** Reads the wall clock, once per turn. `complete('clock', …)` wakes an idle replica for it. */
+  readonly readClock?: (now: Micros) => ClockReading;
   /** Further work of the leader, such as moving shards. */
   readonly work?: LeaderWork;
 }
@@ -95,7 +101,9 @@ export class Rsm implements RaftService {
   #ledTerm = 0;
   #isWorkWoken = false;
   readonly #time: TimeKeeper;
-  #logger: LoggerPort | undefined;
+  /** Proposals that wait until this leader has applied all earlier entries and knows the time. */
+  readonly #held: Proposal[] = [];
+  #heldBytes = 0;
   readonly #rule: SnapshotRule;
 
   constructor(
@@ -110,7 +118,7 @@ export class Rsm implements RaftService {
     this.#host = host;
     this.#waiters = waiters;
     this.#reads = new Reads(replicated);
-    this.#time = new TimeKeeper(replicated, options, (reckoning) => this.logTime(reckoning));
+    this.#time = this.createTimeKeeper(replicated, options);
   }
 
   /** Whether the state is that of all that was committed, as far as this node knows. */
@@ -119,19 +127,24 @@ export class Rsm implements RaftService {
   }
 
   /** From `elected` to `resigned`. */
-  protected get leads(): boolean {
+  get leads(): boolean {
     return this.#leads;
   }
 
   /** How many requests wait for something. */
   get waiterCount(): number {
-    return this.#waiters.size + this.#reads.size;
+    return this.#waiters.size + this.#reads.size + this.#held.length;
   }
 
   /** Called once, when the life begins: which one it is (1: the first), and where answers go. */
   begin(incarnation: number, router: RouterPort): void {
     this.#router = router;
     this.#host.work?.begin(incarnation, router, () => this.#wakeWork());
+  }
+
+  /** Reads the clocks. It must precede whatever a turn applies or proposes. */
+  beginTurn(now: Micros): void {
+    this.#time.beginTurn(now, this.#host.readClock?.(now));
   }
 
   /**
@@ -144,8 +157,7 @@ export class Rsm implements RaftService {
     { logger, timers }: Pick<ActorPorts, 'logger' | 'timers'>,
     events: RaftEvent[],
   ): readonly Input[] {
-    this.#logger = logger;
-    this.#time.beginTurn(turn.now);
+    this.beginTurn(turn.now);
     const taken: Taken = { rest: [], proposals: [], reads: [] };
     const { work } = this.#host;
     for (const input of inputs) {
@@ -154,17 +166,14 @@ export class Rsm implements RaftService {
       else if (input.type === 'timer' && input.timer === DUE_TIMER) this.#lookForDue(timers, taken);
       else if (input.type === 'completed' && input.port === 'rsm') this.#proposeTime(taken);
       else if (input.type === 'completed' && input.port === 'work') this.#isWorkWoken = false;
-      else if (input.type === 'completed' && input.port === 'clock') {
-        this.#time.readClock(input.event as ClockReading);
-      } else taken.rest.push(input);
+      else if (input.type !== 'completed' || input.port !== 'clock') taken.rest.push(input);
     }
     if (work !== undefined && this.#leads && this.isCurrent) {
       const entries = work.drive(turn.now, timers);
       taken.proposals.push(...entries.map((entry) => ({ ...WORK, entry })));
     }
-    const wasSet = this.#leads && this.isCurrent && this.#time.wasSet;
-    if (wasSet || taken.proposals.length > 0) this.#tellClock(taken.proposals);
-    events.push(...proposeEvents(taken.proposals, this.#time.stamp(), turn.now));
+    const proposals = this.#leads ? this.#stampable(taken.proposals, logger) : taken.proposals;
+    if (proposals.length > 0) events.push(...proposeEvents(proposals, this.#time.now(), turn.now));
     const waiters = taken.reads;
     if (waiters.length > 0) events.push({ type: 'readsRequested', now: turn.now, waiters });
     return taken.rest;
@@ -217,12 +226,14 @@ export class Rsm implements RaftService {
     this.#leads = false;
     this.#host.work?.resigned();
     this.#time.resigned();
+    this.#refuse(this.#takeHeld(), 'notLeader');
     this.#refuse(this.#waiters.takeAll(), 'lost');
     this.#refuse(this.#reads.takeAll(), 'notLeader');
   }
 
   /** This life ends cleanly: whoever waits is told. */
   shutDown(): void {
+    this.#refuse(this.#takeHeld(), 'busy');
     this.#refuse([...this.#waiters.takeAll(), ...this.#reads.takeAll()], 'shutDown');
   }
 
@@ -239,8 +250,8 @@ export class Rsm implements RaftService {
     const waiter = this.#waiters.take(index, term);
     const answer = this.replicated.apply(index, command, waiter?.isOwn === true);
     this.#rule.applied(PACKED_HEAD_BYTES + (command?.length ?? 0));
-    // The first entry of an office is the leader's own.
-    if (command === null && this.#leads && term === this.#ledTerm) this.#host.work?.arrived?.();
+    if (command !== null) this.#time.applied();
+    else if (this.#leads && term === this.#ledTerm) this.#caughtUp();
     if (waiter === null) return;
     if (answer === undefined) this.#refuse([waiter.caller], 'lost');
     else this.#answer(waiter.caller, answer);
@@ -248,6 +259,7 @@ export class Rsm implements RaftService {
 
   restore(index: number, _term: number, bytes: Uint8Array): void {
     this.replicated.restore(index, bytes);
+    this.#time.applied();
     this.#rule.taken();
   }
 
@@ -256,6 +268,7 @@ export class Rsm implements RaftService {
     const sink = this.replicated.beginRestore(index);
     const end = (): void => {
       sink.end();
+      this.#time.applied();
       this.#rule.taken();
     };
     return { take: (bytes) => sink.take(bytes), end };
@@ -263,7 +276,7 @@ export class Rsm implements RaftService {
 
   /** All that was committed at once has been applied. */
   settle(timers: TimersPort): void {
-    this.#time.settle(this.#logger);
+    this.#time.settle();
     this.#reads.retry(this.#time.now(), this.#answer);
     this.#host.work?.settled?.();
     this.#wantTimeIfOverdue();
@@ -282,8 +295,15 @@ export class Rsm implements RaftService {
   }
 
   /** A seam for the simulator. */
-  protected logTime(reckoning: Reckoning): number {
-    return later(reckoning);
+  protected createTimeKeeper(replicated: Replicated, options: TimeKeeperOptions): TimeKeeper {
+    return new TimeKeeper(replicated, options);
+  }
+
+  /** A leader's first entry is Raft's own, so all entries of earlier leaders have been applied. */
+  #caughtUp(): void {
+    this.#time.caughtUp();
+    this.#host.work?.arrived?.();
+    if (this.#held.length > 0 || this.#time.wasSet) this.#host.complete('clock', 'caughtUp');
   }
 
   #dueMicros(): number | undefined {
@@ -327,12 +347,12 @@ export class Rsm implements RaftService {
     const due = this.#dueMicros();
     if (due === undefined) return;
     const isWanted = due <= this.#time.now() || this.#time.silentMicros >= SILENT_MICROS;
-    if (isWanted && !this.#time.isUnderWay) this.#proposeTime(taken);
+    if (isWanted && !this.#time.isPending) this.#proposeTime(taken);
     this.#armDueTimer(timers);
   }
 
   #wantTimeIfOverdue(): void {
-    if (!this.#reads.areOverdue || this.#time.isUnderWay) return;
+    if (!this.#reads.areOverdue || this.#time.isPending) return;
     this.#time.proposed();
     this.#host.complete('rsm', 'timeWanted');
   }
@@ -343,10 +363,39 @@ export class Rsm implements RaftService {
     proposals.push({ ...NOBODY, entry: encodeTime() });
   }
 
-  /** What the machine's clock shows stands before all else, if the log must know it. */
-  #tellClock(proposals: Proposal[]): void {
-    const entry = this.#time.entry();
+  /** What a leader proposes in this turn: nothing until it knows the log's time. */
+  #stampable(fresh: Proposal[], logger: LoggerPort): readonly Proposal[] {
+    const time = this.#time;
+    if (!time.canStamp) {
+      for (const proposal of fresh) this.#hold(proposal);
+      return [];
+    }
+    const proposals = this.#held.length === 0 ? fresh : [...this.#takeHeld(), ...fresh];
+    if (proposals.length === 0 && !this.#isClockNews()) return proposals;
+    const entry = time.prepare(logger);
     if (entry !== undefined) proposals.unshift({ ...NOBODY, entry });
+    return proposals;
+  }
+
+  /** Whether an idle leader must write down a change of the wall clock. */
+  #isClockNews(): boolean {
+    if (this.#time.wasSet) return true;
+    return this.#time.hasStaleLag && this.isCurrent && this.#dueMicros() !== undefined;
+  }
+
+  #hold(proposal: Proposal): void {
+    if (isSomebody(proposal) && this.#heldBytes >= HELD_BYTES_MAX) {
+      this.#refuse([proposal], 'busy');
+      return;
+    }
+    // The entry is a view that is valid for this turn only.
+    this.#held.push({ ...proposal, entry: proposal.entry.slice() });
+    this.#heldBytes += proposal.entry.length;
+  }
+
+  #takeHeld(): readonly Proposal[] {
+    this.#heldBytes = 0;
+    return this.#held.splice(0);
   }
 
   /** Also when what is gone must go from the disk. */

@@ -18,12 +18,14 @@ export interface ApplyContext {
   readonly index: number;
   /**
    * The log's time in microseconds when the command came, never less than for the command before.
-   * The only time that may decide anything. It is Unix time, unless a clock was set meanwhile.
+   * The only time that may decide anything. Add `offsetMicros` to get Unix time.
    */
   readonly timeMicros: number;
   readonly whole?: Whole | undefined;
   /** Unix time less `timeMicros`; 0 where it is left out. */
   readonly offsetMicros?: number;
+  /** Internal. Absent for entries of data format 1, which replay by that format's time rules. */
+  readonly isNeverEarly?: true;
 }
 
 export interface ReadContext {

@@ -1,187 +1,238 @@
 /**
- * Keeps a log's time for one replica: what leaders stamp on entries, and what queries and whatever
- * is due are judged by. A leader that cannot know how much time has passed, because nobody served
- * or because it has just come, first puts into the log what its machine's clock shows. So does one
- * whose machine's clock was set. What follows from that is decided where the entry is applied.
+ * Decides the time that a leader stamps on its entries. The rule: between any two entries, log time
+ * advances by no more than the real time that passed. A TTL can therefore end late, but not early.
+ *
+ * A new leader first applies every earlier entry. It then continues from the last one, by the
+ * larger of two lower bounds on the time that has passed since that entry was stamped:
+ *
+ * - The monotonic clock, counted from the moment at which this replica applied the entry.
+ * - The wall clock, if a majority of servers agree on it, minus the lag that the log has recorded.
+ *   This bound covers downtime.
+ *
+ * From then on the leader follows its monotonic clock, and keeps the recorded lag up to date.
  */
 import type { LoggerPort, Micros } from '../ports.js';
-import { LogClock } from './log-clock.js';
-import { AWAY_MICROS_MAX, afterReading, NO_TIME_YET, SET_MICROS } from './log-time.js';
+import { AWAY_MICROS_MAX, NO_TIME_YET, SET_MICROS, type WallRelation } from './log-time.js';
 import type { Replicated } from './replicated.js';
-import { encodeClock } from './wire.js';
+import { encodeWallRelation } from './wire.js';
 
-/** What the clocks of a machine show. */
+/** The wall clock as a replica sees it. */
 export interface ClockReading {
-  /** Unix time in microseconds when the actor's clock was 0, as far as the machine knows now. */
+  /** Unix time in microseconds when the actor's monotonic clock was 0. */
   readonly epochMicros: number;
-  /** How long the machine has slept since: the actor's clock stood still. */
+  /** How long the machine has been suspended. The monotonic clock does not count that time. */
   readonly sleptMicros: Micros;
-}
-
-/** What the log's time may be taken from. */
-export interface Reckoning {
-  readonly reckonedMicros: number;
-  /** What the log has come to. */
-  readonly latestMicros: number;
-  /** What the machine's clock shows. */
-  readonly unixMicros: number;
+  /** How far `epochMicros` may be off. Infinity: no majority of the servers' clocks agree. */
+  readonly errorMicros: number;
 }
 
 export interface TimeKeeperOptions {
+  /** The wall clock until the first reading. */
   readonly epochMicros: number;
   readonly awayMicrosMax?: number | undefined;
 }
 
-/** Not before the log's time. */
-export function later({ reckonedMicros, latestMicros }: Reckoning): number {
-  return Math.max(reckonedMicros, latestMicros);
-}
+/** Log time runs faster or slower by at most this fraction to converge on the wall clock. */
+const SLEW = 1 / 2000;
+/** The recorded lag exceeds the measured lag by this much, so that jitter writes no entries. */
+const LAG_HEADROOM_MICROS = 5_000;
+/** A recorded lag that is too large by more than this is lowered with the next write. */
+const LAG_EXCESS_MICROS = 50_000;
+
+/**
+ * `elected`: earlier entries are still being applied. `ready`: the leader knows the log's time and
+ * has stamped nothing yet. `stamping`: only the monotonic clock advances the time from here on.
+ */
+type Phase = 'following' | 'elected' | 'ready' | 'stamping';
 
 export class TimeKeeper {
-  readonly #replicated: Replicated;
+  protected readonly replicated: Replicated;
   readonly #awayMicrosMax: number;
-  readonly #timeOf: (reckoning: Reckoning) => number;
-  readonly #clock = new LogClock();
-  #reading: ClockReading;
+  #phase: Phase = 'following';
   #turnMicros: Micros = 0;
-  #heardMicros = 0;
-  #leads = false;
-  /** An entry that says the time is on its way into the log, or there and not applied. */
-  #isUnderWay = false;
-  /** Its index, once it is in the log. */
-  #index = 0;
-  /** When the machine's clock was read for it, by the own one; and the offset then. */
-  #read: { readonly ownMicros: number; readonly offsetMicros: number } | undefined;
+  #reading: ClockReading;
+  /** The latest reading on which a majority agreed. */
+  #lastAgreed: ClockReading | undefined;
+  /** The wall clock was stepped forward, and the log may not know. The step is not downtime. */
+  #wasStepped = false;
+  /** `#ownMicros` when the latest entry was applied. */
+  #appliedAtMicros = 0;
+  /** On a leader, log time is `#ownMicros + #baseMicros + #slewMicros`. */
+  #baseMicros = 0;
+  #slewMicros = 0;
+  /** On a leader, the relation that the log has once this leader's entries are applied. */
+  #relation: WallRelation = { offsetMicros: 0, lagMicros: 0 };
+  /** The log may lack `#relation`, so the next write must carry it. */
+  #isUnrecorded = false;
+  /** The index of this leader's latest time entry until it is applied; Infinity until admitted. */
+  #pendingIndex: number | undefined;
 
-  /** `timeOf`: a seam for the simulator. */
   constructor(
     replicated: Replicated,
     { epochMicros, awayMicrosMax = AWAY_MICROS_MAX }: TimeKeeperOptions,
-    timeOf: (reckoning: Reckoning) => number,
   ) {
-    this.#replicated = replicated;
+    this.replicated = replicated;
     this.#awayMicrosMax = awayMicrosMax;
-    this.#timeOf = timeOf;
-    this.#reading = { epochMicros, sleptMicros: 0 };
+    this.#reading = { epochMicros, sleptMicros: 0, errorMicros: 0 };
   }
 
-  get isUnderWay(): boolean {
-    return this.#isUnderWay;
+  /** Whether this replica leads and has applied all entries of earlier leaders. */
+  get canStamp(): boolean {
+    return this.#phase === 'ready' || this.#phase === 'stamping';
   }
 
-  /** How long the log has had no time. */
+  /** Whether an entry that only carries the time has been proposed and not yet applied. */
+  get isPending(): boolean {
+    return this.#pendingIndex !== undefined;
+  }
+
+  /** How far the last applied entry is behind `now()`. */
   get silentMicros(): number {
-    return this.now() - this.#replicated.timeMicros;
+    return this.now() - this.replicated.timeMicros;
   }
 
-  beginTurn(now: Micros): void {
+  /** Whether the wall clock and the log's Unix time differ by too much to slew. */
+  get wasSet(): boolean {
+    return this.canStamp && this.#isAgreed && Math.abs(this.#lagMicros) >= SET_MICROS;
+  }
+
+  /** Whether a later leader would misjudge downtime, or could not count it, by the recorded lag. */
+  get hasStaleLag(): boolean {
+    if (!this.canStamp || !this.#isAgreed) return false;
+    const recorded = this.#relation.lagMicros;
+    return !Number.isFinite(recorded) || this.#lagMicros + this.#reading.errorMicros > recorded;
+  }
+
+  /** The current log time. Only a leader that `canStamp` knows more than the last entry says. */
+  now(): number {
+    const timeMicros = Math.max(NO_TIME_YET, this.replicated.timeMicros);
+    if (!this.canStamp) return timeMicros;
+    return Math.max(timeMicros, this.#ownMicros + this.#baseMicros + Math.floor(this.#slewMicros));
+  }
+
+  /** Call before anything is applied or stamped in a turn. */
+  beginTurn(now: Micros, reading: ClockReading = this.#reading): void {
+    const slewMax = (now - this.#turnMicros) * SLEW;
     this.#turnMicros = now;
+    if (reading !== this.#reading) this.#read(reading);
+    if (this.#phase === 'ready') this.#countDowntime();
+    if (!this.canStamp || !this.#isAgreed) return;
+    const lagMicros = this.#lagMicros;
+    if (Math.abs(lagMicros) >= SET_MICROS) return;
+    this.#slewMicros += Math.min(slewMax, Math.max(-slewMax, lagMicros));
   }
 
-  readClock(reading: ClockReading): void {
-    // From here on the other reading pulls.
-    if (this.#clock.isSure) this.#clock.set(this.now(), this.#ownMicros);
-    this.#reading = reading;
+  /** An entry with a stamp has been applied, or a snapshot has been restored. */
+  applied(): void {
+    this.#appliedAtMicros = this.#ownMicros;
   }
 
   elected(): void {
-    this.#leads = true;
+    this.#phase = 'elected';
+  }
+
+  /** The first entry of this leader's term has been applied, and so have all earlier ones. */
+  caughtUp(): void {
+    if (this.#phase !== 'elected') return;
+    const { timeMicros, offsetMicros, lagMicros } = this.replicated;
+    this.#phase = 'ready';
+    this.#relation = { offsetMicros, lagMicros: lagMicros ?? 0 };
+    this.#isUnrecorded = lagMicros === undefined;
+    this.#baseMicros = timeMicros - this.#appliedAtMicros;
+    this.#slewMicros = 0;
+    this.#countDowntime();
   }
 
   resigned(): void {
-    this.#leads = false;
-    this.dropped();
+    this.#phase = 'following';
+    this.#pendingIndex = undefined;
   }
 
-  /** The log's time now, by this replica's reckoning. */
-  now(): number {
-    if (this.#clock.isSure) return this.#at(this.#clock.at(this.#ownMicros, this.#shownMicros));
-    const { timeMicros } = afterReading(this.#replicated, this.#unixMicros, this.#awayMicrosMax);
-    return this.#at(timeMicros);
-  }
-
-  /** What is stamped on entries: never more than is sure. */
-  stamp(): number {
-    if (this.#clock.isSure) return this.now();
-    return Math.max(NO_TIME_YET, this.#at(this.#replicated.timeMicros));
-  }
-
-  /** What must stand in the log before anything that is proposed now. */
-  entry(): Uint8Array | undefined {
-    if (this.#read !== undefined) return undefined;
-    const { isSure } = this.#clock;
-    if (isSure && !this.wasSet) return undefined;
-    this.#read = { ownMicros: this.#ownMicros, offsetMicros: this.#replicated.offsetMicros };
+  /**
+   * Call before proposing entries, if `canStamp`. Returns the entry that must precede them when
+   * the relation between log time and the wall clock has changed.
+   */
+  prepare(logger: LoggerPort): Uint8Array | undefined {
+    const lagMicros = this.#lagMicros;
+    if (this.#phase === 'ready' && !this.#isAgreed && lagMicros >= SET_MICROS) {
+      logger.log('warn', textOfUncounted(lagMicros));
+    }
+    this.#phase = 'stamping';
+    this.#wasStepped = false;
+    // The offset is in whole milliseconds, because Redis deadlines are.
+    const shiftMicros = this.wasSet ? 1000 * Math.round(lagMicros / 1000) : 0;
+    if (shiftMicros !== 0) logger.log('warn', textOfSet(shiftMicros));
+    const needed = lagMicros - shiftMicros + this.#reading.errorMicros;
+    const recorded = this.#relation.lagMicros;
+    const isClose = needed <= recorded && recorded <= needed + LAG_EXCESS_MICROS;
+    if (isClose && shiftMicros === 0 && !this.#isUnrecorded) return undefined;
+    this.#relation = {
+      offsetMicros: this.#relation.offsetMicros + shiftMicros,
+      lagMicros: needed + LAG_HEADROOM_MICROS,
+    };
+    this.#isUnrecorded = false;
     this.proposed();
-    return encodeClock(this.#unixMicros, isSure ? 0 : this.#awayMicrosMax);
+    return encodeWallRelation(this.#relation);
   }
 
-  /** Whether somebody has set the machine's clock, and the log does not know. */
-  get wasSet(): boolean {
-    if (this.#read !== undefined) return false;
-    // Also where it is not sure: by a clock that it cannot believe, no time would ever pass.
-    return Math.abs(this.#shownMicros - this.now()) >= SET_MICROS;
-  }
-
-  /** An entry that says the time is about to be proposed. */
+  /** A time entry is about to be proposed. */
   proposed(): void {
-    this.#isUnderWay = true;
-    this.#index = Number.POSITIVE_INFINITY;
+    this.#pendingIndex = Number.POSITIVE_INFINITY;
   }
 
   admitted(index: number): void {
-    this.#index = index;
+    this.#pendingIndex = index;
   }
 
-  /** It did not come into the log, as far as this replica knows. */
+  /** Raft has refused a time entry. */
   dropped(): void {
-    this.#isUnderWay = false;
-    this.#read = undefined;
+    this.#pendingIndex = undefined;
+    this.#isUnrecorded = true;
   }
 
-  /** Entries have been applied. */
-  settle(logger: LoggerPort | undefined): void {
-    const { timeMicros, lastApplied } = this.#replicated;
-    if (timeMicros !== this.#heardMicros) this.#hear(timeMicros);
-    if (!this.#isUnderWay || lastApplied < this.#index) return;
-    const read = this.#read;
-    this.dropped();
-    if (read === undefined) return;
-    if (!this.#clock.isSure) this.#clock.set(timeMicros, read.ownMicros);
-    const setMicros = this.#replicated.offsetMicros - read.offsetMicros;
-    if (setMicros !== 0) logger?.log('warn', textOfSet(setMicros));
+  /** All committed entries have been applied. */
+  settle(): void {
+    if (this.replicated.lastApplied >= (this.#pendingIndex ?? 0)) this.#pendingIndex = undefined;
   }
 
-  /** A leader hears its own time, or that of an earlier one. */
-  #hear(timeMicros: number): void {
-    this.#heardMicros = timeMicros;
-    const isOwn = this.#leads && this.#clock.isSure;
-    // What the machine's clock confirms has not come late: its leader reckons so, if behind this
-    // replica. To lead with the own reckoning later would end that leader's locks early.
-    const isFresh = this.#clock.isSure && Math.abs(this.#shownMicros - timeMicros) < SET_MICROS;
-    if (!isOwn && isFresh) this.#clock.set(timeMicros, this.#ownMicros);
-    else if (!isOwn) this.#clock.hear(timeMicros, this.#ownMicros);
-    else if (timeMicros > this.#clock.at(this.#ownMicros, this.#shownMicros)) {
-      this.#clock.set(timeMicros, this.#ownMicros);
+  /** An upper bound on how far the log's last entry was behind the wall clock. */
+  protected get recordedLagMicros(): number {
+    return this.#relation.lagMicros;
+  }
+
+  #read(reading: ClockReading): void {
+    this.#reading = reading;
+    if (!this.#isAgreed) return;
+    const before = this.#lastAgreed ?? reading;
+    const step =
+      reading.epochMicros - before.epochMicros - reading.sleptMicros + before.sleptMicros;
+    if (step > reading.errorMicros + before.errorMicros) this.#wasStepped = true;
+    this.#lastAgreed = reading;
+  }
+
+  /** Advances to the earliest time that the wall clock allows. A new log starts at Unix time. */
+  #countDowntime(): void {
+    if (this.replicated.timeMicros <= NO_TIME_YET) {
+      this.#baseMicros = this.#reading.epochMicros - this.#reading.sleptMicros;
+      return;
     }
+    if (this.#wasStepped) return;
+    const downtime = this.#lagMicros - this.recordedLagMicros - this.#reading.errorMicros;
+    if (downtime > 0 && downtime <= this.#awayMicrosMax) this.#baseMicros += Math.floor(downtime);
   }
 
+  get #isAgreed(): boolean {
+    return Number.isFinite(this.#reading.errorMicros);
+  }
+
+  /** The monotonic clock, including the time for which the machine was suspended. */
   get #ownMicros(): number {
     return this.#turnMicros + this.#reading.sleptMicros;
   }
 
-  get #unixMicros(): number {
-    return this.#turnMicros + this.#reading.epochMicros;
-  }
-
-  /** The log's time, if the machine's clock is right. */
-  get #shownMicros(): number {
-    return this.#unixMicros - this.#replicated.offsetMicros;
-  }
-
-  #at(reckonedMicros: number): number {
-    const { timeMicros: latestMicros } = this.#replicated;
-    return this.#timeOf({ reckonedMicros, latestMicros, unixMicros: this.#unixMicros });
+  /** How far the log's Unix time is behind the wall clock. */
+  get #lagMicros(): number {
+    return this.#turnMicros + this.#reading.epochMicros - this.#relation.offsetMicros - this.now();
   }
 }
 
@@ -192,10 +243,20 @@ const UNITS = [
   ['seconds', 1_000_000],
 ] as const;
 
+function textOfDuration(micros: number): string {
+  const [unit, size] = UNITS.find(([, it]) => micros >= 2 * it) ?? UNITS[3];
+  return `${(micros / size).toFixed(1)} ${unit}`;
+}
+
 function textOfSet(byMicros: number): string {
-  const much = Math.abs(byMicros);
-  const [unit, micros] = UNITS.find(([, size]) => much >= 2 * size) ?? UNITS[3];
-  const length = `${(much / micros).toFixed(1)} ${unit}`;
-  const way = byMicros > 0 ? 'ahead' : 'back';
-  return `the clock of this machine was set ${length} ${way}: times to live do not change by that`;
+  const way = byMicros > 0 ? 'ahead, or the store could not measure that much time' : 'back';
+  const what = `the clock of this machine was set ${textOfDuration(Math.abs(byMicros))} ${way}`;
+  return `${what}: keys and locks keep their remaining time`;
+}
+
+function textOfUncounted(micros: number): string {
+  return (
+    `no majority of the servers' clocks agree, so up to ${textOfDuration(micros)} of downtime ` +
+    'is not counted and keys and locks may expire late: start all servers and check their clocks'
+  );
 }

@@ -6,11 +6,13 @@
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { Address, Outgoing } from '../ports.js';
+import type { WallRelation } from './log-time.js';
 
 const COMMANDS = 0;
 const OPEN = 1;
 const TIME = 2;
 const CLOCK = 3;
+const WALL_RELATION = 4;
 
 const STAMP_OFFSET = 1;
 export const HEAD_BYTES = 9;
@@ -75,7 +77,13 @@ export function encodeTime(): Uint8Array {
   return new ByteWriter(HEAD_BYTES).u8(TIME).number(0).finish();
 }
 
-/** What the clock of a leader's machine shows; see `afterReading`. */
+/** Records how log time relates to the wall clock from this entry on. */
+export function encodeWallRelation({ offsetMicros, lagMicros }: WallRelation): Uint8Array {
+  const writer = new ByteWriter(HEAD_BYTES + 16).u8(WALL_RELATION).number(0);
+  return writer.number(offsetMicros).number(lagMicros).finish();
+}
+
+/** A clock entry of data format 1, for tests of old logs; see `afterReading`. */
 export function encodeClock(unixMicros: number, awayMicrosMax: number): Uint8Array {
   const writer = new ByteWriter(HEAD_BYTES + 16).u8(CLOCK).number(0);
   return writer.number(unixMicros).number(awayMicrosMax).finish();
@@ -92,6 +100,8 @@ export interface EntryVisitor {
   begin(timeMicros: number): void;
   /** Without it such an entry makes no sense: only a leader writes one. */
   clock?(unixMicros: number, awayMicrosMax: number): void;
+  /** As `clock`: only a leader writes such an entry. */
+  wallRelation?(relation: WallRelation): void;
   open(): void;
   /** False: the rest of the batch is passed over. */
   batch(session: number, first: number): boolean;
@@ -116,6 +126,8 @@ export function readEntry(entry: Uint8Array, visitor: EntryVisitor): void {
     }
   } else if (kind === CLOCK && visitor.clock !== undefined) {
     visitor.clock(reader.count(), reader.count());
+  } else if (kind === WALL_RELATION && visitor.wallRelation !== undefined) {
+    visitor.wallRelation({ offsetMicros: reader.number(), lagMicros: reader.number() });
   } else if (kind !== TIME) throw new MalformedMessage(`an entry of kind ${kind}`);
 }
 

@@ -1,13 +1,18 @@
 /**
- * The time of a shard. Its times to live count in it, so it moves with the shard and never goes
- * back. Unix time is what it has in common with the log of the group that it has come to.
+ * The time of a shard. Its TTLs count in it, so it moves with the shard and never goes back. Each
+ * shard has an offset that relates its time to the Unix time of the group that serves it.
+ *
+ * Two groups' logs lag behind real time by different amounts, so their difference does not measure
+ * how long a move took. A shard's time therefore stops while the shard is frozen.
  */
 import { NO_TIME_YET, SET_MICROS } from '../rsm/log-time.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type { ApplyContext, Whole } from '../rsm/state-machine.js';
 import { type ShardSlot, wholeOf } from './shard-slot.js';
 
-/** A move that takes longer does not count: a clock of one of the groups was set. */
+/** A shard's time stalls for at most this long to get the same offset as the other shards. */
+const STALL_MICROS_MAX = 60_000_000;
+/** Data format 1 counted the duration of a move, up to this limit. */
 const MOVE_MICROS_MAX = 60_000_000;
 
 export function unixMicrosAt({
@@ -49,19 +54,28 @@ export class ShardTimes {
   adopt(content: Replicated | undefined, outer: ApplyContext): void {
     if (content === undefined) return;
     const awayMicros = unixMicrosAt(outer) - unixMicrosAt(content);
+    const hasTime = content.timeMicros > NO_TIME_YET;
+    if (outer.isNeverEarly) {
+      if (hasTime && (awayMicros > 0 || awayMicros <= -SET_MICROS)) {
+        content.shift(millisUp(awayMicros));
+      }
+      this.#align();
+      return;
+    }
     const isFar = awayMicros <= -SET_MICROS || awayMicros > MOVE_MICROS_MAX;
-    if (isFar && content.timeMicros > NO_TIME_YET) content.shift(millis(awayMicros));
-    this.#align();
+    if (isFar && hasTime) content.shift(millisDown(awayMicros));
+    this.#alignFormat1();
   }
 
-  /** Time passes in the group. What its shards were before it knew such offsets is mended, too. */
+  /** Time passes in the group. A shard that is far ahead gets a new offset instead of stalling. */
   advance(outer: ApplyContext): void {
     for (const content of this.#serving()) {
       const awayMicros = unixMicrosAt(outer) - unixMicrosAt(content);
-      // It must not stand still until this group is there too.
-      if (awayMicros <= -SET_MICROS) content.shift(millis(awayMicros));
+      if (!outer.isNeverEarly) {
+        if (awayMicros <= -SET_MICROS) content.shift(millisDown(awayMicros));
+      } else if (awayMicros < -STALL_MICROS_MAX - SET_MICROS) content.shift(millisUp(awayMicros));
     }
-    this.#align();
+    if (!outer.isNeverEarly) this.#alignFormat1();
     this.look();
   }
 
@@ -86,8 +100,19 @@ export class ShardTimes {
     return this.#slots.flatMap(({ serving }) => serving ?? []);
   }
 
-  /** Groups that saw the same clock being set have read it a moment apart. */
+  /**
+   * A command can span shards only if one group has all of them with the same offset. Raising an
+   * offset stalls the shard's time, and lowering it would skip time, so all take the largest.
+   */
   #align(): void {
+    const all = this.#serving();
+    if (all.length < this.#slots.length) return;
+    const largest = all.reduce((most, it) => Math.max(most, it.offsetMicros), -Infinity);
+    if (all.some((it) => largest - it.offsetMicros > STALL_MICROS_MAX)) return;
+    for (const content of all) content.shift(largest - content.offsetMicros);
+  }
+
+  #alignFormat1(): void {
     const [first, ...others] = this.#serving();
     for (const content of others) {
       const byMicros = (first as Replicated).offsetMicros - content.offsetMicros;
@@ -96,7 +121,11 @@ export class ShardTimes {
   }
 }
 
-/** In whole milliseconds, as an offset is; rounded down, so that no time goes back. */
-function millis(micros: number): number {
+/** Offsets are whole milliseconds. Rounding up stalls the shard's time instead of skipping any. */
+function millisUp(micros: number): number {
+  return 1000 * Math.ceil(micros / 1000);
+}
+
+function millisDown(micros: number): number {
   return 1000 * Math.floor(micros / 1000);
 }

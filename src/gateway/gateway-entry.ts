@@ -85,7 +85,10 @@ function open(
       onChange: (name, isConnected, reason) =>
         tell(port, { type: 'changed', server: name, isConnected, reason }),
       onMet: (name, met) => tell(port, { type: 'met', server: name, disk: met, at: context.now() }),
-      onClock: (seconds) => tell(port, { type: 'clock', at: context.now(), seconds }),
+      onClock: (agreed, message) => {
+        tell(port, { type: 'clock', agreed });
+        if (message !== undefined) tell(port, { type: 'warning', at: context.now(), message });
+      },
     });
     const look = (): void => {
       const message = certificates?.warning(unixMs());

@@ -1,8 +1,10 @@
 /** What a system and its gateway's thread say to each other, over a port of their own. */
+
 import type { Micros } from '../../actors/ports.js';
 import type { ErrorCode } from '../errors.js';
 import type { ServerIdentity } from '../router/server-identity.js';
 import type { GatewayStats } from './gateway.js';
+import type { ClockSample } from './majority-clock.js';
 import type { Place } from './transport.js';
 
 export type ToGateway =
@@ -33,7 +35,7 @@ export type FromGateway =
       readonly reason: string | undefined;
     }
   /** See `GatewayOptions.onClock`. */
-  | { readonly type: 'clock'; readonly at: Micros; readonly seconds: number }
+  | { readonly type: 'clock'; readonly agreed: ClockSample | undefined }
   /** For the operator. */
   | { readonly type: 'warning'; readonly at: Micros; readonly message: string }
   | {

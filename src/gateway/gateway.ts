@@ -8,10 +8,10 @@ import type { Address, Envelope } from '../../actors/ports.js';
 import type { Relay } from '../host/binding.js';
 import { serverAddress, splitAddress } from '../router/server-address.js';
 import { type ServerIdentity, withTwin } from '../router/server-identity.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../timers.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../timers.js';
 import { type Acquaintance, type Identity, refusalOf, strangeDisk, whyNotMeant } from './hello.js';
 import { IncomingConnection } from './incoming-connection.js';
-import { MajorityClock } from './majority-clock.js';
+import { type ClockSample, MajorityClock } from './majority-clock.js';
 import { Peer, type PeerStats } from './peer.js';
 import { type Answerer, answerQuestion } from './questions.js';
 import type { Accepted, Listener, Place, Transport } from './transport.js';
@@ -36,8 +36,8 @@ export interface GatewayOptions {
   readonly answer: Answerer;
   /** A server has been met with another disk, or in another life, than before. */
   readonly onMet: (server: string, disk: ServerIdentity) => void;
-  /** So many seconds the clocks of most servers are ahead of this one's from now on. */
-  readonly onClock: (seconds: number) => void;
+  /** The time on which a majority of servers agree has changed, or there is a warning about it. */
+  readonly onClock: (agreed: ClockSample | undefined, warning: string | undefined) => void;
 }
 
 export interface GatewayStats {
@@ -98,6 +98,7 @@ export class Gateway implements Acquaintance {
       place,
       judge: (other) => whyNotMeant(other, self, server) ?? this.#meet(other),
       onChange: (...change) => onChange(server, ...change),
+      onClockSample: () => this.#compareClocks(),
     });
     this.#peers.set(address, peer);
   }
@@ -213,8 +214,17 @@ export class Gateway implements Acquaintance {
   #tick(): void {
     for (const peer of this.#peers.values()) peer.tick();
     for (const incoming of this.#incoming) incoming.tick();
-    const clocks = [...this.#peers.values()].flatMap((peer) => peer.clockMicros ?? []);
-    const isNews = this.#clock.hear(clocks, 1 + this.#peers.size);
-    if (isNews) this.#options.onClock(this.#clock.seconds);
+    this.#compareClocks();
+  }
+
+  #compareClocks(): void {
+    if (this.#peers.size === 0) return;
+    const { now, onClock } = this.#options;
+    const [before, unixMicros, after] = [now(), unixMs() * 1000, now()];
+    const own = { epochMicros: unixMicros - before, errorMicros: after - before + 1000 };
+    const others = [...this.#peers.values()].flatMap((peer) => peer.clock ?? []);
+    const old = this.#clock.agreed;
+    const warning = this.#clock.compare(own, others, 1 + this.#peers.size, after);
+    if (this.#clock.agreed !== old || warning !== undefined) onClock(this.#clock.agreed, warning);
   }
 }

@@ -1,42 +1,118 @@
 /**
- * What time most servers have. Each ping brings what the other's clock shows. A server whose own
- * clock is far from the median of all goes by theirs, so that a wrong clock harms nobody, as long
- * as most are right.
+ * Finds the time on which a majority of the cluster's servers agree. If a majority of the clocks
+ * are right, every agreeing majority contains a right clock, so the true time lies within the range
+ * of its members. Without such a majority there is no agreed time.
  */
+import type { Micros } from '../../actors/ports.js';
 
-/** A smaller difference is none. */
-const FAR_MICROS = 1_000_000;
+/** A wall clock, relative to this server's monotonic clock: a local step does not affect it. */
+export interface ClockSample {
+  /** The Unix time that the clock showed when the monotonic clock was 0. */
+  readonly epochMicros: number;
+  /** How far the sample may be off in either direction. */
+  readonly errorMicros: number;
+}
+
+/** Clocks agree when they differ by less than this. */
+const AGREE_MICROS = 1_000_000;
+/** An agreement outlasts its majority by this much, so that a shutdown does not void it. */
+const VALID_MICROS = 10_000_000;
+/** Added to the published error, so that jitter does not publish a new agreement. */
+const PADDING_MICROS = 5_000;
+/** A published error that is too large by more than this is lowered. */
+const EXCESS_MICROS = 20_000;
 
 export class MajorityClock {
-  #seconds = 0;
+  #agreed: ClockSample | undefined;
+  #confirmed = { at: 0, servers: 0 };
+  /** What the operator was last told: how far this server's clock is behind, or a disagreement. */
+  #reported: number | 'disagreement' = 0;
 
-  /** How far the clocks of most servers are ahead of this one's. */
-  get seconds(): number {
-    return this.#seconds;
+  /** The agreed time. The object stays the same for as long as it is accurate. */
+  get agreed(): ClockSample | undefined {
+    return this.#agreed;
   }
 
   /**
-   * How far the clocks of the others are ahead that can be reached; `servers`: how many there are,
-   * this one included. Returns whether that changes anything.
+   * Compares this server's clock with those of the servers that it reaches. `servers` is the size
+   * of the cluster. Returns a warning for the operator when the situation has changed.
    */
-  hear(othersMicros: readonly number[], servers: number): boolean {
-    const all = [0, ...othersMicros].sort((a, b) => a - b);
-    if (2 * all.length <= servers) return false;
-    const [low, high] = [all[(all.length - 1) >> 1], all[all.length >> 1]] as [number, number];
-    const present = this.#seconds * 1_000_000;
-    // Where two differ nobody knows which is right: it stays as it was.
-    const median = Math.min(high, Math.max(low, present));
-    if (Math.abs(median - present) < FAR_MICROS) return false;
-    this.#seconds = Math.round(median / 1_000_000);
-    return true;
+  compare(
+    own: ClockSample,
+    others: readonly ClockSample[],
+    servers: number,
+    now: Micros,
+  ): string | undefined {
+    const all = [own, ...others].sort((a, b) => a.epochMicros - b.epochMicros);
+    const size = Math.floor(servers / 2) + 1;
+    const found = agreementOf(own, all, size);
+    if (found !== undefined) {
+      this.#confirmed = { at: now, servers };
+      this.#publish(found);
+      return this.#reportOffset(found.epochMicros - own.epochMicros);
+    }
+    const isValid = now - this.#confirmed.at < VALID_MICROS && servers <= this.#confirmed.servers;
+    if (!isValid) this.#agreed = undefined;
+    if (all.length < size || this.#reported === 'disagreement') return undefined;
+    this.#reported = 'disagreement';
+    return textOfDisagreement((all.at(-1) ?? own).epochMicros - (all[0] ?? own).epochMicros);
+  }
+
+  #publish({ epochMicros, errorMicros }: ClockSample): void {
+    if (this.#agreed !== undefined) {
+      const needed = Math.abs(epochMicros - this.#agreed.epochMicros) + errorMicros;
+      const published = this.#agreed.errorMicros;
+      if (needed <= published && published <= errorMicros + EXCESS_MICROS) return;
+    }
+    this.#agreed = { epochMicros, errorMicros: errorMicros + PADDING_MICROS };
+  }
+
+  #reportOffset(behindMicros: number): string | undefined {
+    const before = this.#reported;
+    if (before !== 'disagreement' && Math.abs(behindMicros - before) < AGREE_MICROS) {
+      return undefined;
+    }
+    this.#reported = Math.abs(behindMicros) < AGREE_MICROS ? 0 : behindMicros;
+    return textOfOffset(this.#reported);
   }
 }
 
-/** For the operator. */
-export function textOfClock(seconds: number): string {
-  if (seconds === 0) return "this machine's clock is again as those of most other servers";
-  const far = Math.abs(seconds);
-  const length = far < 7200 ? `${far} seconds` : `${(far / 3600).toFixed(1)} hours`;
-  const way = seconds < 0 ? 'ahead of' : 'behind';
-  return `this machine's clock is ${length} ${way} those of most other servers: theirs count`;
+/** The narrowest range that holds `size` agreeing clocks. `sorted` is in order of time. */
+function agreementOf(
+  own: ClockSample,
+  sorted: readonly ClockSample[],
+  size: number,
+): ClockSample | undefined {
+  let best: { readonly low: number; readonly high: number } | undefined;
+  for (let first = 0; first + size <= sorted.length; first++) {
+    const members = sorted.slice(first, first + size);
+    const lows = members.map((it) => it.epochMicros - it.errorMicros);
+    const highs = members.map((it) => it.epochMicros + it.errorMicros);
+    if (Math.max(...lows) - Math.min(...highs) >= AGREE_MICROS) continue;
+    const [low, high] = [Math.min(...lows), Math.max(...highs)];
+    if (best === undefined || high - low < best.high - best.low) best = { low, high };
+  }
+  if (best === undefined) return undefined;
+  const { low, high } = best;
+  const isOwnInside = low <= own.epochMicros && own.epochMicros <= high;
+  const epochMicros = isOwnInside ? own.epochMicros : Math.round((low + high) / 2);
+  return { epochMicros, errorMicros: Math.max(epochMicros - low, high - epochMicros) };
+}
+
+function textOfDuration(micros: number): string {
+  const seconds = Math.round(Math.abs(micros) / 1_000_000);
+  return seconds < 7200 ? `${seconds} seconds` : `${(seconds / 3600).toFixed(1)} hours`;
+}
+
+function textOfOffset(behindMicros: number): string {
+  if (behindMicros === 0) return "this machine's clock agrees with the majority of servers again";
+  const way = `${textOfDuration(behindMicros)} ${behindMicros < 0 ? 'ahead of' : 'behind'}`;
+  return `this machine's clock is ${way} those of most other servers: the store uses their time`;
+}
+
+function textOfDisagreement(spreadMicros: number): string {
+  return (
+    `no majority of the servers' clocks agree (they differ by ${textOfDuration(spreadMicros)}): ` +
+    'keys and locks may expire late until you correct the clocks or start the missing servers'
+  );
 }

@@ -9,6 +9,7 @@ import type { Lane } from '../router/lanes.js';
 import { queueMicrotask, unixMs } from '../timers.js';
 import { BadFrame, FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
+import type { ClockSample } from './majority-clock.js';
 import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
 import type { Connection, Place, Transport } from './transport.js';
 import { SenderWatch, TICK_MS } from './watch.js';
@@ -31,6 +32,8 @@ const PATIENCE_TICKS = 5;
 const DIAL_TICKS_MAX = 15;
 /** A ping tells the other's clock to within half of its round trip: a slower one tells little. */
 const SLOW_PING_MICROS = 500_000;
+/** A clock sample loses this fraction of its age in accuracy, as two clocks drift apart. */
+const CLOCK_DRIFT = 1 / 1000;
 
 const ENDED = 'it has ended the connection';
 const UNANSWERED = 'it closed the connection during the handshake; it may be starting or stopping';
@@ -46,6 +49,8 @@ export interface OutgoingLaneOptions {
   readonly judge: (answer: Identity) => string | undefined;
   /** The lane is up, or down with a reason: called at each change, and for each failed attempt. */
   readonly onChange: (isUp: boolean, reason: string | undefined) => void;
+  /** The first sample of the other server's clock has arrived on this connection. */
+  readonly onClockSample?: () => void;
 }
 
 export interface LaneStats {
@@ -81,6 +86,8 @@ export class OutgoingLane {
   #ping: { readonly at: number; readonly bytes: number } | undefined;
   #roundTripMicros: number | undefined;
   #clockMicros: number | undefined;
+  /** The most accurate recent sample of the other server's clock, on this connection. */
+  #sample: (ClockSample & { readonly at: number }) | undefined;
   #isPumpScheduled = false;
   #allowanceBytes: number;
   #attempts = 0;
@@ -100,6 +107,11 @@ export class OutgoingLane {
 
   get isUp(): boolean {
     return this.#isUp;
+  }
+
+  /** The other server's wall clock; undefined while it is unknown. */
+  get clock(): ClockSample | undefined {
+    return this.#isUp ? this.#sample : undefined;
   }
 
   /** All that it has ever taken along. */
@@ -221,8 +233,11 @@ export class OutgoingLane {
     this.#ticksDown = 0;
     this.#watch = new SenderWatch();
     this.#ping = undefined;
+    this.#sample = undefined;
     this.#options.onChange(true, undefined);
     this.#pump();
+    // The first leader after a restart needs the clocks to count the downtime.
+    if (this.#options.lane === 'control') this.#sendPing();
   }
 
   #arrived(bytes: number, unixMicros: number): void {
@@ -233,7 +248,30 @@ export class OutgoingLane {
     const clockMicros = unixMicros + this.#roundTripMicros / 2 - unixMs() * 1000;
     const isBeyondDoubt = Math.abs(clockMicros - (this.#clockMicros ?? 0)) > this.#roundTripMicros;
     if (this.#roundTripMicros < SLOW_PING_MICROS || isBeyondDoubt) this.#clockMicros = clockMicros;
+    this.#sampleClock(unixMicros, this.#ping.at, this.#roundTripMicros);
     this.#ping = undefined;
+  }
+
+  /** The other server read its clock, in whole milliseconds, at some point of the round trip. */
+  #sampleClock(unixMicros: number, at: number, roundTripMicros: number): void {
+    const errorMicros = Math.ceil(roundTripMicros / 2) + 1000;
+    const epochMicros = unixMicros - at - Math.floor(roundTripMicros / 2);
+    if (!Number.isSafeInteger(epochMicros)) return;
+    const old = this.#sample;
+    if (old !== undefined) {
+      const isBetter = errorMicros <= old.errorMicros + (at - old.at) * CLOCK_DRIFT;
+      const hasMoved = Math.abs(epochMicros - old.epochMicros) > errorMicros + old.errorMicros;
+      if (!isBetter && !hasMoved) return;
+    }
+    this.#sample = { epochMicros, errorMicros, at };
+    if (old === undefined) this.#options.onClockSample?.();
+  }
+
+  #sendPing(): void {
+    // Never between two pieces of a message: what waits is sent now, and answered as well.
+    if (this.#writer.sizeBytes > 0) return;
+    this.#write([frameOf(PING)]);
+    this.#ping = { at: this.#options.now(), bytes: this.#sentBytes };
   }
 
   #watchOver(): void {
@@ -242,11 +280,7 @@ export class OutgoingLane {
     const isMeasuring = this.#options.lane === 'control' && this.#ping === undefined;
     if (verdict === 'silent') {
       this.#end('nothing has come from it for too long');
-    } else if ((verdict === 'ping' || isMeasuring) && this.#writer.sizeBytes === 0) {
-      // Never between two pieces of a message: what waits is sent now, and answered as well.
-      this.#write([frameOf(PING)]);
-      this.#ping = { at: this.#options.now(), bytes: this.#sentBytes };
-    }
+    } else if (verdict === 'ping' || isMeasuring) this.#sendPing();
     this.#pump();
   }
 

@@ -1,7 +1,9 @@
 /** Another server: a lane out for each kind of haste, and the connections that it has begun. */
+
 import type { Address, Envelope } from '../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
 import type { IncomingConnection } from './incoming-connection.js';
+import type { ClockSample } from './majority-clock.js';
 import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
 import { RaftRelief } from './raft-relief.js';
 import { SILENT_TICKS } from './watch.js';
@@ -65,9 +67,9 @@ export class Peer {
     return { isConnected: this.#isConnected, reason: this.#reason, lanes };
   }
 
-  /** How far its clock is ahead; undefined while that is not known. */
-  get clockMicros(): number | undefined {
-    return this.#isConnected ? this.#lanes.control.stats().clockMicros : undefined;
+  /** Its wall clock; undefined while that is unknown. */
+  get clock(): ClockSample | undefined {
+    return this.#lanes.control.clock;
   }
 
   /** Whether another process of that name is connected. */

@@ -14,7 +14,7 @@ import { serverAddress } from '../router/server-address.js';
 import type { GatewayStats } from './gateway.js';
 import type { FromGateway, ToGateway } from './gateway-protocol.js';
 import { IdentityFile } from './identity-file.js';
-import { textOfClock } from './majority-clock.js';
+import type { ClockSample } from './majority-clock.js';
 import { isLoopback, PEER_PORT, parsePlace } from './place.js';
 import type { Answerer } from './questions.js';
 import type { Place } from './transport.js';
@@ -50,6 +50,7 @@ export class Servers {
   readonly #questions: Waiter<GatewayStats>[] = [];
   readonly #identity: IdentityFile | undefined;
   #place: Place;
+  #agreedClock: ClockSample | undefined;
   #thread: ActorThread | undefined;
   #gateway: MessagePort | undefined;
   #opening: Waiter<void> | undefined;
@@ -98,6 +99,7 @@ export class Servers {
     const where = this.#checkedPlace(place);
     this.#peers.set(server, where);
     this.#connected.delete(server);
+    this.#publishClock(this.#agreedClock);
     const id = directory.claim(serverAddress(server));
     if (this.#thread !== undefined) directory.place(id, this.#thread.thread, 1);
     this.#tell({ type: 'add', server, place: where });
@@ -106,6 +108,7 @@ export class Servers {
   /** That server is none of the others any more: its connections end, and it is refused. */
   remove(server: string): void {
     if (!this.#peers.delete(server)) return;
+    this.#publishClock(this.#agreedClock);
     this.#connected.delete(server);
     this.#options.directory.release(this.#options.directory.register(serverAddress(server)));
     this.#tell({ type: 'remove', server });
@@ -185,7 +188,7 @@ export class Servers {
     this.#thread = thread;
     const gateway = thread.channel(this.address);
     this.#gateway = gateway;
-    directory.setClock(0);
+    this.#publishClock(undefined);
     gateway.on('message', (message: FromGateway) => this.#hear(message));
     gateway.once('close', () => this.#ended(gateway));
     const disk = this.#identity?.identity;
@@ -228,8 +231,7 @@ export class Servers {
         this.#met(message);
         break;
       case 'clock':
-        this.#options.directory.setClock(message.seconds);
-        this.#warn({ at: message.at, message: textOfClock(message.seconds) });
+        this.#publishClock(message.agreed);
         break;
       case 'warning':
         this.#warn(message);
@@ -238,6 +240,12 @@ export class Servers {
         this.#changed(message.server, message.isConnected, message.reason);
         break;
     }
+  }
+
+  /** Replicas read the time from the directory. A server without peers trusts its own clock. */
+  #publishClock(agreed: ClockSample | undefined): void {
+    this.#agreedClock = agreed;
+    this.#options.directory.setClock(this.#peers.size === 0 ? 'alone' : agreed);
   }
 
   async #answer(id: number, question: Readonly<Record<string, unknown>>): Promise<void> {

@@ -8,9 +8,9 @@ import type { MessagePort } from 'node:worker_threads';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
 import type { Address, Envelope, Micros, RecordArchive } from '../../actors/ports.js';
 import type { SnapshotFiles } from '../../actors/raft/snapshot-store.js';
-import type { Endpoint } from './endpoint.js';
-
 /** What an actor's own ports may use of their host. */
+import type { ClusterClock } from './directory.js';
+import type { Endpoint } from './endpoint.js';
 export interface PortContext {
   readonly name: Address;
   readonly incarnation: number;
@@ -49,8 +49,8 @@ export interface ThreadContext {
   syncMicros(): Micros;
   /** The actor's clock. */
   now(): Micros;
-  /** Unix time: that of most servers, where this machine's clock is far from it. */
-  unixMs(): number;
+  /** The time on which a majority of servers agree. */
+  clusterClock(): ClusterClock;
   /** What the actor has written; undefined when nobody can read it again. */
   readonly archive: RecordArchive | undefined;
   /** The actor's large snapshots; undefined: all are in its log. Throws `STORAGE`. */

@@ -22,9 +22,11 @@ const USED = 1;
 const CAPACITY = 2;
 /** One more than the id of this server's own name; 0: the system is alone. */
 const HOME = 3;
-/** How many seconds the clocks of most servers are ahead of this machine's. */
+/** Two words, read as one: the `ClusterClock` as `epochMs << 16 | errorMs`, or a constant below. */
 const CLOCK = 4;
-const HEADER_WORDS = 5;
+const HEADER_WORDS = 6;
+const CLOCK_ALONE = 0n;
+const CLOCK_UNKNOWN = 0xffffn;
 /** By slot: the id, the thread and the incarnation, each in a row of its own, then the names. */
 const ROWS = 3;
 const NAME_WORDS = 1 + NAME_BYTES_MAX / 4;
@@ -34,11 +36,22 @@ const NOBODY = -1;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new TextEncoder();
 
+/**
+ * The time on which a majority of servers agree: Unix time when the system's clock was 0, and how
+ * far that may be off. Undefined: no majority agrees. `alone`: there are no other servers.
+ */
+export type ClusterClock =
+  | { readonly epochMicros: number; readonly errorMicros: number }
+  | 'alone'
+  | undefined;
+
 /** A thread's view. */
 export class Directory {
   readonly buffer: SharedArrayBuffer;
   readonly capacity: number;
   protected readonly words: Int32Array;
+  readonly #clockWord: BigInt64Array;
+  #clock: { readonly word: bigint; readonly value: ClusterClock } | undefined;
   readonly #ids: Int32Array;
   readonly #threads: Int32Array;
   readonly #incarnations: Int32Array;
@@ -59,6 +72,7 @@ export class Directory {
   constructor(buffer: SharedArrayBuffer) {
     this.buffer = buffer;
     this.words = new Int32Array(buffer);
+    this.#clockWord = new BigInt64Array(buffer, 4 * CLOCK, 1);
     this.capacity = this.words[CAPACITY] as number;
     const row = (index: number): Int32Array =>
       this.words.subarray(HEADER_WORDS + index * this.capacity).subarray(0, this.capacity);
@@ -86,10 +100,16 @@ export class Directory {
     return this.#idsByName.get(name);
   }
 
-  /** Unix time, as most servers have it. */
-  unixMs(): number {
-    // biome-ignore lint/plugin: only actor threads call this, and tests set their clock here.
-    return Date.now() + 1000 * Atomics.load(this.words, CLOCK);
+  /** Returns the same object until `setClock` changes the value. */
+  clusterClock(): ClusterClock {
+    const word = Atomics.load(this.#clockWord, 0);
+    if (word === CLOCK_ALONE) return 'alone';
+    if (word === CLOCK_UNKNOWN) return undefined;
+    if (word !== this.#clock?.word) {
+      const [epochMs, errorMs] = [Number(word >> 16n), Number(word & 0xffffn)];
+      this.#clock = { word, value: { epochMicros: 1000 * epochMs, errorMicros: 1000 * errorMs } };
+    }
+    return this.#clock.value;
   }
 
   /** The id of this server's name among others; undefined when it has none. */
@@ -150,9 +170,16 @@ export class Directory {
     return this.#incarnations[slotOf(id)] as number;
   }
 
-  /** Main thread only: most servers' clocks are ahead by so many seconds. */
-  setClock(seconds: number): void {
-    Atomics.store(this.words, CLOCK, seconds);
+  /** Main thread only. */
+  setClock(clock: ClusterClock): void {
+    let word = clock === 'alone' ? CLOCK_ALONE : CLOCK_UNKNOWN;
+    if (typeof clock === 'object') {
+      // The extra millisecond covers the rounding of the epoch.
+      const errorMs = BigInt(Math.ceil(clock.errorMicros / 1000) + 1);
+      const epochMs = BigInt(Math.round(clock.epochMicros / 1000));
+      if (errorMs < CLOCK_UNKNOWN) word = (epochMs << 16n) | errorMs;
+    }
+    Atomics.store(this.#clockWord, 0, word);
   }
 
   /** Main thread only: says where a name lives now, and in which life. */

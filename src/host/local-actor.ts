@@ -20,6 +20,7 @@ import type { DropReason } from '../trace/record.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding } from './binding.js';
 import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';
+import type { ClusterClock } from './directory.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
 import { observedHost } from './observed-host.js';
@@ -41,8 +42,8 @@ export interface LocalActorOptions {
   readonly fsync: boolean;
   readonly seed: string;
   readonly now: () => Micros;
-  /** See `ThreadContext.unixMs`. */
-  readonly unixMs: () => number;
+  /** See `ThreadContext.clusterClock`. */
+  readonly clusterClock: () => ClusterClock;
   /** The loop that runs this actor's turns. */
   readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard'>;
   readonly observer: ThreadObserver;
@@ -98,7 +99,7 @@ export class LocalActor implements Mailbox, Resident {
         secureLog: () => log.secure?.(),
         syncMicros: () => this.#commits.syncMicros,
         now: options.now,
-        unixMs: options.unixMs,
+        clusterClock: options.clusterClock,
         // A recording keeps the records, and gives them to the actor all at once.
         archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
         openSnapshots: () => {

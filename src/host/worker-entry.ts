@@ -142,7 +142,7 @@ class ThreadMain {
       fsync: this.#boot.fsync,
       seed: this.#boot.seed,
       now: this.#now,
-      unixMs: () => this.#directory.unixMs(),
+      clusterClock: () => this.#directory.clusterClock(),
       host: this.#host,
       observer: this.#observer,
       onLog: (line) => this.#log(line),

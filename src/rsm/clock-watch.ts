@@ -1,39 +1,39 @@
 /**
- * Compares the clocks of the machine: Unix time, which somebody may set, the steady clock that
- * actors have, which stands still while a machine sleeps, and how long the machine is up, which
- * goes on.
+ * Reads the wall clock for a replica. It compares Unix time, which can be set, with the actor's
+ * monotonic clock, which stops while the machine is suspended, and with the machine's uptime, which
+ * does not. In a cluster, the time on which a majority of servers agree replaces the local one.
  */
-
 import { uptime } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
 import type { ClockReading } from '../../actors/rsm/time-keeper.js';
+import type { ClusterClock } from '../host/directory.js';
 import { clearInterval, setInterval } from '../timers.js';
 
 export interface ClockWatchOptions {
-  /** The steady clock. */
+  /** The monotonic clock. */
   readonly now: () => Micros;
-  /** What the listener takes to be true in the beginning. */
-  readonly epochMicros: number;
-  /** Hears of each change that matters. */
-  readonly tell: (reading: ClockReading) => void;
-  /** Unix time. */
+  /** This machine's wall clock. */
   readonly unixMs: () => number;
-  /** Since the machine was started; undefined where it does not say. Default: of this machine. */
+  /** Returns the same value for as long as the agreement is unchanged. */
+  readonly clusterClock: () => ClusterClock;
+  /** Called when the reading changes while the replica is idle. */
+  readonly onChange: () => void;
+  /** The machine's uptime, or undefined if it is unavailable. Default: that of this machine. */
   readonly upSeconds?: () => number | undefined;
 }
 
-const LOOK_MS = 250;
-/** Unix time is read in whole milliseconds, and a thread may lose its core meanwhile. */
+const POLL_MS = 250;
+/** Smaller changes are ignored: Unix time has whole milliseconds, and threads are preempted. */
 const CHANGE_MICROS = 10_000;
 const TRIES = 5;
-/** Less is an error of rounding. */
+/** A shorter suspension cannot be told from the rounding of the uptime. */
 const SLEEP_MICROS = 1_000_000;
 
 function upSecondsHere(): number | undefined {
   try {
     return uptime();
   } catch {
-    // Some sandboxes forbid the question.
+    // Some sandboxes forbid the system call.
     return undefined;
   }
 }
@@ -41,33 +41,69 @@ function upSecondsHere(): number | undefined {
 export class ClockWatch {
   readonly #options: ClockWatchOptions;
   readonly #timer: NodeJS.Timeout;
-  readonly #upMicros: number | undefined;
-  #told: ClockReading;
+  /** This machine's Unix time and uptime when the monotonic clock was 0. */
+  #epochMicros: number;
+  #upMicros: number | undefined;
+  #sleptMicros = 0;
+  #cluster: ClusterClock;
+  #reading: ClockReading;
 
   constructor(options: ClockWatchOptions) {
     this.#options = options;
-    this.#told = { epochMicros: options.epochMicros, sleptMicros: 0 };
-    this.#upMicros = this.#upWithout();
-    this.#timer = setInterval(() => this.look(), LOOK_MS);
+    this.#epochMicros = this.#measureEpoch();
+    this.#upMicros = this.#measureUptime();
+    this.#cluster = options.clusterClock();
+    this.#reading = this.#readingBy(this.#cluster);
+    this.#timer = setInterval(() => {
+      const before = this.#reading;
+      if (this.read() !== before) options.onChange();
+    }, POLL_MS);
     this.#timer.unref();
   }
 
-  look(): void {
-    const epochMicros = this.#epoch();
-    const slept = (this.#upWithout() ?? 0) - (this.#upMicros ?? 0);
-    const { sleptMicros } = this.#told;
-    const hasSlept = slept >= sleptMicros + SLEEP_MICROS;
-    if (!hasSlept && Math.abs(epochMicros - this.#told.epochMicros) < CHANGE_MICROS) return;
-    this.#told = { epochMicros, sleptMicros: hasSlept ? Math.round(slept) : sleptMicros };
-    this.#options.tell(this.#told);
+  /**
+   * The current reading. The replica calls this in every turn, so that it never stamps an entry
+   * before it has noticed a suspension or a step.
+   */
+  read(): ClockReading {
+    const { unixMs, now, clusterClock } = this.#options;
+    const cluster = clusterClock();
+    if (Math.abs(unixMs() * 1000 - now() - this.#epochMicros) >= CHANGE_MICROS) this.#measure();
+    if (cluster !== this.#cluster) {
+      this.#cluster = cluster;
+      this.#reading = this.#readingBy(cluster);
+    }
+    return this.#reading;
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  /** Unix time when the steady clock was 0; of several readings the one that took least. */
-  #epoch(): number {
+  #measure(): void {
+    const [epochMicros, upMicros] = [this.#measureEpoch(), this.#measureUptime()];
+    const stepMicros = epochMicros - this.#epochMicros;
+    if (Math.abs(stepMicros) < CHANGE_MICROS / 2) return;
+    // A suspension advances both clocks. The smaller advance cannot overstate it by rounding.
+    const sleptMicros = Math.min(stepMicros, (upMicros ?? 0) - (this.#upMicros ?? Infinity));
+    const hasSlept = sleptMicros >= SLEEP_MICROS;
+    this.#epochMicros = epochMicros;
+    this.#upMicros = upMicros;
+    if (hasSlept) this.#sleptMicros += Math.floor(sleptMicros);
+    if (this.#cluster === 'alone') this.#reading = this.#readingBy('alone');
+    // The agreement is relative to the monotonic clock, so a suspension voids it.
+    else if (hasSlept) this.#reading = this.#readingBy(undefined);
+  }
+
+  #readingBy(cluster: ClusterClock): ClockReading {
+    const sleptMicros = this.#sleptMicros;
+    if (typeof cluster === 'object') return { ...cluster, sleptMicros };
+    const errorMicros = cluster === 'alone' ? CHANGE_MICROS : Number.POSITIVE_INFINITY;
+    return { epochMicros: this.#epochMicros, sleptMicros, errorMicros };
+  }
+
+  /** Takes several samples and keeps the one that was interrupted least. */
+  #measureEpoch(): number {
     let best = { micros: Number.POSITIVE_INFINITY, epoch: 0 };
     for (let attempt = 0; attempt < TRIES && best.micros > CHANGE_MICROS / 10; attempt++) {
       const before = this.#options.now();
@@ -78,8 +114,7 @@ export class ClockWatch {
     return best.epoch;
   }
 
-  /** How long the machine was up before the steady clock was 0, and asleep since. */
-  #upWithout(): Micros | undefined {
+  #measureUptime(): Micros | undefined {
     const upSeconds = (this.#options.upSeconds ?? upSecondsHere)();
     return upSeconds === undefined ? undefined : upSeconds * 1_000_000 - this.#options.now();
   }

@@ -10,7 +10,6 @@ import type { RsmHost } from '../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../actors/rsm/state-machine.js';
-import type { ClockReading } from '../../actors/rsm/time-keeper.js';
 import type { ActorBinding, PortContext } from '../host/binding.js';
 import { laterIn, SnapshotTaker } from '../raft/snapshot-taker.js';
 import { ClockWatch } from './clock-watch.js';
@@ -43,17 +42,18 @@ export function workingReplicaBinding(
       const { machine, ...work } = create(context);
       context.thread?.onShow(() => machine.show?.());
       const replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
+      const clockWatch = watchClocks(context);
       const host = {
         log,
         complete: (port: string, event: unknown) => context.complete(port, event),
         snapshot: (index, take) => !taker.isTaking && taker.take(index, take()),
         snapshotBytes: () => snapshots.latest?.source.sizeBytes ?? 0,
+        ...(clockWatch && { readClock: () => clockWatch.read() }),
         ...work,
       } satisfies RsmHost;
       const isPatient = beginTogether && context.incarnation === 1;
       const service = new PacedRsm(replicated, rsm, host, { ...DEFAULT_PACE, isPatient });
       const gauge = new MemoryGauge(replicated, () => context.thread?.syncMicros() ?? 0);
-      const clockWatch = watchClocks(context, rsm.epochMicros);
       context.onStop(() => {
         clockWatch?.close();
         gauge.close();
@@ -77,10 +77,13 @@ export function workingReplicaBinding(
   };
 }
 
-/** The replica hears when its machine's clock is set, or the machine has slept. */
-function watchClocks({ complete, thread }: PortContext, epochMicros: number) {
+function watchClocks({ complete, thread }: PortContext): ClockWatch | undefined {
   if (thread === undefined) return undefined;
-  const tell = (reading: ClockReading): void => complete('clock', reading);
-  const unixMs = (): number => thread.unixMs();
-  return new ClockWatch({ now: () => thread.now(), epochMicros, tell, unixMs });
+  return new ClockWatch({
+    now: () => thread.now(),
+    // biome-ignore lint/plugin: only actor threads run replicas, and tests set their clock here.
+    unixMs: () => Date.now(),
+    clusterClock: () => thread.clusterClock(),
+    onChange: () => complete('clock', 'changed'),
+  });
 }

@@ -1,54 +1,55 @@
-import { test } from 'tap';
-import type { ClockReading } from '../../actors/rsm/time-keeper.js';
+import { type Test, test } from 'tap';
+import type { ClusterClock } from '../../src/host/directory.js';
 import { ClockWatch } from '../../src/rsm/clock-watch.js';
 
 const SECOND = 1_000_000;
-const NOON_MS = 1_800_000_000_000;
+const HOUR = 3600 * SECOND;
+const NOON = 1_800_000_000 * SECOND;
 
-test('rsm: a replica hears of a clock that was set, and of a sleep, and of nothing else', (t) => {
-  const heard: ClockReading[] = [];
-  const is = { steady: 0, unixMs: NOON_MS, up: 50 as number | undefined };
+function machine(t: Test, cluster: ClusterClock, hasUptime = true) {
+  const is = { steady: 0, unix: NOON, up: 50 * SECOND, cluster };
   const watch = new ClockWatch({
     now: () => is.steady,
-    epochMicros: NOON_MS * 1000,
-    tell: (reading) => heard.push(reading),
-    unixMs: () => is.unixMs,
-    upSeconds: () => is.up,
+    unixMs: () => is.unix / 1000,
+    clusterClock: () => is.cluster,
+    onChange: () => {},
+    upSeconds: () => (hasUptime ? is.up / SECOND : undefined),
   });
   t.teardown(() => watch.close());
-  const pass = (seconds: number, sleep = 0): void => {
-    is.steady += seconds * SECOND;
-    is.unixMs += (seconds + sleep) * 1000;
-    if (is.up !== undefined) is.up += seconds + sleep;
-    watch.look();
+  const suspend = (micros: number): void => {
+    is.unix += micros;
+    // Some systems round the uptime to seconds.
+    is.up += micros + SECOND / 2;
   };
-  pass(10);
-  is.unixMs += 9;
-  pass(1);
-  t.same(heard, [], 'clocks are read in milliseconds');
-  is.unixMs -= 7_200_009;
-  pass(1);
-  t.same(heard.splice(0), [{ epochMicros: (NOON_MS - 7_200_000) * 1000, sleptMicros: 0 }]);
-  pass(1, 3600);
-  t.same(heard.splice(0), [
-    { epochMicros: (NOON_MS - 3_600_000) * 1000, sleptMicros: 3600 * SECOND },
-  ]);
-  pass(100);
-  t.same(heard, []);
+  return { is, watch, suspend };
+}
+
+test('clock watch: the next reading shows a step or a suspension, and ignores jitter', (t) => {
+  const { is, watch, suspend } = machine(t, 'alone');
+  const first = watch.read();
+  is.unix += 9000;
+  t.equal(watch.read(), first);
+  is.unix = NOON - 2 * HOUR;
+  t.has(watch.read(), { epochMicros: NOON - 2 * HOUR, sleptMicros: 0 });
+  suspend(HOUR);
+  t.has(watch.read(), { epochMicros: NOON - HOUR, sleptMicros: HOUR });
   t.end();
 });
 
-test('rsm: a machine that does not say how long it is up never sleeps', (t) => {
-  const heard: ClockReading[] = [];
-  const watch = new ClockWatch({
-    now: () => 0,
-    epochMicros: 0,
-    tell: (reading) => heard.push(reading),
-    unixMs: () => 0,
-    upSeconds: () => undefined,
-  });
-  watch.look();
-  watch.close();
-  t.same(heard, []);
+test('clock watch: without an uptime, a suspension reads as a step', (t) => {
+  const { watch, suspend } = machine(t, 'alone', false);
+  suspend(HOUR);
+  t.has(watch.read(), { epochMicros: NOON + HOUR, sleptMicros: 0 });
+  t.end();
+});
+
+test('clock watch: in a cluster only the agreed time counts, and a suspension voids it', (t) => {
+  const { is, watch, suspend } = machine(t, undefined);
+  t.equal(watch.read().errorMicros, Number.POSITIVE_INFINITY);
+  is.cluster = { epochMicros: NOON - HOUR, errorMicros: 7000 };
+  is.unix += 8 * HOUR;
+  t.same(watch.read(), { ...is.cluster, sleptMicros: 0 });
+  suspend(HOUR);
+  t.has(watch.read(), { sleptMicros: HOUR, errorMicros: Number.POSITIVE_INFINITY });
   t.end();
 });

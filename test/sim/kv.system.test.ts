@@ -48,10 +48,14 @@ test('kv: the canary: commands that are numbered anew take effect twice, and tha
   t.end();
 });
 
-test('kv: the canary: a leader that goes by a wrong clock moves the time of the log (S46)', (t) => {
-  const seeds = [6, 10, 19, 27];
-  const found = seeds.flatMap((seed) => run(seed, 'I7-wrong-clock-counts').violations);
-  t.match(found[0]?.invariant, 'kv.S46');
+test('kv: each injected bug that ends a TTL early is caught (S80)', (t) => {
+  for (const bug of ['I7-wrong-clock-counts', 'lock-ends-early', 'clock-without-majority']) {
+    const isCaughtBy = (seed: number): boolean => {
+      const { violations } = simulate({ scenario: 'kv', seed, nodes: 3, bug });
+      return violations[0]?.invariant === 'time.S80';
+    };
+    t.ok(Array.from({ length: 200 }, (_, at) => at + 1).some(isCaughtBy), bug);
+  }
   t.end();
 });
 

@@ -1,225 +1,261 @@
 import { test } from 'tap';
 import { decodeAcquired, encodeAcquire } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
-import { LogClock } from '../../../actors/rsm/log-clock.js';
-import { AWAY_MICROS_MAX, afterReading } from '../../../actors/rsm/log-time.js';
+import { AWAY_MICROS_MAX } from '../../../actors/rsm/log-time.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
-import { later, TimeKeeper } from '../../../actors/rsm/time-keeper.js';
+import { TimeKeeper } from '../../../actors/rsm/time-keeper.js';
 import {
   checkEntry,
   decodeAnswer,
   encodeClock,
   encodeCommand,
   encodeTime,
+  encodeWallRelation,
   stamp,
 } from '../../../actors/rsm/wire.js';
 
+const MILLI = 1000;
 const SECOND = 1_000_000;
 const HOUR = 3600 * SECOND;
 const DAY = 24 * HOUR;
-/** Some day. */
 const NOON = 1_800_000_000 * SECOND;
+const NO_MAJORITY = Number.POSITIVE_INFINITY;
 
-/** One replica of a log, which can be given the entries of others. */
+/** A log, and the true time. */
+class World {
+  readonly log: Uint8Array[] = [];
+  now = NOON;
+
+  pass(micros: number): void {
+    this.now += micros;
+  }
+
+  /** Starts a replica, which applies the log. Its wall clock is `aheadMicros` ahead. */
+  start(aheadMicros = 0, errorMicros = 0): Replica {
+    return new Replica(this, { aheadMicros, errorMicros, sleptMicros: 0 }).follow();
+  }
+}
+
 class Replica {
   readonly state = new Replicated(new KvMachine(), new Sessions(DAY));
-  readonly log: Uint8Array[];
-  readonly keeper: TimeKeeper;
   readonly warnings: string[] = [];
-  now = 0;
+  readonly clock: { aheadMicros: number; errorMicros: number; sleptMicros: number };
+  readonly #keeper = new TimeKeeper(this.state, { epochMicros: 0 });
+  readonly #world: World;
+  readonly #startedAt: number;
 
-  /** Its clocks show 0 and `unixMicros`. */
-  constructor(unixMicros: number, log: Uint8Array[] = []) {
-    this.log = log;
-    this.keeper = new TimeKeeper(this.state, { epochMicros: unixMicros }, later);
-    this.follow();
+  constructor(world: World, clock: Replica['clock']) {
+    this.#world = world;
+    this.#startedAt = world.now;
+    this.clock = clock;
   }
 
-  pass(micros: number): this {
-    this.now += micros;
-    this.keeper.beginTurn(this.now);
-    return this;
+  /** How far the store's Unix time was behind true time at the last entry. */
+  get behindMicros(): number {
+    return this.#world.now - this.state.timeMicros - this.state.offsetMicros;
   }
 
-  /** Applies what others have put into the log. */
   follow(): this {
-    for (const entry of this.log.slice(this.state.lastApplied)) {
-      this.state.apply(this.state.lastApplied + 1, entry, false);
-    }
-    this.keeper.settle({ log: (_, message) => this.warnings.push(message) });
+    this.#beginTurn();
+    for (const entry of this.#world.log.slice(this.state.lastApplied)) this.#apply(entry);
     return this;
   }
 
-  /** Leads, and puts the entry into the log. */
-  propose(entry: Uint8Array = encodeTime()): Uint8Array | undefined {
-    this.keeper.elected();
-    const clock = this.keeper.entry();
-    const timeMicros = this.keeper.stamp();
-    for (const it of clock === undefined ? [entry] : [clock, entry]) {
-      stamp(it, 0, timeMicros);
-      this.log.push(it);
-    }
-    if (clock !== undefined) this.keeper.admitted(this.log.length - 1);
-    const before = this.log.length - 1;
-    for (const it of this.log.slice(this.state.lastApplied, before)) {
-      this.state.apply(this.state.lastApplied + 1, it, false);
-    }
-    const answer = this.state.apply(before + 1, entry, true);
+  lead(): this {
+    this.#keeper.elected();
     this.follow();
+    this.#keeper.caughtUp();
+    return this;
+  }
+
+  write(entry: Uint8Array = encodeTime()): Uint8Array | undefined {
+    this.#beginTurn();
+    const first = this.#keeper.prepare({ log: (_, message) => this.warnings.push(message) });
+    let answer: Uint8Array | undefined;
+    for (const it of first === undefined ? [entry] : [first, entry]) {
+      stamp(it, 0, this.#keeper.now());
+      this.#world.log.push(it);
+      answer = this.#apply(it);
+    }
     return answer;
   }
 
   /** Whether the lock was free. */
   lock(ttlMicros: number): boolean {
-    const answer = this.propose(encodeCommand([encodeAcquire('job', 'me', ttlMicros)]));
+    const answer = this.write(encodeCommand([encodeAcquire('job', 'me', ttlMicros)]));
     const decoded = decodeAnswer(answer as Uint8Array);
     if (decoded.status !== 'done') throw new Error(decoded.status);
     return decodeAcquired(decoded.results[0] as Uint8Array).isHeld;
   }
+
+  /** Polls the lock, and returns how long after `dueAt` it was free. */
+  lateness(dueAt: number, stepMicros = MILLI): number {
+    while (!this.lock(SECOND)) this.#world.pass(stepMicros);
+    return this.#world.now - dueAt;
+  }
+
+  #beginTurn(): void {
+    const { aheadMicros, errorMicros, sleptMicros } = this.clock;
+    const epochMicros = this.#startedAt + sleptMicros + aheadMicros;
+    const own = this.#world.now - this.#startedAt - sleptMicros;
+    this.#keeper.beginTurn(own, { epochMicros, errorMicros, sleptMicros });
+  }
+
+  #apply(entry: Uint8Array): Uint8Array | undefined {
+    this.#keeper.applied();
+    return this.state.apply(this.state.lastApplied + 1, entry, true);
+  }
 }
 
-test('time: a store whose clock was hours ahead lets locks end in time when it is right again', (t) => {
-  const ahead = new Replica(NOON + 2 * HOUR);
-  ahead.propose();
-  const right = new Replica(NOON + 60 * SECOND, ahead.log);
-  t.ok(right.lock(SECOND));
-  t.notOk(right.pass(SECOND / 2).lock(SECOND));
-  t.ok(right.pass(SECOND / 2).lock(SECOND));
-  t.equal(right.state.timeMicros + right.state.offsetMicros, NOON + 61 * SECOND, 'Unix time');
-  t.match(right.warnings, [/set 119\.0 minutes back/]);
+const isWithin = (value: number, low: number, high: number) => low <= value && value <= high;
+
+test('time: downtime counts when the clocks agree, and leaves Unix time as it is', (t) => {
+  const world = new World();
+  t.ok(world.start().lead().lock(HOUR));
+  world.pass(HOUR - 50 * MILLI);
+  const next = world.start().lead();
+  t.ok(isWithin(next.lateness(NOON + HOUR), 0, 10 * MILLI));
+  t.same([next.state.offsetMicros, next.warnings], [0, []]);
   t.end();
 });
 
-test('time: what passed while nobody served counts, if the clock can be believed', (t) => {
-  const first = new Replica(NOON);
-  t.ok(first.lock(HOUR));
-  const soon = new Replica(NOON + HOUR / 2, [...first.log]);
-  t.notOk(soon.lock(HOUR));
-  t.equal(soon.state.offsetMicros, 0);
-  t.ok(new Replica(NOON + HOUR, [...first.log]).lock(HOUR));
-  const wrong = new Replica(NOON + 366 * DAY, [...first.log]);
-  t.notOk(wrong.lock(HOUR), 'the year is wrong');
-  t.equal(wrong.state.offsetMicros, 366 * DAY);
+test('time: a restarted leader does not skip the lag of the leader before it', (t) => {
+  const world = new World();
+  const [first, slow] = [world.start().lead(), world.start(0, 400 * MILLI)];
+  first.write();
+  world.pass(700 * MILLI);
+  t.ok(slow.lead().lock(SECOND));
+  t.ok(slow.behindMicros > 400 * MILLI, 'the second leader applied late');
+  const dueAt = world.now + SECOND;
+  t.ok(isWithin(world.start().lead().lateness(dueAt), -MILLI, 10 * MILLI));
   t.end();
 });
 
-test('time: a leader whose clock is hours ahead changes no time to live, nor does the next', (t) => {
-  const right = new Replica(NOON);
-  const wrong = new Replica(NOON + 8 * HOUR, right.log);
-  const pass = (micros: number): void => {
-    for (const replica of [right, wrong]) replica.pass(micros);
-  };
-  right.propose();
-  // It has heard the log for a while.
-  for (let second = 0; second < 20; second += 5) {
-    wrong.follow();
-    pass(5 * SECOND);
-    right.propose();
-  }
-  t.ok(right.lock(HOUR));
-  wrong.follow();
-  right.keeper.resigned();
-  pass(HOUR / 2);
+test('time: clocks that agree but differ do not shorten a lock', (t) => {
+  const world = new World();
+  const skew = 450 * MILLI;
+  t.ok(
+    world
+      .start(-skew, skew)
+      .lead()
+      .lock(10 * SECOND),
+  );
+  world.pass(9 * SECOND);
+  const next = world.start(skew, skew).lead();
+  t.ok(isWithin(next.lateness(NOON + 10 * SECOND), 0, 10 * MILLI));
+  t.end();
+});
+
+test('time: without a majority of clocks, downtime does not count and the leader warns', (t) => {
+  const world = new World();
+  t.ok(world.start().lead().lock(HOUR));
+  world.pass(10 * SECOND);
+  const wrong = world.start(8 * HOUR, NO_MAJORITY).lead();
   t.notOk(wrong.lock(HOUR));
-  t.equal(wrong.state.offsetMicros, 8 * HOUR, 'Unix time is what the leader has');
-  wrong.keeper.resigned();
-  right.follow();
-  pass(HOUR / 2 - SECOND);
-  t.notOk(right.lock(HOUR));
-  t.equal(right.state.offsetMicros, 0);
-  pass(SECOND);
-  t.ok(right.lock(HOUR));
+  t.equal(wrong.state.offsetMicros, 0, 'Unix time does not follow the lone clock');
+  t.match(wrong.warnings, [/no majority .* 8\.0 hours of downtime is not counted/]);
+  world.pass(HOUR - 10 * SECOND);
+  wrong.write();
+  const right = world.start().lead();
+  t.equal(right.lateness(NOON + HOUR, SECOND), 10 * SECOND);
+  t.equal(right.behindMicros, 0);
   t.end();
 });
 
-test('time: a clock that is set while it runs changes Unix time, and a sleep is time', (t) => {
-  const replica = new Replica(NOON);
-  t.ok(replica.lock(HOUR));
-  replica.keeper.readClock({ epochMicros: NOON + 5 * HOUR, sleptMicros: 0 });
-  t.ok(replica.keeper.wasSet);
-  t.notOk(replica.lock(HOUR));
-  t.notOk(replica.keeper.wasSet);
-  t.equal(replica.state.offsetMicros, 5 * HOUR);
-  replica.keeper.readClock({ epochMicros: NOON + 6 * HOUR, sleptMicros: HOUR });
-  t.notOk(replica.keeper.wasSet, 'it slept for an hour');
-  t.ok(replica.lock(HOUR));
-  t.equal(replica.state.offsetMicros, 5 * HOUR);
+test('time: downtime counts if the majority appears before the first write', (t) => {
+  const world = new World();
+  t.ok(world.start().lead().lock(HOUR));
+  world.pass(2 * HOUR);
+  const next = world.start(0, NO_MAJORITY).lead();
+  next.clock.errorMicros = 0;
+  t.ok(next.lock(HOUR));
   t.end();
 });
 
-test('time: a clock that is near is followed slowly, and the log never goes back', (t) => {
-  const clock = new LogClock();
-  clock.set(NOON, 0);
-  t.equal(clock.at(100 * SECOND, NOON + 100.5 * SECOND), NOON + 100.1 * SECOND);
-  t.equal(clock.at(100 * SECOND, NOON + 99.95 * SECOND), NOON + 99.95 * SECOND);
-  t.equal(clock.at(100 * SECOND, NOON + 102 * SECOND), NOON + 100 * SECOND, 'it was set');
-  t.end();
-});
-
-test('time: a follower is sure of it when the log has kept pace with its own clock', (t) => {
-  const clock = new LogClock();
-  // Old entries come faster than they were written.
-  for (let at = 0; at < 100; at++) clock.hear(NOON + at * SECOND, at * 1000);
-  t.notOk(clock.isSure);
-  clock.hear(NOON + HOUR, 5 * SECOND);
-  clock.hear(NOON + HOUR + 11 * SECOND, 16 * SECOND);
-  t.ok(clock.isSure);
-  clock.hear(NOON + HOUR, 30 * SECOND);
-  t.equal(clock.at(30 * SECOND, 0), NOON + HOUR + 25 * SECOND, 'what comes late changes nothing');
-  t.end();
-});
-
-test('time: a lock of a leader whose reckoning had fallen behind does not end early', (t) => {
-  const first = new Replica(NOON);
-  first.propose();
-  const slow = new Replica(NOON, first.log);
-  const pass = (seconds: number): void => {
-    for (const it of [first, slow]) it.pass(seconds * SECOND);
-  };
-  // Each entry is applied later than the one before, as on a machine that is too busy.
-  for (const lateSeconds of [0, 0.75, 1.5]) {
-    pass(11);
-    first.propose();
-    pass(lateSeconds);
-    slow.follow();
+test('time: a clock that is set back, or to a wrong year, changes only Unix time', (t) => {
+  for (const aheadMicros of [-2 * HOUR, AWAY_MICROS_MAX + DAY]) {
+    const world = new World();
+    t.ok(
+      world
+        .start()
+        .lead()
+        .lock(10 * SECOND),
+    );
+    const next = world.start(aheadMicros).lead();
+    t.equal(next.lateness(NOON + 10 * SECOND, SECOND), 0);
+    t.equal(next.state.offsetMicros, aheadMicros);
+    t.match(next.warnings, [/^the clock of this machine was set/]);
   }
-  first.keeper.resigned();
-  pass(0.5);
-  t.ok(slow.lock(3 * SECOND));
-  const { timeMicros } = first.follow().state;
-  pass(2);
-  first.propose();
-  t.equal(first.state.timeMicros - timeMicros, 2 * SECOND);
   t.end();
 });
 
-test('time: a new leader whose clock is far off says so unasked, and time goes on', (t) => {
-  const first = new Replica(NOON);
-  first.propose();
-  t.notOk(new Replica(NOON + HOUR, first.log).keeper.wasSet, 'an hour may have passed');
-  const next = new Replica(NOON - HOUR, first.log);
-  t.ok(next.keeper.wasSet);
-  next.propose();
-  t.equal(next.pass(5 * SECOND).keeper.now(), NOON + 5 * SECOND);
+test('time: a clock that is stepped forward during a failover is not downtime', (t) => {
+  for (const stepMicros of [500 * MILLI, 5 * HOUR]) {
+    const world = new World();
+    t.ok(world.start().lead().lock(SECOND));
+    const next = world.start();
+    next.clock.aheadMicros = stepMicros;
+    t.equal(next.lead().lateness(NOON + SECOND), 0);
+  }
   t.end();
 });
 
-test('time: only a leader says what a clock shows', (t) => {
-  t.throws(() => checkEntry(encodeClock(NOON, 0)), /entry of kind 3/);
-  const inner = new Replicated(new KvMachine(), new Sessions(DAY));
-  t.throws(() => inner.apply(1, encodeClock(NOON, 0), false, NOON), /another log/);
+test('time: the time for which the machine was suspended counts', (t) => {
+  const world = new World();
+  const leader = world.start().lead();
+  t.ok(leader.lock(HOUR));
+  world.pass(HOUR);
+  leader.clock.sleptMicros = HOUR;
+  t.ok(leader.lock(HOUR));
+  t.equal(leader.state.offsetMicros, 0);
   t.end();
 });
 
-test('time: snapshots of a log whose time is Unix time are as they always were', (t) => {
-  const state = new Replicated(new KvMachine(), new Sessions(DAY));
-  state.readClock(NOON, AWAY_MICROS_MAX);
-  t.equal((state.snapshot() as Uint8Array)[0], 1);
-  state.readClock(NOON - HOUR, AWAY_MICROS_MAX);
-  const copy = new Replicated(new KvMachine(), new Sessions(DAY));
-  copy.restore(1, state.snapshot() as Uint8Array);
-  t.same([copy.timeMicros, copy.offsetMicros], [NOON, -HOUR]);
-  t.same(afterReading(copy, NOON - HOUR + 300, 0), { timeMicros: NOON, offsetMicros: -HOUR });
+test('time: a leader catches up with the wall clock by at most 0.05%', (t) => {
+  const world = new World();
+  const leader = world.start().lead();
+  leader.write();
+  leader.clock.aheadMicros = 500 * MILLI;
+  world.pass(100 * SECOND);
+  leader.write();
+  t.equal(leader.behindMicros, -50 * MILLI);
+  world.pass(HOUR);
+  leader.write();
+  t.same([leader.behindMicros, leader.state.offsetMicros], [-500 * MILLI, 0]);
+  t.end();
+});
+
+test('time: only a leader can write clock entries', (t) => {
+  const relation = encodeWallRelation({ offsetMicros: 0, lagMicros: 0 });
+  for (const entry of [encodeClock(NOON, 0), relation]) {
+    t.throws(() => checkEntry(entry), /entry of kind/);
+    const inner = new Replicated(new KvMachine(), new Sessions(DAY));
+    t.throws(() => inner.apply(1, entry, false, NOON), /another log/);
+  }
+  t.end();
+});
+
+test('time: a log of data format 1 replays to its old state, and a new leader continues it', (t) => {
+  const world = new World();
+  const append = (entry: Uint8Array): void => {
+    stamp(entry, 0, 1);
+    world.log.push(entry);
+  };
+  const versionAndTimes = ({ state }: Replica) => {
+    const bytes = state.snapshot() as Uint8Array;
+    const copy = new Replicated(new KvMachine(), new Sessions(DAY));
+    copy.restore(1, bytes);
+    return [bytes[0], copy.timeMicros, copy.offsetMicros, copy.lagMicros];
+  };
+  append(encodeClock(NOON, AWAY_MICROS_MAX));
+  append(encodeClock(NOON + HOUR, AWAY_MICROS_MAX));
+  t.same(versionAndTimes(world.start()), [1, NOON + HOUR, 0, undefined]);
+  append(encodeClock(NOON, AWAY_MICROS_MAX));
+  t.same(versionAndTimes(world.start()), [2, NOON + HOUR, -HOUR, undefined]);
+  world.pass(DAY);
+  const leader = world.start().lead();
+  leader.write();
+  t.same(versionAndTimes(leader), [3, NOON + HOUR + DAY, -HOUR, 5 * MILLI]);
   t.end();
 });

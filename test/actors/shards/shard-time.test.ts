@@ -16,6 +16,7 @@ import {
   encodeOperate,
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
+import { ShardSlot } from '../../../actors/shards/shard-slot.js';
 import { ShardTimes, timeIn } from '../../../actors/shards/shard-time.js';
 
 const SECOND = 1_000_000;
@@ -28,7 +29,7 @@ function contentAt(timeMicros: number): Replicated {
   return content;
 }
 
-test('shards: the time of a shard goes on in a group whose clock was hours behind or ahead', (t) => {
+test('shards: in a log of data format 1, a move counts unless the two clocks were far apart', (t) => {
   const at = (timeMicros: number, offsetMicros = 0) => ({ index: 1, timeMicros, offsetMicros });
   const times = new ShardTimes([]);
   const ahead = contentAt(NOON + 2 * HOUR);
@@ -73,5 +74,24 @@ test('shards: a clock that is set changes the Unix time of a group and of its sh
   t.equal(ask(NOON + HOUR), undefined, 'the log must say that it is over');
   apply(encodeTime(), NOON + HOUR);
   t.equal(machine.dueMicros(group.offsetMicros), undefined);
+  t.end();
+});
+
+test('shards: a move skips no time, and a group with all shards gives them one offset', (t) => {
+  const at = (timeMicros: number) => ({ index: 1, timeMicros, isNeverEarly: true }) as const;
+  const [stayed, moved] = [contentAt(NOON), contentAt(NOON - 700_000)];
+  const slots = [stayed, moved].map((content) => {
+    const slot = new ShardSlot();
+    slot.content = content;
+    slot.state = { ...slot.state, value: 'serving' };
+    return slot;
+  });
+  const times = new ShardTimes(slots);
+  times.adopt(moved, at(NOON));
+  times.advance(at(NOON));
+  t.equal(timeIn(moved, at(NOON + SECOND)).timeMicros, NOON + 300_000);
+  t.equal(timeIn(stayed, at(NOON + SECOND)).timeMicros, NOON + 300_000);
+  t.equal(times.wholeAt(NOON + 699_999), undefined, 'the shards still have different times');
+  t.equal(times.wholeAt(NOON + 700_000)?.length, 2);
   t.end();
 });

@@ -6,7 +6,6 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { zooOf } from '../zoo.js';
 import { ChartsDrill } from './charts.js';
 import { ClientDrill } from './client.js';
-import { ClocksDrill } from './clocks.js';
 import { ControllerDrill } from './controller.js';
 import { CopyDrill } from './copy.js';
 import { Ground, playRound, type Row, SECOND } from './drill.js';
@@ -18,7 +17,6 @@ import { MoverDrill } from './mover.js';
 import { NODE_DRILL } from './node.js';
 import { PipelineDrill } from './pipeline.js';
 import { RecordsDrill } from './records.js';
-import { ServiceDrill } from './service.js';
 import { SessionsDrill } from './sessions.js';
 import { ShardedClientDrill } from './sharded-client.js';
 import { SingleDrill } from './single.js';
@@ -40,8 +38,6 @@ const DRILLS: readonly Row[] = [
   ['worker', 'S49', 120, WorkerDrill],
   ['tables', 'S70', 80, TablesDrill],
   ['sessions', 'S15', 120, SessionsDrill],
-  ['clocks', 'S46', 200, ClocksDrill],
-  ['service', 'S71', 150, ServiceDrill],
   ['slices', 'S71', 60, SlicesDrill],
   ['single', 'S71', 5, SingleDrill],
   ['client', 'S51', 150, ClientDrill],

@@ -3,7 +3,7 @@ import type { Chunk, StepResult } from '../../../../actors/shards/group-commands
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import type { ShardContext, ShardValue } from '../../../../machines/shards/shard.js';
 import { MILLI, SECOND } from './drill.js';
-import { EPOCH, isNear } from './log-time.js';
+import { EPOCH, isNear } from './format-1-time.js';
 import { Probe } from './probe.js';
 
 export const GID = 1;

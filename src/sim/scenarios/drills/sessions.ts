@@ -9,7 +9,7 @@ import { Replicated, SESSION_WINDOW } from '../../../../actors/rsm/replicated.js
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import * as wire from '../../../../actors/rsm/wire.js';
 import { Broken, type Drill, type Ground, type Move, SECOND } from './drill.js';
-import { AWAY_MAX, afterClock, EPOCH } from './log-time.js';
+import { AWAY_MAX, afterClock, EPOCH } from './format-1-time.js';
 import { joined, Probe, probed, probeOf } from './probe.js';
 
 const TTL = 16 * SECOND;

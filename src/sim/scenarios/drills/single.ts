@@ -5,7 +5,7 @@ import { encodeCommand, encodeQueries, encodeResults } from '../../../../actors/
 import { singleMachine } from '../../../../machines/rsm/single.js';
 import { createStepper } from '../../../../machines/step.js';
 import { type Drill, type Ground, type Move, SECOND } from './drill.js';
-import { EPOCH } from './log-time.js';
+import { EPOCH } from './format-1-time.js';
 import { messageOf, Probe } from './probe.js';
 
 const STEPPER = createStepper(singleMachine);

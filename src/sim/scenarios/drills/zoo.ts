@@ -3,7 +3,6 @@ import { RsmClient } from '../../../../actors/rsm/client.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
 import { PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
 import { Rsm } from '../../../../actors/rsm/rsm.js';
-import { type ClockReading, TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
 import { GroupMachine } from '../../../../actors/shards/group-machine.js';
 import { LoadMeter } from '../../../../actors/shards/load-meter.js';
 import { ShardMove } from '../../../../actors/shards/shard-move.js';
@@ -22,24 +21,6 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     part: class extends FrozenTable<unknown> {
       override isOpen(key: string): boolean {
         return this.get(key) !== undefined;
-      }
-    },
-  },
-  'sleep-not-counted': {
-    what: 'The time in which a machine has slept does not pass in its log.',
-    caughtBy: ['S46'],
-    part: class extends TimeKeeper {
-      override readClock(reading: ClockReading): void {
-        super.readClock({ ...reading, sleptMicros: 0 });
-      }
-    },
-  },
-  'time-stands-still': {
-    what: 'A new leader whose clock is far off keeps that to itself, and no lock ends.',
-    caughtBy: ['S46'],
-    part: class extends TimeKeeper {
-      override get wasSet(): boolean {
-        return super.wasSet && this.silentMicros > 0;
       }
     },
   },

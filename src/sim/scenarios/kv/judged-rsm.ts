@@ -21,8 +21,10 @@ import type { SimPortContext } from '../../sim-ports.js';
 import type { RaftOracle } from '../raft/oracle.js';
 import { foldEntry } from '../raft/state-hash.js';
 import { Effects } from './effects.js';
+import type { NeverEarlyChecker } from './never-early.js';
 import { ReplyJudge } from './replies.js';
 import { StampJudge } from './stamps.js';
+import type { WallClocks } from './wall-clocks.js';
 
 type Caller = Parameters<ReplyJudge['admitted']>[0][number];
 
@@ -30,6 +32,8 @@ type Caller = Parameters<ReplyJudge['admitted']>[0][number];
 export class HeardReplicated extends Replicated {
   /** Set once, by its service. */
   hear: ReplyJudge | undefined;
+  /** Set once, by its service: called after each entry. */
+  onExecuted: ((index: number) => void) | undefined;
   readonly effects: Effects;
 
   constructor(machine: StateMachine, sessions: Sessions) {
@@ -41,6 +45,7 @@ export class HeardReplicated extends Replicated {
     const answer = super.apply(...args);
     const [index, entry] = args;
     this.hear?.executed(index, entry, answer);
+    this.onExecuted?.(index);
     return answer;
   }
 
@@ -64,6 +69,10 @@ export interface JudgedParts {
   readonly waiters?: Waiters | undefined;
   /** Undefined: nobody judges the logs, and what clients are told. */
   readonly raft?: RaftOracle | undefined;
+  /** Undefined: the wall clock follows the replica's own, and its time is not checked. */
+  readonly clocks?: WallClocks | undefined;
+  /** Tells the logs of one run apart. */
+  readonly logName?: string;
 }
 
 /** Keeps the Raft oracle's hash of the log beside the state, and in its snapshots. */
@@ -75,16 +84,22 @@ export class JudgedRsm extends PacedRsm {
   readonly #replies: ReplyJudge | undefined;
   /** What was committed when a read was asked for. */
   readonly #asked = new WeakMap<object, number>();
+  readonly #checker: NeverEarlyChecker | undefined;
+  readonly #logName: string;
   #stamps = new StampJudge();
   isInOffice = false;
   #fold = 0;
 
   constructor(
-    { replicated, options, pace, waiters, raft }: JudgedParts,
+    { replicated, options, pace, waiters, raft, clocks, logName = 'the log' }: JudgedParts,
     host: RsmHost,
     context: SimPortContext,
   ) {
-    super(replicated, options, host, pace, waiters);
+    const timed = clocks ? { ...host, readClock: clocks.readerFor(context.name) } : host;
+    super(replicated, options, timed, pace, waiters);
+    this.#checker = clocks?.checker;
+    this.#logName = logName;
+    replicated.onExecuted = (index) => this.#checker?.executed(logName, index, () => this.times());
     this.context = context;
     this.#log = host.log;
     this.#maxRaftState = options.maxRaftState;
@@ -162,6 +177,9 @@ export class JudgedRsm extends PacedRsm {
   override admitted(effect: Parameters<PacedRsm['admitted']>[0]): void {
     this.#replies?.admitted(effect.waiters as readonly Caller[]);
     this.#stamps.admitted(effect.first + effect.waiters.length - 1);
+    for (const offset of effect.waiters.keys()) {
+      this.#checker?.stamped(this.#logName, effect.first + offset, effect.term);
+    }
     super.admitted(effect);
   }
 
@@ -169,6 +187,7 @@ export class JudgedRsm extends PacedRsm {
     const { name, incarnation } = this.context;
     this.#fold = foldEntry(this.#fold, index, command);
     this.#raft?.applied(name, incarnation, { index, term, command });
+    this.#checker?.committed(this.#logName, index, term);
     super.apply(index, term, command);
   }
 
@@ -219,6 +238,11 @@ export class JudgedRsm extends PacedRsm {
   override shutDown(): void {
     super.shutDown();
     this.#replies?.checkNobodyWaits();
+  }
+
+  /** Every time in which TTLs count here, by name. */
+  protected times(): readonly (readonly [name: string, timeMicros: number])[] {
+    return [[this.#logName, this.replicated.timeMicros]];
   }
 
   protected override restored(index: number): void {

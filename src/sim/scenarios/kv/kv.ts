@@ -16,10 +16,10 @@ import { stateIn } from '../raft/service.js';
 import { zooOf } from '../zoo.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from './clients.js';
 import { KvOracle } from './oracle.js';
-import { beginsTogether, drawPlan, hasWrongClocks, type KvPlan } from './plan.js';
+import { beginsTogether, drawPlan, type KvPlan } from './plan.js';
 import { replicaPorts, type WatchedRsm } from './replica.js';
 import { KvVisitor } from './visitor.js';
-import { WALL_AWAY_MICROS_MAX, WallClocks } from './wall-clocks.js';
+import { hasWrongClocks, WallClocks } from './wall-clocks.js';
 import { KV_ZOO, partsOf } from './zoo.js';
 
 const SECOND = 1_000_000;
@@ -58,8 +58,7 @@ class KvRun {
   readonly #clients: KvSimClient[] = [];
   readonly #ambushes: Ambushes | undefined;
   readonly #beginTogether: boolean;
-  /** Undefined: the machines' clocks are right. */
-  readonly #wallClocks: WallClocks | undefined;
+  readonly #wallClocks: WallClocks;
   readonly #visitor: KvVisitor;
   #operator: RaftOperator | undefined;
   #lost: ReadonlySet<string> = new Set();
@@ -70,11 +69,8 @@ class KvRun {
     const bug = Object.keys(KV_ZOO).find((name) => world.hasBug(name));
     const needs = bug === undefined ? undefined : KV_ZOO[bug]?.needs;
     this.#plan = planOf(world, needs);
-    if (hasWrongClocks(world.sim, bug, needs)) {
-      this.#wallClocks = new WallClocks(world.sim, this.#names);
-      const { rsm } = this.#plan;
-      this.#plan = { ...this.#plan, rsm: { ...rsm, awayMicrosMax: WALL_AWAY_MICROS_MAX } };
-    }
+    const areWrong = needs === 'clocks' || hasWrongClocks(world.sim, bug);
+    this.#wallClocks = new WallClocks(world.sim, this.#names, areWrong);
     const { options, rsm, load } = this.#plan;
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#beginTogether = beginsTogether(world.sim, bug);
@@ -179,7 +175,7 @@ class KvRun {
     this.#lost = new Set(lost);
     this.#operator?.stop();
     this.#ambushes?.stop();
-    this.#wallClocks?.stop();
+    this.#wallClocks.stop();
     for (const client of this.#clients) {
       client.stop();
       client.demand();

@@ -5,13 +5,7 @@
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
 import type { Simulation } from '../../simulation.js';
 import { hashBytes } from '../raft/state-hash.js';
-import { EPOCH_MICROS } from './options.js';
 import { type KeyState, KvReference } from './reference.js';
-
-/** How fast the steady clocks of actors may run. */
-const DRIFT = 0.06;
-/** What a leader's reckoning may be off, and what it gives a clock that is near. */
-const SLACK_MICROS = 2_000_000;
 
 /** The model's answer at an index, what it made of its state, and its sessions then. */
 interface Judged {
@@ -39,14 +33,9 @@ export class KvOracle {
   readonly #refused: (readonly [client: string, value: string])[] = [];
   #length = 0;
   #wrong: readonly [string, string] | undefined;
-  /** Undefined: the machines' clocks are right. */
-  readonly #awayMicrosMax: number | undefined;
-  /** The log's time when it had one first. */
-  #firstMicros: number | undefined;
 
-  constructor(sim: Simulation, { sessionTtlMicros, awayMicrosMax }: RsmOptions) {
+  constructor(sim: Simulation, { sessionTtlMicros }: RsmOptions) {
     this.#sim = sim;
-    this.#awayMicrosMax = awayMicrosMax;
     this.reference = new KvReference(sessionTtlMicros, (what) => sim.sometimes(what));
     sim.invariant('kv', () => this.#report());
   }
@@ -63,7 +52,6 @@ export class KvOracle {
       const answer = hashOf(this.reference.execute(index, entry));
       const { effects, sessionCount: sessions } = this.reference;
       this.#judged.set(index, { answer, effects, sessions });
-      if (this.#awayMicrosMax !== undefined) this.#checkTime(index);
     }
     const judged = this.#judged.get(index);
     if (judged === undefined) return;
@@ -76,17 +64,6 @@ export class KvOracle {
     if (judged.sessions !== after.sessions) {
       this.fail('S19', `${name} has ${after.sessions} sessions after ${index}, not the model's`);
     }
-  }
-
-  /** The log's time goes on with true time, whatever the clocks of machines show (S46). */
-  #checkTime(index: number): void {
-    const { timeMicros, awayMicros } = this.reference;
-    if (timeMicros < EPOCH_MICROS / 2) return;
-    this.#firstMicros ??= timeMicros;
-    const passed = timeMicros - this.#firstMicros;
-    const most = this.#sim.now * (1 + DRIFT) + awayMicros + SLACK_MICROS;
-    if (passed <= most) return;
-    this.fail('S46', `entry ${index} is ${passed} µs after the first, more than ${most}`);
   }
 
   /** The state of a replica at an index, as bytes: the same on all (S18, S19). */

@@ -27,7 +27,7 @@ export function drawPlan({ random, sim }: World, needs: string | undefined): KvP
     options: drawRaftOptions(random, isBusy),
     rsm: drawRsm(random, needs),
     load: drawLoad(random, isBusy),
-    hasTransfers: random.chance(1, 3),
+    hasTransfers: random.chance(1, 3) || needs === 'transfers',
   };
   return withReserve(plan, sim);
 }
@@ -35,15 +35,6 @@ export function drawPlan({ random, sim }: World, needs: string | undefined): KvP
 /** As a store on threads does, in a third of the seeds; the seeds of bugs are as they were. */
 export function beginsTogether(sim: World['sim'], bug: string | undefined): boolean {
   return sim.stream('plan.together').chance(1, 3) && bug === undefined;
-}
-
-/** In a third of the seeds the machines' clocks are wrong, some by hours. */
-export function hasWrongClocks(
-  sim: World['sim'],
-  bug: string | undefined,
-  needs: string | undefined,
-) {
-  return needs === 'clocks' || (bug === undefined && sim.stream('plan.clocks').chance(1, 3));
 }
 
 function drawRsm(random: Prng, needs: string | undefined): RsmOptions {

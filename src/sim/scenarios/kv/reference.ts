@@ -84,10 +84,6 @@ const ABSENT: KeyState = { index: 0, value: null, version: 0 };
 export class KvReference {
   readonly #ttlMicros: number;
   #time = 0;
-  /** Unix time less the log's. */
-  #offset = 0;
-  /** How much time may have passed while nobody served, as leaders said. */
-  awayMicros = 0;
   #sessionCount = 0;
   #sweepAt = 0;
   #tokens = 0;
@@ -167,11 +163,7 @@ export class KvReference {
         this.#endLocks(index);
         if (entry[0] === TIME && this.endedCount === before) this.idleCount++;
       },
-      clock: (unix, awayMax) => {
-        this.#readClock(unix, awayMax);
-        this.#expire();
-        this.#endLocks(index);
-      },
+      wallRelation: () => {},
       open: () => {
         const id = ++this.#sessionCount;
         this.#sessions.set(id, { usedMicros: this.#time, first: 1, replies: new Map(), latest: 0 });
@@ -206,15 +198,6 @@ export class KvReference {
     if (isMixed) this.#sometimes('store: a batch executed in part, the rest was known');
     if (forgotten > 0 && forgotten < commands) this.#sometimes('store: a batch answered in part');
     if (late > 0) this.#sometimes('store: numbers of a session out of order');
-  }
-
-  /** What a leader's machine shows: time that passed, or a clock that was set. */
-  #readClock(unix: number, awayMax: number): void {
-    const away = unix - this.#offset - this.#time;
-    this.awayMicros += awayMax;
-    if (this.#time <= 1) this.#time = unix;
-    else if (away >= 0 && away <= awayMax) this.#time += away;
-    else if (Math.abs(away) >= 1_000_000) this.#offset += 1000 * Math.round(away / 1000);
   }
 
   #expire(): void {

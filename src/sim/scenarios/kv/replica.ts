@@ -33,6 +33,7 @@ export interface LifeOfReplica {
   readonly oracles: Oracles;
   /** Unix time by the node's own clock. */
   readonly clock: () => number;
+  readonly wallClocks?: WallClocks | undefined;
 }
 
 /** Makers of the parts; the zoo puts wrong ones in their places. */
@@ -122,6 +123,7 @@ class WatchedReplicated extends HeardReplicated {
 }
 
 export class WatchedRsm extends JudgedRsm {
+  protected readonly life: LifeOfReplica;
   readonly #watched: WatchedReplicated;
 
   constructor(
@@ -136,7 +138,8 @@ export class WatchedRsm extends JudgedRsm {
     const waiters = parts.waiters(life);
     const { raft } = life.oracles;
     const pace = { ...PACE, isPatient: parts.isPatient ?? false };
-    super({ replicated, options, pace, waiters, raft }, host, context);
+    super({ replicated, options, pace, waiters, raft, clocks: life.wallClocks }, host, context);
+    this.life = life;
     this.#watched = replicated;
   }
 
@@ -177,15 +180,13 @@ export const RIGHT_PARTS: ReplicaParts = {
 
 export function replicaPorts(
   oracles: Oracles,
-  given: RsmOptions,
+  options: RsmOptions,
   parts: ReplicaParts,
   clockOf: (name: string) => number,
   wallClocks?: WallClocks,
 ): SimPorts {
   return (context) => {
     const { name } = context;
-    const options = wallClocks ? { ...given, epochMicros: wallClocks.epochOf(name) } : given;
-    wallClocks?.watch(context);
     const log = smallLog(context.archive);
     const clock = () => options.epochMicros + clockOf(name);
     const judge = (index: number, whole: Uint8Array) => service.judgeBytes(index, whole);
@@ -194,7 +195,7 @@ export function replicaPorts(
       complete: completionsOf(context),
       snapshot: snapshotsOf(context, 1, () => service, judge),
     };
-    const life = { name, oracles, clock };
+    const life = { name, oracles, clock, wallClocks };
     const service: WatchedRsm = new parts.service(options, host, parts, context, life);
     context.onStop(() => service.shutDown());
     return { log, snapshots: new SnapshotStore(), service };

@@ -1,72 +1,120 @@
 /**
- * What the clocks of the replicas' machines show: some are right, others wrong by hours, and while
- * the run goes on somebody sets one of them now and then. Actors' own clocks do not notice.
+ * The wall clocks of the replicas' machines. A minority may be wrong, by milliseconds or by hours,
+ * and is set to other wrong times during the run. Each replica compares the clocks of the machines
+ * that are up with the product's `MajorityClock`.
  */
+import type { Micros } from '../../../../actors/ports.js';
 import type { ClockReading } from '../../../../actors/rsm/time-keeper.js';
+import { type ClockSample, MajorityClock } from '../../../gateway/majority-clock.js';
 import type { Prng } from '../../../random/prng.js';
-import type { SimPortContext } from '../../sim-ports.js';
 import type { Simulation } from '../../simulation.js';
+import { NeverEarlyChecker } from './never-early.js';
 import { EPOCH_MICROS } from './options.js';
 
+const MILLI = 1000;
 const SECOND = 1_000_000;
 const HOUR = 3600 * SECOND;
-const LOOK_MICROS = SECOND;
-/** A host tells of no smaller change. */
-const CHANGE_MICROS = 10_000;
+/** How often a gateway compares the clocks. */
+const COMPARE_MICROS = 350 * MILLI;
 
-/** So much may have passed while nobody served; wrong clocks are wrong by more. */
-export const WALL_AWAY_MICROS_MAX = 60 * SECOND;
+/** In a third of the seeds without an injected bug, some wall clocks are wrong. */
+export function hasWrongClocks(sim: Simulation, bug: unknown): boolean {
+  return bug === undefined && sim.stream('plan.clocks').chance(1, 3);
+}
 
 export class WallClocks {
+  readonly checker: NeverEarlyChecker;
   readonly #sim: Simulation;
   readonly #random: Prng;
+  readonly #names: readonly string[];
+  /** How far each wrong clock is ahead of true time. */
   readonly #errors = new Map<string, number>();
+  /** The machines whose replicas have been spawned. */
+  readonly #started = new Set<string>();
+  /** A machine with a right clock that the others cannot compare theirs with, and until when. */
+  #unreachable = { name: '', until: 0 };
   #isOver = false;
 
-  constructor(sim: Simulation, names: readonly string[]) {
+  constructor(sim: Simulation, names: readonly string[], areWrong: boolean) {
+    this.checker = new NeverEarlyChecker(sim);
     this.#sim = sim;
-    this.#random = sim.stream('kv.wallClocks');
-    for (const name of names) this.#errors.set(name, this.#drawError());
-    this.#setOneLater(names);
+    this.#names = names;
+    this.#random = sim.stream('wallClocks');
+    if (!areWrong) return;
+    const wrong = this.#random.shuffle(names).slice(0, Math.floor((names.length - 1) / 2));
+    for (const name of wrong) this.#errors.set(name, this.#sampleError());
+    if (wrong.length === 0) return;
+    this.#setOneLater(wrong);
+    this.#restartLater();
   }
 
-  /** Nobody sets a clock any more; those that are wrong stay so. */
+  /** The faults stop. Clocks that are wrong stay wrong. */
   stop(): void {
     this.#isOver = true;
   }
 
-  /** Unix time when the replica's own clock was 0, by its machine's clock. */
-  epochOf(name: string): number {
-    const unixMicros = EPOCH_MICROS + this.#sim.now + (this.#errors.get(name) ?? 0);
-    return unixMicros - this.#sim.actor(name).clock.now();
+  /** What the clock of that machine shows. */
+  unixMicrosOf(name: string): number {
+    return this.#sampleOf(name).epochMicros + this.#sim.now;
   }
 
-  /** The replica hears of each change, for as long as this life lasts. */
-  watch(context: SimPortContext): void {
-    let told = this.epochOf(context.name);
-    const look = (): void => {
-      const epochMicros = this.epochOf(context.name);
-      if (Math.abs(epochMicros - told) >= CHANGE_MICROS) {
-        told = epochMicros;
-        context.complete('clock', { epochMicros, sleptMicros: 0 } satisfies ClockReading);
+  /** `RsmHost.readClock` for one incarnation of a replica. */
+  readerFor(name: string): (now: Micros) => ClockReading {
+    const majority = new MajorityClock();
+    let comparedAt = Number.NEGATIVE_INFINITY;
+    let last: { readonly own: Micros; readonly at: Micros } | undefined;
+    this.#started.add(name);
+    return (own) => {
+      const at = this.#sim.now;
+      if (last !== undefined) this.checker.ticked(own - last.own, at - last.at);
+      last = { own, at };
+      if (at - comparedAt >= COMPARE_MICROS || majority.agreed === undefined) {
+        comparedAt = at;
+        majority.compare(this.#sampleOf(name), this.#samplesAt(name), this.#names.length, at);
       }
-      context.after(LOOK_MICROS, look);
+      const { epochMicros } = majority.agreed ?? this.#sampleOf(name);
+      const errorMicros = majority.agreed?.errorMicros ?? Number.POSITIVE_INFINITY;
+      return { epochMicros: epochMicros + at - own, sleptMicros: 0, errorMicros };
     };
-    context.after(LOOK_MICROS, look);
   }
 
-  #drawError(): number {
-    const hours = this.#random.pick([0, 0, 1, 8, 12] as const);
-    const sign = this.#random.chance(1, 2) ? 1 : -1;
-    return sign * (hours * HOUR + (hours === 0 ? 0 : this.#random.uniform(0, HOUR)));
+  /** Samples are relative to true time, which does not drift. */
+  #sampleOf(name: string): ClockSample {
+    return { epochMicros: EPOCH_MICROS + (this.#errors.get(name) ?? 0), errorMicros: 0 };
   }
 
-  #setOneLater(names: readonly string[]): void {
-    this.#sim.after(1 + this.#random.exponential(10 * SECOND), () => {
+  #samplesAt(name: string): readonly ClockSample[] {
+    const away = this.#sim.now < this.#unreachable.until ? this.#unreachable.name : '';
+    const up = [...this.#started].filter((it) => it !== away && this.#sim.actor(it).isAlive);
+    return up.filter((it) => it !== name).map((it) => this.#sampleOf(it));
+  }
+
+  /** Restarts all replicas while one right clock is missing, so the next leader may be misled. */
+  #restartLater(): void {
+    this.#sim.after(1 + this.#random.exponential(15 * SECOND), () => {
       if (this.#isOver) return;
-      this.#errors.set(this.#random.pick(names), this.#drawError());
-      this.#sim.sometimes('kv: a clock was set by hours');
-      this.#setOneLater(names);
+      const name = this.#random.pick(this.#names.filter((it) => !this.#errors.has(it)));
+      this.#unreachable = { name, until: this.#sim.now + this.#random.uniform(0, 4 * SECOND) };
+      const actors = [...this.#started].map((it) => this.#sim.actor(it));
+      const running = actors.filter((it) => it.isAlive && !it.isPaused);
+      for (const actor of running) actor.kill('process');
+      for (const actor of running) actor.start();
+      this.#restartLater();
+    });
+  }
+
+  #sampleError(): number {
+    const most = this.#random.pick([900 * MILLI, 3 * SECOND, 12 * HOUR, 12 * HOUR] as const);
+    return this.#random.uniform(-most / MILLI, most / MILLI) * MILLI;
+  }
+
+  #setOneLater(wrong: readonly string[]): void {
+    this.#sim.after(1 + this.#random.exponential(4 * SECOND), () => {
+      if (this.#isOver) return;
+      const errorMicros = this.#sampleError();
+      this.#errors.set(this.#random.pick(wrong), errorMicros);
+      if (Math.abs(errorMicros) > HOUR) this.#sim.sometimes('kv: a clock was set by hours');
+      this.#setOneLater(wrong);
     });
   }
 }

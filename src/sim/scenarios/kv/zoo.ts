@@ -7,7 +7,7 @@ import type { Outgoing } from '../../../../actors/ports.js';
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import { defineRsmActor, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { type Session, Sessions } from '../../../../actors/rsm/sessions.js';
-import type { Reckoning } from '../../../../actors/rsm/time-keeper.js';
+import { type ClockReading, TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
 import { Waiters } from '../../../../actors/rsm/waiters.js';
 import { encodeCommands, encodeRefused } from '../../../../actors/rsm/wire.js';
 import { createRaftMachine } from '../../../../machines/raft/machine.js';
@@ -23,7 +23,13 @@ interface Mutant {
   /** The invariants of which one must see it, within 200 seeds. */
   readonly caughtBy: readonly string[];
   /** What the scenario needs on so that the bug can show. */
-  readonly needs?: 'snapshots' | 'expiry' | 'deposedLeaders' | 'lateAnswers' | 'clocks';
+  readonly needs?:
+    | 'snapshots'
+    | 'expiry'
+    | 'deposedLeaders'
+    | 'lateAnswers'
+    | 'clocks'
+    | 'transfers';
   readonly parts?: Partial<ReplicaParts>;
   readonly client?: typeof RsmClient;
   readonly reducers?: Partial<RaftReducers>;
@@ -105,9 +111,48 @@ class HastyRsm extends WatchedRsm {
 
 /** Takes what its machine's clock shows, unless the log is ahead of that. */
 class WallClockRsm extends WatchedRsm {
-  protected override logTime({ unixMicros, latestMicros }: Reckoning): number {
-    return Math.max(unixMicros, latestMicros);
+  protected override createTimeKeeper(...parts: KeeperParts): TimeKeeper {
+    const unixMicros = (): number => this.life.wallClocks?.unixMicrosOf(this.life.name) ?? 0;
+    return new (class extends TimeKeeper {
+      override now(): number {
+        return Math.max(unixMicros(), this.replicated.timeMicros);
+      }
+    })(...parts);
   }
+}
+
+/** Leads with the lag of its last apply, unless it has just restarted: then it skips any lag. */
+class LagSkippingKeeper extends TimeKeeper {
+  #startedAt: number | undefined;
+  #ageMicros = 0;
+
+  override beginTurn(now: number, reading?: ClockReading): void {
+    this.#startedAt ??= now;
+    this.#ageMicros = now - this.#startedAt;
+    super.beginTurn(now, reading);
+  }
+
+  protected override get recordedLagMicros(): number {
+    return this.#ageMicros < 10_000_000 ? 0 : Number.POSITIVE_INFINITY;
+  }
+}
+
+/** Trusts its own wall clock when no majority agrees. */
+class LoneClockKeeper extends TimeKeeper {
+  override beginTurn(now: number, reading?: ClockReading): void {
+    const isDisputed = reading?.errorMicros === Number.POSITIVE_INFINITY;
+    super.beginTurn(now, isDisputed ? { ...reading, errorMicros: 0 } : reading);
+  }
+}
+
+type KeeperParts = ConstructorParameters<typeof TimeKeeper>;
+
+function serviceWith(Keeper: typeof TimeKeeper): typeof WatchedRsm {
+  return class extends WatchedRsm {
+    protected override createTimeKeeper(...parts: KeeperParts): TimeKeeper {
+      return new Keeper(...parts);
+    }
+  };
 }
 
 /** Says of what stands in its log that it has never been there. */
@@ -281,14 +326,27 @@ export const KV_ZOO: Readonly<Record<string, Mutant>> = {
   },
   'I7-time-stands-still': {
     what: 'after a leader whose clock was ahead nothing ends until the other clocks have caught up',
-    caughtBy: ['S46', 'L12'],
+    caughtBy: ['S46', 'S80', 'L12'],
+    needs: 'clocks',
     parts: { service: WallClockRsm },
   },
   'I7-wrong-clock-counts': {
     what: 'a leader stamps entries with what the clock of its machine shows, though it is wrong',
-    caughtBy: ['S46'],
+    caughtBy: ['S80', 'S46'],
     needs: 'clocks',
     parts: { service: WallClockRsm },
+  },
+  'lock-ends-early': {
+    what: "a restarted leader jumps to the wall clock, although the log's time was behind it",
+    caughtBy: ['S80'],
+    needs: 'transfers',
+    parts: { service: serviceWith(LagSkippingKeeper) },
+  },
+  'clock-without-majority': {
+    what: 'a leader counts downtime by its own clock when no majority of the clocks agree',
+    caughtBy: ['S80'],
+    needs: 'clocks',
+    parts: { service: serviceWith(LoneClockKeeper) },
   },
   'I9-own-clock-decides': {
     what: 'locks end by the clock of each replica',

@@ -17,6 +17,7 @@ import { CLIENT_PAUSES } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../kv/options.js';
 import { RIGHT_PARTS, replicaPorts, type WatchedRsm } from '../kv/replica.js';
+import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
 import { RaftOracle } from '../raft/oracle.js';
 import { stateIn } from '../raft/service.js';
 import { zooOf } from '../zoo.js';
@@ -76,6 +77,7 @@ class RedisRun {
   readonly #options: RaftOptions;
   readonly #rsm: RsmOptions;
   readonly #plan: RedisPlan;
+  readonly #wallClocks: WallClocks;
   readonly #services = new Map<string, WatchedRsm>();
   readonly #clients: RedisSimClient[] = [];
   #lost: ReadonlySet<string> = new Set();
@@ -104,6 +106,7 @@ class RedisRun {
     );
     this.#witnesses = new Witnesses(sim, this.#redis);
     sim.mark(JSON.stringify({ ...this.#options, ...this.#rsm, ...this.#plan }));
+    this.#wallClocks = new WallClocks(sim, this.#names, hasWrongClocks(sim, bug));
     this.#spawn(bug?.machine ?? machine);
   }
 
@@ -145,7 +148,8 @@ class RedisRun {
     const sometimes = (what: string): void => sim.sometimes(what);
     const oracles = { raft: this.#raft, kv: this.#redis, sometimes };
     const clockOf = (name: string): number => sim.actor(name).clock.now();
-    const ports = replicaPorts(oracles, this.#rsm, { ...RIGHT_PARTS, machine }, clockOf);
+    const parts = { ...RIGHT_PARTS, machine };
+    const ports = replicaPorts(oracles, this.#rsm, parts, clockOf, this.#wallClocks);
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options: this.#options, configuration, rsm: this.#rsm };
     for (const name of this.#names) {
@@ -168,6 +172,7 @@ class RedisRun {
 
   #heal(lost: readonly string[]): void {
     this.#lost = new Set(lost);
+    this.#wallClocks.stop();
     for (const client of this.#clients) {
       client.stop();
       client.demand();

@@ -19,6 +19,7 @@ import {
 import type { GroupCommand, StepContext } from '../../../../actors/shards/group-commands.js';
 import { GroupMachine, type GroupOptions } from '../../../../actors/shards/group-machine.js';
 import type { Mover, MoverOptions } from '../../../../actors/shards/mover.js';
+import { timeIn } from '../../../../actors/shards/shard-time.js';
 import type { ShardedClient } from '../../../../actors/shards/sharded-client.js';
 import type {
   GroupId,
@@ -29,6 +30,7 @@ import { type ShardEffect, type ShardEvent, serves } from '../../../../machines/
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { foldResult, NO_EFFECTS } from '../kv/effects.js';
 import { completionsOf, HeardReplicated, JudgedRsm, snapshotsOf } from '../kv/judged-rsm.js';
+import type { WallClocks } from '../kv/wall-clocks.js';
 import type { RaftOracle } from '../raft/oracle.js';
 import { smallLog } from '../small-log.js';
 import type { ControllerOracle } from './controller-oracle.js';
@@ -66,6 +68,8 @@ export interface Cluster {
   /** What the shards of a group hold. */
   readonly create: () => StateMachine;
   readonly parts: ShardParts;
+  /** See `JudgedParts.clocks`. */
+  readonly clocks?: WallClocks;
 }
 
 function wholeOf(state: Uint8Array | Iterable<Uint8Array>): Uint8Array {
@@ -240,14 +244,26 @@ export class ShardsRsm extends JudgedRsm {
   readonly #cluster: Cluster;
 
   constructor(machine: StateMachine, cluster: Cluster, host: RsmHost, context: SimPortContext) {
-    const { rsm: options, raft, pace } = cluster;
+    const { rsm: options, raft, pace, clocks, gid } = cluster;
     const replicated = new GroupReplicated(machine, new Sessions(options.sessionTtlMicros));
-    super({ replicated, options, raft, pace }, host, context);
+    super({ replicated, options, raft, pace, clocks, logName: `group ${gid}` }, host, context);
     this.#cluster = cluster;
   }
 
   get machine(): StateMachine {
     return this.replicated.machine;
+  }
+
+  /** A shard's time is the one that an operation would see, whether or not one has come. */
+  protected override times(): ReturnType<JudgedRsm['times']> {
+    const { machine, lastApplied: index, timeMicros, offsetMicros } = this.replicated;
+    const slots = machine instanceof GroupMachine ? machine.slots : [];
+    const shards = slots.flatMap(({ serving }, shard) => {
+      if (serving === undefined || serving.timeMicros === 0) return [];
+      const seen = timeIn(serving, { index, timeMicros, offsetMicros }).timeMicros;
+      return [[`shard ${shard}`, Math.max(seen, serving.timeMicros)] as const];
+    });
+    return [...super.times(), ...shards];
   }
 
   protected override restored(index: number): void {

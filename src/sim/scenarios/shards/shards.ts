@@ -23,6 +23,7 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimActor } from '../../sim-actor.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
+import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
 import { RaftOracle } from '../raft/oracle.js';
 import { stateIn } from '../raft/service.js';
 import { zooOf } from '../zoo.js';
@@ -88,6 +89,7 @@ class ShardsRun {
   readonly #parts: ShardParts;
   readonly #overview: Overview;
   readonly #oracle: ShardsOracle;
+  readonly #wallClocks: WallClocks;
   readonly #services = new Map<string, ShardsRsm>();
   readonly #clients: KvSimClient[] = [];
   readonly #operators: readonly ShardOperator[];
@@ -104,7 +106,10 @@ class ShardsRun {
     this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => replicasOf(gid, plan));
     this.#overview = new Overview(this.#members.slice(1).map(specOf), emptyConfiguration(shards));
     this.#oracle = new ShardsOracle(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
-    this.#parts = partsOf(Object.keys(SHARDS_ZOO).find((name) => world.hasBug(name)));
+    const bug = Object.keys(SHARDS_ZOO).find((name) => world.hasBug(name));
+    this.#parts = partsOf(bug);
+    const areWrong = plan.joined === undefined && hasWrongClocks(sim, bug);
+    this.#wallClocks = new WallClocks(sim, this.#names, areWrong);
     sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     this.#spawn();
     this.#spawnClients();
@@ -160,7 +165,7 @@ class ShardsRun {
       const oracle = this.#oracle;
       const sizes = { shards, history, pace };
       const shared = { oracle, rsm, ...sizes, mover, parts, create: smallContent };
-      this.#spawnMembers(members, { gid, raft, ...shared });
+      this.#spawnMembers(members, { gid, raft, clocks: this.#wallClocks, ...shared });
     }
   }
 
@@ -287,6 +292,7 @@ class ShardsRun {
 
   #heal(lost: readonly string[]): void {
     this.#lost = new Set(lost);
+    this.#wallClocks.stop();
     for (const operator of this.#operators) operator.stop();
     // The faults may have outlasted every change: somebody must have the shards that clients want.
     if (this.#overview.view.shards.every(({ owner }) => owner === NOBODY)) {

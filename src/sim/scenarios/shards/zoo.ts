@@ -4,6 +4,7 @@
  */
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
+import type { ApplyContext } from '../../../../actors/rsm/state-machine.js';
 import type { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
 import { encodeDelete } from '../../../../actors/shards/group-commands.js';
 import { Mover } from '../../../../actors/shards/mover.js';
@@ -19,6 +20,13 @@ interface Mutant {
   /** The invariants of which one must see it, within 200 seeds. */
   readonly caughtBy: readonly string[];
   readonly parts: Partial<ShardParts>;
+}
+
+/** Takes the difference between two groups' times for the duration of a move. */
+class MoveCountingGroup extends WatchedGroup {
+  override apply(bytes: Uint8Array, { isNeverEarly: _, ...context }: ApplyContext): Uint8Array {
+    return super.apply(bytes, context);
+  }
 }
 
 /** Whoever has the content answers. */
@@ -211,6 +219,11 @@ export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
     what: 'a shard is not served while it is copied',
     caughtBy: ['S22'],
     parts: { group: FreezingGroup },
+  },
+  'move-skips-time': {
+    what: "a shard that moves to a group whose log is further ahead jumps to that group's time",
+    caughtBy: ['S80'],
+    parts: { group: MoveCountingGroup },
   },
   'J15-stale-route': {
     what: 'a client keeps asking the group that once had a shard',

@@ -13,6 +13,7 @@ import type { GroupId, GroupSpec } from '../../../../../machines/shards/configur
 import type { World } from '../../../scenario.js';
 import type { Simulation } from '../../../simulation.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../../kv/options.js';
+import { WallClocks } from '../../kv/wall-clocks.js';
 import { ShardOperator } from '../../shards/operator.js';
 import { ShardsOracle } from '../../shards/oracle.js';
 import { type Cluster, replicaPorts, type WatchedGroup } from '../../shards/replica.js';
@@ -77,7 +78,8 @@ export class PortStore {
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
     const create = () => new PipelineMachine(rightMachine(), plan.replyBytesMax);
     const parts = { ...partsOf(undefined), group };
-    const shared = { oracle: this.#oracle, rsm, shards, mover, parts, create };
+    const clocks = new WallClocks(sim, this.names, false);
+    const shared = { oracle: this.#oracle, rsm, shards, mover, parts, create, clocks };
     for (const { gid, servers } of groups) this.#spawn(sim, servers, { gid, ...shared }, plan);
     this.operator = new ShardOperator('op1', sim, {
       groups: groups.slice(1),
