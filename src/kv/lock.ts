@@ -57,6 +57,8 @@ export interface LockContext {
 }
 
 const TTL_MS = 10_000;
+/** The store guarantees this share of a TTL. The rest allows for clock drift. */
+const GUARANTEED_SHARE = 0.999;
 const OPTIONS = { ttlMs: 0, timeoutMs: 0, signal: 0, owner: 0, releaseOnClose: 0 };
 
 export class Lock {
@@ -112,7 +114,8 @@ export class Lock {
       client,
       session,
       hold: async (token, askedMs) => {
-        return this.granted(this.#held(token, askedMs + ttlMs, ttlMs, releaseOnClose), ttlMs);
+        const untilMs = askedMs + GUARANTEED_SHARE * ttlMs;
+        return this.granted(this.#held(token, untilMs, ttlMs, releaseOnClose), ttlMs);
       },
     }).result;
   }
@@ -128,7 +131,8 @@ export class Lock {
         const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
         const limits = limitsOf('renew', options, this.renewalMs());
         const isHeld = await client.result('once', command, decodeWasHeld, ...limits);
-        if (isHeld && !session.isClosed) held.untilMs = Math.max(held.untilMs, askedMs + nextMs);
+        const renewedMs = askedMs + GUARANTEED_SHARE * nextMs;
+        if (isHeld && !session.isClosed) held.untilMs = Math.max(held.untilMs, renewedMs);
         return isHeld;
       },
       release: async (options?: RequestOptions): Promise<boolean> => {
