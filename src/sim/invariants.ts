@@ -66,7 +66,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S16: ['fresh reads', 'A read shows all that was committed when it was asked for.'],
   S18: ['true snapshots', 'A snapshot is the state at its index.'],
   S46: ['steady time', "A log's time keeps pace with its leader's monotonic clock."],
-  S80: ['never early', 'No TTL or lock ends before its time has passed, within the stated drift.'],
+  S95: ['never early', 'No TTL or lock ends before its time has passed, within the stated drift.'],
   S51: ['good clients', 'A client goes to who answers, forgets nothing, and is quiet once closed.'],
   S52: ['one founding', 'No two servers of one list begin different clusters.'],
   S19: ['equal replicas', 'Replicas that have applied the same are the same.'],

@@ -48,11 +48,11 @@ test('kv: the canary: commands that are numbered anew take effect twice, and tha
   t.end();
 });
 
-test('kv: each injected bug that ends a TTL early is caught (S80)', (t) => {
+test('kv: each injected bug that ends a TTL early is caught (S95)', (t) => {
   for (const bug of ['I7-wrong-clock-counts', 'lock-ends-early', 'clock-without-majority']) {
     const isCaughtBy = (seed: number): boolean => {
       const { violations } = simulate({ scenario: 'kv', seed, nodes: 3, bug });
-      return violations[0]?.invariant === 'time.S80';
+      return violations[0]?.invariant === 'time.S95';
     };
     t.ok(Array.from({ length: 200 }, (_, at) => at + 1).some(isCaughtBy), bug);
   }

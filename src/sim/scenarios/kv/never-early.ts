@@ -1,5 +1,5 @@
 /**
- * S80: between any two entries, log time advances by no more than the simulator's true time, within
+ * S95: between any two entries, log time advances by no more than the simulator's true time, within
  * the stated drift. Every TTL counts in log time from its entry, which is stamped after the request
  * was made, so no TTL can end early. The same holds for each shard across all of its moves.
  */
@@ -71,7 +71,7 @@ export class NeverEarlyChecker {
     if (start?.era === next.era) {
       const [counted, passed] = [next.timeMicros - start.timeMicros, next.at - start.at];
       if (counted > passed * next.pace + ROUNDING_MICROS) {
-        this.#sim.violate('time.S80', `${name}: a TTL of ${counted} µs ends after ${passed} µs`);
+        this.#sim.violate('time.S95', `${name}: a TTL of ${counted} µs ends after ${passed} µs`);
       } else if (counted > passed * next.pace) return;
     }
     this.#starts.set(name, next);

@@ -222,7 +222,7 @@ export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
   },
   'move-skips-time': {
     what: "a shard that moves to a group whose log is further ahead jumps to that group's time",
-    caughtBy: ['S80'],
+    caughtBy: ['S95'],
     parts: { group: MoveCountingGroup },
   },
   'J15-stale-route': {
