@@ -1,4 +1,4 @@
-/** Who stops waiting for a lock does not hold it, and leaves little behind. */
+/** A caller that stops waiting for a lock does not hold it, and leaves little state behind. */
 import { setImmediate } from 'node:timers/promises';
 import { type Test, test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';

@@ -1,4 +1,4 @@
-/** What goes wrong on clusters ends with the right result, or one line with node and cause. */
+/** A cluster fault ends in the right result, or in a one-line error with the node and the cause. */
 import {
   mkdirSync,
   readdirSync,

@@ -1,4 +1,4 @@
-/** What the command makes of an earlier job, with a Slurm that notes what it is asked. */
+/** How the command handles an earlier job, using a fake Slurm that records its calls. */
 import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';

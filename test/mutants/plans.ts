@@ -1,4 +1,4 @@
-/** Which scenarios run the code of a file, in the order in which they find things fast. */
+/** The scenarios that exercise each source file, most effective first. */
 import type { Run } from './judging.js';
 
 const RAFT = ['raft', 'raft', 'raft', 'kv', 'raft', 'raft', 'raft', 'raft-slow-disks'];

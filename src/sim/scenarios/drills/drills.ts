@@ -1,6 +1,6 @@
 /**
- * The scenario `drills`: each part of the system alone (`drill.ts`). A cluster hardly comes to
- * a part's limits, and hides its slips: what is asked twice or too late still comes true.
+ * The scenario `drills` (alias `fuzzers`), which fuzzes each component in isolation. A cluster
+ * rarely reaches a component's limits, and its retries mask duplicate or late requests.
  */
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { zooOf } from '../zoo.js';
@@ -55,7 +55,7 @@ const ROUND_MICROS = 2 * SECOND;
 
 export const drillsScenario: Scenario = {
   name: 'drills',
-  description: 'Each part of the system alone, at its limits, against plain rules.',
+  description: 'Component fuzzers: each component in isolation, checked against a simple model.',
   defaultNodes: 1,
   ...zooOf(DRILLS_ZOO),
   start: (world) => start(world, DRILLS),

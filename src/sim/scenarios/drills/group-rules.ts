@@ -1,4 +1,4 @@
-/** What a group must have after each entry of its log: shards, their stages and their times. */
+/** A model of a group's shards, their stages and their times after each log entry. */
 import type { Chunk, StepResult } from '../../../../actors/shards/group-commands.js';
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import type { ShardContext, ShardValue } from '../../../../machines/shards/shard.js';

@@ -1,6 +1,6 @@
 /**
- * The replicated state against a plain table of sessions. A log must mean the same to every version
- * that reads it, so all is exact: when a session ends, and each byte of a snapshot.
+ * Compares the replicated state with a simple model of sessions. Every version must interpret a log
+ * identically, so the checks are exact, down to session expiry times and snapshot bytes.
  */
 import { ByteWriter } from '../../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../../actors/codec/fields.js';

@@ -1,4 +1,6 @@
-/** The server without replicas: it answers what makes sense at once, by its own clock. */
+/**
+ * Fuzzes the unreplicated server, which must answer valid requests at once, using its own clock.
+ */
 import type { Input, Outgoing } from '../../../../actors/ports.js';
 import { type SinglePorts, singleActor, singlePorts } from '../../../../actors/rsm/single-actor.js';
 import { encodeCommand, encodeQueries, encodeResults } from '../../../../actors/rsm/wire.js';

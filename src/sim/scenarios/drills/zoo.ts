@@ -1,4 +1,4 @@
-/** Wrong parts that the drills must see. Each extends the right one, and takes its place. */
+/** Injected bugs for the component fuzzers. Each subclasses a component and replaces it. */
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
 import { PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
@@ -16,7 +16,7 @@ interface Bug {
 
 export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
   'frozen-value-open': {
-    what: 'A value may be changed in its place while a snapshot still needs it.',
+    what: 'a value is modified in place while a snapshot still needs it',
     caughtBy: ['S70'],
     part: class extends FrozenTable<unknown> {
       override isOpen(key: string): boolean {
@@ -25,7 +25,7 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     },
   },
   'snapshot-while-behind': {
-    what: 'A replica takes a snapshot of a state that has not caught up.',
+    what: 'a replica takes a snapshot before its state has caught up',
     caughtBy: ['S71'],
     part: class extends PacedRsm {
       override takeSnapshot(): void {
@@ -34,7 +34,7 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     },
   },
   'client-stays': {
-    what: 'A client keeps its list of replicas while the one that it asks is on the new one.',
+    what: 'a client ignores a new list of replicas if its current target is on it',
     caughtBy: ['S51'],
     part: class extends RsmClient {
       override moveTo(nodes: readonly string[]): void {
@@ -43,7 +43,7 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     },
   },
   'whole-of-two-times': {
-    what: 'One command may change all shards while one of them is ahead of the others in time.',
+    what: 'a command on all shards executes although one shard is ahead in time',
     caughtBy: ['S72'],
     part: class extends GroupMachine {
       protected override wholeAt() {
@@ -52,7 +52,7 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     },
   },
   'leaver-stays-out': {
-    what: 'A group that has just handed over its last shard never takes itself to be outside.',
+    what: 'a group that has handed over its last shard does not notice that it has left',
     caughtBy: ['S72'],
     part: class extends GroupMachine {
       override get isOutside(): boolean {
@@ -61,7 +61,7 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     },
   },
   'load-of-another-leader': {
-    what: 'A new leader of a group without a configuration reports a period that it has not seen.',
+    what: 'a new leader with no configuration reports load that it did not measure',
     caughtBy: ['S73'],
     part: class extends LoadMeter {
       readonly #group: GroupMachine;
@@ -77,7 +77,7 @@ export const DRILLS_ZOO: Readonly<Record<string, Bug>> = {
     },
   },
   'move-unpaced': {
-    what: 'A shard is taken at full speed while clients ask its new owner.',
+    what: 'a shard is copied at full speed while its new owner is serving clients',
     caughtBy: ['S73'],
     part: class extends ShardMove {
       constructor(...[of, slot, limits, host]: ConstructorParameters<typeof ShardMove>) {

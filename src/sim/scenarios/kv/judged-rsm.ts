@@ -1,6 +1,6 @@
 /**
- * A replica's service under observation, whatever it replicates: the Raft oracle hears what it
- * applies and restores, and what it tells its clients is judged as it leaves.
+ * Wraps a replica's service with checkers, for any state machine. The Raft checker sees what it
+ * applies and restores, and its replies are checked as they are sent.
  */
 import { decode, encode } from '../../../../actors/codec/positional.js';
 import type { LogCache } from '../../../../actors/log-cache.js';

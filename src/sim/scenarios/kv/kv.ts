@@ -1,7 +1,7 @@
 /**
- * The scenario `kv`: the replicated key/value store under all faults. Clients put, append, get,
- * lock and put by version while replicas crash, snapshots are taken and leaders change. A model
- * executes the ledger beside the replicas; after the faults every client must be answered.
+ * Scenario `kv`: the replicated key/value store under all faults. Clients put, append, get, lock
+ * and do versioned puts while replicas crash, take snapshots and change leaders. A reference model
+ * executes the committed log too. After the faults stop, every client must get its reply.
  */
 import type { RsmSpawnInput } from '../../../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
@@ -34,7 +34,7 @@ export const kvScenario = kvScenarioWith(drawPlan);
 export function kvScenarioWith(planOf: PlanOf): Scenario {
   return {
     name: 'kv',
-    description: 'The replicated key/value store under all faults; clients see one copy of it.',
+    description: 'The replicated key/value store under all faults, checked for linearizability.',
     defaultNodes: 5,
     ...zooOf(KV_ZOO),
     rareStates: [

@@ -1,6 +1,6 @@
 /**
- * What simulated clients ask of the store, and how each answer is judged: puts, appends, gets, puts
- * by version, deletions and locks.
+ * The operations of simulated clients and the check of each reply: put, append, get, versioned put,
+ * delete and locks.
  */
 import {
   decodeAcquired,

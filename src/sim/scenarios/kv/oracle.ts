@@ -1,6 +1,6 @@
 /**
- * The oracle of the key/value scenarios: hears what every replica executes, restores and writes,
- * and what every client is told, and compares it with the model. Each check names its invariant.
+ * The checker of the key/value scenarios. It compares what each replica executes, restores and
+ * writes, and each client reply, with the reference model. Each check names its invariant.
  */
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
 import type { Simulation } from '../../simulation.js';

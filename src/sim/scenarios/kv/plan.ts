@@ -1,4 +1,4 @@
-/** How a run of the replicated store is set, and what load it bears; drawn by its seed. */
+/** Picks the settings and the workload of a replicated store run from its seed. */
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/state.js';
 import type { Prng } from '../../../random/prng.js';

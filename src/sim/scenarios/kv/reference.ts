@@ -1,7 +1,7 @@
 /**
- * What the store must be: a model of sessions and key/value state that shares nothing with the
- * replicas but the form of entries and results. It executes the ledger once; every replica's answer
- * at an index must be the model's (S15, S19).
+ * The reference model of sessions and key/value state. It shares only the format of entries and
+ * results with the replicas. It executes the committed log once, and every replica's result at an
+ * index must match it (S15, S19).
  */
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import {

@@ -1,6 +1,6 @@
 /**
- * A replica under observation: everything that it executes, restores or writes is told to the
- * oracles. Its parts are the product's, or wrong ones of the zoo.
+ * A replica that reports everything it executes, restores or writes to the checkers. It uses the
+ * production components, unless an injected bug replaces one.
  */
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';

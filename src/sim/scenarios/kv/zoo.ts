@@ -1,7 +1,4 @@
-/**
- * The zoo of the key/value scenario: wrong parts in the place of right ones, a few lines each, to
- * prove that the checks see them. They live here, so that the product holds no trace of them.
- */
+/** Injected bugs for the key/value scenario. Each replaces a component to test the checkers. */
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import type { Outgoing } from '../../../../actors/ports.js';
 import { RsmClient } from '../../../../actors/rsm/client.js';
@@ -228,90 +225,90 @@ function ofRaft(name: string): Partial<RaftReducers> {
 
 export const KV_ZOO: Readonly<Record<string, Mutant>> = {
   'F5-state-off-by-one': {
-    what: 'a snapshot is filed one entry too early',
+    what: 'a snapshot is saved with an index that is one too low',
     caughtBy: ['S18'],
     needs: 'snapshots',
     reducers: ofRaft('F5-snapshot-off-by-one'),
   },
   'F6-restore-merges': {
-    what: 'a restored snapshot leaves what was there before',
+    what: 'restoring a snapshot does not clear the previous state',
     caughtBy: ['S18', 'S15'],
     needs: 'snapshots',
     parts: { machine: () => new MergingMachine() },
   },
   'F7-sessions-not-saved': {
-    what: 'snapshots leave the sessions out',
+    what: 'snapshots omit the sessions',
     caughtBy: ['S15', 'S18', 'S19'],
     needs: 'snapshots',
     parts: { sessions: (ttl) => new UnsavedSessions(ttl) },
   },
   'F16-snapshot-of-moving-state': {
-    what: 'a snapshot is of a state that has gone on meanwhile',
+    what: 'a snapshot includes changes made after its index',
     caughtBy: ['S18'],
     needs: 'snapshots',
     parts: { machine: () => new MovingMachine() },
   },
   'H1-reads-unconfirmed': {
-    what: 'a leader answers reads without asking whether it still leads',
+    what: 'a leader serves reads without confirming its leadership',
     caughtBy: ['S16', 'S35'],
     needs: 'deposedLeaders',
     reducers: ofRaft('H1-read-without-round'),
   },
   'H2-reads-too-early': {
-    what: 'a new leader reads at its commit index before it has committed anything',
+    what: 'a new leader serves reads before it commits an entry of its term',
     caughtBy: ['S16', 'S35'],
     reducers: ofRaft('H2-read-before-first-commit'),
   },
   'H3-old-answers-confirm': {
-    what: 'an answer to an earlier round confirms a read',
+    what: 'a reply to an earlier heartbeat round confirms a read',
     caughtBy: ['S16', 'S34', 'S35'],
     needs: 'lateAnswers',
     reducers: ofRaft('H3-any-answer-confirms'),
   },
   'H6-reads-a-state-behind': {
-    what: 'reads are answered by a state that is still being restored, or is behind',
+    what: 'a replica serves reads while it is restoring or lagging',
     caughtBy: ['S16', 'S18'],
     parts: { service: HastyRsm },
   },
   'I1-waiter-by-index': {
-    what: 'whoever waits at an index is given the result of whatever is applied there',
+    what: 'a client gets the result of a different command applied at its index',
     caughtBy: ['S13', 'S14', 'S15', 'S16', 'L12'],
     needs: 'deposedLeaders',
     parts: { waiters: () => new IndexWaiters() },
   },
   'I2-waiters-kept': {
-    what: 'those who wait are not told that the office is lost',
+    what: 'a leader that steps down does not notify its waiting clients',
     caughtBy: ['L12'],
     needs: 'deposedLeaders',
     parts: { waiters: () => new KeptWaiters() },
   },
   'I2-refused-twice': {
-    what: 'who is refused a read is told so twice',
+    what: 'a replica sends the rejection of a read twice',
     caughtBy: ['S28'],
     parts: { service: RepeatingRsm },
   },
   'I3-new-number-each-time': {
-    what: 'a client numbers a command anew when it sends it again',
+    what: 'a client retries a command with a new sequence number',
     caughtBy: ['S15'],
     client: RenumberingClient,
   },
   'I4-copies-executed': {
-    what: 'copies are not looked for when a command is applied',
+    what: 'replicas do not deduplicate commands',
     caughtBy: ['S15'],
     parts: { sessions: (ttl) => new BlindSessions(ttl) },
   },
   'I6-wrong-reply': {
-    what: 'a copy is given the latest reply of its session in the place of its own',
+    what: "a duplicate gets its session's latest reply instead of its own",
     caughtBy: ['S15'],
     parts: { sessions: (ttl) => new ConfusedSessions(ttl) },
   },
   'I6-stale-executed': {
-    what: 'a copy whose reply has been dropped is executed again',
+    what: 'a duplicate is executed again if its saved reply was discarded',
     caughtBy: ['S15'],
     parts: { sessions: (ttl) => new ForgetfulSessions(ttl) },
   },
   'I7-expiry-by-own-clock': {
-    what: 'each replica forgets sessions by its own clock',
+    what: 'each replica expires sessions by its own clock',
     caughtBy: ['S19', 'S15'],
     needs: 'expiry',
     parts: {
@@ -325,13 +322,13 @@ export const KV_ZOO: Readonly<Record<string, Mutant>> = {
     },
   },
   'I7-time-stands-still': {
-    what: 'after a leader whose clock was ahead nothing ends until the other clocks have caught up',
+    what: 'after a leader with a fast clock, nothing expires until other clocks catch up',
     caughtBy: ['S46', 'S95', 'L12'],
     needs: 'clocks',
     parts: { service: WallClockRsm },
   },
   'I7-wrong-clock-counts': {
-    what: 'a leader stamps entries with what the clock of its machine shows, though it is wrong',
+    what: 'a leader stamps entries with its system clock, even if that clock is wrong',
     caughtBy: ['S95', 'S46'],
     needs: 'clocks',
     parts: { service: WallClockRsm },
@@ -349,7 +346,7 @@ export const KV_ZOO: Readonly<Record<string, Mutant>> = {
     parts: { service: serviceWith(LoneClockKeeper) },
   },
   'I9-own-clock-decides': {
-    what: 'locks end by the clock of each replica',
+    what: 'each replica expires locks by its own clock',
     caughtBy: ['S15', 'S18'],
     parts: {
       machine: ({ clock }) => {
@@ -362,27 +359,27 @@ export const KV_ZOO: Readonly<Record<string, Mutant>> = {
     },
   },
   'I11-shared-session': {
-    what: 'all clients are given the same session',
+    what: 'all clients get the same session',
     caughtBy: ['S15'],
     parts: { sessions: (ttl) => new SharedSessions(ttl) },
   },
   'I14-taken-as-refused': {
-    what: 'whoever waits when the office ends is told that nothing was done',
+    what: 'a leader that steps down reports its pending commands as not executed',
     caughtBy: ['S14'],
     parts: { service: DenyingRsm },
   },
   'I14-unknown-as-failed': {
-    what: 'a client that waits no longer takes it that nothing happened',
+    what: 'a client reports a command that timed out as not executed',
     caughtBy: ['S14'],
     client: SureClient,
   },
   'leader-hint-ignored': {
-    what: 'a client that is told who leads goes on asking one node after the other',
+    what: 'a client ignores leader hints and tries the nodes in order',
     caughtBy: ['S51'],
     client: DeafClient,
   },
   'I15-version-not-judged': {
-    what: 'the version of a put is not looked at when it is applied',
+    what: 'replicas do not check the version of a put',
     caughtBy: ['S15'],
     parts: { machine: () => new CarelessMachine() },
   },

@@ -1,7 +1,7 @@
 /**
- * The load on the simulated Redis: clients that set and read strings, put by version, transfer in
- * transactions, raise a counter by numbered commands that they send again until they are answered,
- * set keys that expire, and send whatever else there is.
+ * The workload of the `redis` scenario. Clients read and write strings, do versioned puts, transfer
+ * amounts in transactions, increment a counter with numbered and retried commands, set expiring
+ * keys, and send miscellaneous commands.
  */
 import type { Input } from '../../../../actors/ports.js';
 import type { Watched } from '../../../../actors/redis/request.js';

@@ -1,8 +1,8 @@
 /**
- * The scenario `redis`: the commands of Redis on replicas, under all faults. Replicas must
- * answer and be as one machine that saw no fault; what clients were told must be linearizable,
- * transactions whole, numbered commands executed once, and what has expired gone for good. In half
- * of the seeds clients come through the product's port (`port/port-run.ts`).
+ * Scenario `redis`: Redis commands on replicas, under all faults. The replicas must behave like one
+ * fault-free machine. Client histories must be linearizable, transactions atomic, numbered commands
+ * executed once, and expired keys gone permanently. In half of the seeds, clients connect through
+ * the production front end (`port/port-run.ts`).
  */
 
 import type { Scripts } from '../../../../actors/redis/scripts/evaluate.js';
@@ -36,7 +36,7 @@ const RECOVERY_TIMEOUTS = 60;
 
 export const redisScenario: Scenario = {
   name: 'redis',
-  description: 'The commands of Redis on replicas, under all faults; clients see one Redis.',
+  description: 'Redis commands on replicas under all faults, checked for linearizability.',
   defaultNodes: 3,
   ...zooOf({ ...REDIS_ZOO, ...PORT_ZOO }),
   start,

@@ -1,6 +1,6 @@
 /**
- * What all clients of a simulated Redis together know, and may never be contradicted in: how often
- * a counter was raised, that two accounts have nothing together, and what was gone once.
+ * Checkers shared by all simulated Redis clients: a counter's increments are consistent, two
+ * accounts sum to zero, and an expired key never reappears.
  */
 import type { Simulation } from '../../simulation.js';
 import type { RedisOracle } from './oracle.js';

@@ -1,4 +1,4 @@
-/** Commands of Redis as texts, for the simulated clients. */
+/** Encodes Redis commands from strings, for the simulated clients. */
 import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
 import { decodeReply, type Reply } from '../../../../actors/redis/reply.js';
 import {

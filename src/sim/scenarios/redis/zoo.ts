@@ -1,7 +1,4 @@
-/**
- * The zoo of the Redis scenario: wrong machines in the place of the right one, to prove that the
- * checks see them. They live here, so that the product holds no trace of them.
- */
+/** Injected bugs for the `redis` scenario. Each replaces the state machine with a faulty one. */
 
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { RestoreSink } from '../../../../actors/raft/paced-service.js';
@@ -75,13 +72,13 @@ export type RedisZoo = Readonly<Record<string, Mutant>>;
 
 export const REDIS_ZOO: RedisZoo = {
   'F6-keys-merged': {
-    what: 'a restored snapshot leaves the keys that were there before',
+    what: 'restoring a snapshot does not clear the previous keys',
     caughtBy: ['S18', 'S19'],
     needsSnapshots: true,
     machine: () => new MergingMachine(SMALL),
   },
   'F7-numbered-not-saved': {
-    what: 'snapshots leave out what CONCLAVE.SESSION has executed',
+    what: 'snapshots omit the deduplication state of CONCLAVE.SESSION',
     caughtBy: ['S18', 'S19', 'S15'],
     needsSnapshots: true,
     machine: () => {
@@ -94,13 +91,13 @@ export const REDIS_ZOO: RedisZoo = {
     },
   },
   'F16-keys-move-on': {
-    what: 'a snapshot is of keys that have gone on changing meanwhile',
+    what: 'a snapshot includes key changes made after its index',
     caughtBy: ['S18'],
     needsSnapshots: true,
     machine: () => new MovingMachine(SMALL),
   },
   'I4-numbered-executed-again': {
-    what: 'a copy of a numbered command is executed again',
+    what: 'a duplicate of a numbered command is executed again',
     caughtBy: ['S15'],
     isCommon: true,
     machine: () => {
@@ -113,7 +110,7 @@ export const REDIS_ZOO: RedisZoo = {
     },
   },
   'I9-expiry-by-own-clock': {
-    what: 'keys expire by the clock of each replica',
+    what: 'each replica expires keys by its own clock',
     caughtBy: ['S19'],
     machine: ({ clock }) => {
       return new (class extends RedisMachine {
@@ -124,7 +121,7 @@ export const REDIS_ZOO: RedisZoo = {
     },
   },
   'I15-watch-not-judged': {
-    what: 'a transaction takes place though a watched key has changed',
+    what: 'a transaction executes although a watched key has changed',
     caughtBy: ['S14', 'S15'],
     isCommon: true,
     machine: () => new BlindMachine(SMALL),

@@ -1,6 +1,6 @@
 /**
- * The sharded store behind the simulated port: a controller and a few groups, whose shards hold
- * what they hold in the product, and move while clients write.
+ * The sharded store behind the simulated Redis front end: a controller and a few groups. The shards
+ * hold the production keyspace and move while clients write.
  */
 import type { Micros } from '../../../../../actors/ports.js';
 import { PipelineMachine } from '../../../../../actors/redis/pipeline.js';
