@@ -14,7 +14,7 @@ import { concatenate } from '../../actors/raft/snapshot-store.js';
 import { decodeMessage, encodeMessage } from '../../actors/raft/wire.js';
 import * as rsm from '../../actors/rsm/wire.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
-import { damaged, mistyped, replaced } from './damage.js';
+import { damaged, mistyped, replaced } from './corruption.js';
 
 type Kind = Extract<MessageKind, `raft${string}` | `rsm${string}`>;
 

@@ -8,7 +8,7 @@ import type { Input, Rpc } from '../../actors/ports.js';
 import type { Assignment, JobSpec, ResultFile } from '../../machines/mapreduce/job-spec.js';
 import type { ClientNews, NextTask, NextTaskResult } from '../../machines/mapreduce/messages.js';
 import { Prng } from '../../src/random/prng.js';
-import { damaged, mistyped } from './damage.js';
+import { damaged, mistyped } from './corruption.js';
 
 const SPEC: JobSpec = {
   jobId: 'j',

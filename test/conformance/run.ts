@@ -20,7 +20,7 @@ by lab (raft) or by part (raft/B). By default, all tests run.
   --seed N       one seed
   --jobs N       threads (${availableParallelism()})
   --threads      run one seed in real time on worker threads, for the tests that support it
-  --bug BUG      inject a bug from 'conclave sim --list' or test/conformance/raft/lab-zoo.ts, to
+  --bug BUG      inject a bug from 'conclave sim --list' or test/conformance/raft/lab-bugs.ts, to
                  see which tests catch it (alias: --zoo)
   --no-oracle    disable the Raft invariants, leaving only the labs' own checks
   --trace FILE   write every event as JSON lines; needs a single test and seed

@@ -39,10 +39,10 @@ export interface FaultRow {
 }
 
 /** The bugs of the zoos that are such faults, in the order of their codes. */
-export function zooFaults(root: string, scenarios: readonly Scenario[]): readonly FaultRow[] {
+export function injectedFaults(root: string, scenarios: readonly Scenario[]): readonly FaultRow[] {
   const folder = 'src/sim/scenarios';
   const zoos = pathsBelow(join(root, folder))
-    .filter((name) => /zoo.*\.ts$/.test(name))
+    .filter((name) => /(zoo|bugs).*\.ts$/.test(name))
     .sort()
     .map((name) => `${folder}/${name}`);
   const texts = zoos.map((path) => [path, readFileSync(join(root, path), 'utf8')] as const);

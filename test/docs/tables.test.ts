@@ -10,7 +10,7 @@ import { DEFAULT_TIMES } from '../../src/redis/port-thread-protocol.js';
 import { LABS, SCENARIOS } from '../../src/sim/index.js';
 import { Declarations } from './declared-options.js';
 import { DOCUMENTS, ROOT, unpadded } from './documents.js';
-import { namedFaults, zooFaults } from './fault-codes.js';
+import { injectedFaults, namedFaults } from './fault-codes.js';
 import { commandTable, optionTable, table, withTables } from './tables.js';
 
 const DECLARATIONS = new Declarations(ROOT, [
@@ -52,7 +52,7 @@ const MADE: Readonly<Record<string, () => string>> = {
   },
   faults: () => {
     const named = namedFaults(ROOT);
-    const rows = zooFaults(ROOT, SCENARIOS).map(({ code, fault, bug, scenario, path }) => {
+    const rows = injectedFaults(ROOT, SCENARIOS).map(({ code, fault, bug, scenario, path }) => {
       const places = (named.get(code) ?? []).map((path) => `[${basename(path)}](../../${path})`);
       return [code, fault, places.join(', '), `[${bug}](../../${path})`, scenario];
     });
@@ -100,7 +100,7 @@ test('docs/inside/rules.md: each fault that a comment names has its row', (t) =>
   const rows = new Set([...page.matchAll(/^\| ([A-K]\d{1,2}) /gm)].map(([, code]) => code));
   for (const [code, paths] of namedFaults(ROOT)) t.ok(rows.has(code), `${code}, in ${paths}`);
   const withoutBug = page.slice(page.indexOf('These faults have no injected bug'));
-  for (const { code, bug } of zooFaults(ROOT, SCENARIOS)) {
+  for (const { code, bug } of injectedFaults(ROOT, SCENARIOS)) {
     t.notMatch(withoutBug, `\n| ${code} `, `${code} has the bug ${bug}: its last row can go`);
   }
   t.end();

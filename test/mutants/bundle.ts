@@ -5,7 +5,7 @@ import { build, type Plugin } from 'esbuild';
 import { instrument, type Mode } from './instrument.js';
 import type { Mutant } from './mutant.js';
 import { SWITCH, SWITCH_TEXT } from './switch.js';
-import { isForJudge } from './worlds.js';
+import { isForChecker } from './worlds.js';
 
 /** The copies for judges. */
 const RIGHT = 'right';
@@ -32,7 +32,7 @@ export async function bundleMutants(
         if (importer.includes('node_modules')) return undefined;
         const source = join(resolveDir, path.replace(/\.js$/, '.ts'));
         const names = [importer, source].map((it) => relative(root, it)) as [string, string];
-        const isRight = namespace === RIGHT || isForJudge(...names);
+        const isRight = namespace === RIGHT || isForChecker(...names);
         return { path: source, namespace: isRight ? RIGHT : 'file' };
       });
       onLoad({ filter: /\.ts$/, namespace: RIGHT }, ({ path }) => {

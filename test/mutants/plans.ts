@@ -7,7 +7,7 @@ const RSM = ['kv', 'redis', 'kv', 'redis', 'kv', 'servers', 'shards'];
 const SHARDS = ['shards', 'shards', 'shards', 'redis'];
 
 /** A file's drills have most of its seeds: they cost a twentieth of a cluster's. */
-function drilled(names: readonly string[], clusters: readonly string[]): readonly string[] {
+function fuzzed(names: readonly string[], clusters: readonly string[]): readonly string[] {
   const drills = Array.from({ length: 12 }, (_, at) => `drills/${names[at % names.length]}`);
   return clusters.flatMap((cluster) => [...drills, cluster]);
 }
@@ -30,23 +30,23 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^machines\/pipeline\//, mixed('pipeline', ['pipeline'])],
   [
     /\/shards\/(sharded-client|shard-queue|shard-routes|deadlines|group-message|store-map)/,
-    drilled(['sharded-client'], SHARDS),
+    fuzzed(['sharded-client'], SHARDS),
   ],
-  [/\/shards\/traffic/, drilled(['traffic'], SHARDS)],
-  [/\/shards\/shard-move/, drilled(['move'], SHARDS)],
-  [/\/shards\/(mover|peers|pace|load-meter)|\/patience/, drilled(['mover'], SHARDS)],
-  [/\/shards\/group-commands/, drilled(['group', 'move'], SHARDS)],
-  [/\/shards\/(group|shard)/, drilled(['group', 'copy'], SHARDS)],
-  [/\/shards\//, drilled(['controller'], SHARDS)],
+  [/\/shards\/traffic/, fuzzed(['traffic'], SHARDS)],
+  [/\/shards\/shard-move/, fuzzed(['move'], SHARDS)],
+  [/\/shards\/(mover|peers|pace|load-meter)|\/patience/, fuzzed(['mover'], SHARDS)],
+  [/\/shards\/group-commands/, fuzzed(['group', 'move'], SHARDS)],
+  [/\/shards\/(group|shard)/, fuzzed(['group', 'copy'], SHARDS)],
+  [/\/shards\//, fuzzed(['controller'], SHARDS)],
   [/\/rsm\/rsm-actor/, mixed('slices', RSM)],
-  [/\/rsm\/(frozen-table|stepwise-map|closing)/, drilled(['tables'], RSM)],
-  [/\/rsm\/(client|requests)/, drilled(['client'], RSM)],
-  [/\/rsm\/route/, drilled(['client', 'sharded-client'], RSM)],
+  [/\/rsm\/(frozen-table|stepwise-map|closing)/, fuzzed(['tables'], RSM)],
+  [/\/rsm\/(client|requests)/, fuzzed(['client'], RSM)],
+  [/\/rsm\/route/, fuzzed(['client', 'sharded-client'], RSM)],
   [/\/rsm\/time-keeper/, mixed('slices', RSM)],
-  [/\/rsm\/log-time/, drilled(['sessions'], RSM)],
-  [/\/rsm\/paced-rsm/, drilled(['slices'], RSM)],
-  [/\/rsm\/wire/, drilled(['sessions', 'client', 'group'], RSM)],
-  [/\/rsm\/(replicated|sessions)/, drilled(['sessions', 'group'], RSM)],
+  [/\/rsm\/log-time/, fuzzed(['sessions'], RSM)],
+  [/\/rsm\/paced-rsm/, fuzzed(['slices'], RSM)],
+  [/\/rsm\/wire/, fuzzed(['sessions', 'client', 'group'], RSM)],
+  [/\/rsm\/(replicated|sessions)/, fuzzed(['sessions', 'group'], RSM)],
   [/\/rsm\//, mixed('slices', ['drills/single', ...RSM])],
   [
     /^machines\//,

@@ -3,13 +3,13 @@ import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
 import { pathsBelow } from '../paths-below.js';
-import { isForJudge } from './worlds.js';
+import { isForChecker } from './worlds.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const FOLDER = 'src/sim/scenarios';
 
 /** They compare the system with a right one of their own. */
-const HAS_ITS_OWN = new Set(['src/sim/scenarios/redis/oracle.ts']);
+const HAS_ITS_OWN = new Set(['src/sim/scenarios/redis/checker.ts']);
 
 /** `import { type A, B } from '../x.js'`, but for those of types alone. */
 const IMPORTS = /^import \{([^}]*)\} from '(\.[^']*)\.js'/gm;
@@ -29,7 +29,7 @@ test('mutants: no judge builds the system, for it would build one without a muta
       const parts = names.split(',').map((name) => name.trim());
       if (!parts.some((name) => IS_PART.test(name))) continue;
       count++;
-      t.notOk(isForJudge(file, imported), `${file} builds with ${imported}`);
+      t.notOk(isForChecker(file, imported), `${file} builds with ${imported}`);
     }
   }
   t.ok(count > 0);

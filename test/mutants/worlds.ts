@@ -10,18 +10,18 @@
  */
 const BUILDERS = [
   /^[a-z-]+\.ts$/,
-  /\/zoo(\/|\.ts$)/,
+  /\/(zoo|bugs)(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^(kv|shards)\/(replica|judged-rsm|operations|old-steps|members|operator)\.ts$/,
-  /^drills\//,
-  /^raft\/shell\/(judged-pace|replies)\.ts$/,
+  /^fuzzers\//,
+  /^raft\/shell\/(checked-pace|replies)\.ts$/,
   /^redis\/(anything\.ts$|port\/)/,
 ];
 
 const SCENARIOS = 'src/sim/scenarios/';
 
 /** `importer` and `imported` are names from the root, of a module that is no copy for judges. */
-export function isForJudge(importer: string, imported: string): boolean {
+export function isForChecker(importer: string, imported: string): boolean {
   if (!/^(machines|actors)\//.test(imported) || !importer.startsWith('src/sim/')) return false;
   if (imported.endsWith('/invariants.ts')) return true;
   const name = importer.slice(SCENARIOS.length);

@@ -8,7 +8,7 @@ export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** Where a simulated run is judged. Bugs of a zoo name invariants too, and check nothing. */
 const JUDGES = ['machines', 'src/sim', 'src/cli'];
-const IS_ZOO = /\/zoo(\/|\.ts$|-)|-zoo\.ts$/;
+const IS_BUG_FILE = /[/-](zoo|bugs)(\/|\.ts$)/;
 
 /** `fail('S6', …)`, `violate('raft.L2', …)`, `invariant('ledger.once', …)`. */
 const CALLED = /\b(?:fail|violate|invariant)\(\s*['`]([^'`$]+)['`]/g;
@@ -23,7 +23,8 @@ export function namesOfChecks(): ReadonlyMap<string, readonly string[]> {
   for (const folder of JUDGES) {
     for (const entry of pathsBelow(join(ROOT, folder))) {
       const file = `${folder}/${entry}`;
-      if (!file.endsWith('.ts') || IS_ZOO.test(file) || file === 'src/sim/invariants.ts') continue;
+      if (!file.endsWith('.ts') || IS_BUG_FILE.test(file) || file === 'src/sim/invariants.ts')
+        continue;
       const text = withoutComments(readFileSync(join(ROOT, file), 'utf8'));
       for (const pattern of [CALLED, NUMBERED, GENERAL]) {
         for (const [, name = ''] of text.matchAll(pattern)) {

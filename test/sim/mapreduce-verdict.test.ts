@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { ClientNews, JobStatusResult } from '../../machines/mapreduce/messages.js';
 import type { SimJob } from '../../src/sim/scenarios/mapreduce-app.js';
-import { judgeJob } from '../../src/sim/scenarios/mapreduce-verdict.js';
+import { checkJob } from '../../src/sim/scenarios/mapreduce-verdict.js';
 
 const FULL: ClientNews = { type: 'commitFailed', message: 'the disk is full' };
 
@@ -10,7 +10,7 @@ function judge(phase: string, news: ClientNews, more: { failure?: string; twist?
   const status = { phase, failure: failure && { message: failure }, report: { skipped: [] } };
   const job = { twist, inputs: [], plan: [], reduces: 0 } as unknown as SimJob;
   const ending = { job, news, committed: [], sometimes: () => {} };
-  return judgeJob(status as unknown as JobStatusResult, ending);
+  return checkJob(status as unknown as JobStatusResult, ending);
 }
 
 test('mapreduce: a job ends as its user and its input make it end, and in no other way', (t) => {

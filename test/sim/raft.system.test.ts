@@ -1,9 +1,9 @@
 import { t as file, test } from 'tap';
-import { AMBUSHES } from '../../src/sim/scenarios/raft/ambushes.js';
+import { FAULT_SCRIPT_STATES, FAULT_SCRIPTS } from '../../src/sim/scenarios/raft/fault-scripts.js';
 import { drawPlan } from '../../src/sim/scenarios/raft/plan.js';
-import { PLOT_STATES, PLOTS } from '../../src/sim/scenarios/raft/plots.js';
 import { raftScenarioWith } from '../../src/sim/scenarios/raft/raft.js';
-import { withPlot } from '../../src/sim/scenarios/raft/worlds.js';
+import { TARGETED_FAULTS } from '../../src/sim/scenarios/raft/targeted-faults.js';
+import { withFaultScript } from '../../src/sim/scenarios/raft/worlds.js';
 import { simulate } from '../../src/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
@@ -51,7 +51,7 @@ test('raft: the seed draws how many nodes there are, unless they are asked for',
 });
 
 test('raft: every ambush strikes when its moment comes', (t) => {
-  for (const name of AMBUSHES) {
+  for (const name of TARGETED_FAULTS) {
     const scenario = raftScenarioWith(({ random, nodes }) => {
       const { load, ...plan } = drawPlan(random, nodes);
       const membership = name.includes('joint');
@@ -72,20 +72,20 @@ test('raft: every ambush strikes when its moment comes', (t) => {
 
 test('raft: every plot comes to its end', (t) => {
   const reached = new Set<string>();
-  for (const name of PLOTS) {
+  for (const name of FAULT_SCRIPTS) {
     const scenario = raftScenarioWith(({ random, nodes }) => {
-      return withPlot({ ...drawPlan(random, nodes), ambushes: [] }, name);
+      return withFaultScript({ ...drawPlan(random, nodes), ambushes: [] }, name);
     });
     const before = reached.size;
     for (let seed = 1; reached.size === before && seed <= 40; seed++) {
       const { counters, violations } = simulate({ scenario, seed, nodes: 5 });
       t.same(violations, [], `${name}, SEED=${seed}`);
-      for (const state of PLOT_STATES)
+      for (const state of FAULT_SCRIPT_STATES)
         if ((counters[`raft: ${state}`] ?? 0) > 0) reached.add(state);
     }
     t.ok(reached.size > before, name);
   }
-  t.same([...reached].sort(), [...PLOT_STATES].sort());
+  t.same([...reached].sort(), [...FAULT_SCRIPT_STATES].sort());
   t.end();
 });
 

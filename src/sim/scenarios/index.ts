@@ -1,8 +1,8 @@
 /** The scenario registry. `swarm` picks from `SCENARIOS` by seed, so only append to that list. */
 import { ConclaveError } from '../../errors.js';
 import type { Scenario } from '../scenario.js';
-import { drillsScenario, SINGLE_DRILLS } from './drills/drills.js';
 import { exactlyOnce } from './exactly-once.js';
+import { fuzzersScenario, SINGLE_FUZZERS } from './fuzzers/fuzzers.js';
 import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
 import { mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
@@ -25,7 +25,7 @@ export const SCENARIOS: readonly Scenario[] = [
   redisScenario,
   shardsScenario,
   serversScenario,
-  drillsScenario,
+  fuzzersScenario,
 ];
 
 /** Scenarios that `swarm` never picks: the interactive ones, and variants of those above. */
@@ -54,7 +54,7 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
  */
 export function findScenario(name: string): Scenario {
   const meant = name.replace(/^[^/]+/, (head) => ALIASES.get(head) ?? head);
-  const scenario = [...SCENARIOS, ...LABS, ...SINGLE_DRILLS].find((it) => it.name === meant);
+  const scenario = [...SCENARIOS, ...LABS, ...SINGLE_FUZZERS].find((it) => it.name === meant);
   if (scenario === undefined) {
     const known = ['swarm', ...[...SCENARIOS, ...LABS].map(({ name }) => name)].join(', ');
     throw new ConclaveError('USAGE', `there is no scenario '${name}'; there are ${known}`);

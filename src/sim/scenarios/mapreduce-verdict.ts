@@ -12,7 +12,7 @@ export interface Ending {
 }
 
 /** What is wrong, or undefined. */
-export function judgeJob(status: JobStatusResult, ending: Ending): string | undefined {
+export function checkJob(status: JobStatusResult, ending: Ending): string | undefined {
   const { job, news, sometimes } = ending;
   const isPoisoned = job.twist === 'poison';
   const message = status.failure?.message ?? '';

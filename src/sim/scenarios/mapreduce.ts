@@ -24,13 +24,13 @@ import type { Prng } from '../../random/prng.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
 import type { Endpoint } from '../simulation.js';
 import { drawJob, type SimJob } from './mapreduce-app.js';
+import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
 import { SimFiles } from './mapreduce-files.js';
 import { startOutages } from './mapreduce-outages.js';
 import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
-import { judgeCoordinator, workerObserver } from './mapreduce-steps/observers.js';
+import { checkCoordinatorStep, workerObserver } from './mapreduce-steps/observers.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
-import { judgeJob } from './mapreduce-verdict.js';
-import { coordinatorIn, MAPREDUCE_ZOO, workerIn } from './mapreduce-zoo.js';
+import { checkJob } from './mapreduce-verdict.js';
 import { zooOf } from './zoo.js';
 
 const COORDINATOR = 'coordinator';
@@ -44,7 +44,7 @@ export const mapReduceScenario: Scenario = {
   name: 'mapreduce',
   description: 'A MapReduce job with failing workers, network, attempts and map output.',
   defaultNodes: 5,
-  ...zooOf(MAPREDUCE_ZOO),
+  ...zooOf(MAPREDUCE_BUGS),
   start: (world) => new MapReduceRun(world, false).run(),
 };
 
@@ -132,7 +132,7 @@ class MapReduceRun {
     } else {
       const observe = (observation: Observation): void => {
         this.#checkStep(observation.before, observation.after);
-        judgeCoordinator(sim, observation);
+        checkCoordinatorStep(sim, observation);
       };
       sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
     }
@@ -361,7 +361,7 @@ class MapReduceRun {
     this.#countRareStates(status);
     const committed = this.#committed ?? [];
     const sometimes = (what: string) => this.#world.sim.sometimes(what);
-    return judgeJob(status, { job: this.#job, news: this.#news, committed, sometimes });
+    return checkJob(status, { job: this.#job, news: this.#news, committed, sometimes });
   }
 
   #countRareStates({ tally }: JobStatusResult): void {

@@ -10,10 +10,10 @@ import type { ReplicaInput, ReplicaPorts, Waiter } from '../../../actors/pipelin
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { PipelineContext } from '../../../machines/pipeline/messages.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';
+import { BUGS, definitionWith } from './pipeline-bugs.js';
 import { ProposingClient } from './pipeline-client.js';
 import { DurableLog, textOf } from './pipeline-logs.js';
 import { checkPipelineStep } from './pipeline-steps.js';
-import { BUGS, definitionWith } from './pipeline-zoo.js';
 
 const SECOND: Micros = 1_000_000;
 const HEARTBEAT_MICROS: Micros = 100_000;

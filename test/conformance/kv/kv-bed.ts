@@ -14,9 +14,9 @@ import { type Configuration, simpleConfiguration } from '../../../machines/raft/
 import type { RaftOptions } from '../../../machines/raft/state.js';
 import type { LabSettings } from '../../../src/router/link-settings.js';
 import type { SimPorts } from '../../../src/sim/index.js';
-import { KvOracle } from '../../../src/sim/scenarios/kv/oracle.js';
+import { KV_BUGS, partsOf } from '../../../src/sim/scenarios/kv/bugs.js';
+import { KvChecker } from '../../../src/sim/scenarios/kv/checker.js';
 import { type Oracles, replicaPorts } from '../../../src/sim/scenarios/kv/replica.js';
-import { KV_ZOO, partsOf } from '../../../src/sim/scenarios/kv/zoo.js';
 import { RaftOracle } from '../../../src/sim/scenarios/raft/oracle.js';
 import { stateIn } from '../../../src/sim/scenarios/raft/service.js';
 import { LabNetwork } from '../lab-network.js';
@@ -85,7 +85,7 @@ class KvBed {
     this.#world = world;
     this.#plan = plan;
     const { bug } = options;
-    this.#broken = partsOf(bug !== undefined && Object.hasOwn(KV_ZOO, bug) ? bug : undefined);
+    this.#broken = partsOf(bug !== undefined && Object.hasOwn(KV_BUGS, bug) ? bug : undefined);
     this.#rsm = { ...DEFAULT_RSM_OPTIONS, epochMicros: EPOCH_MICROS, maxRaftState };
     const names = Array.from({ length: Math.max(1, servers) }, (_, server) => `s${server}`);
     const net = new LabNetwork(world.network, { ...NETWORK, unreliable });
@@ -131,7 +131,7 @@ class KvBed {
   #oracles(initial: Configuration): Oracles {
     const { sim } = this.#world;
     const { names } = this.lab;
-    const kv = new KvOracle(sim, this.#rsm);
+    const kv = new KvChecker(sim, this.#rsm);
     return { raft: new RaftOracle(sim, { names, initial, stateIn }), kv, sometimes: () => {} };
   }
 

@@ -11,13 +11,13 @@ import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import { createRaftMachine } from '../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../machines/raft/reducers.js';
 import type { SimPorts } from '../../../src/sim/index.js';
+import { RAFT_BUGS, raftDefinition } from '../../../src/sim/scenarios/raft/bugs/index.js';
 import { RaftOracle } from '../../../src/sim/scenarios/raft/oracle.js';
-import { RAFT_ZOO, raftDefinition } from '../../../src/sim/scenarios/raft/zoo/zoo.js';
 import { LabNetwork } from '../lab-network.js';
 import { SimWorld } from '../sim-world.js';
 import { LIMIT_MILLIS, type Outcome, type RunOptions } from '../suite.js';
+import { LAB_BUGS } from './lab-bugs.js';
 import { LabService } from './lab-service.js';
-import { LAB_ZOO } from './lab-zoo.js';
 import { RaftLab } from './raft-lab.js';
 import {
   LAB_OPTIONS,
@@ -50,9 +50,9 @@ type NodePorts = ReturnType<typeof raftPorts>;
 /** The server of the product, or one that has a bug of either zoo. */
 function serverWith(bug: string | undefined) {
   if (bug === undefined) return { definition: raftActor, options: LAB_OPTIONS };
-  const sabotage = LAB_ZOO[bug];
+  const sabotage = LAB_BUGS[bug];
   if (sabotage === undefined) {
-    if (RAFT_ZOO[bug] === undefined) throw new RangeError(`there is no bug '${bug}'`);
+    if (RAFT_BUGS[bug] === undefined) throw new RangeError(`there is no bug '${bug}'`);
     return { definition: raftDefinition(bug).definition, options: LAB_OPTIONS };
   }
   const machine = createRaftMachine({ ...RAFT_REDUCERS, ...sabotage.reducers });

@@ -14,7 +14,7 @@ import type { HistoryOperation } from '../../history.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import {
   type Call,
-  type ClientOracle,
+  type ClientChecker,
   Operations,
   type OperationsPlan,
   type Result,
@@ -54,7 +54,7 @@ export type StoreClient = Pick<
 
 export interface ClientWorld {
   readonly sim: Simulation;
-  readonly oracle: ClientOracle;
+  readonly oracle: ClientChecker;
   readonly settings: RsmClientSettings;
   readonly makeClient: (settings: RsmClientSettings, host: RsmClientHost) => StoreClient;
 }

@@ -22,16 +22,16 @@ import type { RaftOracle } from '../raft/oracle.js';
 import { foldEntry } from '../raft/state-hash.js';
 import { Effects } from './effects.js';
 import type { NeverEarlyChecker } from './never-early.js';
-import { ReplyJudge } from './replies.js';
-import { StampJudge } from './stamps.js';
+import { ReplyChecker } from './replies.js';
+import { StampChecker } from './stamps.js';
 import type { WallClocks } from './wall-clocks.js';
 
-type Caller = Parameters<ReplyJudge['admitted']>[0][number];
+type Caller = Parameters<ReplyChecker['admitted']>[0][number];
 
 /** A state that says what it has executed. */
 export class HeardReplicated extends Replicated {
   /** Set once, by its service. */
-  hear: ReplyJudge | undefined;
+  hear: ReplyChecker | undefined;
   /** Set once, by its service: called after each entry. */
   onExecuted: ((index: number) => void) | undefined;
   readonly effects: Effects;
@@ -81,12 +81,12 @@ export class JudgedRsm extends PacedRsm {
   readonly #log: LogCache;
   readonly #maxRaftState: number;
   readonly #raft: RaftOracle | undefined;
-  readonly #replies: ReplyJudge | undefined;
+  readonly #replies: ReplyChecker | undefined;
   /** What was committed when a read was asked for. */
   readonly #asked = new WeakMap<object, number>();
   readonly #checker: NeverEarlyChecker | undefined;
   readonly #logName: string;
-  #stamps = new StampJudge();
+  #stamps = new StampChecker();
   isInOffice = false;
   #fold = 0;
 
@@ -105,7 +105,7 @@ export class JudgedRsm extends PacedRsm {
     this.#maxRaftState = options.maxRaftState;
     this.#raft = raft;
     if (raft === undefined) return;
-    this.#replies = new ReplyJudge({
+    this.#replies = new ReplyChecker({
       name: context.name,
       committed: () => raft.committed,
       leads: () => this.isInOffice,
@@ -213,7 +213,7 @@ export class JudgedRsm extends PacedRsm {
 
   override elected(term: number): void {
     this.isInOffice = true;
-    this.#stamps = new StampJudge();
+    this.#stamps = new StampChecker();
     super.elected(term);
   }
 

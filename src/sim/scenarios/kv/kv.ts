@@ -9,18 +9,18 @@ import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import { type Model, models, verify } from '../../../checker/index.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
-import { Ambushes } from '../raft/ambushes.js';
 import { RaftOperator } from '../raft/clients.js';
 import { RaftOracle } from '../raft/oracle.js';
 import { stateIn } from '../raft/service.js';
+import { TargetedFaults } from '../raft/targeted-faults.js';
 import { zooOf } from '../zoo.js';
+import { KV_BUGS, partsOf } from './bugs.js';
+import { KvChecker } from './checker.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from './clients.js';
-import { KvOracle } from './oracle.js';
 import { beginsTogether, drawPlan, type KvPlan } from './plan.js';
 import { replicaPorts, type WatchedRsm } from './replica.js';
 import { KvVisitor } from './visitor.js';
 import { hasWrongClocks, WallClocks } from './wall-clocks.js';
-import { KV_ZOO, partsOf } from './zoo.js';
 
 const SECOND = 1_000_000;
 /** Faults stop; within this many election time-outs every client is answered (L1, L3, L8). */
@@ -36,7 +36,7 @@ export function kvScenarioWith(planOf: PlanOf): Scenario {
     name: 'kv',
     description: 'The replicated key/value store under all faults, checked for linearizability.',
     defaultNodes: 5,
-    ...zooOf(KV_ZOO),
+    ...zooOf(KV_BUGS),
     rareStates: [
       'kv: a clock was set by hours',
       'kv: a third of the batches has several commands',
@@ -52,11 +52,11 @@ class KvRun {
   readonly #world: World;
   readonly #names: readonly string[];
   readonly #raft: RaftOracle;
-  readonly #kv: KvOracle;
+  readonly #kv: KvChecker;
   readonly #plan: KvPlan;
   readonly #services = new Map<string, WatchedRsm>();
   readonly #clients: KvSimClient[] = [];
-  readonly #ambushes: Ambushes | undefined;
+  readonly #ambushes: TargetedFaults | undefined;
   readonly #beginTogether: boolean;
   readonly #wallClocks: WallClocks;
   readonly #visitor: KvVisitor;
@@ -66,8 +66,8 @@ class KvRun {
   constructor(world: World, planOf: PlanOf) {
     this.#world = world;
     this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
-    const bug = Object.keys(KV_ZOO).find((name) => world.hasBug(name));
-    const needs = bug === undefined ? undefined : KV_ZOO[bug]?.needs;
+    const bug = Object.keys(KV_BUGS).find((name) => world.hasBug(name));
+    const needs = bug === undefined ? undefined : KV_BUGS[bug]?.needs;
     this.#plan = planOf(world, needs);
     const areWrong = needs === 'clocks' || hasWrongClocks(world.sim, bug);
     this.#wallClocks = new WallClocks(world.sim, this.#names, areWrong);
@@ -80,7 +80,7 @@ class KvRun {
       stateIn,
       beginTogether: this.#beginTogether,
     });
-    this.#kv = new KvOracle(world.sim, rsm);
+    this.#kv = new KvChecker(world.sim, rsm);
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     if (needs === 'lateAnswers') this.#ambushes = this.#layAmbushes();
     this.#spawn(bug);
@@ -117,8 +117,8 @@ class KvRun {
     };
   }
 
-  #layAmbushes(): Ambushes {
-    return new Ambushes(this.#world.sim, {
+  #layAmbushes(): TargetedFaults {
+    return new TargetedFaults(this.#world.sim, {
       names: ['answers hang'],
       nodes: this.#names,
       timeoutMicros: this.#plan.options.electionMaxMicros,

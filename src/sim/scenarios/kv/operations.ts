@@ -25,11 +25,11 @@ import type { RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
-import type { KvOracle } from './oracle.js';
+import type { KvChecker } from './checker.js';
 
 /** Who judges what a client is told. */
-export type ClientOracle = Pick<
-  KvOracle,
+export type ClientChecker = Pick<
+  KvChecker,
   'length' | 'acknowledged' | 'refused' | 'read' | 'fetched' | 'holds'
 >;
 
@@ -66,7 +66,7 @@ export interface OperationsPlan {
 
 export interface OperationsWorld {
   readonly sim: Simulation;
-  readonly oracle: ClientOracle;
+  readonly oracle: ClientChecker;
 }
 
 /** An answer takes about half of that, and so does the entry that says that a lock has ended. */

@@ -12,8 +12,8 @@ import { Waiters } from '../../../../actors/rsm/waiters.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import type { RaftOracle } from '../raft/oracle.js';
 import { smallLog } from '../small-log.js';
+import type { KvChecker } from './checker.js';
 import { completionsOf, HeardReplicated, JudgedRsm, snapshotsOf } from './judged-rsm.js';
-import type { KvOracle } from './oracle.js';
 import type { WallClocks } from './wall-clocks.js';
 
 /** All replicas compare their whole states at every such index. */
@@ -23,7 +23,7 @@ const PACE: Pace = { sliceBytes: 400, wholeBytesMax: 150 };
 
 export interface Oracles {
   readonly raft: RaftOracle;
-  readonly kv: Pick<KvOracle, 'applied' | 'snapshot'>;
+  readonly kv: Pick<KvChecker, 'applied' | 'snapshot'>;
   readonly sometimes: (what: string) => void;
 }
 

@@ -46,7 +46,7 @@ const SHUT_DOWN = 4;
 /** An entry begins with its kind and the leader's time, which the client does not know. */
 const STAMP_END = 9;
 
-export class ReplyJudge {
+export class ReplyChecker {
   readonly #replica: JudgedReplica;
   readonly #asked = new Map<string, Asked>();
   #executed: Executed | undefined;

@@ -10,7 +10,7 @@ const PACE = 0.99;
 const SLACK_MICROS = 300_000;
 
 /** Judges one office. */
-export class StampJudge {
+export class StampChecker {
   #admitted = Number.POSITIVE_INFINITY;
   #first: { readonly stamp: number; readonly now: number } | undefined;
 

@@ -8,9 +8,9 @@ import { checkCalls } from './calls.js';
 import { checkChoices } from './choices.js';
 import { checkNotes } from './notes.js';
 import type { JobStep } from './step.js';
-import { WorkerJudge } from './worker.js';
+import { WorkerChecker } from './worker.js';
 
-export function judgeCoordinator(sim: Simulation, observation: Observation): void {
+export function checkCoordinatorStep(sim: Simulation, observation: Observation): void {
   const { event, effects } = observation;
   const before = observation.before as JobSnapshot | undefined;
   const after = observation.after as JobSnapshot;
@@ -26,9 +26,9 @@ export function checkJobStep(step: JobStep): string | undefined {
 }
 
 export function workerObserver(sim: Simulation, name: string): (it: Observation) => void {
-  let judge: WorkerJudge;
+  let judge: WorkerChecker;
   return (observation) => {
-    if (observation.before === undefined) judge = new WorkerJudge();
+    if (observation.before === undefined) judge = new WorkerChecker();
     const wrong = checkWorker(observation.after as MrWorkerSnapshot);
     if (wrong !== undefined) sim.violate('mapreduce.worker', `${name} ${wrong}`);
     report(sim, judge.judge(observation), name);

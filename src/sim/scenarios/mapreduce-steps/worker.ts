@@ -15,7 +15,7 @@ const PAUSE_MICROS_FIRST = 100_000;
 const PAUSE_MICROS_MAX = 1_000_000;
 
 /** Judges one life. */
-export class WorkerJudge {
+export class WorkerChecker {
   /** The call without an answer yet, and the numbers of the latest. */
   #out: Call['call']['kind'] | undefined;
   #correlation = 0;

@@ -5,8 +5,8 @@
  */
 import type { Prng } from '../../../random/prng.js';
 import type { Simulation } from '../../simulation.js';
-import { RAREST_AMBUSH } from './ambushes.js';
 import type { RaftPlan } from './plan.js';
+import { RAREST_TARGETED_FAULT } from './targeted-faults.js';
 
 export interface Losses {
   /** Some of these may be lost for ever. */
@@ -50,7 +50,7 @@ export function drawLosses(sim: Simulation, plan: RaftPlan, names: readonly stri
   const voters = names.slice(0, members);
   if (plan.isSevered === true) return severed(random, voters, names);
   const losesOne = plot === 'a node is lost while members change';
-  const doomed = ambushes.includes(RAREST_AMBUSH) || losesOne ? 1 : 0;
+  const doomed = ambushes.includes(RAREST_TARGETED_FAULT) || losesOne ? 1 : 0;
   const most = Math.floor((names.length - 1) / 2);
   if (!load.membership) {
     return { ...NOTHING, expendable: names, max: most, doomed, rotten: most - doomed };

@@ -7,7 +7,7 @@ import { roleOf } from '../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import { Echoes } from '../echoes.js';
-import { isElected, type Step } from './ambushes.js';
+import { isElected, type Step } from './targeted-faults.js';
 
 const MEAN_MICROS = 200_000;
 /** Echoes cause steps, and steps echoes: a run has so many of these. */

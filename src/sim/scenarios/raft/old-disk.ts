@@ -25,8 +25,8 @@ import type { DiskCopy } from '../../disk.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import { zooOf } from '../zoo.js';
+import { inOffice, right, type Zoo } from './bugs/mutant.js';
 import { foldEntry } from './state-hash.js';
-import { inOffice, right, type Zoo } from './zoo/mutant.js';
 
 const MILLI = 1000;
 const NODES = ['n1', 'n2', 'n3'] as const;

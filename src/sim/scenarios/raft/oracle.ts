@@ -10,7 +10,6 @@ import { effectiveConfiguration, termAt } from '../../../../machines/raft/log-me
 import type { RaftContext } from '../../../../machines/raft/state.js';
 import { MICROS_PER_TICK } from '../../../storage/sync-meter.js';
 import type { Simulation } from '../../simulation.js';
-import type { Step } from './ambushes.js';
 import { Configurations } from './configuration-steps.js';
 import {
   type DurableEntry,
@@ -22,8 +21,9 @@ import { RareStates } from './rare-states.js';
 import { SentMessages } from './sent-messages.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 import { checkStep, Leases } from './step-checks.js';
-import { StepJudge } from './steps/judge.js';
+import { StepChecker } from './steps/checker.js';
 import { progressIn } from './steps/step.js';
+import type { Step } from './targeted-faults.js';
 import type { LedgerEntry, Watched } from './watched.js';
 
 export type { LedgerEntry, Watched } from './watched.js';
@@ -70,7 +70,7 @@ export class RaftOracle implements DurableWatcher {
       this.nodes.set(name, {
         name,
         view,
-        judge: new StepJudge(view, beginTogether),
+        judge: new StepChecker(view, beginTogether),
         incarnation: 0,
         snapshot: undefined,
         before: undefined,

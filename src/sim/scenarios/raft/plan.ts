@@ -5,10 +5,14 @@
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/state.js';
 import type { Prng } from '../../../random/prng.js';
 import type { FaultClass } from '../../scenario.js';
-import { AMBUSHES, type AmbushName, RAREST_AMBUSH } from './ambushes.js';
 import type { LoadPlan } from './clients.js';
-import type { PlotName } from './plots.js';
+import type { FaultScriptName } from './fault-scripts.js';
 import type { ServicePlan } from './service.js';
+import {
+  RAREST_TARGETED_FAULT,
+  TARGETED_FAULTS,
+  type TargetedFaultName,
+} from './targeted-faults.js';
 
 const MILLI = 1000;
 
@@ -21,8 +25,8 @@ export interface RaftPlan {
   readonly load: LoadPlan;
   /** How many of the nodes are members at the start; the others wait to be added. */
   readonly members: number;
-  readonly ambushes: readonly AmbushName[];
-  readonly plot?: PlotName;
+  readonly ambushes: readonly TargetedFaultName[];
+  readonly plot?: FaultScriptName;
   /** The faults that chaos may choose from; by default all. */
   readonly classes?: readonly FaultClass[];
   /** Nodes may be lost for good also where the members change. */
@@ -41,8 +45,10 @@ export function drawPlan(random: Prng, nodes: number): RaftPlan {
   const load = drawLoad(random);
   const some = random.chance(1, 2) ? nodes : random.uniform(1, nodes);
   // The rarest moment of all gets the most seeds.
-  const isOn = AMBUSHES.map((name) => random.chance(name === RAREST_AMBUSH ? 3 : 1, 6));
-  const ambushes = random.chance(1, 4) ? [] : AMBUSHES.filter((_, at) => isOn[at]);
+  const isOn = TARGETED_FAULTS.map((name) =>
+    random.chance(name === RAREST_TARGETED_FAULT ? 3 : 1, 6),
+  );
+  const ambushes = random.chance(1, 4) ? [] : TARGETED_FAULTS.filter((_, at) => isOn[at]);
   const rewrittenBytesMax = random.pick([0, 300, DEFAULT_OPTIONS.rewrittenBytesMax] as const);
   const catchUpMicros = random.pick([300, 10_000] as const) * MILLI;
   return {

@@ -8,40 +8,40 @@ import { NO_MEMBERS, simpleConfiguration } from '../../../../machines/raft/confi
 import { roleOf } from '../../../../machines/raft/invariants.js';
 import { stream } from '../../../random/prng.js';
 import type { FaultTargets, Scenario, ScenarioRun, World } from '../../scenario.js';
-import { Ground, playRound } from '../drills/drill.js';
-import { MAILBOX_DRILL } from '../drills/mailbox.js';
-import { NODE_DRILL } from '../drills/node.js';
+import { Ground, playRound } from '../fuzzers/fuzzer.js';
+import { MAILBOX_FUZZER } from '../fuzzers/mailbox.js';
+import { NODE_FUZZER } from '../fuzzers/node.js';
 import { zooOf } from '../zoo.js';
-import { Ambushes, type Step } from './ambushes.js';
+import { RAFT_BUGS, raftDefinition } from './bugs/index.js';
 import { RaftClient, RaftOperator } from './clients.js';
+import { FaultScriptRun } from './fault-scripts.js';
 import { drawLosses, type Losses } from './losses.js';
 import { Noise } from './noise.js';
-import { OldMail } from './old-mail.js';
 import { RaftOracle } from './oracle.js';
 import { drawPlan, NODES_MAX, type RaftPlan } from './plan.js';
-import { PlotRun } from './plots.js';
 import { RARE_STATES } from './rare-states.js';
 import { Recovery } from './recovery.js';
 import { slowSomeDisks, withReserve } from './reserve.js';
 import { oracleService, wholeStateIn } from './service.js';
-import { judgedNode } from './shell/judged-node.js';
+import { checkedNode } from './shell/checked-node.js';
+import { OldMail } from './stale-messages.js';
+import { type Step, TargetedFaults } from './targeted-faults.js';
 import { RaftVisitor } from './visitor.js';
 import { withWorld } from './worlds.js';
-import { RAFT_ZOO, raftDefinition } from './zoo/zoo.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
   // Some states of a node come about once in thousands of clusters; a drill has them often.
   const ground = new Ground(stream(world.sim.kernel.seed, 'raft.drill'), undefined);
-  for (const row of [NODE_DRILL, MAILBOX_DRILL]) playRound(world.sim, ground, row);
+  for (const row of [NODE_FUZZER, MAILBOX_FUZZER]) playRound(world.sim, ground, row);
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
   const plan = withWorld(drawn, world);
-  const under = RAFT_ZOO[bugOf(world) ?? '']?.under;
+  const under = RAFT_BUGS[bugOf(world) ?? '']?.under;
   return under === undefined ? plan : { ...plan, options: { ...plan.options, ...under } };
 });
 
 /** The bug that is switched on. */
 function bugOf(world: World): string | undefined {
-  return Object.keys(RAFT_ZOO).find((name) => world.hasBug(name));
+  return Object.keys(RAFT_BUGS).find((name) => world.hasBug(name));
 }
 
 /** The scenario with another plan than the seed's own: for benchmarks and tests. */
@@ -51,7 +51,7 @@ export function raftScenarioWith(plan: (world: World) => RaftPlan): Scenario {
     description: 'Raft under all faults, with membership changes, transfers, reads and snapshots.',
     defaultNodes: 5,
     drawNodes: (random) => random.uniform(1, NODES_MAX),
-    ...zooOf(RAFT_ZOO),
+    ...zooOf(RAFT_BUGS),
     rareStates: RARE_STATES.map((name) => `raft: ${name}`),
     start: (world) => new RaftRun(world, plan(world)).run(),
   };
@@ -62,10 +62,10 @@ class RaftRun {
   readonly #names: readonly string[];
   readonly #plan: RaftPlan;
   readonly #oracle: RaftOracle;
-  readonly #ambushes: Ambushes;
+  readonly #ambushes: TargetedFaults;
   readonly #clients: readonly RaftClient[];
   readonly #operator: RaftOperator | undefined;
-  readonly #plot: PlotRun | undefined;
+  readonly #plot: FaultScriptRun | undefined;
   readonly #oldMail: OldMail | undefined;
   readonly #noise: Noise | undefined;
   readonly #losses: Losses;
@@ -85,7 +85,7 @@ class RaftRun {
     if (severed !== undefined) sim.sever(...severed);
     const watched = { names: this.#names, initial: configuration, stateIn: wholeStateIn };
     this.#oracle = new RaftOracle(sim, watched);
-    this.#ambushes = new Ambushes(sim, {
+    this.#ambushes = new TargetedFaults(sim, {
       names: plan.ambushes,
       nodes: this.#names,
       timeoutMicros: plan.options.electionMaxMicros,
@@ -93,7 +93,8 @@ class RaftRun {
       lossMax: doomed,
       peerOf: (name) => this.#oracle.snapshotOf(name),
     });
-    if (plan.plot !== undefined) this.#plot = new PlotRun(sim, plan.plot, this.#ambushes.tools);
+    if (plan.plot !== undefined)
+      this.#plot = new FaultScriptRun(sim, plan.plot, this.#ambushes.tools);
     if (plan.repeatsOld === true) this.#oldMail = new OldMail(sim, this.#names);
     if (plan.isNoisy === true)
       this.#noise = new Noise(sim, this.#names, () => this.#operator?.act());
@@ -145,13 +146,13 @@ class RaftRun {
     const { definition, files } = raftDefinition(bug);
     sim.spawn(
       name,
-      { definition: judgedNode(definition, this.#oracle, name) },
+      { definition: checkedNode(definition, this.#oracle, name) },
       {
         input: { options, configuration },
         ports: oracleService(this.#oracle, service),
         observe: this.#oracle.observerOf(name, (step) => this.#look(step)),
         ...(files && { files }),
-        meter: RAFT_ZOO[bug ?? '']?.meter,
+        meter: RAFT_BUGS[bug ?? '']?.meter,
       },
     );
     this.#oracle.watchDisk(name);

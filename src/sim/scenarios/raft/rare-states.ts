@@ -15,13 +15,13 @@ import type { RaftEvent, RaftMessage } from '../../../../machines/raft/messages.
 import { leaseEnd } from '../../../../machines/raft/reads.js';
 import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';
 import type { Simulation } from '../../simulation.js';
-import type { Step } from './ambushes.js';
+import { FAULT_SCRIPT_STATES } from './fault-scripts.js';
 import type { RaftOracle, Watched } from './oracle.js';
-import { PLOT_STATES } from './plots.js';
+import type { Step } from './targeted-faults.js';
 
 /** All of them; the batch summary names those that it did not reach. */
 export const RARE_STATES = [
-  ...PLOT_STATES,
+  ...FAULT_SCRIPT_STATES,
   'a committed entry has another term than its client was told',
   'append of an old term conflicts with what is there',
   'append repeated after a snapshot',

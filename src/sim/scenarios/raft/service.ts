@@ -9,8 +9,8 @@ import { SnapshotStore, type StoredSnapshot } from '../../../../actors/raft/snap
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { smallLog } from '../small-log.js';
 import type { RaftOracle } from './oracle.js';
-import { JudgedFiles } from './shell/judged-files.js';
-import { JudgedPace } from './shell/judged-pace.js';
+import { CheckedFiles } from './shell/checked-files.js';
+import { CheckedPace } from './shell/checked-pace.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 
 /** Small, so that the large ones of a run are files of several blocks, and cost little. */
@@ -69,13 +69,13 @@ export function oracleService(oracle: RaftOracle, plan: ServicePlan): SimPorts {
   return (context) => {
     const { name, incarnation } = context;
     const report = (detail: string) => oracle.fail('S53', `${detail} (${name})`);
-    const files = new JudgedFiles(context.openSnapshots(BLOCK_BYTES), report);
+    const files = new CheckedFiles(context.openSnapshots(BLOCK_BYTES), report);
     const log = smallLog(context.archive);
     const snapshots = new SnapshotStore({ files, recordBytesMax: RECORD_BYTES_MAX, pieceBytes });
     const own = new HashService({ oracle, plan, context, snapshots }, files);
     oracle.of(name).service = own;
     const pace =
-      plan.isPaced === true ? new JudgedPace({ service: own, log, context, report }) : undefined;
+      plan.isPaced === true ? new CheckedPace({ service: own, log, context, report }) : undefined;
     const next = pace ?? own;
     // The oracle hears of everything as the node hands it over.
     const service: RaftService = {
@@ -103,7 +103,7 @@ interface Parts {
 }
 
 class HashService implements RaftService {
-  readonly files: JudgedFiles;
+  readonly files: CheckedFiles;
   ledTerm = 0;
   readonly #parts: Parts;
   readonly #every: number;
@@ -112,7 +112,7 @@ class HashService implements RaftService {
   #snapshotAt = 0;
   #isTaking = false;
 
-  constructor(parts: Parts, files: JudgedFiles) {
+  constructor(parts: Parts, files: CheckedFiles) {
     this.files = files;
     this.#parts = parts;
     this.#every = snapshotEvery(parts.plan, parts.context.name);

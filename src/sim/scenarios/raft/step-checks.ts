@@ -2,10 +2,10 @@
 import { checkDelta, checkState, type RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import { holdsLease } from '../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
-import type { Step } from './ambushes.js';
 import type { DurableView } from './durable-view.js';
 import type { RaftOracle } from './oracle.js';
 import { lastTermOf } from './steps/step.js';
+import type { Step } from './targeted-faults.js';
 
 /** What is wrong, with the invariant's number, or undefined. */
 export function checkStep({ before, after }: Step, view: DurableView): string | undefined {

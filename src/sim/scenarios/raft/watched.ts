@@ -1,7 +1,7 @@
 /** The Raft checker's data about each node and about the committed entries. */
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { DurableView } from './durable-view.js';
-import type { StepJudge } from './steps/judge.js';
+import type { StepChecker } from './steps/checker.js';
 
 /** An entry that was committed: what every node must have applied at its index. */
 export interface LedgerEntry {
@@ -18,7 +18,7 @@ export interface LedgerEntry {
 export interface Watched {
   readonly name: string;
   readonly view: DurableView;
-  readonly judge: StepJudge;
+  readonly judge: StepChecker;
   incarnation: number;
   /** After and before the latest step of its latest life. */
   snapshot: RaftSnapshot | undefined;

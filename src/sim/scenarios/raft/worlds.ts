@@ -3,8 +3,8 @@
  * one-way link failure.
  */
 import type { FaultClass, World } from '../../scenario.js';
+import { FAULT_SCRIPTS, type FaultScriptName } from './fault-scripts.js';
 import type { RaftPlan } from './plan.js';
-import { PLOTS, type PlotName } from './plots.js';
 
 const MILLI = 1000;
 const MUCH_BYTES = 64 << 20;
@@ -41,7 +41,7 @@ function withBulk({ load, options, service, ...plan }: RaftPlan): RaftPlan {
 }
 
 /** The settings without which a plot could not happen. */
-const NEEDS: Readonly<Record<PlotName, (plan: RaftPlan) => RaftPlan>> = {
+const NEEDS: Readonly<Record<FaultScriptName, (plan: RaftPlan) => RaftPlan>> = {
   'the call to campaign comes late': (plan) => {
     const { options, load, ...rest } = withLoyalty(plan);
     return {
@@ -71,7 +71,7 @@ const NEEDS: Readonly<Record<PlotName, (plan: RaftPlan) => RaftPlan>> = {
 };
 
 /** The plan in which that plot can happen, several times in a run. */
-export function withPlot(plan: RaftPlan, plot: PlotName): RaftPlan {
+export function withFaultScript(plan: RaftPlan, plot: FaultScriptName): RaftPlan {
   const { options, load, ...rest } = NEEDS[plot](plan);
   const electionMinMicros = Math.min(options.electionMinMicros, 150 * MILLI);
   const times = {
@@ -100,7 +100,7 @@ export function withWorld(given: RaftPlan, { sim, nodes }: World): RaftPlan {
   const hasPlot = random.chance(2, 3);
   const losesMembers = random.chance(1, 2);
   const asksNonsense = random.chance(1, 2);
-  const plot = random.pick(PLOTS);
+  const plot = random.pick(FAULT_SCRIPTS);
   const repeatsOld = random.chance(1, 2);
   const isSevered = random.chance(1, 6) && !hasPlot;
   const burstMax = random.pick([1, 1, 5, 50] as const);
@@ -126,5 +126,5 @@ export function withWorld(given: RaftPlan, { sim, nodes }: World): RaftPlan {
   };
   // Each node more has all these bytes to hash.
   if (nodes === 1 && random.chance(1, 6)) return withBulk(plan);
-  return hasPlot ? withPlot(plan, plot) : plan;
+  return hasPlot ? withFaultScript(plan, plot) : plan;
 }

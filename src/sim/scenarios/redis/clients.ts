@@ -15,8 +15,8 @@ import type { Prng } from '../../../random/prng.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import { ANYTHING, fill } from './anything.js';
+import { ACCOUNTS, type ClientCheckers, COUNTER } from './client-checkers.js';
 import { largeValue, type Sequence, watchDeleted } from './sequences.js';
-import { ACCOUNTS, COUNTER, type Witnesses } from './witnesses.js';
 import {
   command,
   evaluate,
@@ -55,7 +55,7 @@ export interface RedisPlan {
 
 export interface RedisWorld {
   readonly sim: Simulation;
-  readonly witnesses: Witnesses;
+  readonly witnesses: ClientCheckers;
   readonly settings: RsmClientSettings;
 }
 

@@ -21,13 +21,13 @@ import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
 import { RaftOracle } from '../raft/oracle.js';
 import { stateIn } from '../raft/service.js';
 import { zooOf } from '../zoo.js';
+import { machineWithScripts, REDIS_BUGS, type RedisZoo, rightMachine, scriptZoo } from './bugs.js';
+import { RedisChecker } from './checker.js';
+import { ClientCheckers } from './client-checkers.js';
 import { type RedisPlan, RedisSimClient } from './clients.js';
-import { RedisOracle } from './oracle.js';
+import { PORT_BUGS } from './port/bugs.js';
 import { RIGHT_PORT } from './port/port-process.js';
 import { PortRun } from './port/port-run.js';
-import { PORT_ZOO } from './port/zoo.js';
-import { Witnesses } from './witnesses.js';
-import { machineWithScripts, REDIS_ZOO, type RedisZoo, rightMachine, scriptZoo } from './zoo.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -38,7 +38,7 @@ export const redisScenario: Scenario = {
   name: 'redis',
   description: 'Redis commands on replicas under all faults, checked for linearizability.',
   defaultNodes: 3,
-  ...zooOf({ ...REDIS_ZOO, ...PORT_ZOO }),
+  ...zooOf({ ...REDIS_BUGS, ...PORT_BUGS }),
   start,
 };
 
@@ -61,8 +61,8 @@ export function redisWithScripts(engine: Scripts['engine']): Scenario {
 /** In half of the seeds clients talk to the port, in bytes; in the others to the replicas. */
 function start(world: World): ScenarioRun {
   const hasBug = ([name]: readonly [string, unknown]): boolean => world.hasBug(name);
-  const bug = Object.entries(PORT_ZOO).find(hasBug)?.[1];
-  const isOfMachine = Object.entries(REDIS_ZOO).some(hasBug);
+  const bug = Object.entries(PORT_BUGS).find(hasBug)?.[1];
+  const isOfMachine = Object.entries(REDIS_BUGS).some(hasBug);
   const hasPort = world.sim.stream('port').chance(1, 2);
   if (bug === undefined && (isOfMachine || !hasPort)) return new RedisRun(world).run();
   return new PortRun(world, { ...RIGHT_PORT, ...bug?.parts }).run();
@@ -72,8 +72,8 @@ class RedisRun {
   readonly #world: World;
   readonly #names: readonly string[];
   readonly #raft: RaftOracle;
-  readonly #redis: RedisOracle;
-  readonly #witnesses: Witnesses;
+  readonly #redis: RedisChecker;
+  readonly #witnesses: ClientCheckers;
   readonly #options: RaftOptions;
   readonly #rsm: RsmOptions;
   readonly #plan: RedisPlan;
@@ -82,7 +82,7 @@ class RedisRun {
   readonly #clients: RedisSimClient[] = [];
   #lost: ReadonlySet<string> = new Set();
 
-  constructor(world: World, zoo: RedisZoo = REDIS_ZOO, scripts?: Scripts) {
+  constructor(world: World, zoo: RedisZoo = REDIS_BUGS, scripts?: Scripts) {
     this.#world = world;
     const { sim, random } = world;
     this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
@@ -99,12 +99,12 @@ class RedisRun {
     this.#plan = { ...this.#drawPlan(), hasScripts: scripts !== undefined };
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#raft = new RaftOracle(sim, { names: this.#names, initial, stateIn });
-    this.#redis = new RedisOracle(
+    this.#redis = new RedisChecker(
       sim,
       this.#rsm.sessionTtlMicros,
       bug?.isCommon === true ? bug.machine({ clock: () => 0 }) : machine(),
     );
-    this.#witnesses = new Witnesses(sim, this.#redis);
+    this.#witnesses = new ClientCheckers(sim, this.#redis);
     sim.mark(JSON.stringify({ ...this.#options, ...this.#rsm, ...this.#plan }));
     this.#wallClocks = new WallClocks(sim, this.#names, hasWrongClocks(sim, bug));
     this.#spawn(bug?.machine ?? machine);

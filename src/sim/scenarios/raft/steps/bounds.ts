@@ -2,12 +2,12 @@
  * S26: a node's size counters are accurate, and a leader rejects work exactly when a limit is
  * reached.
  */
-import { bytesOf, type JudgedStep, ROUNDING_BYTES } from './step.js';
+import { bytesOf, type CheckedStep, ROUNDING_BYTES } from './step.js';
 
 /** So many reads may wait for the first commit of a term. */
 export const EARLY_READS = 65_536;
 
-export function checkBusy({ event, was, effects }: JudgedStep): string | undefined {
+export function checkBusy({ event, was, effects }: CheckedStep): string | undefined {
   const { leader, log, commitIndex, options } = was;
   if (leader === null) return undefined;
   const isRefused = effects.some((it) => it.type === 'refuse');
@@ -23,7 +23,7 @@ export function checkBusy({ event, was, effects }: JudgedStep): string | undefin
 }
 
 /** After a change of the log: its sizes cover it, and no write under way has what is gone. */
-export function checkMarks({ was, is, effects }: JudgedStep): string | undefined {
+export function checkMarks({ was, is, effects }: CheckedStep): string | undefined {
   const { sizes, firstIndex, lastIndex } = is.log;
   const isCovered = sizes[0]?.[0] === firstIndex - 1 && sizes.at(-1)?.[0] === lastIndex;
   if (!isCovered || sizes.some((it, at) => at > 0 && it[0] <= (sizes[at - 1]?.[0] ?? 0))) {

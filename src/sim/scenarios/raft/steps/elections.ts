@@ -13,11 +13,11 @@ import type { RaftEvent } from '../../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
 import {
+  type CheckedStep,
   configurationOf,
   isAgreed,
   isAsComplete,
   isPrompt,
-  type JudgedStep,
   lastTermOf,
   saidTo,
   shortestSilence,
@@ -26,13 +26,13 @@ import {
 type EventOf<T extends RaftEvent['type']> = Extract<RaftEvent, { type: T }>;
 
 /** Whether it sticks to a leader: it is one, or has heard one too recently. */
-function isLoyal({ was, wasRole, now }: JudgedStep, { heardAt }: Memory): boolean {
+function isLoyal({ was, wasRole, now }: CheckedStep, { heardAt }: Memory): boolean {
   if (!was.options.checkQuorum) return false;
   return wasRole === 'leader' || now < heardAt + shortestSilence(was, now);
 }
 
 /** Its loyalty counts from whatever it has last heard of a leader, and from nothing else. */
-export function checkContact({ event, now, was, is }: JudgedStep): string | undefined {
+export function checkContact({ event, now, was, is }: CheckedStep): string | undefined {
   const { type } = event;
   const isLeading = type === 'appendEntries' || type === 'installSnapshot';
   const heardAt = isLeading && event.term >= was.currentTerm ? now : was.contactAt;
@@ -41,14 +41,14 @@ export function checkContact({ event, now, was, is }: JudgedStep): string | unde
 }
 
 /** A vote for itself that is still to count is in the write of its present term. */
-export function checkBallot({ is }: JudgedStep): string | undefined {
+export function checkBallot({ is }: CheckedStep): string | undefined {
   const { ballotToken, termToken, votedFor, id } = is;
   if (ballotToken === null || (ballotToken === termToken && votedFor === id)) return undefined;
   return `S33: write ${ballotToken} is to count as a vote for itself in term ${is.currentTerm}`;
 }
 
 export function checkVote(
-  step: JudgedStep,
+  step: CheckedStep,
   event: EventOf<'requestVote'>,
   memory: Memory,
 ): string | undefined {
@@ -76,7 +76,7 @@ export function checkVote(
 }
 
 export function checkPreVote(
-  step: JudgedStep,
+  step: CheckedStep,
   event: EventOf<'preVote'>,
   memory: Memory,
 ): string | undefined {
@@ -95,7 +95,7 @@ export function checkPreVote(
 }
 
 /** Votes are counted once each, from voters who gave one in this term; enough of them decide. */
-export function checkCount(step: JudgedStep): string | undefined {
+export function checkCount(step: CheckedStep): string | undefined {
   const { event, was, wasRole, is, role } = step;
   if (event.type === 'voteResult' || event.type === 'preVoteResult') {
     const wanted = event.type === 'voteResult' ? was.currentTerm : was.currentTerm + 1;
@@ -134,13 +134,13 @@ function mayStand({ id, log, commitIndex }: RaftContext): boolean {
 }
 
 /** Whether this step asks for votes, or would have if there were anybody to ask. */
-function campaigns({ was, is, role, effects }: JudgedStep): boolean {
+function campaigns({ was, is, role, effects }: CheckedStep): boolean {
   if (role === 'candidate' && is.currentTerm > was.currentTerm) return true;
   if (role !== 'preCandidate') return false;
   return effects.some((it) => it.type === 'send' && it.message.type === 'preVote');
 }
 
-export function checkCampaign(step: JudgedStep, memory: Memory): string | undefined {
+export function checkCampaign(step: CheckedStep, memory: Memory): string | undefined {
   const { event, now, was, wasRole, role } = step;
   if (event.type === 'timeoutNow') {
     const isMeant = event.term === was.currentTerm && mayStand(was);
@@ -172,7 +172,7 @@ export function checkCampaign(step: JudgedStep, memory: Memory): string | undefi
 }
 
 /** The timer has fired, and it goes on waiting. Slow disks stretch time-outs. */
-function checkPatience({ event, now, was, wasRole, is }: JudgedStep, memory: Memory) {
+function checkPatience({ event, now, was, wasRole, is }: CheckedStep, memory: Memory) {
   if (event.type !== 'electionTimer' || wasRole === 'leader') return undefined;
   const { electionMinMicros: least, electionMaxMicros: most } = was.options;
   if (was.electionMicros === null && now >= was.electionDeadline) {
@@ -198,7 +198,7 @@ function checkPatience({ event, now, was, wasRole, is }: JudgedStep, memory: Mem
 
 /** All other voters are asked, with the end of the log as it is. */
 function checkQuestions(
-  { was, is, now, role, effects }: JudgedStep,
+  { was, is, now, role, effects }: CheckedStep,
   memory: Memory,
   isTransfer: boolean,
 ): string | undefined {

@@ -9,12 +9,12 @@
  */
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';
 import type { Memory } from './memory.js';
-import { isPrompt, type JudgedStep, lastAgreeable, saidTo, termOf } from './step.js';
+import { type CheckedStep, isPrompt, lastAgreeable, saidTo, termOf } from './step.js';
 
 type Append = Extract<RaftEvent, { type: 'appendEntries' }>;
 type Install = Extract<RaftEvent, { type: 'installSnapshot' }>;
 
-export function checkAppend(step: JudgedStep, event: Append): string | undefined {
+export function checkAppend(step: CheckedStep, event: Append): string | undefined {
   const { was, is } = step;
   const { from, term, prevIndex, prevTerm, count } = event;
   if (term < was.currentTerm) return checkRefusal(step, event);
@@ -40,7 +40,7 @@ export function checkAppend(step: JudgedStep, event: Append): string | undefined
 }
 
 /** Entries that are there already stay where they are. */
-function checkLog({ was, is, effects }: JudgedStep, event: Append): string | undefined {
+function checkLog({ was, is, effects }: CheckedStep, event: Append): string | undefined {
   const { prevIndex, count, runs } = event;
   let end = prevIndex;
   let first: number | undefined;
@@ -81,7 +81,7 @@ function isPlaced(own: Placed, before: Placed, sent: Placed, first: number): boo
  * All that is verified is acknowledged, once it is on disk. Where that takes long, what is there
  * already is acknowledged at once; a heartbeat has no other answer then.
  */
-function checkAnswer(step: JudgedStep, event: Append, verified: number): string | undefined {
+function checkAnswer(step: CheckedStep, event: Append, verified: number): string | undefined {
   const { is, effects } = step;
   if (!isPrompt(step, event.from)) return 'S36: its answer waits for the disk, or does not';
   let count = 0;
@@ -102,7 +102,7 @@ function checkAnswer(step: JudgedStep, event: Append, verified: number): string 
 }
 
 /** It says where to look next, and the leader of a term that is over learns that it is. */
-function checkRefusal(step: JudgedStep, event: Append): string | undefined {
+function checkRefusal(step: CheckedStep, event: Append): string | undefined {
   const { is, effects } = step;
   const { from, term, prevIndex, prevTerm } = event;
   const [answer, ...more] = saidTo(effects, from, 'appendResult');
@@ -121,7 +121,11 @@ function checkRefusal(step: JudgedStep, event: Append): string | undefined {
   return `S36: refused behind ${place}: ${JSON.stringify(answer)}`;
 }
 
-export function checkInstall(step: JudgedStep, event: Install, memory: Memory): string | undefined {
+export function checkInstall(
+  step: CheckedStep,
+  event: Install,
+  memory: Memory,
+): string | undefined {
   const { was, is, effects } = step;
   const { from, term, lastIndex, lastTerm, offset, bytes, isLast } = event;
   const [answer, ...more] = saidTo(effects, from, 'snapshotResult');
@@ -166,7 +170,7 @@ export function checkInstall(step: JudgedStep, event: Install, memory: Memory): 
 
 /** Entries behind the snapshot stay if the log agrees with it, and go if not (thesis §5.3). */
 function checkRest(
-  { was, is, effects }: JudgedStep,
+  { was, is, effects }: CheckedStep,
   { lastIndex, lastTerm }: Install,
 ): string | undefined {
   const stays = termOf(was.log, lastIndex) === lastTerm;

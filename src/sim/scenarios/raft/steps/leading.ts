@@ -11,9 +11,9 @@ import type { Progress, RaftContext } from '../../../../../machines/raft/state.j
 import type { Memory } from './memory.js';
 import {
   answererIn,
+  type CheckedStep,
   configurationOf,
   isAgreed,
-  type JudgedStep,
   lastAgreeable,
   progressIn,
   shortestSilence,
@@ -26,7 +26,7 @@ type EventOf<T extends RaftEvent['type']> = Extract<RaftEvent, { type: T }>;
  * An office begins with one entry of its term, which names the members if no entry does yet.
  * Nothing is left of the election, or of another leader's snapshot.
  */
-export function checkElected({ was, is, effects }: JudgedStep): string | undefined {
+export function checkElected({ was, is, effects }: CheckedStep): string | undefined {
   if (is.votes.length > 0 || is.incoming !== null)
     return 'S28: it leads, and keeps votes or pieces';
   const [first, ...more] = effects.filter((it) => it.type === 'persistOwnEntry');
@@ -36,7 +36,7 @@ export function checkElected({ was, is, effects }: JudgedStep): string | undefin
 }
 
 /** The heartbeat's timer has fired: it stays, or it goes. */
-export function checkOffice({ now, was, is }: JudgedStep, memory: Memory): string | undefined {
+export function checkOffice({ now, was, is }: CheckedStep, memory: Memory): string | undefined {
   const { checkQuorum } = was.options;
   const since = now - shortestSilence(was, now);
   const isHeard = (id: NodeId) => id === was.id || (memory.followers.get(id)?.at ?? since) > since;
@@ -60,7 +60,7 @@ function isGone(context: RaftContext): boolean {
 
 /** One follower has answered an append. */
 export function checkAnswered(
-  { was, is, now }: JudgedStep,
+  { was, is, now }: CheckedStep,
   event: EventOf<'appendResult'> | EventOf<'snapshotResult'>,
 ): string | undefined {
   const before = progressIn(was, event.from);
@@ -142,7 +142,7 @@ function isKnown(was: RaftContext, is: RaftContext): boolean {
 }
 
 /** Entries of earlier terms are never committed by their own number (thesis §3.6.2, Figure 3.7). */
-export function checkCommit(step: JudgedStep): string | undefined {
+export function checkCommit(step: CheckedStep): string | undefined {
   const { event, was, is } = step;
   const { type } = event;
   const isNews = type === 'appendResult' || type === 'snapshotResult' || type === 'persisted';

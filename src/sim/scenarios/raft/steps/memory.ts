@@ -8,7 +8,7 @@ import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { Index, Term } from '../../../../../machines/raft/log-metadata.js';
 import type { Micros } from '../../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
-import type { JudgedStep } from './step.js';
+import type { CheckedStep } from './step.js';
 
 /** What a follower has answered in its leader's present term. */
 export interface Heard {
@@ -86,7 +86,7 @@ export class Memory {
   }
 
   /** What an event says by itself, whatever the node makes of it. */
-  hear({ event, now, was, wasRole }: JudgedStep): void {
+  hear({ event, now, was, wasRole }: CheckedStep): void {
     switch (event.type) {
       case 'appendEntries':
       case 'installSnapshot':
@@ -139,7 +139,7 @@ export class Memory {
   }
 
   /** Who follows this leader now; somebody new counts as heard. */
-  lead({ was, is, now }: JudgedStep): void {
+  lead({ was, is, now }: CheckedStep): void {
     const { leader } = is;
     if (leader === null) {
       if (this.followers.size > 0) this.followers.clear();

@@ -5,9 +5,9 @@
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { Progress } from '../../../../../machines/raft/state.js';
-import { type JudgedStep, progressIn } from './step.js';
+import { type CheckedStep, progressIn } from './step.js';
 
-export function checkPieces(step: JudgedStep): string | undefined {
+export function checkPieces(step: CheckedStep): string | undefined {
   const { leader, incoming } = step.was;
   if (incoming !== null && step.is.incoming === null && !step.effects.some(endsPieces)) {
     return `S41: it waits no more for the snapshot at ${incoming.lastIndex}, and keeps its pieces`;
@@ -22,12 +22,12 @@ export function checkPieces(step: JudgedStep): string | undefined {
 }
 
 /** The follower's side: pieces are installed, or let go. */
-function endsPieces(effect: JudgedStep['effects'][number]): boolean {
+function endsPieces(effect: CheckedStep['effects'][number]): boolean {
   return effect.type === 'dropChunks' || effect.type === 'restore';
 }
 
 function checkTransfer(
-  { event, was, is, effects }: JudgedStep,
+  { event, was, is, effects }: CheckedStep,
   id: NodeId,
   { lastIndex, offset }: NonNullable<Progress['transfer']>,
 ): string | undefined {

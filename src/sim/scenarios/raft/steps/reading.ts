@@ -7,14 +7,14 @@
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { LeaderState, RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { answererIn, configurationOf, isAgreed, type JudgedStep, termOf } from './step.js';
+import { answererIn, type CheckedStep, configurationOf, isAgreed, termOf } from './step.js';
 
 /** So many rounds without an answer are remembered. */
 export const ROUNDS_MAX = 64;
 
 type Answer = Extract<RaftEffect, { type: 'answerReads' }>;
 
-export function checkReads(step: JudgedStep, effect: Answer, memory: Memory): string | undefined {
+export function checkReads(step: CheckedStep, effect: Answer, memory: Memory): string | undefined {
   const { was, is } = step;
   const { index, waiters, by } = effect;
   if (waiters.length === 0) return 'S35: a read that nobody has asked for';
@@ -55,7 +55,7 @@ function hasCommitted({ log, commitIndex, currentTerm }: RaftContext): boolean {
  * time-out by the slowest and the quickest of clocks (thesis §6.4.1). Not when a transfer may have
  * made somebody campaign.
  */
-export function checkLease(step: JudgedStep, memory: Memory): string | undefined {
+export function checkLease(step: CheckedStep, memory: Memory): string | undefined {
   const { event, now, was, is, effects } = step;
   const { leader, options } = was;
   if (is.leader === null) return undefined;
@@ -119,7 +119,7 @@ function checkAlone(is: RaftContext): string | undefined {
 }
 
 /** A round begins with a heartbeat, or for reads when none waits for an earlier one. */
-export function checkRound({ event, was, is, effects }: JudgedStep): string | undefined {
+export function checkRound({ event, was, is, effects }: CheckedStep): string | undefined {
   if (was.leader === null || is.leader === null) return undefined;
   const { round } = was.leader;
   const begun = is.leader.round - round;
@@ -141,7 +141,7 @@ function checkNoted({ rounds }: LeaderState, is: RaftContext): string | undefine
 }
 
 /** After each step of a leader, and when it leaves. */
-export function checkOwed(step: JudgedStep, memory: Memory): string | undefined {
+export function checkOwed(step: CheckedStep, memory: Memory): string | undefined {
   if (memory.reads.size === 0) return undefined;
   const { was, is } = step;
   const { leader } = is;

@@ -2,13 +2,13 @@
 import type { Membership } from '../../../../../machines/raft/configuration.js';
 import type { EventOf } from '../../../../../machines/raft/messages.js';
 import { isSameData } from '../shell/same-data.js';
-import { configurationOf, type JudgedStep } from './step.js';
+import { type CheckedStep, configurationOf } from './step.js';
 
 export const MEMBERS_MAX = 31;
 
 type Request = EventOf<'transferRequested' | 'changeRequested'>;
 
-export function checkRequest(step: JudgedStep, event: Request): string | undefined {
+export function checkRequest(step: CheckedStep, event: Request): string | undefined {
   const outcome = step.effects.find((it) => it.type === 'answerAdmin')?.outcome;
   const due = refusalOf(step, event);
   if (outcome?.ok !== false) {
@@ -19,14 +19,14 @@ export function checkRequest(step: JudgedStep, event: Request): string | undefin
 }
 
 /** A change that begins has as long as the options say. */
-function checkTaken({ was, is, now }: JudgedStep): string | undefined {
+function checkTaken({ was, is, now }: CheckedStep): string | undefined {
   const change = is.leader?.change;
   if (change == null || change === was.leader?.change) return undefined;
   const micros = change.deadline - now;
   return micros === is.options.catchUpMicros ? undefined : `S43: a change is given ${micros} µs`;
 }
 
-function refusalOf({ was }: JudgedStep, event: Request): string | undefined {
+function refusalOf({ was }: CheckedStep, event: Request): string | undefined {
   const { leader, id } = was;
   if (leader === null) return 'notLeader';
   if (event.type === 'changeRequested') {
@@ -43,7 +43,7 @@ function isPossible({ voters, learners }: Membership): boolean {
 }
 
 /** At a heartbeat a change is given up if its time is over, unless it is joint already. */
-export function checkDeadline({ was, is, now, effects }: JudgedStep): string | undefined {
+export function checkDeadline({ was, is, now, effects }: CheckedStep): string | undefined {
   const change = was.leader?.change;
   if (change == null || is.leader === null) return undefined;
   const isOver = now >= change.deadline && configurationOf(was).outgoing.length === 0;
@@ -53,7 +53,7 @@ export function checkDeadline({ was, is, now, effects }: JudgedStep): string | u
   return isOver === isGivenUp ? undefined : `S43: a change has until ${change.deadline}, at ${now}`;
 }
 
-export function checkStatus({ is, role, effects }: JudgedStep): string | undefined {
+export function checkStatus({ is, role, effects }: CheckedStep): string | undefined {
   const { id, currentTerm, leaderId: leader, commitIndex } = is;
   const { firstIndex, lastIndex, snapshot } = is.log;
   const told = effects.find((it) => it.type === 'answerStatus')?.status;

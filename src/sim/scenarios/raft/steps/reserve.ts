@@ -6,7 +6,7 @@
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { LeaderState, RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { answererIn, configurationOf, isAgreed, type JudgedStep, progressIn } from './step.js';
+import { answererIn, type CheckedStep, configurationOf, isAgreed, progressIn } from './step.js';
 
 /** An entry and a round, as far as somebody has come. */
 interface Reached {
@@ -27,7 +27,10 @@ function reaches(context: RaftContext, { lastIndex, round }: Reached, { follower
  * The reserve's timer has fired. If a quorum has had all that was kept back, the reserve gets it
  * too; if not, everybody is asked.
  */
-export function checkReserve({ was, is, effects }: JudgedStep, memory: Memory): string | undefined {
+export function checkReserve(
+  { was, is, effects }: CheckedStep,
+  memory: Memory,
+): string | undefined {
   const { awaited, reserve } = was.leader as LeaderState;
   if (awaited === null || is.leader === null) return undefined;
   if (reserve.length === 0) {
@@ -53,7 +56,7 @@ export function checkReserve({ was, is, effects }: JudgedStep, memory: Memory): 
 }
 
 /** The reserve's timer is armed for all that there is at that moment. */
-export function checkWaitedFor({ was, is }: JudgedStep): string | undefined {
+export function checkWaitedFor({ was, is }: CheckedStep): string | undefined {
   const awaited = is.leader?.awaited;
   if (awaited == null || awaited === was.leader?.awaited) return undefined;
   const isRight =
@@ -62,7 +65,7 @@ export function checkWaitedFor({ was, is }: JudgedStep): string | undefined {
 }
 
 /** Each heartbeat begins a race for what comes after it. */
-export function checkStart({ is: { leader, log, options } }: JudgedStep): string | undefined {
+export function checkStart({ is: { leader, log, options } }: CheckedStep): string | undefined {
   if (leader === null) return undefined;
   const { race, reserve, round } = leader;
   const isBegun = race?.lastIndex === log.lastIndex && race.round === round;
@@ -84,7 +87,7 @@ function reachedBy(is: RaftContext, { round }: LeaderState, { followers }: Memor
 }
 
 /** All are asked, and somebody has answered, the own disk perhaps. */
-export function checkRace(step: JudgedStep, memory: Memory): string | undefined {
+export function checkRace(step: CheckedStep, memory: Memory): string | undefined {
   const { event, was, is } = step;
   const isNews = event.type === 'persisted' || answererIn(step) !== undefined;
   const before = was.leader;

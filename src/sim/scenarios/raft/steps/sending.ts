@@ -10,7 +10,7 @@ import type { LeaderState, Progress } from '../../../../../machines/raft/state.j
 import type { Memory } from './memory.js';
 import {
   bytesOf,
-  type JudgedStep,
+  type CheckedStep,
   progressIn,
   ROUNDING_BYTES,
   shortestSilence,
@@ -21,11 +21,11 @@ import { checkStream } from './streams.js';
 type Replicate = Extract<RaftEffect, { type: 'replicate' }>;
 
 /** A snapshot that is taken in the same step takes away what was sent just before. */
-function termKnown({ was, is }: JudgedStep, index: number): number | undefined {
+function termKnown({ was, is }: CheckedStep, index: number): number | undefined {
   return termOf(is.log, index) ?? termOf(was.log, index);
 }
 
-export function checkReplicate(step: JudgedStep, effect: Replicate): string | undefined {
+export function checkReplicate(step: CheckedStep, effect: Replicate): string | undefined {
   const wrong = checkPlace(step, effect) ?? checkReason(step, effect);
   if (wrong === undefined) return undefined;
   const { to, prevIndex, prevTerm, first, last } = effect;
@@ -33,7 +33,7 @@ export function checkReplicate(step: JudgedStep, effect: Replicate): string | un
 }
 
 /** Whether the log has it like that. */
-function checkPlace(step: JudgedStep, effect: Replicate): string | undefined {
+function checkPlace(step: CheckedStep, effect: Replicate): string | undefined {
   const { was, is } = step;
   const { term, prevIndex, prevTerm, commitIndex, round, runs, first, last } = effect;
   const office = is.leader ?? was.leader;
@@ -63,7 +63,7 @@ function checkPlace(step: JudgedStep, effect: Replicate): string | undefined {
 }
 
 /** For a message, or for the window. One entry always fits. */
-function isOverfull({ event, was, is }: JudgedStep, { to, first, last }: Replicate): boolean {
+function isOverfull({ event, was, is }: CheckedStep, { to, first, last }: Replicate): boolean {
   if (last < first || (is.log !== was.log && event.type !== 'propose')) return false;
   const { log, options } = is;
   if (last > first && bytesOf(log, first, last) > options.appendBytesMax + ROUNDING_BYTES)
@@ -82,7 +82,10 @@ function entriesIn(bytes: number): number {
  * Whether the next entry would have fitted in, and no window ends there: it leaves in a message of
  * its own, or waits for the answer to a probe.
  */
-function hasRoom({ event, was, is, effects }: JudgedStep, { to, first, last }: Replicate): boolean {
+function hasRoom(
+  { event, was, is, effects }: CheckedStep,
+  { to, first, last }: Replicate,
+): boolean {
   // Sizes are estimates: those of the log as it was when that was sent.
   if (is.log !== was.log && event.type !== 'propose') return false;
   if (bytesOf(is.log, first, last + 1) + ROUNDING_BYTES > is.options.appendBytesMax) return false;
@@ -95,7 +98,7 @@ function hasRoom({ event, was, is, effects }: JudgedStep, { to, first, last }: R
 }
 
 /** What brings nothing goes out only to be answered: in a new round, as a probe, or once more. */
-function checkReason({ event, was, is }: JudgedStep, effect: Replicate): string | undefined {
+function checkReason({ event, was, is }: CheckedStep, effect: Replicate): string | undefined {
   const { to, first, last } = effect;
   if (last >= first || is.leader === null || was.leader === null) return undefined;
   const isAsked = is.leader.round > was.leader.round || event.type === 'reserveTimer';
@@ -107,7 +110,7 @@ function checkReason({ event, was, is }: JudgedStep, effect: Replicate): string 
 }
 
 /** Everybody hears a heartbeat, also who lacks nothing (thesis §3.4). */
-export function checkBeat({ is, effects }: JudgedStep): string | undefined {
+export function checkBeat({ is, effects }: CheckedStep): string | undefined {
   for (const { 0: id } of is.leader?.progress ?? []) {
     const isTold = effects.some((it) => {
       return (it.type === 'replicate' || it.type === 'sendSnapshot') && it.to === id;
@@ -118,7 +121,7 @@ export function checkBeat({ is, effects }: JudgedStep): string | undefined {
 }
 
 /** A leader that has committed its own removal tells those who stay, as its last act. */
-export function checkFarewell({ was, is, effects }: JudgedStep): string | undefined {
+export function checkFarewell({ was, is, effects }: CheckedStep): string | undefined {
   const untold = was.leader?.progress.find(([id]) => {
     return !effects.some((it) => {
       if (it.type === 'sendSnapshot') return it.to === id;
@@ -133,7 +136,7 @@ export function checkFarewell({ was, is, effects }: JudgedStep): string | undefi
 const SILENCES = 20;
 
 /** At a heartbeat: an old snapshot is kept for whoever still answers, and for nobody else. */
-export function checkKept({ was, is, now }: JudgedStep, memory: Memory): string | undefined {
+export function checkKept({ was, is, now }: CheckedStep, memory: Memory): string | undefined {
   for (const [id, { transfer }] of is.leader?.progress ?? []) {
     if (transfer === null) continue;
     const silence = now - (memory.followers.get(id)?.at ?? now);
@@ -146,7 +149,7 @@ export function checkKept({ was, is, now }: JudgedStep, memory: Memory): string 
 }
 
 /** Whoever is new to a leader is sent what comes next, not all once more (Figure 3.1). */
-function checkNewcomers({ was, is }: JudgedStep): string | undefined {
+function checkNewcomers({ was, is }: CheckedStep): string | undefined {
   for (const [id, { nextIndex }] of is.leader?.progress ?? []) {
     if (nextIndex > was.log.lastIndex || progressIn(was, id) !== undefined) continue;
     return `S40: ${id} is new, and is sent ${nextIndex} first, of ${was.log.lastIndex}`;
@@ -155,7 +158,7 @@ function checkNewcomers({ was, is }: JudgedStep): string | undefined {
 }
 
 /** After every step of a leader: looks at the followers for whom it may have changed something. */
-export function checkWaiting(step: JudgedStep, memory: Memory): string | undefined {
+export function checkWaiting(step: CheckedStep, memory: Memory): string | undefined {
   const { event, was, is } = step;
   const { leader } = is;
   if (leader === null || (leader === was.leader && is.log === was.log)) return undefined;
@@ -177,7 +180,7 @@ export function checkWaiting(step: JudgedStep, memory: Memory): string | undefin
 }
 
 function checkFollower(
-  { event, is: { log, options } }: JudgedStep,
+  { event, is: { log, options } }: CheckedStep,
   { reserve }: LeaderState,
   id: NodeId,
   progress: Progress,

@@ -4,7 +4,7 @@
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { LogMetadata } from '../../../../../machines/raft/log-metadata.js';
-import { bytesOf, type JudgedStep, ROUNDING_BYTES } from './step.js';
+import { bytesOf, type CheckedStep, ROUNDING_BYTES } from './step.js';
 
 const MARKS_MAX = 256;
 const MARK_BYTES = 32 * 1024;
@@ -16,7 +16,7 @@ function totalOf({ sizes }: LogMetadata): number {
 }
 
 export function checkGrowth(
-  step: JudgedStep,
+  step: CheckedStep,
   effect: EffectOf<'persistEntries'>,
 ): string | undefined {
   const { was, is } = step;
@@ -43,7 +43,7 @@ function isThinned(wanted: number, count: number): boolean {
 }
 
 function checkPlaces(
-  { was, is }: JudgedStep,
+  { was, is }: CheckedStep,
   { first, token }: EffectOf<'persistEntries'>,
 ): string | undefined {
   const at = was.placed.findLastIndex((it) => it[0] <= first);
@@ -60,7 +60,7 @@ function checkPlaces(
 }
 
 export function checkTail(
-  { was, is }: JudgedStep,
+  { was, is }: CheckedStep,
   { snapshot, isReset, writesTail, firstToken }: EffectOf<'persistSnapshot'>,
 ): string | undefined {
   const { firstIndex, lastIndex } = is.log;

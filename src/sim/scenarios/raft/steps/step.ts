@@ -9,7 +9,7 @@ import type { Index, LogMetadata, Term } from '../../../../../machines/raft/log-
 import type { Micros, RaftEvent } from '../../../../../machines/raft/messages.js';
 import type { Progress, RaftContext } from '../../../../../machines/raft/state.js';
 
-export interface JudgedStep {
+export interface CheckedStep {
   readonly event: RaftEvent;
   /** By the node's own clock. */
   readonly now: Micros;
@@ -109,7 +109,7 @@ export function progressIn({ leader }: RaftContext, id: NodeId): Progress | unde
 }
 
 /** Who has answered this leader; an answer of an earlier term, or of a stranger, is none. */
-export function answererIn({ event, was }: JudgedStep): NodeId | undefined {
+export function answererIn({ event, was }: CheckedStep): NodeId | undefined {
   const { type } = event;
   if (type !== 'appendResult' && type !== 'snapshotResult') return undefined;
   const isHeard = event.term === was.currentTerm && progressIn(was, event.from) !== undefined;
@@ -142,7 +142,7 @@ export function saidTo<T extends PlainMessage['type']>(
  * Whether the first answer leaves when it may. One that says only that a term has been heard of
  * waits for a slow disk only until that has the term.
  */
-export function isPrompt({ is, now, effects }: JudgedStep, to: NodeId): boolean {
+export function isPrompt({ is, now, effects }: CheckedStep, to: NodeId): boolean {
   const waited = now - (is.unsynced[0]?.at ?? now);
   const isSlow = is.slowDisk !== null || waited > is.options.heartbeatMicros / 4;
   const after = is.termToken === null && isSlow ? 'now' : 'durable';

@@ -5,9 +5,9 @@
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { Progress } from '../../../../../machines/raft/state.js';
-import { answererIn, type JudgedStep, progressIn } from './step.js';
+import { answererIn, type CheckedStep, progressIn } from './step.js';
 
-export function checkStream(step: JudgedStep, id: NodeId, after: Progress): string | undefined {
+export function checkStream(step: CheckedStep, id: NodeId, after: Progress): string | undefined {
   const before = progressIn(step.was, id);
   const wrong = checkKnown(step, id, before, after);
   if (wrong !== undefined || after.mode === 'snapshot') return wrong;
@@ -25,7 +25,7 @@ export function checkStream(step: JudgedStep, id: NodeId, after: Progress): stri
 
 /** Answers are judged by themselves (`leading.ts`); whoever is new counts as just heard. */
 function checkKnown(
-  step: JudgedStep,
+  step: CheckedStep,
   id: NodeId,
   before: Progress | undefined,
   { matchIndex, round, heardAt }: Progress,
@@ -39,7 +39,7 @@ function checkKnown(
 }
 
 /** Who stays in reserve hears news only by the reserve's timer, or before a snapshot. */
-function isKeptBack({ event, was, is }: JudgedStep, id: NodeId, before?: Progress): boolean {
+function isKeptBack({ event, was, is }: CheckedStep, id: NodeId, before?: Progress): boolean {
   const reserve = is.leader?.reserve;
   if (reserve !== was.leader?.reserve || reserve?.includes(id) !== true) return false;
   const { type } = event;
@@ -47,7 +47,7 @@ function isKeptBack({ event, was, is }: JudgedStep, id: NodeId, before?: Progres
 }
 
 function checkProbe(
-  { event, effects }: JudgedStep,
+  { event, effects }: CheckedStep,
   id: NodeId,
   before: Progress | undefined,
   { nextIndex }: Progress,

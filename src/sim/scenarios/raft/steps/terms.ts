@@ -5,7 +5,7 @@
  */
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
-import { configurationOf, type JudgedStep } from './step.js';
+import { type CheckedStep, configurationOf } from './step.js';
 
 /** The sender's term; a granted pre-vote names one that nobody is in. */
 function termTold(event: RaftEvent): number | undefined {
@@ -49,7 +49,7 @@ function meantFor({ type }: RaftEvent): string | undefined {
   }
 }
 
-export function checkTerms(step: JudgedStep): string | undefined {
+export function checkTerms(step: CheckedStep): string | undefined {
   const { event, was, wasRole, is, role } = step;
   const told = termTold(event);
   if (told !== undefined && told < was.currentTerm) {
@@ -71,7 +71,7 @@ export function checkTerms(step: JudgedStep): string | undefined {
 }
 
 /** Only how long a vote takes somewhere may be learnt from an answer that comes too late. */
-function unchanged({ was, is, wasRole, role }: JudgedStep, what: string): string | undefined {
+function unchanged({ was, is, wasRole, role }: CheckedStep, what: string): string | undefined {
   if (role !== wasRole) return `S31: ${what} made a ${role} of a ${wasRole}`;
   if (was === is) return undefined;
   for (const key of Object.keys(was) as (keyof RaftContext)[]) {
@@ -82,7 +82,7 @@ function unchanged({ was, is, wasRole, role }: JudgedStep, what: string): string
 }
 
 function checkNewTerm(
-  { event, was, is, role }: JudgedStep,
+  { event, was, is, role }: CheckedStep,
   told: number | undefined,
 ): string | undefined {
   if (told === is.currentTerm && event.type !== 'timeoutNow') {
@@ -99,7 +99,7 @@ function checkNewTerm(
 }
 
 /** Within a term. */
-function checkRole({ event, wasRole, is, role }: JudgedStep): string | undefined {
+function checkRole({ event, wasRole, is, role }: CheckedStep): string | undefined {
   const change = `${wasRole} to ${role}`;
   const isLed = event.type === 'appendEntries' || event.type === 'installSnapshot';
   const isRight =

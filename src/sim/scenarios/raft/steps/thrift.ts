@@ -5,11 +5,11 @@
  */
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { Memory } from './memory.js';
-import { type JudgedStep, progressIn } from './step.js';
+import { type CheckedStep, progressIn } from './step.js';
 
 /** Before the effect is performed. */
 export function checkNeeded(
-  step: JudgedStep,
+  step: CheckedStep,
   effect: RaftEffect,
   memory: Memory,
 ): string | undefined {
@@ -17,7 +17,7 @@ export function checkNeeded(
   return `S54: after ${step.event.type} nothing calls for ${JSON.stringify(effect)}`;
 }
 
-function isNeeded(step: JudgedStep, effect: RaftEffect, { timers }: Memory): boolean {
+function isNeeded(step: CheckedStep, effect: RaftEffect, { timers }: Memory): boolean {
   const { event, was, is, now } = step;
   switch (effect.type) {
     case 'setTimer': {
@@ -51,7 +51,7 @@ function isNeeded(step: JudgedStep, effect: RaftEffect, { timers }: Memory): boo
 }
 
 /** Entries or a round are kept from the reserve; its timer's own step is judged by S45. */
-function isAwaited({ event, was, is }: JudgedStep): boolean {
+function isAwaited({ event, was, is }: CheckedStep): boolean {
   const { leader, log } = is;
   if (leader === null || leader.round !== was.leader?.round) return true;
   if (event.type === 'reserveTimer') return true;

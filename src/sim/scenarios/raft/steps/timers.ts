@@ -7,9 +7,9 @@
 import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Memory } from './memory.js';
-import { configurationOf, type JudgedStep, shortestSilence } from './step.js';
+import { type CheckedStep, configurationOf, shortestSilence } from './step.js';
 
-export function checkTimers(step: JudgedStep, memory: Memory): string | undefined {
+export function checkTimers(step: CheckedStep, memory: Memory): string | undefined {
   const { was, wasRole, is, role, now } = step;
   const { election, heartbeat, reserve } = memory.timers;
   if (role === 'leader') {
@@ -51,13 +51,13 @@ export function checkTimers(step: JudgedStep, memory: Memory): string | undefine
   return `S39: its time-out is over at ${is.electionDeadline} only, not by ${most}`;
 }
 
-function isLed({ event, is }: JudgedStep): boolean {
+function isLed({ event, is }: CheckedStep): boolean {
   const isLeading = event.type === 'appendEntries' || event.type === 'installSnapshot';
   return isLeading && event.term === is.currentTerm;
 }
 
 /** Only the timer that draws the rest of a time-out changes it and begins no new one. */
-function beginsTimeout(step: JudgedStep): boolean {
+function beginsTimeout(step: CheckedStep): boolean {
   const { event, was, is } = step;
   if (event.type === 'electionTimer' && was.electionMicros === null) return false;
   const isSame =
@@ -67,7 +67,7 @@ function beginsTimeout(step: JudgedStep): boolean {
 
 /** A leader's timers take as long as the options say. */
 export function checkDelay(
-  { is: { options } }: JudgedStep,
+  { is: { options } }: CheckedStep,
   { timer, delayMicros }: Extract<RaftEffect, { type: 'setTimer' }>,
 ): string | undefined {
   if (timer === 'election') return undefined;
@@ -76,7 +76,7 @@ export function checkDelay(
 }
 
 /** Whoever asks for votes waits as long as the slowest disk among those who answer needs. */
-export function checkPatience({ event, was, wasRole, is, role }: JudgedStep): string | undefined {
+export function checkPatience({ event, was, wasRole, is, role }: CheckedStep): string | undefined {
   const asks = event.type === 'voteResult' ? 'candidate' : 'preCandidate';
   if (wasRole !== asks || role !== asks) return undefined;
   const told = ('syncMicros' in event ? event.syncMicros : undefined) ?? 0;

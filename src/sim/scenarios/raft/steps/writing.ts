@@ -9,12 +9,12 @@ import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { DurableView } from '../durable-view.js';
 import { isSameData } from '../shell/same-data.js';
 import type { Memory } from './memory.js';
-import { type JudgedStep, SYNCS, termOf } from './step.js';
+import { type CheckedStep, SYNCS, termOf } from './step.js';
 
 export type Disk = Pick<DurableView, 'currentTerm' | 'votedFor' | 'holds'>;
 
 /** Looks at all that a step writes. */
-export function checkWrites(step: JudgedStep, memory: Memory): string | undefined {
+export function checkWrites(step: CheckedStep, memory: Memory): string | undefined {
   const { was, is, effects } = step;
   let { currentTerm, votedFor } = was;
   let { lastIndex } = was.log;
@@ -77,7 +77,7 @@ type PersistSnapshot = Extract<RaftEffect, { type: 'persistSnapshot' }>;
 
 /** Some entries stay that it covers; and of those behind it all records. */
 function checkSnapshot(
-  step: JudgedStep,
+  step: CheckedStep,
   { snapshot, bytes, writesTail, firstToken, token, isReset }: PersistSnapshot,
   { written, snapshots }: Memory,
 ): string | undefined {
@@ -108,7 +108,7 @@ function checkSnapshot(
 
 /** S17: a snapshot has the term and the members of its last entry; later members stay in force. */
 function checkCovered(
-  { event, was: { log }, is }: JudgedStep,
+  { event, was: { log }, is }: CheckedStep,
   { index, term, configuration }: PersistSnapshot['snapshot'],
   isReset: boolean,
 ): string | undefined {
@@ -123,7 +123,7 @@ function checkCovered(
 }
 
 /** S9: what a step commits goes to the service in that step, in order, with its terms. */
-export function checkApplied({ was, is, effects }: JudgedStep): string | undefined {
+export function checkApplied({ was, is, effects }: CheckedStep): string | undefined {
   let index = was.commitIndex;
   for (const it of effects) {
     if (it.type === 'restore') index = it.snapshot.index;
@@ -139,14 +139,14 @@ export function checkApplied({ was, is, effects }: JudgedStep): string | undefin
 }
 
 /** A snapshot of the service is written, or let go if there is as new a one. */
-export function checkTaken({ was, effects }: JudgedStep, index: number): string | undefined {
+export function checkTaken({ was, effects }: CheckedStep, index: number): string | undefined {
   const due = index > was.log.snapshot.index ? 'persistSnapshot' : 'discardSnapshot';
   return effects.some(({ type }) => type === due) ? undefined : `S38: no ${due} at ${index}`;
 }
 
 /** The latest snapshot that is on disk lets go what is before it, whatever is under way. */
 export function checkForgotten(
-  { effects }: JudgedStep,
+  { effects }: CheckedStep,
   upTo: number,
   { snapshots }: Memory,
 ): string | undefined {
@@ -165,7 +165,7 @@ export function checkForgotten(
 }
 
 /** After `persisted`: what it counts as durable, by the disk itself. */
-export function checkDurable(step: JudgedStep, view: Disk): string | undefined {
+export function checkDurable(step: CheckedStep, view: Disk): string | undefined {
   const { event, now, is } = step;
   const { durableIndex, log, termToken, currentTerm, votedFor } = is;
   const term = termOf(log, durableIndex);

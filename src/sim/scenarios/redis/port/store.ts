@@ -18,7 +18,7 @@ import { ShardOperator } from '../../shards/operator.js';
 import { ShardsOracle } from '../../shards/oracle.js';
 import { type Cluster, replicaPorts, type WatchedGroup } from '../../shards/replica.js';
 import { partsOf } from '../../shards/zoo.js';
-import { rightMachine } from '../zoo.js';
+import { rightMachine } from '../bugs.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
