@@ -1,6 +1,10 @@
 /**
- * Every kind of message that passes the router. The position in this list is the kind's code on
- * the wire and in recordings: append, never reorder. Counters, traces and drawings use the names.
+ * Every kind of message that the router carries. A kind's position in this list is its code on the
+ * wire and in recordings, so append new kinds and never reorder them. Traces and the visualizer
+ * show the names.
+ *
+ * @example
+ * console.log(MESSAGE_KINDS.filter((kind) => kind.startsWith('raft')));
  */
 export const MESSAGE_KINDS = [
   /** A message of a user's own protocol, or of a test. */
@@ -20,7 +24,7 @@ export const MESSAGE_KINDS = [
   'jobStatus',
   'jobStatusResult',
   'workerLost',
-  // Raft: the peers' messages, then what its clients ask for.
+  // Raft: messages between nodes, then requests from clients.
   'raftPreVote',
   'raftPreVoteResult',
   'raftVote',
@@ -40,7 +44,7 @@ export const MESSAGE_KINDS = [
   'rsmSubmit',
   'rsmRead',
   'rsmResult',
-  // Redis ports: what they publish to each other, and what replicas tell them of keys.
+  // Redis servers: messages between them, and key events from the replicas.
   'publish',
   'subscribers',
   'subscribersResult',
@@ -54,29 +58,36 @@ export const MESSAGE_KINDS = [
   'lockWake',
 ] as const;
 
+/**
+ * The kind of a message. Your own actors use `custom`.
+ *
+ * @example
+ * const kind: MessageKind = 'custom';
+ * router.send({ to: 'echo', kind, payload });
+ */
 export type MessageKind = (typeof MESSAGE_KINDS)[number];
 
 const CODES: ReadonlyMap<string, number> = new Map(MESSAGE_KINDS.map((kind, code) => [kind, code]));
 
 /**
- * Whether a kind answers another, by its name. Peers that pair their messages themselves send both
- * one-way; the labs' network and its counters still tell a call from its answer.
+ * Whether a kind is the answer to another kind. Some protocols send both as one-way messages and
+ * pair them themselves, but the labs' network still has to distinguish calls from answers.
  */
 export function isAnswer(kind: MessageKind): boolean {
   return kind.endsWith('Result');
 }
 
-/** The wire code of a kind, 0 … 255. */
+/** Returns the wire code of a kind, from 0 to 255. */
 export function codeOfKind(kind: MessageKind): number {
   return CODES.get(kind) as number;
 }
 
-/** The kind of a wire code; undefined: only another version knows it. */
+/** Returns the kind for a wire code, or undefined if only another version knows it. */
 export function knownKind(code: number): MessageKind | undefined {
   return MESSAGE_KINDS[code];
 }
 
-/** The kind of a code in what this version has stored; throws when it knows none. */
+/** Returns the kind for a stored code. Throws if the code is unknown. */
 export function kindOfCode(code: number): MessageKind {
   const kind = knownKind(code);
   if (kind === undefined) throw new RangeError(`unknown message kind ${code}`);

@@ -1,4 +1,4 @@
-/** Makes directories, one at a time. */
+/** Creates nested directories, one level at a time. */
 import { mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 
@@ -14,7 +14,7 @@ export function makeDirectories(path: string, made?: (path: string) => void, mod
   try {
     mkdirSync(path, mode);
   } catch (error) {
-    // Somebody else may have been faster.
+    // Another thread or process may have created it in the meantime.
     if (!isDirectory(path)) throw error;
   }
   made?.(path);
