@@ -1,4 +1,4 @@
-/** The gateway as a thread of the system: `actor` is what `ActorSystem` spawns it by. */
+/** The entry module of the gateway's thread. `ActorSystem` spawns the exported `actor`. */
 
 import { randomUUID } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
@@ -19,7 +19,7 @@ export const actor: EndpointBinding = {
     const questions = new Questions();
     const relay = context.openRelay((message) => gateway?.send(message));
     context.onStop(async () => {
-      // What others have sent before they stopped is still in the ports.
+      // Let the last messages of the stopped actors arrive, so that they are still sent.
       await nextTurn();
       await gateway?.close();
     });
@@ -37,7 +37,7 @@ export const actor: EndpointBinding = {
   },
 };
 
-/** What is asked is answered by the thread that has started the system. */
+/** Forwards questions to the main thread, which answers them. */
 class Questions {
   readonly #open = new Map<number, (answer: object) => void>();
   #count = 0;
@@ -65,7 +65,8 @@ function open(
   answer: Answerer,
 ): Gateway | undefined {
   const fail = (error: unknown): void => {
-    // Who started the system has gone on since: the supervisor tries again, and tells.
+    // After a restart no caller is waiting for this error. Crash, so that the supervisor reports it
+    // and retries.
     if (context.incarnation > 1) {
       setImmediate(() => {
         throw error;

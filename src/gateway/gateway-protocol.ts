@@ -1,4 +1,4 @@
-/** What a system and its gateway's thread say to each other, over a port of their own. */
+/** The messages between the main thread and the gateway's thread, on a dedicated port. */
 
 import type { Micros } from '../../actors/ports.js';
 import type { ErrorCode } from '../errors.js';
@@ -8,17 +8,17 @@ import type { ClockSample } from './majority-clock.js';
 import type { Place } from './transport.js';
 
 export type ToGateway =
-  /** First: who this server is, and where it listens. */
+  /** The first message: this server's identity and the address to listen on. */
   | {
       readonly type: 'open';
       readonly cluster: string;
       readonly server: string;
       readonly place: Place;
-      /** The folder of certificates; undefined: only servers of this machine can be reached. */
+      /** The directory of certificates. Without it, only servers on this machine can connect. */
       readonly certs: string | undefined;
       readonly disk: ServerIdentity | undefined;
     }
-  /** By what disk a server is known; undefined: by the one that it comes with next. */
+  /** Sets a peer's disk identity. With undefined, the next disk that it presents is accepted. */
   | { readonly type: 'know'; readonly server: string; readonly disk: ServerIdentity | undefined }
   | { readonly type: 'add'; readonly server: string; readonly place: Place }
   | { readonly type: 'remove'; readonly server: string }
@@ -36,7 +36,7 @@ export type FromGateway =
     }
   /** See `GatewayOptions.onClock`. */
   | { readonly type: 'clock'; readonly agreed: ClockSample | undefined }
-  /** For the operator. */
+  /** A warning for the operator. */
   | { readonly type: 'warning'; readonly at: Micros; readonly message: string }
   | {
       readonly type: 'met';
@@ -44,7 +44,7 @@ export type FromGateway =
       readonly disk: ServerIdentity;
       readonly at: Micros;
     }
-  /** Somebody who need not be a member asks; `answer` has the same id. */
+  /** A question from a caller that need not be a member. The `answer` must carry the same id. */
   | {
       readonly type: 'asked';
       readonly id: number;

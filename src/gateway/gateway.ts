@@ -1,7 +1,7 @@
 /**
- * The gateway of a server: to the others it is what a thread is to the threads of this one. What is
- * sent to `counter@b` comes here in the same buffers as all messages, crosses a connection, and is
- * put into the thread of `counter` by the gateway of `b`. Machines and actors do not notice.
+ * The gateway connects this server's actors to other servers. A message to `counter@b` reaches the
+ * gateway's thread like any message between threads. It then crosses a connection, and the gateway
+ * of `b` passes it to the thread of `counter`. This is transparent to machines and actors.
  */
 
 import type { Address, Envelope } from '../../actors/ports.js';
@@ -17,10 +17,10 @@ import { type Answerer, answerQuestion } from './questions.js';
 import type { Accepted, Listener, Place, Transport } from './transport.js';
 import { TICK_MS } from './watch.js';
 
-/** A server that does not take its last messages within this time loses them. */
+/** At shutdown, queued messages that a peer has not accepted within this time are dropped. */
 const CLOSE_MS = 1_000;
 
-/** A server can be reached, or not, and why not. */
+/** Called when a peer becomes reachable or unreachable, with the reason if it is unreachable. */
 export type ChangeListener = (
   server: string,
   isConnected: boolean,
@@ -34,17 +34,25 @@ export interface GatewayOptions {
   readonly now: () => number;
   readonly onChange: ChangeListener;
   readonly answer: Answerer;
-  /** A server has been met with another disk, or in another life, than before. */
+  /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
   readonly onMet: (server: string, disk: ServerIdentity) => void;
   /** The time on which a majority of servers agree has changed, or there is a warning about it. */
   readonly onClock: (agreed: ClockSample | undefined, warning: string | undefined) => void;
 }
 
+/**
+ * The state of this server's connections to other servers, as returned by `Servers.stats`.
+ *
+ * @example
+ * const { servers }: GatewayStats = await system.servers.stats();
+ * console.log(servers.b.isConnected, servers.b.lanes.control.roundTripMicros);
+ */
 export interface GatewayStats {
+  /** The state of each peer, by name. */
   readonly servers: Readonly<Record<string, PeerStats>>;
-  /** Connections of whoever has not shown in time that he is a server of this cluster. */
+  /** The number of incoming connections that were closed without authenticating as a peer. */
   readonly strangerCount: number;
-  /** Messages of kinds that only another version knows. */
+  /** The number of received messages of kinds that only another version knows. */
   readonly unknownCount: number;
 }
 
@@ -64,7 +72,7 @@ export class Gateway implements Acquaintance {
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
   }
 
-  /** Begins to take connections; returns the port. Rejects when it cannot be had. */
+  /** Starts accepting connections and resolves with the port. Rejects with `LISTEN`. */
   async listen(place: Place): Promise<number> {
     const { transport } = this.#options;
     this.#listener = await transport.listen(place, (accepted) => this.#accept(accepted));
@@ -79,13 +87,13 @@ export class Gateway implements Acquaintance {
     return this.#disks.get(server);
   }
 
-  /** That server is known by this disk; undefined: by the one that it comes with next. */
+  /** Sets a peer's disk identity. With undefined, the next disk that it presents is accepted. */
   know(server: string, disk: ServerIdentity | undefined): void {
     if (disk === undefined) this.#disks.delete(server);
     else this.#disks.set(server, disk);
   }
 
-  /** From now on that server can be reached there. */
+  /** Adds a peer or changes its address, and starts connecting to it. */
   add(server: string, place: Place): void {
     const address = serverAddress(server);
     void this.#peers.get(address)?.close();
@@ -103,20 +111,20 @@ export class Gateway implements Acquaintance {
     this.#peers.set(address, peer);
   }
 
-  /** That server is refused from now on. */
+  /** Closes a peer's connections and refuses new ones. */
   remove(server: string): void {
     const address = serverAddress(server);
     void this.#peers.get(address)?.close();
     this.#peers.delete(address);
   }
 
-  /** Takes a message along to whom it is for. */
+  /** Sends a message to its receiver's server, or drops it if that server is not a peer. */
   send(message: Envelope): void {
     const to = splitAddress(message.to);
     const peer = to && this.#peers.get(to.server);
     if (to === undefined || peer === undefined) return;
     const from = splitAddress(message.from);
-    // Who bears the name of his server in his own is called the same there.
+    // If the sender's name already ends in this server's name, strip that: the receiver adds it.
     const isWhole = from?.server === serverAddress(this.#options.self.server);
     peer.send(message, isWhole ? from.name : message.from, to.name);
   }
@@ -133,7 +141,7 @@ export class Gateway implements Acquaintance {
     };
   }
 
-  /** Sends what waits, as far as the others take it soon, and ends all connections. */
+  /** Sends the queued messages, waiting at most `CLOSE_MS`, and closes all connections. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
     this.#listener?.close();
@@ -175,7 +183,7 @@ export class Gateway implements Acquaintance {
     return incoming;
   }
 
-  /** Remembers a server by its disk. Returns why it is not the one that was known. */
+  /** Records a peer's disk identity, or returns a reason if it conflicts with the known one. */
   #meet(other: Identity): string | undefined {
     const { server, disk } = other;
     const strange = strangeDisk(other, this);
@@ -191,7 +199,7 @@ export class Gateway implements Acquaintance {
     this.#options.onMet(server, disk);
   }
 
-  /** Why this one cannot be the server that he says he is. */
+  /** Returns a reason if the caller cannot be the peer that it claims to be. */
   #whyNot({ server, instance, disk }: Identity, accepted: Accepted): string | undefined {
     const peer = this.#peers.get(serverAddress(server)) as Peer;
     const why = accepted.whyNotFrom(peer.options.place.host);
@@ -201,7 +209,7 @@ export class Gateway implements Acquaintance {
       const known = this.#disks.get(server);
       if (known !== undefined && disk !== undefined) this.#remember(server, withTwin(known, disk));
     });
-    return `another server '${server}' is connected: give each a name of its own`;
+    return `another server '${server}' is connected: give each server a unique name`;
   }
 
   #closed(incoming: IncomingConnection, isStranger: boolean): void {

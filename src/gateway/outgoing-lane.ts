@@ -1,7 +1,7 @@
 /**
- * The way out of one lane: dials the other server, and again when the connection ends, says who it
- * is, and writes what has gathered. Nobody waits for it: a message that finds the lane full, or the
- * other server gone, is dropped and counted, as on any network.
+ * The outgoing connection of one lane. It dials the peer, reconnects with backoff, performs the
+ * handshake and writes the queued messages. Senders never block: if the queue is full or the peer
+ * is unreachable, the message is dropped and counted, as on any network.
  */
 
 import type { Address, Envelope } from '../../actors/ports.js';
@@ -14,28 +14,28 @@ import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
 import type { Connection, Place, Transport } from './transport.js';
 import { SenderWatch, TICK_MS } from './watch.js';
 
-/** A message that finds more than this waiting is dropped. */
+/** New messages are dropped while more than this is queued. */
 const QUEUE_BYTES_MAX: Readonly<Record<Lane, number>> = {
   control: 4 * 1024 * 1024,
   log: 64 * 1024 * 1024,
   bulk: 64 * 1024 * 1024,
 };
-/** So much is given to the socket ahead: the rest can still be counted, and dropped. */
+/** The most data passed to the socket at once. The rest stays queued, where it can be dropped. */
 const AHEAD_BYTES = 256 * 1024;
-/** Two thirds of a link of 100 Mbit/s, so that something is left for the other lanes. */
+/** The bulk lane's rate limit: two thirds of 100 Mbit/s, leaving the rest for the other lanes. */
 const BULK_BYTES_PER_TICK = Math.floor((8 * 1024 * 1024 * TICK_MS) / 1000);
-/** Ticks that pass after so many attempts have failed, from none on; the last one stays. */
+/** The reconnect backoff in ticks, indexed by the number of attempts. The last value repeats. */
 const PAUSES = [0, 0, 1, 2, 3];
-/** While the other server is away, what waits longer than this many ticks is dropped. */
+/** Queued messages are dropped once the peer has been unreachable for more ticks than this. */
 const PATIENCE_TICKS = 5;
-/** An attempt that has come to nothing after so many ticks is over: 5 s. */
+/** The timeout for connecting and the handshake, about 5 s. */
 const DIAL_TICKS_MAX = 15;
-/** A ping tells the other's clock to within half of its round trip: a slower one tells little. */
+/** A ping measures the peer's clock to within half its round trip, so a slower one is imprecise. */
 const SLOW_PING_MICROS = 500_000;
 /** A clock sample loses this fraction of its age in accuracy, as two clocks drift apart. */
 const CLOCK_DRIFT = 1 / 1000;
 
-const ENDED = 'it has ended the connection';
+const ENDED = 'it closed the connection';
 const UNANSWERED = 'it closed the connection during the handshake; it may be starting or stopping';
 
 export interface OutgoingLaneOptions {
@@ -45,9 +45,9 @@ export interface OutgoingLaneOptions {
   readonly self: Identity;
   readonly transport: Transport;
   readonly now: () => number;
-  /** Why whoever has answered is not the server that is meant; undefined: he is. */
+  /** Returns a reason if the server that answered is not the expected one. */
   readonly judge: (answer: Identity) => string | undefined;
-  /** The lane is up, or down with a reason: called at each change, and for each failed attempt. */
+  /** Called when the lane goes up or down, and after each failed connection attempt. */
   readonly onChange: (isUp: boolean, reason: string | undefined) => void;
   /** The first sample of the other server's clock has arrived on this connection. */
   readonly onClockSample?: () => void;
@@ -57,14 +57,14 @@ export interface LaneStats {
   readonly isUp: boolean;
   readonly sentCount: number;
   /**
-   * Messages that found the lane full, or the other server gone. Of a burst that the end of a
-   * connection has cut, all count, also those that had left.
+   * Messages dropped because the queue was full or the peer was unreachable. If a connection closes
+   * in the middle of a burst, the whole burst counts, including messages that were already sent.
    */
   readonly droppedCount: number;
   readonly waitingBytes: number;
-  /** How long the last ping took, in microseconds; undefined before the first. */
+  /** The round-trip time of the last ping. Undefined before the first one. */
   readonly roundTripMicros: number | undefined;
-  /** How far the clock of the other server was ahead then, in microseconds. */
+  /** How far the peer's clock was ahead of this server's at that ping. */
   readonly clockMicros: number | undefined;
 }
 
@@ -72,17 +72,17 @@ export class OutgoingLane {
   readonly #options: OutgoingLaneOptions;
   #connection: Connection | undefined;
   #isUp = false;
-  /** The process that answered last. */
+  /** The instance id of the process that last answered. */
   #instance: string | undefined;
   #isClosed = false;
   #onClosed = (): void => {};
   #writer = new MessageWriter();
   #watch = new SenderWatch();
-  /** On this connection; all before it have arrived or are lost. */
+  /** Bytes sent on the current connection. Data from earlier connections has arrived or is lost. */
   #sentBytes = 0;
   #arrivedBytes = 0;
   #earlierBytes = 0;
-  /** When a ping left that is not answered, and how much had been sent with it. */
+  /** The pending ping: when it was sent, and the value of `#sentBytes` just after it. */
   #ping: { readonly at: number; readonly bytes: number } | undefined;
   #roundTripMicros: number | undefined;
   #clockMicros: number | undefined;
@@ -91,7 +91,7 @@ export class OutgoingLane {
   #isPumpScheduled = false;
   #allowanceBytes: number;
   #attempts = 0;
-  /** Since the last connection, or since the last attempt began. */
+  /** Ticks since the lane was last up. `#ticksInState` counts from the last dial or close. */
   #ticksDown = 0;
   #ticksInState = 0;
   #reason: string | undefined;
@@ -114,12 +114,12 @@ export class OutgoingLane {
     return this.#isUp ? this.#sample : undefined;
   }
 
-  /** All that it has ever taken along. */
+  /** The total number of bytes ever queued on this lane. */
   get takenBytes(): number {
     return this.#earlierBytes + this.#sentBytes + this.#writer.sizeBytes;
   }
 
-  /** So many of those, from the first on, are known to have arrived, or are lost. */
+  /** How many of those bytes, from the start, are acknowledged or lost. */
   get settledBytes(): number {
     return this.#earlierBytes + this.#arrivedBytes;
   }
@@ -135,7 +135,7 @@ export class OutgoingLane {
     };
   }
 
-  /** Takes a message along, or drops it. Names are as their own servers know them. */
+  /** Queues a message, or drops it. `from` and `to` are names without a server part. */
   send(message: Envelope, from: Address, to: Address): void {
     const isFull = this.#writer.sizeBytes > QUEUE_BYTES_MAX[this.#options.lane];
     if (isFull || message.payload.byteLength > PAYLOAD_BYTES_MAX) {
@@ -150,7 +150,7 @@ export class OutgoingLane {
     }
   }
 
-  /** The other server has shown that it is there: no need to wait any longer. */
+  /** Dials immediately, skipping the backoff, because the peer has just connected to us. */
   hurry(): void {
     if (this.#connection === undefined) this.#dial();
   }
@@ -171,7 +171,7 @@ export class OutgoingLane {
     }
   }
 
-  /** Sends what waits, if it can, and ends; `closed` is called once, when that is over. */
+  /** Sends the queued messages if possible and closes the lane. Calls `closed` once when done. */
   close(closed: () => void = () => {}): void {
     this.#isClosed = true;
     this.#onClosed = closed;
@@ -180,7 +180,7 @@ export class OutgoingLane {
     else this.#connection.destroy();
   }
 
-  /** Ends at once. */
+  /** Closes the connection immediately. */
   destroy(): void {
     this.#connection?.destroy();
   }
@@ -223,7 +223,7 @@ export class OutgoingLane {
       this.#end(refusal);
       return;
     }
-    // An answer to an earlier process would be taken for one to this.
+    // The peer has restarted. Drop the queue, or it could mistake old replies for new ones.
     if ('instance' in answer && answer.instance !== this.#instance) {
       if (this.#instance !== undefined) this.#forget();
       this.#instance = answer.instance;
@@ -268,7 +268,7 @@ export class OutgoingLane {
   }
 
   #sendPing(): void {
-    // Never between two pieces of a message: what waits is sent now, and answered as well.
+    // Ping only when the queue is empty, so that a ping never splits a message.
     if (this.#writer.sizeBytes > 0) return;
     this.#write([frameOf(PING)]);
     this.#ping = { at: this.#options.now(), bytes: this.#sentBytes };
@@ -276,15 +276,16 @@ export class OutgoingLane {
 
   #watchOver(): void {
     const verdict = this.#watch.tick(this.#sentBytes);
-    // Round trip and clock are those of this lane, on which a busy follower never pauses.
+    // Measure the round trip and the clock on the control lane. It must ping even when it is busy,
+    // as it always is on an active follower.
     const isMeasuring = this.#options.lane === 'control' && this.#ping === undefined;
     if (verdict === 'silent') {
-      this.#end('nothing has come from it for too long');
+      this.#end('it stopped responding');
     } else if (verdict === 'ping' || isMeasuring) this.#sendPing();
     this.#pump();
   }
 
-  /** Writes as much as the socket should have. */
+  /** Moves queued data to the socket, up to `AHEAD_BYTES` and the rate limit. */
   readonly #pump = (): void => {
     this.#isPumpScheduled = false;
     const connection = this.#connection;
@@ -312,14 +313,14 @@ export class OutgoingLane {
     this.#connection = undefined;
     this.#ticksInState = 0;
     const why = this.#reason ?? reason ?? (this.#isUp ? ENDED : UNANSWERED);
-    // A message that is cut in two is lost with those behind it.
+    // A message may have been sent in part, so the rest of the queue cannot be reused.
     if (this.#isUp) this.#forget();
     this.#isUp = false;
     if (this.#isClosed) this.#onClosed();
     else this.#options.onChange(false, why);
   }
 
-  /** Drops what waits. Names are told anew: another connection knows none. */
+  /** Drops the queue, and with it the table of names, which a new connection does not share. */
   #forget(): void {
     this.#earlierBytes = this.takenBytes;
     this.#sentBytes = 0;

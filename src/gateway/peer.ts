@@ -1,4 +1,4 @@
-/** Another server: a lane out for each kind of haste, and the connections that it has begun. */
+/** The connections to one other server: an outgoing and an incoming one for each lane. */
 
 import type { Address, Envelope } from '../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
@@ -10,33 +10,33 @@ import { SILENT_TICKS } from './watch.js';
 
 export interface PeerOptions extends Omit<OutgoingLaneOptions, 'lane' | 'onChange'> {
   /**
-   * Messages can pass both ways, or cannot any more; `reason` says why not. Called at each change,
-   * and when the reason is another one.
+   * Called when the peer becomes connected in both directions or stops being so, and when the
+   * reason for being disconnected changes.
    */
   readonly onChange: (isConnected: boolean, reason: string | undefined) => void;
 }
 
 export interface PeerStats {
   readonly isConnected: boolean;
-  /** Why not; undefined while it is, and while nothing has failed yet. */
+  /** Why the peer is disconnected. Undefined if it is connected or no attempt has failed yet. */
   readonly reason: string | undefined;
   readonly lanes: Readonly<Record<Lane, LaneStats>>;
 }
 
-/** The connections of a process that has died are over well before. */
+/** Long enough for the connections of a dead process to time out. */
 const TWIN_TICKS = 2 * (SILENT_TICKS + 1);
 
-/** A server that was reached has dialled back by then, if it can: 5 s. */
+/** About 5 s. A peer that we have reached dials back within this time if it can. */
 const ONE_WAY_TICKS = 15;
 const ONE_WAY =
-  'it answers, and does not reach this server: look at --peer-port, --advertise and the firewall';
+  'it answers but cannot connect back: check --peer-port, --advertise and the firewall';
 
 export class Peer {
   readonly options: PeerOptions;
   readonly #lanes: Readonly<Record<Lane, OutgoingLane>>;
   readonly #incoming = new Map<Lane, IncomingConnection>();
   readonly #relief: RaftRelief;
-  /** Another process has come in its name while it had this connection. */
+  /** A second process claimed the peer's name while the connection `of` was open. */
   #rival:
     | { readonly of: IncomingConnection; readonly isTwin: () => void; ticks: number }
     | undefined;
@@ -56,7 +56,7 @@ export class Peer {
     this.#relief = new RaftRelief(this.#lanes, options.now);
   }
 
-  /** Names are as their own servers know them. */
+  /** `from` and `to` are names without a server part. */
   send(message: Envelope, from: Address, to: Address): void {
     this.#relief.send(message, from, to);
   }
@@ -67,26 +67,27 @@ export class Peer {
     return { isConnected: this.#isConnected, reason: this.#reason, lanes };
   }
 
-  /** Its wall clock; undefined while that is unknown. */
+  /** The peer's wall clock, or undefined while it is unknown. */
   get clock(): ClockSample | undefined {
     return this.#lanes.control.clock;
   }
 
-  /** Whether another process of that name is connected. */
+  /** Whether a process other than `instance` is connected under this peer's name. */
   hasOther(instance: string): boolean {
     return [...this.#incoming.values()].some((incoming) => incoming.instance !== instance);
   }
 
   /**
-   * Another process has come in its name. That may be its next life, after a death that nobody has
-   * noticed yet; `isTwin` is called when this one turns out to live on.
+   * Handles a second process that claims this peer's name. It may be a restart after a crash that
+   * we have not detected yet. If the current connection stays alive instead, it is a duplicate, and
+   * `isTwin` is called.
    */
   doubt(isTwin: () => void): void {
     const of = this.#incoming.get('control');
     if (of !== undefined) this.#rival ??= { of, isTwin, ticks: 0 };
   }
 
-  /** It has begun a connection, which takes the place of an earlier one. */
+  /** Registers an incoming connection, replacing any earlier one on its lane. */
   came(incoming: IncomingConnection): void {
     const lane = incoming.lane as Lane;
     const before = this.#incoming.get(lane);
@@ -100,7 +101,7 @@ export class Peer {
     const lane = incoming.lane as Lane;
     if (this.#incoming.get(lane) !== incoming) return;
     this.#incoming.delete(lane);
-    this.#changed('it has ended the connection');
+    this.#changed('it closed the connection');
   }
 
   tick(): void {
@@ -114,14 +115,14 @@ export class Peer {
     if (this.#incoming.get('control') === rival.of) rival.isTwin();
   }
 
-  /** Resolves when all that waited has been sent, or cannot be. */
+  /** Resolves when the queued messages have been sent or the connections have failed. */
   async close(): Promise<void> {
     for (const incoming of this.#incoming.values()) incoming.destroy();
     const lanes = Object.values(this.#lanes);
     await Promise.all(lanes.map((lane) => new Promise<void>((resolve) => lane.close(resolve))));
   }
 
-  /** Ends at once. */
+  /** Closes the outgoing connections immediately. */
   destroy(): void {
     for (const lane of Object.values(this.#lanes)) lane.destroy();
   }

@@ -1,6 +1,6 @@
 /**
- * The other servers as a system sees them, on its main thread: gives each a name in the directory,
- * in the thread of the gateway, and tells each life of that thread whom to reach.
+ * Manages the peers on the main thread. It registers each peer in the directory, placed in the
+ * gateway's thread, and sends the list of peers to each incarnation of that thread.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
@@ -34,14 +34,22 @@ interface Waiter<Value> {
   readonly reject: (error: Error) => void;
 }
 
-/** What an actor's thread runs as the gateway. */
+/** The module that the gateway's thread runs. */
 const GATEWAY = new URL('./gateway-entry.js', import.meta.url);
 const DEAD = new ConclaveError('ACTOR_FAILED', 'the gateway to other servers has died');
 const PORT_ONLY = /^:(\d{1,5})$/;
 const SERVER_NAME = /^[\w-][\w.-]{0,62}$/;
 
+/**
+ * The other servers that an actor system is connected to. Get it from `ActorSystem.servers`.
+ *
+ * @example
+ * const system = await ActorSystem.start({ server: 'a', listen: '127.0.0.1:6370' });
+ * system.servers.add('b', '127.0.0.1:6371');
+ * await system.servers.connected('b');
+ */
 export class Servers {
-  /** The name of this server in the directory, and of the actor that is its gateway. */
+  /** This server's name in the directory, such as `@a`. The gateway actor has the same name. */
   readonly address: Address;
   readonly #options: ServersOptions;
   readonly #peers = new Map<string, Place>();
@@ -57,8 +65,8 @@ export class Servers {
   #closed: ConclaveError | undefined;
 
   /**
-   * Undefined for a system that is alone. Throws `USAGE` when a name or an address is none, or
-   * would need certificates, and what `IdentityFile` throws.
+   * Returns undefined for a system without a server name. Throws `USAGE` if a name or address is
+   * invalid or needs certificates, and the errors of `IdentityFile`.
    */
   static of(options: ServerOptions, directory: Registrar): Servers | undefined {
     const { server } = options;
@@ -79,17 +87,17 @@ export class Servers {
     this.#identity = dataDir === undefined ? undefined : new IdentityFile(dataDir, server);
   }
 
-  /** Answers whoever asks something before he belongs to the cluster; see `questions.ts`. */
-  answerer: Answerer = () => Promise.reject(new Error('this server has nothing to say yet'));
+  /** Answers questions from callers that need not be members; see `questions.ts`. */
+  answerer: Answerer = () => Promise.reject(new Error('this server is still starting'));
 
-  /** The port at which the other servers reach this one. */
+  /** The port on which this server listens for its peers. */
   get port(): number {
     return this.#place.port;
   }
 
   /**
-   * From now on that server can be reached at `HOST:PORT`, and may connect. It replaces what was
-   * said of that name before. Throws `USAGE` as the system's start does.
+   * Adds a peer at `HOST:PORT`, or changes its address. This server connects to it and accepts its
+   * connections. Throws `USAGE` if the name or address is invalid or needs certificates.
    */
   add(server: string, place: string): void {
     const { directory } = this.#options;
@@ -105,7 +113,7 @@ export class Servers {
     this.#tell({ type: 'add', server, place: where });
   }
 
-  /** That server is none of the others any more: its connections end, and it is refused. */
+  /** Removes a peer: closes its connections and refuses new ones. */
   remove(server: string): void {
     if (!this.#peers.delete(server)) return;
     this.#publishClock(this.#agreedClock);
@@ -115,20 +123,21 @@ export class Servers {
   }
 
   /**
-   * That server begins anew: it comes back with an empty data directory, or with an older copy of
-   * its own, and is let in. What it had promised before, such as votes, is void.
+   * Forgets a peer's disk identity, so that it is accepted with an empty or outdated data
+   * directory. The caller must make sure that losing the peer's stored state, such as its votes, is
+   * safe.
    */
   forget(server: string): void {
     this.#identity?.know(server, undefined);
     this.#tell({ type: 'know', server, disk: undefined });
   }
 
-  /** The id of this server's data directory; undefined: it has none. */
+  /** The id of this server's data directory, or undefined if it has none. */
   get diskId(): string | undefined {
     return this.#identity?.identity.id;
   }
 
-  /** Only the data directory with that id is that server's, whichever was met under its name. */
+  /** Accepts a peer only with the data directory that has this id, replacing any earlier one. */
   expect(server: string, id: string): void {
     if (this.#identity === undefined || this.#identity.known[server]?.id === id) return;
     const disk = { id, life: 0 };
@@ -136,7 +145,7 @@ export class Servers {
     this.#tell({ type: 'know', server, disk });
   }
 
-  /** Resolves once messages pass to that server and back. Rejects with `CLOSED`. */
+  /** Resolves once the peer is connected in both directions. Rejects with `USAGE` or `CLOSED`. */
   connected(server: string, options?: Abortable): Promise<void> {
     return abortableCall('connected', options, () => this.#whenConnected(server));
   }
@@ -153,7 +162,7 @@ export class Servers {
     });
   }
 
-  /** How the connections fare. */
+  /** Returns the state and counters of the connections to each peer. */
   stats(): Promise<GatewayStats> {
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) reject(this.#closed);
@@ -166,8 +175,8 @@ export class Servers {
   }
 
   /**
-   * Starts the gateway; resolves when it listens. Rejects with `LISTEN`, or with `INPUT` when there
-   * are no certificates, and closes the system.
+   * Starts the gateway and resolves when it is listening. On failure, closes the system and rejects
+   * with `LISTEN`, or with `INPUT` if the certificates cannot be read.
    */
   async open(system: Pick<ActorSystem, 'spawn' | 'close'>): Promise<void> {
     const listening = new Promise<void>((resolve, reject) => {
@@ -181,7 +190,10 @@ export class Servers {
     }
   }
 
-  /** A thread of actors begins its life: if it is the gateway's, all servers live there now. */
+  /**
+   * Called when any thread starts. If it is the gateway's, configures it and places the peers
+   * there.
+   */
   lived(thread: ActorThread): void {
     if (!thread.seats.some(({ name }) => name === this.address)) return;
     const { directory, cluster = 'conclave', server, certs } = this.#options;
@@ -214,7 +226,7 @@ export class Servers {
   #hear(message: FromGateway): void {
     switch (message.type) {
       case 'listening':
-        // The next life of the gateway listens at the same port.
+        // If the gateway restarts, it must listen on the same port.
         this.#place = { ...this.#place, port: message.port };
         this.#opening?.resolve();
         break;
@@ -253,7 +265,7 @@ export class Servers {
     this.#tell({ type: 'answer', id, answer });
   }
 
-  /** A disk that fails must not end whoever has only met another server. */
+  /** Stores a peer's identity. A disk error here is only a warning, not a reason to stop. */
   #met({ server, disk, at }: Extract<FromGateway, { type: 'met' }>): void {
     try {
       this.#identity?.know(server, disk);
@@ -262,7 +274,7 @@ export class Servers {
     }
   }
 
-  /** Tells the operator. */
+  /** Logs a warning for the operator. */
   #warn({ at, message }: { readonly at: Micros; readonly message: string }): void {
     const line = { type: 'log', actor: this.address, level: 'warn', fields: undefined } as const;
     this.#options.onEvent?.({ ...line, at, message });
@@ -279,7 +291,7 @@ export class Servers {
     this.#options.onServer?.({ server, isConnected, reason });
   }
 
-  /** The gateway's thread is dead; its supervisor may give it another life. */
+  /** Called when the gateway's thread has died. Its supervisor may restart it. */
   #ended(gateway: MessagePort): void {
     this.#opening?.reject(DEAD);
     for (const { reject } of this.#questions.splice(0)) reject(this.#closed ?? DEAD);
@@ -293,18 +305,18 @@ export class Servers {
     this.#gateway?.postMessage(message);
   }
 
-  /** Beyond this machine, only TLS. */
+  /** Parses an address. Throws `USAGE` if it is not a loopback address and TLS is off. */
   #checkedPlace(text: string): Place {
     const place = parsePlace(text);
     if (this.#options.certs !== undefined || isLoopback(place.host)) return place;
-    const message = `${text} is beyond this machine: that needs 'certs', a folder of certificates`;
+    const message = `${text} is not a loopback address: set 'certs' to a folder of TLS certificates`;
     throw new ConclaveError('USAGE', message);
   }
 }
 
-/** Throws `USAGE`. */
+/** Returns the name if it is valid, or else throws `USAGE`. */
 export function checkedName(server: string): string {
   if (SERVER_NAME.test(server)) return server;
-  const message = `a server's name has 1 … 63 letters, digits, '.', '-' and '_': '${server}'`;
+  const message = `invalid server name '${server}': use 1 to 63 letters, digits, '.', '-' or '_'`;
   throw new ConclaveError('USAGE', message);
 }

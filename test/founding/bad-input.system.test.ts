@@ -138,7 +138,7 @@ test('bad input: two servers with one name, as founders and later', async (t) =>
 
 test('bad input: a name, an address or time-outs that cannot be', async (t) => {
   const { both, start } = await twoPlaces(t);
-  await refuses(t, start(0, both, ['--name', 'a@b']), /a server's name has/);
+  await refuses(t, start(0, both, ['--name', 'a@b']), /invalid server name/);
   await refuses(t, start(0, both, ['--advertise', '0.0.0.0']), /give the name or the address/);
   await refuses(t, start(0, both, ['--election', '99', '--heartbeat', '99']), /must be shorter/);
   await refuses(t, start(0, both, ['--heartbeat', '1000']), /shorter than --election \(600\)/);

@@ -167,7 +167,7 @@ test('lane: a full one drops, counts, and holds no more memory', (t) => {
   far.tick(3);
   t.equal(far.lane.isUp, true, 'three ticks of silence are none yet');
   far.tick(2);
-  t.same(far.changes, [true, 'nothing has come from it for too long']);
+  t.same(far.changes, [true, 'it stopped responding']);
   t.end();
 });
 

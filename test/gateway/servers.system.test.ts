@@ -257,7 +257,7 @@ test('gateway: what cannot be started says what to do', async (t) => {
   await t.rejects(start({ listen: a.place }), { code: 'LISTEN', message: /port is in use/ });
   await t.rejects(start({ listen: '0.0.0.0:0' }), { code: 'USAGE', message: /needs 'certs'/ });
   const peers = { b: 'b.example' };
-  await t.rejects(start({ peers }), { code: 'USAGE', message: /beyond this machine/ });
+  await t.rejects(start({ peers }), { code: 'USAGE', message: /not a loopback address/ });
   await t.rejects(start({ peers: { c: a.place } }), { code: 'USAGE', message: /itself/ });
   await t.rejects(start({ peers: { 'a@b': a.place } }), { code: 'USAGE', message: /name/ });
   await t.rejects(start({ certs: t.testdir({}) }), { code: 'INPUT', message: /no .*ca\.crt/ });

@@ -47,7 +47,7 @@ test('gateway: who is no member yet may ask, and is answered or refused', async 
   const transport = new SocketTransport(undefined);
   const place = { host: '127.0.0.1', port: system.servers.port };
   const ask = (question: object) => askPlace(transport, place, question, 10_000);
-  await t.rejects(ask({ n: 1 }), { code: 'REFUSED', message: /nothing to say yet/ });
+  await t.rejects(ask({ n: 1 }), { code: 'REFUSED', message: /still starting/ });
   system.servers.answerer = async ({ n }) => ({ twice: 2 * Number(n) });
   t.same(await ask({ n: 21 }), { twice: 42 });
   t.equal((await system.servers.stats()).strangerCount, 0);
