@@ -28,13 +28,13 @@ export function openLobby(
   return transport.listen(place, (accepted) => visitorOf(accepted, answerer));
 }
 
-function visitorOf({ connection, stranger }: Accepted, answerer: Answerer): ConnectionHandler {
+function visitorOf({ connection, refusal }: Accepted, answerer: Answerer): ConnectionHandler {
   const timer = setTimeout(() => connection.destroy(), PATIENCE_MS);
   const reader = new FrameReader((body) => {
-    const refused = stranger ?? REFUSED;
+    const refused = refusal ?? REFUSED;
     if (body[0] === QUESTION) {
       const turnAway = (): Promise<object> => Promise.reject(new Error(refused));
-      answerQuestion(connection, body, stranger === undefined ? answerer : turnAway);
+      answerQuestion(connection, body, refusal === undefined ? answerer : turnAway);
     } else if (body[0] === HELLO) {
       connection.end(frameOf(HELLO, encodeGreeting({ refused })));
     } else throw new BadFrame('neither a question nor a hello');

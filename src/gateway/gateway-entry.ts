@@ -31,7 +31,7 @@ export const actor: EndpointBinding = {
         else if (message.type === 'add') gateway?.add(message.server, message.place);
         else if (message.type === 'remove') gateway?.remove(message.server);
         else if (message.type === 'know') gateway?.know(message.server, message.disk);
-        else if (gateway !== undefined) tell(port, { type: 'stats', stats: gateway.stats() });
+        else if (gateway !== undefined) post(port, { type: 'stats', stats: gateway.stats() });
       });
     });
   },
@@ -47,7 +47,7 @@ class Questions {
       new Promise((resolve) => {
         const id = ++this.#count;
         this.#open.set(id, resolve);
-        tell(port, { type: 'asked', id, question });
+        post(port, { type: 'asked', id, question });
       });
   }
 
@@ -73,7 +73,7 @@ function open(
       });
     }
     const code = error instanceof ConclaveError ? error.code : 'INTERNAL';
-    tell(port, { type: 'failed', code, message: messageOf(error) });
+    post(port, { type: 'failed', code, message: messageOf(error) });
   };
   try {
     const certificates = certs === undefined ? undefined : new Certificates(certs);
@@ -84,20 +84,20 @@ function open(
       now: context.now,
       answer,
       onChange: (name, isConnected, reason) =>
-        tell(port, { type: 'changed', server: name, isConnected, reason }),
-      onMet: (name, met) => tell(port, { type: 'met', server: name, disk: met, at: context.now() }),
+        post(port, { type: 'changed', server: name, isConnected, reason }),
+      onMet: (name, met) => post(port, { type: 'met', server: name, disk: met, at: context.now() }),
       onClock: (agreed, message) => {
-        tell(port, { type: 'clock', agreed });
-        if (message !== undefined) tell(port, { type: 'warning', at: context.now(), message });
+        post(port, { type: 'clock', agreed });
+        if (message !== undefined) post(port, { type: 'warning', at: context.now(), message });
       },
     });
-    const look = (): void => {
+    const checkExpiry = (): void => {
       const message = certificates?.warning(unixMs());
-      if (message !== undefined) tell(port, { type: 'warning', at: context.now(), message });
+      if (message !== undefined) post(port, { type: 'warning', at: context.now(), message });
     };
-    look();
-    setInterval(look, DAY_MS).unref();
-    gateway.listen(place).then((bound) => tell(port, { type: 'listening', port: bound }), fail);
+    checkExpiry();
+    setInterval(checkExpiry, DAY_MS).unref();
+    gateway.listen(place).then((bound) => post(port, { type: 'listening', port: bound }), fail);
     return gateway;
   } catch (error) {
     fail(error);
@@ -105,6 +105,6 @@ function open(
   }
 }
 
-function tell(port: MessagePort, message: FromGateway): void {
+function post(port: MessagePort, message: FromGateway): void {
   port.postMessage(message);
 }

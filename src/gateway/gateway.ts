@@ -9,7 +9,13 @@ import type { Relay } from '../host/binding.js';
 import { serverAddress, splitAddress } from '../router/server-address.js';
 import { type ServerIdentity, withTwin } from '../router/server-identity.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../timers.js';
-import { type Acquaintance, type Identity, refusalOf, strangeDisk, whyNotMeant } from './hello.js';
+import {
+  answerMismatch,
+  diskMismatch,
+  type Identity,
+  type KnownPeers,
+  refusalOf,
+} from './hello.js';
 import { IncomingConnection } from './incoming-connection.js';
 import { type ClockSample, MajorityClock } from './majority-clock.js';
 import { Peer, type PeerStats } from './peer.js';
@@ -56,7 +62,7 @@ export interface GatewayStats {
   readonly unknownCount: number;
 }
 
-export class Gateway implements Acquaintance {
+export class Gateway implements KnownPeers {
   readonly #options: GatewayOptions;
   readonly #disks = new Map<string, ServerIdentity>();
   readonly #peers = new Map<Address, Peer>();
@@ -64,7 +70,7 @@ export class Gateway implements Acquaintance {
   readonly #timer: NodeJS.Timeout;
   readonly #clock = new MajorityClock();
   #listener: Listener | undefined;
-  #strangerCount = 0;
+  #rejectedCount = 0;
   #unknownCount = 0;
 
   constructor(options: GatewayOptions) {
@@ -104,7 +110,7 @@ export class Gateway implements Acquaintance {
       now,
       server,
       place,
-      judge: (other) => whyNotMeant(other, self, server) ?? this.#meet(other),
+      authenticate: (other) => answerMismatch(other, self, server) ?? this.#checkDisk(other),
       onChange: (...change) => onChange(server, ...change),
       onClockSample: () => this.#compareClocks(),
     });
@@ -125,8 +131,8 @@ export class Gateway implements Acquaintance {
     if (to === undefined || peer === undefined) return;
     const from = splitAddress(message.from);
     // If the sender's name already ends in this server's name, strip that: the receiver adds it.
-    const isWhole = from?.server === serverAddress(this.#options.self.server);
-    peer.send(message, isWhole ? from.name : message.from, to.name);
+    const hasServerPart = from?.server === serverAddress(this.#options.self.server);
+    peer.send(message, hasServerPart ? from.name : message.from, to.name);
   }
 
   stats(): GatewayStats {
@@ -136,7 +142,7 @@ export class Gateway implements Acquaintance {
     const unknown = [...this.#incoming].map((incoming) => incoming.unknownCount);
     return {
       servers: Object.fromEntries(servers),
-      strangerCount: this.#strangerCount + this.#options.transport.strangerCount,
+      strangerCount: this.#rejectedCount + this.#options.transport.strangerCount,
       unknownCount: unknown.reduce((sum, count) => sum + count, this.#unknownCount),
     };
   }
@@ -160,36 +166,36 @@ export class Gateway implements Acquaintance {
     const incoming: IncomingConnection = new IncomingConnection({
       connection,
       self,
-      judge: (hello) =>
-        accepted.stranger ??
+      authenticate: (hello) =>
+        accepted.refusal ??
         refusalOf(hello, self, this) ??
-        this.#whyNot(hello, accepted) ??
-        this.#meet(hello),
+        this.#checkCaller(hello, accepted) ??
+        this.#checkDisk(hello),
       asked: (question) => {
-        const { stranger } = accepted;
-        const turnAway = () => Promise.reject(new Error(stranger));
-        const answerer = stranger === undefined ? this.#options.answer : turnAway;
+        const { refusal } = accepted;
+        const refuse = () => Promise.reject(new Error(refusal));
+        const answerer = refusal === undefined ? this.#options.answer : refuse;
         answerQuestion(connection, question, answerer);
       },
       welcomed: () => {
         accepted.welcomed?.();
-        this.#peers.get(serverAddress(incoming.server ?? ''))?.came(incoming);
+        this.#peers.get(serverAddress(incoming.server ?? ''))?.addIncoming(incoming);
       },
       deliver: (server, message) => relay.forward(serverAddress(server), message),
       delivered: () => relay.flush(),
-      closed: (isStranger) => this.#closed(incoming, isStranger),
+      closed: (wasUnauthenticated) => this.#closed(incoming, wasUnauthenticated),
     });
     this.#incoming.add(incoming);
     return incoming;
   }
 
   /** Records a peer's disk identity, or returns a reason if it conflicts with the known one. */
-  #meet(other: Identity): string | undefined {
+  #checkDisk(other: Identity): string | undefined {
     const { server, disk } = other;
-    const strange = strangeDisk(other, this);
+    const mismatch = diskMismatch(other, this);
     const known = this.#disks.get(server);
-    const isNews = disk !== undefined && (disk.id !== known?.id || disk.life !== known.life);
-    if (strange !== undefined || !isNews) return strange;
+    const hasChanged = disk !== undefined && (disk.id !== known?.id || disk.life !== known.life);
+    if (mismatch !== undefined || !hasChanged) return mismatch;
     this.#remember(server, disk);
     return undefined;
   }
@@ -200,23 +206,23 @@ export class Gateway implements Acquaintance {
   }
 
   /** Returns a reason if the caller cannot be the peer that it claims to be. */
-  #whyNot({ server, instance, disk }: Identity, accepted: Accepted): string | undefined {
+  #checkCaller({ server, instance, disk }: Identity, accepted: Accepted): string | undefined {
     const peer = this.#peers.get(serverAddress(server)) as Peer;
-    const why = accepted.whyNotFrom(peer.options.place.host);
+    const why = accepted.checkHost(peer.options.place.host);
     if (why !== undefined) return why;
     if (!peer.hasOther(instance)) return undefined;
-    peer.doubt(() => {
+    peer.suspectDuplicate(() => {
       const known = this.#disks.get(server);
       if (known !== undefined && disk !== undefined) this.#remember(server, withTwin(known, disk));
     });
     return `another server '${server}' is connected: give each server a unique name`;
   }
 
-  #closed(incoming: IncomingConnection, isStranger: boolean): void {
+  #closed(incoming: IncomingConnection, wasUnauthenticated: boolean): void {
     this.#incoming.delete(incoming);
     this.#unknownCount += incoming.unknownCount;
-    if (isStranger) this.#strangerCount++;
-    else this.#peers.get(serverAddress(incoming.server ?? ''))?.went(incoming);
+    if (wasUnauthenticated) this.#rejectedCount++;
+    else this.#peers.get(serverAddress(incoming.server ?? ''))?.removeIncoming(incoming);
   }
 
   #tick(): void {

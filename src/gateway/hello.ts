@@ -41,7 +41,7 @@ export function encodeGreeting(greeting: Hello | Answer): Uint8Array {
 }
 
 /** The peers that a server knows. */
-export interface Acquaintance {
+export interface KnownPeers {
   has(server: string): boolean;
   /** The disk identity that the peer presented most recently. */
   diskOf(server: string): ServerIdentity | undefined;
@@ -68,7 +68,7 @@ export function decodeAnswer(body: Uint8Array): Answer {
 }
 
 /** Returns the reason for refusing a hello, or undefined to accept it. */
-export function refusalOf(hello: Hello, self: Identity, peers: Acquaintance): string | undefined {
+export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): string | undefined {
   const { protocol, cluster, server, instance, to } = hello;
   if (protocol !== PROTOCOL) {
     const versions = `version ${PROTOCOL} of the peer protocol, not ${protocol}`;
@@ -90,11 +90,11 @@ export function refusalOf(hello: Hello, self: Identity, peers: Acquaintance): st
       "if it was removed, rejoin with an empty data directory; in a program, add it to 'peers'";
     return `it does not list '${server}' as a member: ${remedy}`;
   }
-  return strangeDisk(hello, peers);
+  return diskMismatch(hello, peers);
 }
 
 /** Returns a reason if the server that answered is not the one that was dialled. */
-export function whyNotMeant(answer: Identity, self: Identity, to: string): string | undefined {
+export function answerMismatch(answer: Identity, self: Identity, to: string): string | undefined {
   // A local socket can be assigned the very port that it dials, and then connects to itself.
   if (answer.instance === self.instance) return 'connection refused';
   const isMeant = answer.cluster === self.cluster && answer.server === to;
@@ -105,7 +105,7 @@ export function whyNotMeant(answer: Identity, self: Identity, to: string): strin
  * Returns a reason if a peer's disk is not the one known under its name. Such a peer has lost its
  * earlier votes and acknowledgements.
  */
-export function strangeDisk({ server, disk }: Identity, peers: Acquaintance): string | undefined {
+export function diskMismatch({ server, disk }: Identity, peers: KnownPeers): string | undefined {
   const why = identityMismatch(peers.diskOf(server), disk);
   if (why === undefined) return undefined;
   const what = why === 'disk' ? 'is not its original one' : 'is an outdated copy';

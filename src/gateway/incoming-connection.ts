@@ -25,7 +25,7 @@ export interface IncomingOptions {
   readonly connection: Connection;
   readonly self: Identity;
   /** Returns the reason for refusing a hello, or undefined to accept it. */
-  readonly judge: (hello: Hello) => string | undefined;
+  readonly authenticate: (hello: Hello) => string | undefined;
   /** Called if the peer sends a question instead of a hello; see `questions.ts`. */
   readonly asked: (question: Buffer) => void;
   /** Called when the hello is accepted. `server`, `instance` and `lane` are set from then on. */
@@ -119,8 +119,8 @@ export class IncomingConnection implements ConnectionHandler {
     }
     if (body[0] !== HELLO) throw new BadFrame('expected a hello');
     const hello = decodeHello(body.subarray(1));
-    const { connection, self, judge } = this.#options;
-    const refused = judge(hello);
+    const { connection, self, authenticate } = this.#options;
+    const refused = authenticate(hello);
     if (refused !== undefined) {
       connection.end(frameOf(HELLO, encodeGreeting({ refused })));
       return;

@@ -25,9 +25,9 @@ const AHEAD_BYTES = 256 * 1024;
 /** The bulk lane's rate limit: two thirds of 100 Mbit/s, leaving the rest for the other lanes. */
 const BULK_BYTES_PER_TICK = Math.floor((8 * 1024 * 1024 * TICK_MS) / 1000);
 /** The reconnect backoff in ticks, indexed by the number of attempts. The last value repeats. */
-const PAUSES = [0, 0, 1, 2, 3];
+const BACKOFF_TICKS = [0, 0, 1, 2, 3];
 /** Queued messages are dropped once the peer has been unreachable for more ticks than this. */
-const PATIENCE_TICKS = 5;
+const QUEUE_TIMEOUT_TICKS = 5;
 /** The timeout for connecting and the handshake, about 5 s. */
 const DIAL_TICKS_MAX = 15;
 /** A ping measures the peer's clock to within half its round trip, so a slower one is imprecise. */
@@ -46,7 +46,7 @@ export interface OutgoingLaneOptions {
   readonly transport: Transport;
   readonly now: () => number;
   /** Returns a reason if the server that answered is not the expected one. */
-  readonly judge: (answer: Identity) => string | undefined;
+  readonly authenticate: (answer: Identity) => string | undefined;
   /** Called when the lane goes up or down, and after each failed connection attempt. */
   readonly onChange: (isUp: boolean, reason: string | undefined) => void;
   /** The first sample of the other server's clock has arrived on this connection. */
@@ -151,7 +151,7 @@ export class OutgoingLane {
   }
 
   /** Dials immediately, skipping the backoff, because the peer has just connected to us. */
-  hurry(): void {
+  dialNow(): void {
     if (this.#connection === undefined) this.#dial();
   }
 
@@ -159,12 +159,12 @@ export class OutgoingLane {
     this.#ticksInState++;
     if (this.#options.lane === 'bulk') this.#allowanceBytes = BULK_BYTES_PER_TICK;
     if (this.#isUp) {
-      this.#watchOver();
+      this.#checkLiveness();
       return;
     }
-    if (++this.#ticksDown > PATIENCE_TICKS) this.#forget();
+    if (++this.#ticksDown > QUEUE_TIMEOUT_TICKS) this.#dropQueue();
     if (this.#connection === undefined) {
-      const pause = PAUSES[Math.min(this.#attempts, PAUSES.length - 1)] as number;
+      const pause = BACKOFF_TICKS[Math.min(this.#attempts, BACKOFF_TICKS.length - 1)] as number;
       if (this.#ticksInState > pause) this.#dial();
     } else if (this.#ticksInState > DIAL_TICKS_MAX) {
       this.#end('it does not answer');
@@ -191,7 +191,7 @@ export class OutgoingLane {
     this.#attempts++;
     this.#ticksInState = 0;
     this.#reason = undefined;
-    const reader = new FrameReader((body) => this.#hear(body));
+    const reader = new FrameReader((body) => this.#handleFrame(body));
     const connection: Connection = transport.dial(place, {
       opened: () => {
         const hello = encodeGreeting(helloOf(self, server, lane));
@@ -211,21 +211,21 @@ export class OutgoingLane {
     this.#connection = connection;
   }
 
-  #hear(body: Buffer): void {
-    if (body[0] === HELLO && !this.#isUp) this.#greeted(body.subarray(1));
+  #handleFrame(body: Buffer): void {
+    if (body[0] === HELLO && !this.#isUp) this.#handleAnswer(body.subarray(1));
     else if (body[0] === RECEIVED && this.#isUp) this.#arrived(...readReceived(body));
   }
 
-  #greeted(body: Buffer): void {
+  #handleAnswer(body: Buffer): void {
     const answer = decodeAnswer(body);
-    const refusal = 'refused' in answer ? answer.refused : this.#options.judge(answer);
+    const refusal = 'refused' in answer ? answer.refused : this.#options.authenticate(answer);
     if (refusal !== undefined) {
       this.#end(refusal);
       return;
     }
     // The peer has restarted. Drop the queue, or it could mistake old replies for new ones.
     if ('instance' in answer && answer.instance !== this.#instance) {
-      if (this.#instance !== undefined) this.#forget();
+      if (this.#instance !== undefined) this.#dropQueue();
       this.#instance = answer.instance;
     }
     this.#isUp = true;
@@ -274,7 +274,7 @@ export class OutgoingLane {
     this.#ping = { at: this.#options.now(), bytes: this.#sentBytes };
   }
 
-  #watchOver(): void {
+  #checkLiveness(): void {
     const verdict = this.#watch.tick(this.#sentBytes);
     // Measure the round trip and the clock on the control lane. It must ping even when it is busy,
     // as it always is on an active follower.
@@ -290,10 +290,10 @@ export class OutgoingLane {
     this.#isPumpScheduled = false;
     const connection = this.#connection;
     if (!this.#isUp || connection === undefined || this.#writer.sizeBytes === 0) return;
-    const room = Math.min(AHEAD_BYTES - connection.waitingBytes, this.#allowanceBytes);
-    if (room <= 0) return;
-    this.#allowanceBytes -= Math.min(room, this.#writer.sizeBytes);
-    this.#write(this.#writer.take(room));
+    const budget = Math.min(AHEAD_BYTES - connection.waitingBytes, this.#allowanceBytes);
+    if (budget <= 0) return;
+    this.#allowanceBytes -= Math.min(budget, this.#writer.sizeBytes);
+    this.#write(this.#writer.take(budget));
     if (this.#writer.sizeBytes > 0) return;
     this.#sentCount += this.#waitingCount;
     this.#waitingCount = 0;
@@ -314,14 +314,14 @@ export class OutgoingLane {
     this.#ticksInState = 0;
     const why = this.#reason ?? reason ?? (this.#isUp ? ENDED : UNANSWERED);
     // A message may have been sent in part, so the rest of the queue cannot be reused.
-    if (this.#isUp) this.#forget();
+    if (this.#isUp) this.#dropQueue();
     this.#isUp = false;
     if (this.#isClosed) this.#onClosed();
     else this.#options.onChange(false, why);
   }
 
   /** Drops the queue, and with it the table of names, which a new connection does not share. */
-  #forget(): void {
+  #dropQueue(): void {
     this.#earlierBytes = this.takenBytes;
     this.#sentBytes = 0;
     this.#arrivedBytes = 0;

@@ -5,7 +5,7 @@ import { LANES, type Lane } from '../router/lanes.js';
 import type { IncomingConnection } from './incoming-connection.js';
 import type { ClockSample } from './majority-clock.js';
 import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
-import { RaftRelief } from './raft-relief.js';
+import { RaftBackpressure } from './raft-backpressure.js';
 import { SILENT_TICKS } from './watch.js';
 
 export interface PeerOptions extends Omit<OutgoingLaneOptions, 'lane' | 'onChange'> {
@@ -24,7 +24,7 @@ export interface PeerStats {
 }
 
 /** Long enough for the connections of a dead process to time out. */
-const TWIN_TICKS = 2 * (SILENT_TICKS + 1);
+const DUPLICATE_TICKS = 2 * (SILENT_TICKS + 1);
 
 /** About 5 s. A peer that we have reached dials back within this time if it can. */
 const ONE_WAY_TICKS = 15;
@@ -35,10 +35,10 @@ export class Peer {
   readonly options: PeerOptions;
   readonly #lanes: Readonly<Record<Lane, OutgoingLane>>;
   readonly #incoming = new Map<Lane, IncomingConnection>();
-  readonly #relief: RaftRelief;
+  readonly #backpressure: RaftBackpressure;
   /** A second process claimed the peer's name while the connection `of` was open. */
-  #rival:
-    | { readonly of: IncomingConnection; readonly isTwin: () => void; ticks: number }
+  #suspect:
+    | { readonly of: IncomingConnection; readonly onDuplicate: () => void; ticks: number }
     | undefined;
   #oneWayTicks = 0;
   #isConnected = false;
@@ -53,12 +53,12 @@ export class Peer {
         onChange: (_, reason) => this.#changed(reason),
       });
     this.#lanes = { control: lane('control'), log: lane('log'), bulk: lane('bulk') };
-    this.#relief = new RaftRelief(this.#lanes, options.now);
+    this.#backpressure = new RaftBackpressure(this.#lanes, options.now);
   }
 
   /** `from` and `to` are names without a server part. */
   send(message: Envelope, from: Address, to: Address): void {
-    this.#relief.send(message, from, to);
+    this.#backpressure.send(message, from, to);
   }
 
   stats(): PeerStats {
@@ -80,24 +80,24 @@ export class Peer {
   /**
    * Handles a second process that claims this peer's name. It may be a restart after a crash that
    * we have not detected yet. If the current connection stays alive instead, it is a duplicate, and
-   * `isTwin` is called.
+   * `onDuplicate` is called.
    */
-  doubt(isTwin: () => void): void {
+  suspectDuplicate(onDuplicate: () => void): void {
     const of = this.#incoming.get('control');
-    if (of !== undefined) this.#rival ??= { of, isTwin, ticks: 0 };
+    if (of !== undefined) this.#suspect ??= { of, onDuplicate, ticks: 0 };
   }
 
   /** Registers an incoming connection, replacing any earlier one on its lane. */
-  came(incoming: IncomingConnection): void {
+  addIncoming(incoming: IncomingConnection): void {
     const lane = incoming.lane as Lane;
     const before = this.#incoming.get(lane);
     this.#incoming.set(lane, incoming);
     before?.destroy();
-    for (const outgoing of Object.values(this.#lanes)) outgoing.hurry();
+    for (const outgoing of Object.values(this.#lanes)) outgoing.dialNow();
     this.#changed(undefined);
   }
 
-  went(incoming: IncomingConnection): void {
+  removeIncoming(incoming: IncomingConnection): void {
     const lane = incoming.lane as Lane;
     if (this.#incoming.get(lane) !== incoming) return;
     this.#incoming.delete(lane);
@@ -109,10 +109,10 @@ export class Peer {
     const isOneWay = this.#lanes.control.isUp && this.#incoming.size === 0;
     this.#oneWayTicks = isOneWay ? this.#oneWayTicks + 1 : 0;
     if (this.#oneWayTicks === ONE_WAY_TICKS) this.#changed(ONE_WAY);
-    const rival = this.#rival;
-    if (rival === undefined || ++rival.ticks < TWIN_TICKS) return;
-    this.#rival = undefined;
-    if (this.#incoming.get('control') === rival.of) rival.isTwin();
+    const suspect = this.#suspect;
+    if (suspect === undefined || ++suspect.ticks < DUPLICATE_TICKS) return;
+    this.#suspect = undefined;
+    if (this.#incoming.get('control') === suspect.of) suspect.onDuplicate();
   }
 
   /** Resolves when the queued messages have been sent or the connections have failed. */
@@ -130,11 +130,12 @@ export class Peer {
   #changed(reason: string | undefined): void {
     const isConnected =
       this.#incoming.size === LANES.length && Object.values(this.#lanes).every((lane) => lane.isUp);
-    const isNews = isConnected !== this.#isConnected || (!isConnected && reason !== this.#reason);
+    const hasChanged =
+      isConnected !== this.#isConnected || (!isConnected && reason !== this.#reason);
     this.#isConnected = isConnected;
     if (isConnected) this.#reason = undefined;
     else if (reason !== undefined) this.#reason = reason;
-    if (isNews && (isConnected || reason !== undefined)) {
+    if (hasChanged && (isConnected || reason !== undefined)) {
       this.options.onChange(isConnected, this.#reason);
     }
   }

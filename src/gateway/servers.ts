@@ -110,7 +110,7 @@ export class Servers {
     this.#publishClock(this.#agreedClock);
     const id = directory.claim(serverAddress(server));
     if (this.#thread !== undefined) directory.place(id, this.#thread.thread, 1);
-    this.#tell({ type: 'add', server, place: where });
+    this.#post({ type: 'add', server, place: where });
   }
 
   /** Removes a peer: closes its connections and refuses new ones. */
@@ -119,7 +119,7 @@ export class Servers {
     this.#publishClock(this.#agreedClock);
     this.#connected.delete(server);
     this.#options.directory.release(this.#options.directory.register(serverAddress(server)));
-    this.#tell({ type: 'remove', server });
+    this.#post({ type: 'remove', server });
   }
 
   /**
@@ -129,7 +129,7 @@ export class Servers {
    */
   forget(server: string): void {
     this.#identity?.know(server, undefined);
-    this.#tell({ type: 'know', server, disk: undefined });
+    this.#post({ type: 'know', server, disk: undefined });
   }
 
   /** The id of this server's data directory, or undefined if it has none. */
@@ -142,7 +142,7 @@ export class Servers {
     if (this.#identity === undefined || this.#identity.known[server]?.id === id) return;
     const disk = { id, life: 0 };
     this.#identity.know(server, disk);
-    this.#tell({ type: 'know', server, disk });
+    this.#post({ type: 'know', server, disk });
   }
 
   /** Resolves once the peer is connected in both directions. Rejects with `USAGE` or `CLOSED`. */
@@ -169,7 +169,7 @@ export class Servers {
       else if (this.#gateway === undefined) reject(DEAD);
       else {
         this.#questions.push({ resolve, reject });
-        this.#tell({ type: 'takeStats' });
+        this.#post({ type: 'takeStats' });
       }
     });
   }
@@ -201,17 +201,17 @@ export class Servers {
     const gateway = thread.channel(this.address);
     this.#gateway = gateway;
     this.#publishClock(undefined);
-    gateway.on('message', (message: FromGateway) => this.#hear(message));
+    gateway.on('message', (message: FromGateway) => this.#handle(message));
     gateway.once('close', () => this.#ended(gateway));
     const disk = this.#identity?.identity;
-    this.#tell({ type: 'open', cluster, server, place: this.#place, certs, disk });
+    this.#post({ type: 'open', cluster, server, place: this.#place, certs, disk });
     for (const [peer, known] of Object.entries(this.#identity?.known ?? {})) {
-      this.#tell({ type: 'know', server: peer, disk: known });
+      this.#post({ type: 'know', server: peer, disk: known });
     }
     for (const [peer, place] of this.#peers) {
       const id = directory.claim(serverAddress(peer));
       directory.place(id, thread.thread, 1);
-      this.#tell({ type: 'add', server: peer, place });
+      this.#post({ type: 'add', server: peer, place });
     }
   }
 
@@ -223,7 +223,7 @@ export class Servers {
     this.#waiting.clear();
   }
 
-  #hear(message: FromGateway): void {
+  #handle(message: FromGateway): void {
     switch (message.type) {
       case 'listening':
         // If the gateway restarts, it must listen on the same port.
@@ -262,7 +262,7 @@ export class Servers {
 
   async #answer(id: number, question: Readonly<Record<string, unknown>>): Promise<void> {
     const answer = await this.answerer(question).catch((error) => ({ refused: messageOf(error) }));
-    this.#tell({ type: 'answer', id, answer });
+    this.#post({ type: 'answer', id, answer });
   }
 
   /** Stores a peer's identity. A disk error here is only a warning, not a reason to stop. */
@@ -301,7 +301,7 @@ export class Servers {
     for (const server of [...this.#connected]) this.#changed(server, false, DEAD.message);
   }
 
-  #tell(message: ToGateway): void {
+  #post(message: ToGateway): void {
     this.#gateway?.postMessage(message);
   }
 

@@ -40,14 +40,14 @@ type Caller = Omit<Accepted, 'connection'>;
 
 export class SocketTransport implements Transport {
   readonly #certificates: Certificates | undefined;
-  #strangerCount = 0;
+  #rejectedCount = 0;
 
   constructor(certificates: Certificates | undefined) {
     this.#certificates = certificates;
   }
 
   get strangerCount(): number {
-    return this.#strangerCount;
+    return this.#rejectedCount;
   }
 
   dial(place: Place, handler: ConnectionHandler & { opened(): void }): Connection {
@@ -122,11 +122,11 @@ export class SocketTransport implements Transport {
     tls.on('secureConnection', (socket) => {
       const tcp = tcpSockets.get(endpointsOf(socket));
       const caller = tlsCaller(socket);
-      if (tcp !== undefined && caller.stranger === undefined) limit.markAuthenticated(tcp);
+      if (tcp !== undefined && caller.refusal === undefined) limit.markAuthenticated(tcp);
       take(socket, caller, accept);
     });
     tls.on('tlsClientError', (_, socket) => {
-      this.#strangerCount++;
+      this.#rejectedCount++;
       // Node reports a handshake timeout but leaves the socket open.
       socket.destroy();
     });
@@ -141,7 +141,7 @@ export class SocketTransport implements Transport {
     };
     return (socket: Socket): void =>
       peek(socket, (bytes) => {
-        if (bytes === undefined) this.#strangerCount++;
+        if (bytes === undefined) this.#rejectedCount++;
         else if (isTlsHandshake(bytes)) startTls(socket);
         else take(socket.resume(), rejectedCaller(NEEDS_TLS), accept);
       });
@@ -154,7 +154,7 @@ function acceptPlain(socket: Socket, limit: ConnectionLimit, accept: Accept): vo
     if (isTlsHandshake(bytes)) socket.write('this port does not use TLS\n');
   });
   const welcomed = (): void => limit.markAuthenticated(socket);
-  take(socket, { stranger: undefined, whyNotFrom: () => undefined, welcomed }, accept);
+  take(socket, { refusal: undefined, checkHost: () => undefined, welcomed }, accept);
 }
 
 function take(socket: Socket, caller: Caller, accept: Accept): void {
@@ -193,7 +193,7 @@ function endpointsOf({ remoteAddress, remotePort, localAddress }: Socket): strin
 }
 
 function rejectedCaller(reason: string): Caller {
-  return { stranger: reason, whyNotFrom: () => reason };
+  return { refusal: reason, checkHost: () => reason };
 }
 
 function tlsCaller(socket: TLSSocket): Caller {
@@ -201,8 +201,8 @@ function tlsCaller(socket: TLSSocket): Caller {
   const untrusted = whyUntrusted(socket, certificate);
   if (untrusted !== undefined) return rejectedCaller(untrusted);
   return {
-    stranger: undefined,
-    whyNotFrom: (host) => {
+    refusal: undefined,
+    checkHost: (host) => {
       if (hostMismatch(certificate, host) === undefined) return undefined;
       return `it knows this server at ${host}, which the certificate here does not name`;
     },

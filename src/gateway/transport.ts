@@ -35,9 +35,9 @@ export interface ConnectionHandler {
 export interface Accepted {
   readonly connection: Connection;
   /** Why the transport does not trust the peer, or undefined if it does. */
-  readonly stranger: string | undefined;
+  readonly refusal: string | undefined;
   /** Returns a reason if the peer's credentials do not match that host. */
-  whyNotFrom(host: string): string | undefined;
+  checkHost(host: string): string | undefined;
   /** Call when the hello is accepted. A transport without TLS then stops evicting the peer. */
   welcomed?(): void;
 }

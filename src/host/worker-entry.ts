@@ -12,8 +12,8 @@ import { LinkTable } from '../router/link-table.js';
 import { ThreadRouter } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskLog } from '../storage/disk-log.js';
-import { mendIfInDoubt } from '../storage/disk-mending.js';
-import { CUT_LOG } from '../storage/log-mending.js';
+import { repairIfInDoubt } from '../storage/disk-repair.js';
+import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
 import { performance } from '../timers.js';
 import type { Interest } from '../trace/event-ring.js';
@@ -201,7 +201,7 @@ class ThreadMain {
     if (storageDir === undefined) return new MemoryLog();
     const fsync = this.#boot.fsync ? 'always' : 'never';
     // Only then may the power have failed since the last life.
-    const where = incarnation === 1 ? mendIfInDoubt(storageDir, fsync) : undefined;
+    const where = incarnation === 1 ? repairIfInDoubt(storageDir, fsync) : undefined;
     if (where !== undefined) {
       const message = `${CUT_LOG} ${where}`;
       const line = { type: 'log', actor: name, at: this.#now(), level: 'warn' } as const;

@@ -28,11 +28,11 @@ import { hasCode } from '../errors.js';
 import { syncDirectory, syncFile } from '../storage/atomic-file.js';
 import { actorPath } from '../storage/data-directory.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
-import { repairDiskLog } from '../storage/disk-mending.js';
+import { repairDiskLog } from '../storage/disk-repair.js';
 import { PRIVATE_DIRECTORY } from '../storage/file-modes.js';
 import { removeTree, renameFile } from '../storage/held-files.js';
-import { CUT_LOG } from '../storage/log-mending.js';
 import { CorruptLogError } from '../storage/log-recovery.js';
+import { CUT_LOG } from '../storage/log-repair.js';
 import type { SegmentedLog } from '../storage/segmented-log.js';
 import { isInDoubt, SYNC_MARK, syncMarkOf } from '../storage/sync-mark.js';
 

@@ -11,9 +11,9 @@ import type { LogFiles } from '../storage/log-files.js';
 import {
   type Crash,
   type Failure,
+  HEALTHY_DISK,
   SimulatedDisk,
   type SimulatedLog,
-  SOUND_DISK,
   type DiskFaults as StorageFaults,
 } from '../storage/simulated-disk.js';
 import type { StoredSnapshots } from '../storage/snapshot-files.js';
@@ -43,7 +43,7 @@ export interface DiskFaults extends StorageFaults {
  * disk.setFaults(GOOD_DISK); // repairs it
  */
 export const GOOD_DISK: Readonly<DiskFaults> = {
-  ...SOUND_DISK,
+  ...HEALTHY_DISK,
   syncMicrosMin: 1000,
   isHung: false,
 };
@@ -286,7 +286,7 @@ export class SimDisk {
       const found = [...log.records()];
       this.#log = log;
       if (log.log.tornBytes() > 0) this.#kernel.sometimes('disk: torn tail');
-      if (log.log.hasDebris()) this.#kernel.violate('disk.recovery', 'a torn tail is left');
+      if (log.log.hasTornRemains()) this.#kernel.violate('disk.recovery', 'a torn tail is left');
       return found;
     } catch (error) {
       this.#disk.crash('process');

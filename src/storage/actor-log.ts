@@ -13,7 +13,7 @@ export const RECORD_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * Whether `sync` waits for the disk. With `never`, a power failure may lose any part of the latest
- * writes, and the next start truncates the log after its valid prefix (`log-mending.ts`).
+ * writes, and the next start truncates the log after its valid prefix (`log-repair.ts`).
  */
 export type FsyncPolicy = 'always' | 'never';
 

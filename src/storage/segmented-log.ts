@@ -230,7 +230,7 @@ export class SegmentedLog implements ActorLog {
   }
 
   /** For tests: whether recovery left part of a torn tail at the write position. */
-  hasDebris(): boolean {
+  hasTornRemains(): boolean {
     return this.#file?.read(this.#offset, this.#tornBytes).some(Boolean) === true;
   }
 

@@ -16,7 +16,7 @@ import type { FsyncPolicy } from './actor-log.js';
 import { type Crc32, crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { LOG_ID_BYTES } from './log-format.js';
-import { repairLog } from './log-mending.js';
+import { repairLog } from './log-repair.js';
 import type { SegmentSizes } from './segment-sizes.js';
 import { SegmentedLog } from './segmented-log.js';
 import { Directory, Image } from './simulated-files.js';
@@ -43,7 +43,7 @@ export interface DiskFaults {
   isFull: boolean;
 }
 
-export const SOUND_DISK: Readonly<DiskFaults> = {
+export const HEALTHY_DISK: Readonly<DiskFaults> = {
   syncMicrosMin: 100,
   syncMicrosMean: 0,
   stallChance: 0,
@@ -103,7 +103,7 @@ export class SimulatedDisk {
     this.#options = options;
     this.#random = options.random;
     this.name = options.name;
-    this.faults = { ...SOUND_DISK, ...options.faults };
+    this.faults = { ...HEALTHY_DISK, ...options.faults };
   }
 
   /** Opens the log for a new incarnation. The previous one must have crashed or been closed. */
@@ -129,7 +129,7 @@ export class SimulatedDisk {
    * Repairs a log without fsync, as a system does when it starts. Returns the position at which the
    * log was truncated, if any.
    */
-  mend(): string | undefined {
+  repair(): string | undefined {
     if (this.#isSynced !== false) return undefined;
     const { log, cutAt } = repairLog({
       files: () => new IncarnationFiles(this, this.#directory),

@@ -1,12 +1,12 @@
 import { test } from 'tap';
 import {
+  answerMismatch,
   decodeAnswer,
   decodeHello,
   encodeGreeting,
   type Hello,
   helloOf,
   refusalOf,
-  whyNotMeant,
 } from '../../src/gateway/hello.js';
 
 const disk = { id: 'disk', life: 5 };
@@ -38,10 +38,10 @@ test('gateway: whoever belongs to the cluster is welcome, all others hear why no
 });
 
 test('gateway: a dialler takes nobody for the server that it means but that one', (t) => {
-  t.equal(whyNotMeant(b, a, 'b'), undefined);
-  t.match(whyNotMeant(a, a, 'b'), /connection refused/, 'its own hello is no answer');
-  t.match(whyNotMeant({ ...b, server: 'c' }, a, 'b'), /server 'c'/);
-  t.match(whyNotMeant({ ...b, cluster: 'test' }, a, 'b'), /cluster 'test'/);
+  t.equal(answerMismatch(b, a, 'b'), undefined);
+  t.match(answerMismatch(a, a, 'b'), /connection refused/, 'its own hello is no answer');
+  t.match(answerMismatch({ ...b, server: 'c' }, a, 'b'), /server 'c'/);
+  t.match(answerMismatch({ ...b, cluster: 'test' }, a, 'b'), /cluster 'test'/);
   t.end();
 });
 

@@ -41,7 +41,7 @@ class FarEnd {
       self: { ...IDENTITY, server: 'a', instance: '1' },
       transport: { dial: (_, handler) => this.#dial(handler) } as Transport,
       now: () => this.now,
-      judge: () => undefined,
+      authenticate: () => undefined,
       onChange: (isUp, reason) => this.changes.push(reason ?? isUp),
     });
   }
@@ -213,7 +213,7 @@ test('lane: it dials again, at first at once, and then with pauses', (t) => {
     dials.push(far.dials);
   }
   t.same(dials.slice(0, 8), [2, 2, 3, 3, 3, 4, 4, 4]);
-  far.lane.hurry();
+  far.lane.dialNow();
   t.equal(far.dials, (dials.at(-1) as number) + 1, 'at once when the other shows that it is there');
   t.end();
 });

@@ -4,7 +4,7 @@ import { test } from 'tap';
 import { stream } from '../../src/random/prng.js';
 import type { FsyncPolicy } from '../../src/storage/actor-log.js';
 import { openDiskLog } from '../../src/storage/disk-log.js';
-import { mendIfInDoubt } from '../../src/storage/disk-mending.js';
+import { repairIfInDoubt } from '../../src/storage/disk-repair.js';
 import { SimulatedDisk, type SimulatedLog } from '../../src/storage/simulated-disk.js';
 import { SYNC_MARK } from '../../src/storage/sync-mark.js';
 
@@ -55,7 +55,7 @@ class Model {
   problemAfterCrash(): string | undefined {
     const kind = this.random.below(4) === 0 ? 'process' : 'power';
     this.disk.crash(kind);
-    if (this.disk.mend() !== undefined) this.cuts++;
+    if (this.disk.repair() !== undefined) this.cuts++;
     const log = this.disk.open();
     const found = [...log.records()].map((it) => Buffer.from(it).toString());
     const first = log.log.firstSequence();
@@ -116,7 +116,7 @@ test('unsynced log: damage is cut only where a power failure explains it', async
     const directory = join(t.testdir(), String(at));
     mkdirSync(directory);
     damaged(directory, written, isClosed);
-    const where = mendIfInDoubt(directory, opened);
+    const where = repairIfInDoubt(directory, opened);
     const what = `${written}, ${isClosed ? 'closed' : 'killed'}, then ${opened}`;
     t.equal(where !== undefined, isCut, what);
     const read = () => {
@@ -133,6 +133,6 @@ test('unsynced log: damage is cut only where a power failure explains it', async
 test('unsynced log: one of an older release, which left no mark, is taken for one', async (t) => {
   const directory = t.testdir();
   damaged(directory, 'always', true);
-  t.match(mendIfInDoubt(directory, 'never'), /^byte 552 of .*00000001\.log$/);
-  t.equal(mendIfInDoubt(directory, 'never'), undefined, 'once');
+  t.match(repairIfInDoubt(directory, 'never'), /^byte 552 of .*00000001\.log$/);
+  t.equal(repairIfInDoubt(directory, 'never'), undefined, 'once');
 });

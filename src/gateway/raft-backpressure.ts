@@ -20,7 +20,7 @@ const KEEPALIVE_MICROS: Micros = 50_000;
 
 type Lanes = Readonly<Record<Lane, Pick<OutgoingLane, 'send' | 'takenBytes' | 'settledBytes'>>>;
 
-export class RaftRelief {
+export class RaftBackpressure {
   readonly #lanes: Lanes;
   readonly #now: () => Micros;
   /** The followers that have been sent a keepalive in the current interval. */

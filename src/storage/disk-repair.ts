@@ -1,9 +1,9 @@
-/** Applies `log-mending.ts` to a real disk. */
+/** Applies `log-repair.ts` to a real disk. */
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { FsyncPolicy } from './actor-log.js';
 import { LOG_ID_BYTES } from './log-format.js';
-import { type RepairedLog, type RepairOptions, repairLog } from './log-mending.js';
+import { type RepairedLog, type RepairOptions, repairLog } from './log-repair.js';
 import { NodeFiles } from './node-files.js';
 import { isInDoubt, syncMarkOf } from './sync-mark.js';
 
@@ -21,7 +21,7 @@ export function repairDiskLog(directory: string, read?: RepairOptions['read']): 
  * Call before an actor's first incarnation. Repairs the log if a power failure may have corrupted
  * it, and then marks it as synced. Returns the position at which the log was truncated, if any.
  */
-export function mendIfInDoubt(directory: string, fsync: FsyncPolicy): string | undefined {
+export function repairIfInDoubt(directory: string, fsync: FsyncPolicy): string | undefined {
   if (!isInDoubt(directory, fsync)) return undefined;
   const { log, cutAt } = repairDiskLog(directory);
   log.close();

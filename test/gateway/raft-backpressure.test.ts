@@ -2,7 +2,7 @@ import { test } from 'tap';
 import type { Envelope } from '../../actors/ports.js';
 import { appendHeader, decodeMessage, snapshotHeader } from '../../actors/raft/wire.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
-import { RaftRelief } from '../../src/gateway/raft-relief.js';
+import { RaftBackpressure } from '../../src/gateway/raft-backpressure.js';
 
 class StillLane {
   readonly got: Envelope[] = [];
@@ -18,7 +18,7 @@ class StillLane {
 function link() {
   const lanes = { control: new StillLane(), log: new StillLane(), bulk: new StillLane() };
   const clock = { now: 0 };
-  const relief = new RaftRelief(lanes, () => clock.now);
+  const relief = new RaftBackpressure(lanes, () => clock.now);
   const send = (kind: Envelope['kind'], payload: Uint8Array, to = 'one'): void => {
     const head = { from: 'leader', to, rpc: 'none', incarnation: 1, correlation: 0 } as const;
     relief.send({ ...head, kind, payload }, head.from, to);
