@@ -255,7 +255,7 @@ test('gateway: what cannot be started says what to do', async (t) => {
   const { a } = await pairOf(t);
   const start = (options: object) => serverOf(t, 'c', options);
   await t.rejects(start({ listen: a.place }), { code: 'LISTEN', message: /port is in use/ });
-  await t.rejects(start({ listen: '0.0.0.0:0' }), { code: 'USAGE', message: /needs 'certs'/ });
+  await t.rejects(start({ listen: '0.0.0.0:0' }), { code: 'USAGE', message: /set 'certs'/ });
   const peers = { b: 'b.example' };
   await t.rejects(start({ peers }), { code: 'USAGE', message: /not a loopback address/ });
   await t.rejects(start({ peers: { c: a.place } }), { code: 'USAGE', message: /itself/ });
