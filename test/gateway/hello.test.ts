@@ -26,7 +26,7 @@ test('gateway: whoever belongs to the cluster is welcome, all others hear why no
   t.match(judge({ server: 'b' }), /also named 'b'/);
   t.match(judge({ to: 'c' }), /named 'b', not 'c'/);
   t.match(judge({ server: 'd' }), /does not list 'd' as a member/);
-  t.match(judge({ protocol: 2 }), /version 1 .* not 2/);
+  t.match(judge({ protocol: 99 }), /version \d+ .* not 99/);
   t.equal(judge({ disk: { id: 'disk', life: 6 } }), undefined, 'it was started again');
   t.match(
     judge({ disk: { id: 'other', life: 6 } }),
@@ -49,8 +49,8 @@ test('gateway: greetings arrive as they were sent, and nothing else is one', (t)
   t.same(decodeHello(encodeGreeting(toB)), toB);
   t.same(decodeAnswer(encodeGreeting(b)), b);
   t.same(decodeAnswer(encodeGreeting({ refused: 'no' })), { refused: 'no' });
-  const later = { ...toB, protocol: 2, lane: 'express', more: {} } as unknown as Hello;
-  t.match(decodeHello(encodeGreeting(later)), { protocol: 2 }, 'a later one can be refused');
+  const later = { ...toB, protocol: 99, lane: 'express', more: {} } as unknown as Hello;
+  t.match(decodeHello(encodeGreeting(later)), { protocol: 99 }, 'a later one can be refused');
   for (const text of ['', '5', 'null', '[]', '{}', '{"protocol":1}', 'GET /']) {
     const bytes = new TextEncoder().encode(text);
     t.throws(() => decodeHello(bytes), { message: /handshake|hello/ }, text);

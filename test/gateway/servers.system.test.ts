@@ -260,6 +260,9 @@ test('gateway: what cannot be started says what to do', async (t) => {
   await t.rejects(start({ peers }), { code: 'USAGE', message: /not a loopback address/ });
   await t.rejects(start({ peers: { c: a.place } }), { code: 'USAGE', message: /itself/ });
   await t.rejects(start({ peers: { 'a@b': a.place } }), { code: 'USAGE', message: /name/ });
-  await t.rejects(start({ certs: t.testdir({}) }), { code: 'INPUT', message: /no .*ca\.crt/ });
+  await t.rejects(start({ certs: t.testdir({}) }), {
+    code: 'INPUT',
+    message: /ca\.crt does not exist/,
+  });
   await t.rejects(a.system.servers.connected('z'), { code: 'USAGE', message: /no server 'z'/ });
 });
