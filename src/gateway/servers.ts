@@ -309,7 +309,7 @@ export class Servers {
   #checkedPlace(text: string): Place {
     const place = parsePlace(text);
     if (this.#options.certs !== undefined || isLoopback(place.host)) return place;
-    const message = `${text} is not a loopback address: set 'certs' to a folder of TLS certificates`;
+    const message = `${text} is not a loopback address: set 'certs' to a folder of certificates`;
     throw new ConclaveError('USAGE', message);
   }
 }
@@ -317,6 +317,6 @@ export class Servers {
 /** Returns the name if it is valid, or else throws `USAGE`. */
 export function checkedName(server: string): string {
   if (SERVER_NAME.test(server)) return server;
-  const message = `invalid server name '${server}': use 1-63 letters, digits, '.', '-' or '_'`;
+  const message = `invalid server name '${server}': use 1 to 63 letters, digits, '.', '-' or '_'`;
   throw new ConclaveError('USAGE', message);
 }
