@@ -1,4 +1,4 @@
-/** The follower's side of replication: what it accepts, and what it answers (Raft §5.3). */
+/** The follower's side of log replication: handling AppendEntries (Raft §5.3). */
 
 import { draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
@@ -19,18 +19,20 @@ import { armElection, postponeIn } from './timing.js';
 
 type Append = EventOf<'appendEntries'>;
 
-/** A message of an old leader: the answer's term deposes it (Raft §5.1). */
+/**
+ * Rejects an append from an older term. The reply's term makes the sender step down (Raft §5.1).
+ */
 export function rejectStaleAppend(context: RaftContext, event: Append): Result {
   return [context, [reject(context, event, event.prevIndex)]];
 }
 
-/** Entries, or a heartbeat, of the current term's leader. */
+/** Handles entries, or a heartbeat, from the leader of the current or a newer term. */
 export function acceptAppend(context: RaftContext, event: Append): Result {
   const led = saveHardState(context, follows(context, event));
   return joined(led, take(withVoteFloor(led[0], event), event));
 }
 
-/** Only a leader sends these: the node follows it, and puts off its own election. */
+/** Records the sender as the leader, adopts its term and restarts the election timeout. */
 export function follows(
   context: RaftContext,
   event: { readonly from: string; readonly now: number; readonly term: number },
@@ -46,7 +48,7 @@ export function follows(
 function take(context: RaftContext, event: Append): Result {
   const { prevIndex, prevTerm, count } = event;
   const { log, commitIndex } = context;
-  // What is committed agrees with every leader, compacted or not (Raft §5.4; B8).
+  // Committed entries match every leader's log, even if compacted here (Raft §5.4; B8).
   if (prevIndex < commitIndex) return [context, accept(context, event, commitIndex)];
   if (termAt(log, prevIndex) !== prevTerm) {
     return [context, [reject(context, event, prevIndex)]];
@@ -55,11 +57,14 @@ function take(context: RaftContext, event: Append): Result {
   const stored = store(context, event);
   const next = stored[0];
   const answered = joined(stored, [next, accept(next, event, matchIndex)]);
-  // Never beyond what this message has verified (Raft §5.3, receiver rule 5; B3).
+  // Commit only entries that this message showed to match (Raft Figure 2, receiver rule 5; B3).
   return joined(answered, commitTo(next, Math.min(event.commitIndex, matchIndex)));
 }
 
-/** Removes entries only from the first that conflicts (Raft §5.3, receiver rules 3 and 4; B2). */
+/**
+ * Appends the new entries. The log is truncated only at a real conflict, because a delayed message
+ * must not remove entries that were acknowledged (Raft Figure 2, receiver rules 3 and 4; B2).
+ */
 function store(context: RaftContext, event: Append): Result {
   const { prevIndex, count, entries, configurations, now } = event;
   const conflict = firstConflict(context.log, prevIndex + 1, event.runs);
@@ -78,7 +83,7 @@ function store(context: RaftContext, event: Append): Result {
   return [next, [{ type: 'persistEntries', first, runs, skip, entries, token }]];
 }
 
-/** A node applies what is committed, in order, once. */
+/** Raises the commit index and applies the newly committed entries in order. */
 export function commitTo(context: RaftContext, index: Index): Result {
   if (index <= context.commitIndex) return [context, []];
   const first = context.commitIndex + 1;
@@ -88,14 +93,15 @@ export function commitTo(context: RaftContext, index: Index): Result {
   const next = draftOf(context);
   next.commitIndex = index;
   if (incoming === null || incoming.lastIndex > index) return [next, [apply]];
-  // A snapshot that was on its way would bring nothing new: its pieces are let go (L12).
+  // The snapshot being received is now obsolete, so drop its chunks (L12).
   next.incoming = null;
   return [next, [apply, { type: 'dropChunks' }]];
 }
 
 /**
- * The log agrees with the leader's up to `matchIndex`; what is acknowledged is on disk. Where that
- * takes long the leader hears at once what is there already: a heartbeat waits for no disk.
+ * Acknowledges the log up to `matchIndex`, once those entries are on disk. If the disk is slow, the
+ * follower first acknowledges the part that is already durable, so that the leader does not mistake
+ * a slow disk for a dead follower.
  */
 function accept(context: RaftContext, event: Append, matchIndex: Index): RaftEffect[] {
   const { durableIndex } = context;
@@ -108,8 +114,8 @@ function accept(context: RaftContext, event: Append, matchIndex: Index): RaftEff
 }
 
 /**
- * Says where to look next: the last entry at or below the one asked for whose term is not newer
- * than the leader's there. One round trip then passes over a whole term (Raft §5.3).
+ * Rejects an append, with a hint: the last local entry at or before `prevIndex` whose term is at
+ * most `prevTerm`. The leader can then skip a whole term per round trip (Raft §5.3).
  */
 function reject(context: RaftContext, event: Append, rejectedIndex: Index): RaftEffect {
   const { log } = context;
@@ -120,9 +126,9 @@ function reject(context: RaftContext, event: Append, rejectedIndex: Index): Raft
 }
 
 /**
- * The round that an answer confirms. Each term counts its rounds anew, and the answer bears the
- * term of who answers: a message that comes late from a leader's earlier term must confirm nothing
- * when that leader is in office again, in the term of the answer (H3).
+ * The heartbeat round to echo in a reply, or 0 if the request is from another term. Rounds restart
+ * in every term and the reply carries the follower's term. Echoing an old round could therefore
+ * confirm reads for a leader that has since been re-elected (H3).
  */
 export function answeredRound(
   { currentTerm }: RaftContext,
@@ -150,7 +156,7 @@ function answer(
   return { type: 'send', to: event.from, message, after };
 }
 
-/** Two leaders of one term cannot be: better no node than a wrong one (S1). */
+/** Two leaders in one term violate Election Safety (S1). Crash rather than corrupt the log. */
 export function failOnSecondLeader(context: RaftContext, event: { from: string }): Result {
   throw new Error(`'${context.id}' and '${event.from}' both lead term ${context.currentTerm}`);
 }

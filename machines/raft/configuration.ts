@@ -1,29 +1,29 @@
 /**
- * Who the members are, and what a majority of them is. During a change of membership both the old
- * and the new voters must agree to everything (joint consensus, Raft §6).
+ * Cluster configurations and their quorums. During a membership change, every decision needs a
+ * majority of both the old and the new voters (joint consensus, Raft §6).
  */
 
-/** The name of a node; the actor's address. */
+/** A node's name, which is also its actor address. */
 export type NodeId = string;
 
 /**
- * Sorted lists without repetitions; no node votes and learns at once (D16). It is joint while
- * `outgoing` has members.
+ * The members of a Raft group. Each list is sorted and has no duplicates, and no node is both a
+ * voter and a learner (D16). The configuration is joint while `outgoing` is not empty.
  */
 export interface Configuration {
-  /** The voters; in a joint configuration, those of the new one. */
+  /** The voters. In a joint configuration, these are the new voters. */
   readonly voters: readonly NodeId[];
-  /** The voters of the old configuration while it is joint; else none. */
+  /** The old voters of a joint configuration; otherwise empty. */
   readonly outgoing: readonly NodeId[];
-  /** Receive the log and do not count (thesis §4.2.1). */
+  /** Members that receive the log but do not vote or count toward a quorum (thesis §4.2.1). */
   readonly learners: readonly NodeId[];
-  /** Voters of the old configuration that become learners when the joint one is left. */
+  /** Old voters that become learners when the joint configuration ends. */
   readonly learnersNext: readonly NodeId[];
   /** The epoch of the request that produced this configuration; see `Membership.epoch`. */
   readonly epoch?: number;
 }
 
-/** What a caller wants the members to be. */
+/** The voters and learners that a membership change should result in. */
 export interface Membership {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
@@ -34,10 +34,10 @@ export interface Membership {
   readonly epoch?: number;
 }
 
-/** The configuration of a node that waits to be told: it has no members and cannot campaign. */
+/** The configuration of a joining node. It cannot campaign until a leader adds it as a voter. */
 export const NO_MEMBERS: Configuration = simpleConfiguration({ voters: [], learners: [] });
 
-/** More members than this are refused: quorums of so many are slow and nobody meant it. */
+/** The largest group allowed. A larger one would be slow and is almost certainly a mistake. */
 export const MEMBERS_MAX = 31;
 
 export function simpleConfiguration({ voters, learners, epoch }: Membership): Configuration {
@@ -66,12 +66,12 @@ export function jointConfiguration(from: Configuration, to: Membership): Configu
   };
 }
 
-/** `C_new`: what is in force when the joint configuration has been left. */
+/** `C_new`: the configuration that follows a joint configuration. */
 export function afterJoint(joint: Configuration): Configuration {
   return simpleConfiguration({ ...joint, learners: [...joint.learners, ...joint.learnersNext] });
 }
 
-/** Everybody that receives the log, sorted. */
+/** All voters and learners, sorted. */
 export function membersOf(configuration: Configuration): readonly NodeId[] {
   const { voters, outgoing, learners } = configuration;
   return sorted([...voters, ...outgoing, ...learners]);
@@ -81,12 +81,12 @@ export function isVoter({ voters, outgoing }: Configuration, id: NodeId): boolea
   return voters.includes(id) || outgoing.includes(id);
 }
 
-/** Everybody whose vote counts, sorted. */
+/** All voters, old and new, sorted. */
 export function votersOf({ voters, outgoing }: Configuration): readonly NodeId[] {
   return outgoing.length === 0 ? voters : sorted([...voters, ...outgoing]);
 }
 
-/** Whether those for whom `agrees` holds are a quorum; a node without members never is one. */
+/** Whether the nodes for which `agrees` is true form a quorum. Always false without voters. */
 export function isQuorum(configuration: Configuration, agrees: (id: NodeId) => boolean): boolean {
   const { voters, outgoing } = configuration;
   return isMajority(voters, agrees) && (outgoing.length === 0 || isMajority(outgoing, agrees));
@@ -107,7 +107,7 @@ export function quorumValue(configuration: Configuration, reached: (id: NodeId) 
 
 function majorityValue(voters: readonly NodeId[], reached: (id: NodeId) => number): number {
   const values = voters.map(reached);
-  // Not sorted: there are few, and every answer of a follower asks.
+  // Quadratic, but faster than sorting so few values. This runs for every follower reply.
   let most = 0;
   for (const value of values) {
     if (value <= most) continue;
@@ -128,7 +128,7 @@ export function isSameConfiguration(a: Configuration, b: Configuration): boolean
   );
 }
 
-/** What is wrong with the membership that a caller wants, or undefined. */
+/** Returns the reason why a requested membership is invalid, or undefined if it is valid. */
 export function membershipProblem({ voters, learners }: Membership): string | undefined {
   const all = [...voters, ...learners];
   if (voters.length === 0) return 'a membership needs at least one voter';

@@ -1,11 +1,11 @@
 /**
- * Copies of a node's state. They name every field, because V8 takes ten times as long for
- * `{ ...context }` when copies are made of copies, and gives each of them a shape of its own, which
- * slows down all that reads them.
+ * Fast shallow copies of a node's state. Each field is listed because `{ ...context }` is about ten
+ * times slower in V8 when copying a copy. Spreading also gives each copy a new hidden class, which
+ * slows down all code that reads it.
  */
 import type { LeaderState, Progress, RaftContext } from './state.js';
 
-/** A copy that nobody else has yet: its fields may be set. */
+/** A fresh copy that is not shared yet, so it is safe to mutate. */
 export type Draft<T> = { -readonly [K in keyof T]: T[K] };
 
 export function draftOf(context: RaftContext): Draft<RaftContext> {

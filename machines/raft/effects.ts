@@ -1,4 +1,6 @@
-/** What a Raft node asks of its ports: one union, plain data. */
+/**
+ * The effects that the Raft machine emits. They are plain data, and the Raft actor performs them.
+ */
 import type { Configuration, NodeId } from './configuration.js';
 import type { Index, LogMetadata, SnapshotMetadata, Term, TermCount } from './log-metadata.js';
 import type {
@@ -10,7 +12,7 @@ import type {
   Waiter,
 } from './messages.js';
 
-/** Messages without payload; those with entries or snapshots have effects of their own. */
+/** Messages without a payload. Entries and snapshots use `replicate` and `sendSnapshot` instead. */
 export type PlainMessage =
   | {
       readonly type: 'preVote' | 'requestVote';
@@ -32,7 +34,10 @@ export type PlainMessage =
 
 export type Refusal = 'notLeader' | 'busy' | 'invalid' | 'timeout' | 'stale';
 
-/** How a request for a transfer or a change of membership ended. */
+/**
+ * The result of a leadership transfer or membership change. On failure, `error` is a code, `detail`
+ * explains it, and `leader` is the leader known to the node that replied.
+ */
 export type AdminOutcome =
   | { readonly ok: true }
   | {
@@ -42,7 +47,7 @@ export type AdminOutcome =
       readonly detail: string;
     };
 
-/** What a node tells about itself. */
+/** A node's own view of its role, log and configuration. */
 export interface RaftStatus {
   readonly id: NodeId;
   readonly currentTerm: Term;
@@ -56,7 +61,7 @@ export interface RaftStatus {
 }
 
 export type RaftEffect =
-  /** Term and vote in one record: two could be torn apart (A2). */
+  /** Writes the term and vote in one record, so that a crash cannot keep only one of them (A2). */
   | {
       readonly type: 'persistHardState';
       readonly currentTerm: Term;
@@ -64,8 +69,8 @@ export type RaftEffect =
       readonly token: number;
     }
   /**
-   * The entries from `first` on replace what the log has there: into the cache and onto the disk.
-   * The first `skip` of the packed entries are there already.
+   * Replaces the log from index `first` onward, in the cache and on disk. The first `skip` packed
+   * entries are already in the log and are not written again.
    */
   | {
       readonly type: 'persistEntries';
@@ -75,19 +80,19 @@ export type RaftEffect =
       readonly entries: Uint8Array;
       readonly token: number;
     }
-  /** The same for an entry of the protocol's own: a no-op, or a configuration. */
+  /** Appends an entry that Raft itself created: a no-op or a configuration. */
   | {
       readonly type: 'persistOwnEntry';
       readonly index: Index;
       readonly term: Term;
-      /** Null: the no-op at the start of a term. */
+      /** Null for the no-op at the start of a term. */
       readonly configuration: Configuration | null;
       readonly token: number;
     }
   /**
-   * Writes a snapshot, whose bytes are given or (`incoming`) have been received, and behind it, if
-   * it `writesTail`, what of the log is not in it. `log` is what is left of the log after it; a
-   * `reset` drops all entries.
+   * Writes a snapshot. `bytes` is `incoming` if its chunks came from the leader. `log` describes
+   * the log after compaction, and `isReset` drops all entries. If `writesTail` is set, the
+   * remaining entries are rewritten after the snapshot.
    */
   | {
       readonly type: 'persistSnapshot';
@@ -101,7 +106,7 @@ export type RaftEffect =
       readonly firstToken: number;
       readonly token: number;
     }
-  /** The snapshot at that index is on disk: older ones, and records before `before`, may go. */
+  /** The snapshot is durable. Older snapshots and records before token `before` can be deleted. */
   | { readonly type: 'forgetRecords'; readonly before: number; readonly snapshotIndex: Index }
   | {
       readonly type: 'send';
@@ -109,14 +114,14 @@ export type RaftEffect =
       readonly message: PlainMessage;
       readonly after: 'now' | 'durable';
     }
-  /** Sends the entries `first … last` (none when last < first), in parallel with the own disk. */
+  /** Sends entries `first … last` (none if last < first) without waiting for the local disk. */
   | (AppendEntries & {
       readonly type: 'replicate';
       readonly to: NodeId;
       readonly first: Index;
       readonly last: Index;
     })
-  /** Sends a piece of the snapshot at `lastIndex`, which stays pinned until it is released. */
+  /** Sends one chunk of the snapshot at `lastIndex`, and pins it until `releaseSnapshot`. */
   | {
       readonly type: 'sendSnapshot';
       readonly to: NodeId;
@@ -126,21 +131,21 @@ export type RaftEffect =
       readonly offset: number;
     }
   | { readonly type: 'releaseSnapshot'; readonly to: NodeId }
-  /** A snapshot of the service that came too late: nothing will name it. */
+  /** Deletes a snapshot from the service that a newer snapshot has already superseded. */
   | { readonly type: 'discardSnapshot'; readonly bytes: SnapshotBytes }
-  /** Keeps a piece of a snapshot that is being received; offset 0 begins anew. */
+  /** Stores one chunk of an incoming snapshot. Offset 0 starts a new snapshot. */
   | { readonly type: 'storeChunk'; readonly offset: number; readonly bytes: Uint8Array }
   | { readonly type: 'dropChunks' }
-  /** The entries `first … last` are committed: the service applies them, in order. */
+  /** Passes the committed entries `first … last` to the service, in order. */
   | {
       readonly type: 'apply';
       readonly first: Index;
       readonly last: Index;
       readonly runs: readonly TermCount[];
     }
-  /** The service takes the state of the snapshot that was just installed, in the same order. */
+  /** Restores the service from the snapshot just installed. Ordered with `apply` effects. */
   | { readonly type: 'restore'; readonly snapshot: SnapshotMetadata }
-  /** Answers proposals: entry `first + i` is that of waiter i. No promise that they commit. */
+  /** Tells waiter i that its proposal is at index `first + i`. The entry may still be lost. */
   | {
       readonly type: 'admit';
       readonly first: Index;
@@ -155,15 +160,17 @@ export type RaftEffect =
       readonly term: Term;
       readonly leader: NodeId | null;
     }
-  /** The state after `index`, or later, may be read now. */
+  /** Allows the waiters to read any state that has applied at least `index`. */
   | {
       readonly type: 'answerReads';
       readonly index: Index;
       readonly waiters: readonly Waiter[];
-      /** `lease`: no round of messages was needed. */
+      /**
+       * How leadership was confirmed: by a heartbeat round, or by the lease without any messages.
+       */
       readonly by: 'round' | 'lease';
     }
-  /** The service is told that this node holds office from now on, or does not any more. */
+  /** Notifies the service that this node became the leader or stepped down. */
   | { readonly type: 'tellOffice'; readonly isLeader: boolean; readonly term: Term }
   /** Warns the operator that `node` has lost entries that it acknowledged, up to `index`. */
   | { readonly type: 'reportLostEntries'; readonly node: NodeId; readonly index: Index }

@@ -1,4 +1,4 @@
-/** Elections: who asks for votes, who gives them, and who has won (Raft §5.2, §5.4.1). */
+/** Leader election: requesting, granting and counting votes (Raft §5.2, §5.4.1). */
 import { isQuorum, isVoter, type NodeId, votersOf } from './configuration.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
 import { isUpToDate, lastTerm, type PlacedConfiguration } from './log-metadata.js';
@@ -17,7 +17,7 @@ import { armElection, postponeElection, shortestTimeout } from './timing.js';
 
 type Request = EventOf<'preVote'> | EventOf<'requestVote'>;
 
-/** A node that sees a later term forgets its vote and its leader (Raft §5.1). */
+/** If `term` is newer, moves to it and clears the vote and the known leader (Raft §5.1). */
 export function adopt(context: RaftContext, term: number): RaftContext {
   if (term <= context.currentTerm) return context;
   return changeContext(context, {
@@ -28,15 +28,15 @@ export function adopt(context: RaftContext, term: number): RaftContext {
   });
 }
 
-/** The reducer for a message of which only the newer term matters. */
+/** Adopts and persists the message's term, and ignores the rest of the message. */
 export function adoptTerm(context: RaftContext, event: { readonly term: number }): Result {
   return saveHardState(context, [adopt(context, event.term), []]);
 }
 
 /**
- * Whether this node may stand for election: as a voter of the effective configuration, or, until
- * that is committed, of one before it. A server that is being removed may be the only one with a
- * log that can win; its own vote does not count then (thesis §4.2.2).
+ * Whether this node may start an election. It must be a voter in the latest configuration or, while
+ * that one is uncommitted, in the previous one. A node that is being removed may have the only log
+ * that can win, so it campaigns without counting its own vote (thesis §4.2.2).
  */
 export function canCampaign(context: RaftContext): boolean {
   const { id, log, commitIndex } = context;
@@ -51,9 +51,10 @@ export function canCampaign(context: RaftContext): boolean {
 }
 
 /**
- * Whether a leader was heard too recently for an election (thesis §4.2.3): a server that was
- * removed or cut off cannot depose a leader that works, and a lease holds. A leader that a slow
- * disk has stopped for a moment works, too.
+ * Leader stickiness (thesis §4.2.3): true if this node is the leader, or had contact with the
+ * leader within the minimum election timeout. Such a node refuses votes, so a removed or
+ * partitioned node cannot depose a healthy leader. Leases depend on this rule. The timeout grows on
+ * slow disks, so a leader that stalls briefly on its disk still counts as alive.
  */
 export function isLoyal(context: RaftContext, now: Micros): boolean {
   const { options, contactAt, leader } = context;
@@ -62,7 +63,7 @@ export function isLoyal(context: RaftContext, now: Micros): boolean {
   return contactAt !== null && now < contactAt + shortestTimeout(context, now);
 }
 
-/** Asks around whether an election would be won, in a term that nobody enters (thesis §9.6). */
+/** Starts a pre-vote: asks whether this node could win, without raising any term (thesis §9.6). */
 export function askPreVotes(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event) ?? context.electionDeadline;
   const asking = changeContext(context, {
@@ -75,7 +76,7 @@ export function askPreVotes(context: RaftContext, event: RaftEvent): Result {
   return chain([postponeElection(asking, now), sends], (next) => armElection(next, now));
 }
 
-/** A new term, a vote for itself, and the question to all others (Raft §5.2). */
+/** Starts an election: increments the term, votes for itself and requests votes (Raft §5.2). */
 export function campaign(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event) ?? context.electionDeadline;
   const currentTerm = context.currentTerm + 1;
@@ -110,7 +111,7 @@ function requests(
     .map((to) => ({ type: 'send', to, message, after: type === 'preVote' ? 'now' : 'durable' }));
 }
 
-/** One vote a term, for a log that is at least as complete (Raft §5.2, §5.4.1). */
+/** Grants at most one vote per term, and only to an up-to-date log (Raft §5.2, §5.4.1). */
 export function answerVote(context: RaftContext, event: EventOf<'requestVote'>): Result {
   const { from, now } = event;
   const known = adopt(context, event.term);
@@ -128,8 +129,8 @@ export function answerVote(context: RaftContext, event: EventOf<'requestVote'>):
 }
 
 /**
- * Would vote, changes nothing. A refusal carries the own term, so that a node that lags behind
- * catches up instead of asking for ever (C2, C5).
+ * Replies whether this node would grant a vote, without changing any state. A rejection carries
+ * this node's term, so a sender with an old term catches up instead of retrying forever (C2, C5).
  */
 export function answerPreVote(context: RaftContext, event: EventOf<'preVote'>): Result {
   const { from, term, now } = event;
@@ -143,13 +144,13 @@ export function answerPreVote(context: RaftContext, event: EventOf<'preVote'>): 
   return [context, [reply(context, from, result, whenHeard(context, now))]];
 }
 
-/** A loyal node takes no notice of the newer term (thesis §4.2.3). */
+/** Rejects a vote and ignores its term, because the current leader is alive (thesis §4.2.3). */
 export function refuseVote(context: RaftContext, event: Request): Result {
   const result = { type: 'voteResult', term: context.currentTerm, isGranted: false } as const;
   return [context, [reply(context, event.from, result, whenHeard(context, event.now))]];
 }
 
-/** Sends the answer, with the time that a sync takes here if the disk is slow. */
+/** Sends a vote result. If the local disk is slow, the reply includes its sync latency. */
 function reply(
   { slowDisk }: RaftContext,
   to: NodeId,
@@ -160,7 +161,7 @@ function reply(
   return { type: 'send', to, message, after };
 }
 
-/** Each voter counts once, and only for the term that was asked for (A6). */
+/** Counts each voter once, and only if the reply is for the current pre-vote's term (A6). */
 export function countPreVote(context: RaftContext, event: EventOf<'preVoteResult'>): Result {
   return countIf(event.isGranted && event.term === context.currentTerm + 1, context, event);
 }
@@ -174,14 +175,14 @@ function countIf(
   context: RaftContext,
   { from, syncMicros = 0 }: EventOf<'preVoteResult'> | EventOf<'voteResult'>,
 ): Result {
-  // One that comes too late says how long to wait the next time.
+  // Record the voter's sync latency even from a late reply: it lengthens the next timeout.
   const isSlower = syncMicros > context.votersSyncMicros;
   const told = isSlower ? changeContext(context, { votersSyncMicros: syncMicros }) : context;
   if (!isValid || context.votes.includes(from)) return [told, []];
   return [changeContext(told, { votes: [...context.votes, from] }), []];
 }
 
-/** Whether the votes are a quorum, of both halves in a joint configuration (Raft §6). */
+/** Whether the votes form a quorum. A joint configuration needs both majorities (Raft §6). */
 export function hasVotes(context: RaftContext): boolean {
   return isQuorum(configurationOf(context), (id) => context.votes.includes(id));
 }

@@ -1,8 +1,8 @@
-/** The pairs of state and event of the Raft chart that are left unheard on purpose. */
+/** The events that each Raft state ignores on purpose, with the reason. */
 import type { Ignored } from '../chart.js';
 
-const noOffice = 'The timer belongs to a leader, and was cancelled with its office.';
-const takesOver = 'It campaigns already, or leads.';
+const noOffice = 'Only a leader uses this timer, and it cancels the timer when it steps down.';
+const takesOver = 'The node is already a candidate or the leader.';
 
 export const ignoredByRaft: Ignored = {
   'role.follower': { heartbeatTimer: noOffice, reserveTimer: noOffice },

@@ -1,18 +1,19 @@
 /**
- * What must hold of a node's state at any time, and of any steps of one life. The simulator runs
- * both after every event; each returns what is wrong, behind the invariant's number, or undefined.
+ * Invariants of a single node: `checkState` checks one state, and `checkDelta` checks a transition
+ * within one incarnation. The simulator runs both after every event. Each returns a violation,
+ * prefixed with the invariant's number, or undefined.
  */
 import { isQuorum, membersOf } from './configuration.js';
 import { configurationIndex, lastTerm, type TermRun, termAt } from './log-metadata.js';
 import { progressOf } from './replication.js';
 import { configurationOf, type LeaderState, type RaftContext } from './state.js';
 
-/** Terms since the last snapshot, and writes that wait for the disk: neither grows for ever. */
+/** Upper bounds that detect unbounded growth of term runs, size marks and unconfirmed rounds. */
 const RUNS_MAX = 100_000;
 const SIZES_MAX = 512;
 const ROUNDS_MAX = 64;
 
-/** The machine's snapshot as the host sees it. */
+/** The XState snapshot of the Raft machine. This is not a snapshot of the replicated state. */
 export interface RaftSnapshot {
   readonly value: unknown;
   readonly context: RaftContext;
@@ -21,12 +22,12 @@ export interface RaftSnapshot {
 export function roleOf({ value }: RaftSnapshot): string {
   const role = (value as { role: string | Readonly<Record<string, string>> }).role;
   if (typeof role === 'string') return role;
-  // After every step of the simulator: no list of the one key.
+  // Runs after every simulator step, so avoid allocating an array with `Object.keys`.
   for (const name in role) return name;
   throw new Error('a state without a role');
 }
 
-/** Checks one state; of the parts that a checked one before it shares, nothing again. */
+/** Checks one state. Skips the parts that it shares with `before`, which was already checked. */
 export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): string | undefined {
   const { context } = snapshot;
   const { log, leader } = context;
@@ -47,7 +48,7 @@ export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): strin
   );
 }
 
-/** Checks what steps of one life have changed. */
+/** Checks the change between two states of the same incarnation. */
 export function checkDelta(before: RaftSnapshot, after: RaftSnapshot): string | undefined {
   const a = before.context;
   const b = after.context;
@@ -70,7 +71,7 @@ export function checkDelta(before: RaftSnapshot, after: RaftSnapshot): string | 
   return undefined;
 }
 
-/** purged ≤ snapshot ≤ commit ≤ last (S10); the commit index is not beyond the log (S9). */
+/** Requires purged ≤ snapshot ≤ commit ≤ last (S9, S10). */
 function checkOrder({ log, commitIndex, durableIndex }: RaftContext): string | undefined {
   const purged = log.firstIndex - 1;
   const isOrdered =
@@ -86,13 +87,13 @@ function checkOrder({ log, commitIndex, durableIndex }: RaftContext): string | u
   );
 }
 
-/** What has arrived of a snapshot is of one that is still needed (S26). */
+/** A partly received snapshot must be ahead of the commit index (S26). */
 function checkIncoming({ incoming, commitIndex }: RaftContext): string | undefined {
   if (incoming === null || incoming.lastIndex > commitIndex) return undefined;
-  return `S26: pieces of a snapshot at ${incoming.lastIndex}, ${commitIndex} is committed`;
+  return `S26: holding chunks of a snapshot at ${incoming.lastIndex}, commit is ${commitIndex}`;
 }
 
-/** Terms never go down along the log, and the runs cover it (S3, S26). */
+/** Terms never decrease along the log, and the runs cover every entry (S3, S26). */
 function checkRuns({ log, currentTerm }: RaftContext): string | undefined {
   if (log.runs.length > RUNS_MAX) return `S26: ${log.runs.length} runs of terms`;
   if (log.sizes.length > SIZES_MAX) return `S26: ${log.sizes.length} marks of sizes`;
@@ -101,26 +102,27 @@ function checkRuns({ log, currentTerm }: RaftContext): string | undefined {
   for (let at = 0; at < log.runs.length; at++) {
     const run = log.runs[at] as TermRun;
     if (at === 0 ? run[1] !== log.firstIndex : run[1] <= from) return 'S3: the runs have a hole';
-    if (at === 0 ? run[0] < term : run[0] <= term) return 'S3: terms go down along the log';
+    if (at === 0 ? run[0] < term : run[0] <= term) return 'S3: terms decrease along the log';
     term = run[0];
     from = run[1];
   }
-  if (from > log.lastIndex) return 'S3: a run begins behind the log';
+  if (from > log.lastIndex) return 'S3: a run starts after the end of the log';
   if (log.runs.length === 0 && log.lastIndex >= log.firstIndex) return 'S3: entries without term';
   return term > currentTerm ? `S7: the log has term ${term}, the node ${currentTerm}` : undefined;
 }
 
-/** Every configuration is sound, and they stand in the log in order (S17). */
+/** Every configuration is valid, and their indexes ascend within the log (S17). */
 function checkConfigurations({ log }: RaftContext): string | undefined {
   let before = -1;
   for (const [index, configuration] of log.configurations) {
     if (index <= before) return 'S17: configurations out of order';
-    if (index > log.lastIndex) return `S17: a configuration at ${index}, behind the log`;
+    if (index > log.lastIndex) return `S17: configuration ${index} is past the end of the log`;
     before = index;
     const { voters, outgoing, learners, learnersNext } = configuration;
     const votes = [...voters, ...outgoing];
     if (learners.some((id) => votes.includes(id))) return 'S17: a voter is a learner too';
-    if (learnersNext.some((id) => !outgoing.includes(id))) return 'S17: a learner from nowhere';
+    if (learnersNext.some((id) => !outgoing.includes(id)))
+      return 'S17: a future learner is not an old voter';
   }
   return undefined;
 }
@@ -128,14 +130,15 @@ function checkConfigurations({ log }: RaftContext): string | undefined {
 function checkRole(snapshot: RaftSnapshot): string | undefined {
   const { context } = snapshot;
   const role = roleOf(snapshot);
-  if ((role === 'leader') !== (context.leader !== null)) return `S28: ${role}, and its office`;
+  if ((role === 'leader') !== (context.leader !== null))
+    return `S28: wrong leader state for a ${role}`;
   const stands = role === 'candidate' || role === 'leader';
   if (stands && context.votedFor !== context.id) return `S8: a ${role} that voted for another`;
   if (role === 'leader' && context.leaderId !== context.id) return 'S28: a leader follows another';
   return undefined;
 }
 
-/** A leader replicates to the members of the configuration in force, in their order. */
+/** A leader tracks exactly the other members of the latest configuration, in sorted order. */
 function checkProgressNames(
   context: RaftContext,
   { progress }: LeaderState,
@@ -149,7 +152,7 @@ function checkProgressNames(
   if (isSame) return undefined;
   const members = membersOf(configurationOf(context)).filter((id) => id !== context.id);
   if (members.join() === progress.map(([id]) => id).join()) return undefined;
-  return 'S17: a leader replicates to others than its configuration names';
+  return 'S17: the followers that the leader tracks differ from its configuration';
 }
 
 function checkLeader(
@@ -159,10 +162,10 @@ function checkLeader(
 ): string | undefined {
   const { log } = context;
   if (lastTerm(log) !== context.currentTerm) return 'S2: a leader without an entry of its term';
-  // The first is the snapshot's.
+  // The first configuration comes from the snapshot, so it is committed.
   if (log.configurations.length > 2 && configurationIndex(log) >= leader.startIndex) {
     const uncommitted = log.configurations.filter(([index]) => index > context.commitIndex);
-    if (uncommitted.length > 1) return 'S17: two configurations are on their way';
+    if (uncommitted.length > 1) return 'S17: two configurations are uncommitted';
   }
   const before = was?.leader;
   let at = 0;
@@ -171,24 +174,25 @@ function checkLeader(
     const id = entry[0];
     const { matchIndex, nextIndex, mode, transfer } = entry[1];
     if (matchIndex >= nextIndex) return `S27: ${id} matches ${matchIndex}, next is ${nextIndex}`;
-    if (nextIndex > log.lastIndex + 1) return `S27: ${id} is sent ${nextIndex}, which is not there`;
+    if (nextIndex > log.lastIndex + 1)
+      return `S27: ${id} has next index ${nextIndex}, past the log`;
     if ((mode === 'snapshot') !== (transfer !== null)) return `S28: ${id} is ${mode}`;
     const inFlight = nextIndex - 1 - matchIndex;
     if (mode === 'replicate' && inFlight > context.options.windowEntries) {
-      return `S26: ${inFlight} entries are on their way to ${id}`;
+      return `S26: ${inFlight} entries are in flight to ${id}`;
     }
   }
   const { reserve } = leader;
   const isAsked = (id: string) => !reserve.includes(id);
   const isKnown = reserve === before?.reserve && was?.log.configurations === log.configurations;
   if (reserve.length > 0 && !isKnown && !isQuorum(configurationOf(context), isAsked)) {
-    return `S28: with ${reserve.join(', ')} in reserve the others are no quorum`;
+    return `S28: no quorum is left after deferring ${reserve.join(', ')}`;
   }
   if (leader.rounds.length > ROUNDS_MAX) return `S26: ${leader.rounds.length} rounds`;
   return undefined;
 }
 
-/** Within one tenure the log only grows (S2), and nobody's match goes back (S27). */
+/** Within one term, a leader only appends to its log (S2) and no `matchIndex` decreases (S27). */
 function checkTenure(
   a: RaftContext,
   b: RaftContext,

@@ -1,4 +1,4 @@
-/** Holding office: taking it, counting what followers answer, keeping it, and leaving it. */
+/** The leader's lifecycle: becoming leader, handling replies, committing, and stepping down. */
 import { commitTo } from './append.js';
 import { type Configuration, isQuorum, quorumValue } from './configuration.js';
 import { type Draft, draftOfProgress } from './drafts.js';
@@ -38,9 +38,12 @@ import { shortestTimeout } from './timing.js';
 import { advanceTransfer, answerAdmin, failed, reviewTransfer } from './transfer.js';
 
 /**
- * A term begins with an entry of its own, so that what older terms left is committed (Raft §5.4.2,
- * §8): a no-op, or, as long as no log has them, the members of the beginning. Who joins then learns
- * from the log who they were at each index, and its snapshots say so too (thesis §4.4; D6).
+ * Initializes the leader state and appends the first entry of the term. Committing that entry also
+ * commits all entries of earlier terms (Raft §5.4.2, §8).
+ *
+ * The entry is a no-op, unless the initial configuration is not in the log yet; then it is that
+ * configuration. A node that joins later can thus derive the membership at every index from the
+ * log, and record it in its snapshots (thesis §4.4; D6).
  */
 export function takeOffice(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event) ?? context.electionDeadline;
@@ -73,7 +76,7 @@ export function takeOffice(context: RaftContext, event: RaftEvent): Result {
     (next) => startRound(next, now, 'round'),
     (next) => [next, [heartbeatTimer(next)]],
     (next) => [next, [{ type: 'tellOffice', isLeader: true, term: next.currentTerm }]],
-    // A leader without followers is confirmed by itself.
+    // A single-node cluster is its own quorum, so its first round is confirmed immediately.
     confirmRounds,
   );
 }
@@ -86,7 +89,7 @@ function heartbeatTimer({ options }: RaftContext): RaftEffect {
   return { type: 'setTimer', timer: 'heartbeat', delayMicros: options.heartbeatMicros };
 }
 
-/** What was promised to somebody is not kept any more; the host is told whom to answer. */
+/** Steps down: cancels the leader's timers, releases snapshots and answers pending requests. */
 export function resign(context: RaftContext): Result {
   const { reads, early, transfer, change, progress, awaited } = leaderOf(context);
   const effects: RaftEffect[] = [{ type: 'cancelTimer', timer: 'heartbeat' }];
@@ -101,17 +104,21 @@ export function resign(context: RaftContext): Result {
   if (waiters.length > 0) {
     effects.push({ type: 'refuse', request: 'read', waiters, error, term, leader: null });
   }
-  // The target, or anybody else, has been elected: that is what was asked for.
+  // Any step-down completes a transfer, even if a node other than the target is elected.
   if (transfer !== null) effects.push(answerAdmin(transfer.waiter, { ok: true }));
   if (change !== null) {
-    const outcome = failed(next, error, 'it has lost its office: the change may still come true');
+    const outcome = failed(
+      next,
+      error,
+      'the leader stepped down; the change may still take effect',
+    );
     effects.push(answerAdmin(change.waiter, outcome));
   }
   effects.push({ type: 'tellOffice', isLeader: false, term });
   return [next, effects];
 }
 
-/** Sends heartbeats, and gives up a transfer or a change of members that takes too long. */
+/** Sends heartbeats, and aborts a leadership transfer or membership change that has timed out. */
 export function beat(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): Result {
   let done = reviewTransfer(context, now);
   done = joined(done, reviewChange(done[0], now));
@@ -122,8 +129,9 @@ export function beat(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): 
 }
 
 /**
- * A leader that has not heard a quorum for an election time-out, or whose own disk has been stuck
- * for that long, is no use to anybody (thesis §6.2; A13, C9).
+ * CheckQuorum: true if no quorum has replied within an election timeout, or if a local write has
+ * been pending for that long. The leader then steps down, so that a node that can make progress
+ * takes over (thesis §6.2; A13, C9).
  */
 export function lacksQuorum(context: RaftContext, now: Micros): boolean {
   const { options, leader, id, unsynced } = context;
@@ -136,7 +144,7 @@ export function lacksQuorum(context: RaftContext, now: Micros): boolean {
   });
 }
 
-/** A follower answers: it has entries, or says where its log parts from the leader's. */
+/** Handles a follower's reply to AppendEntries: an acknowledgement, or a rejection with a hint. */
 export function countAppendResult(context: RaftContext, event: EventOf<'appendResult'>): Result {
   const { from, now } = event;
   const before = progressOf(leaderOf(context), from);
@@ -157,7 +165,7 @@ export function countAppendResult(context: RaftContext, event: EventOf<'appendRe
   return afterAnswer([withProgress(context, from, after), effects], from, now);
 }
 
-/** Any answer shows that the follower is there, and confirms a round. */
+/** Records a reply. Even a rejection shows that the follower is alive, and confirms its round. */
 export function heardFrom(
   before: Progress,
   { now, round }: EventOf<'appendResult' | 'snapshotResult'>,
@@ -168,7 +176,7 @@ export function heardFrom(
   return heard;
 }
 
-/** The steps that any answer of a follower may allow. */
+/** Does the work that a reply can unblock: reads, commits, replication and admin requests. */
 export function afterAnswer(result: Result, from: string, now: Micros): Result {
   let done = joined(result, confirmRounds(result[0]));
   done = joined(done, askNextRound(done[0], now));
@@ -179,7 +187,7 @@ export function afterAnswer(result: Result, from: string, now: Micros): Result {
   return leaderOf(done[0]).change === null ? done : joined(done, advanceChange(done[0], now));
 }
 
-/** Moves a follower's match: never beyond what it has verified (B5), and never back (S27, B6). */
+/** Handles an acknowledgement. `matchIndex` rises only to the acknowledged index (B5, B6, S27). */
 function advance(
   context: RaftContext,
   progress: Draft<Progress>,
@@ -193,11 +201,11 @@ function advance(
   raiseMatch(context, progress, event.matchIndex);
   const { matchIndex } = progress;
   if (mode === 'snapshot') {
-    // It has caught up by other means, or the transfer's answer was lost.
+    // The follower caught up without the snapshot, or its final snapshot reply was lost.
     if (matchIndex + 1 >= log.firstIndex) probeFrom(progress, matchIndex + 1);
     return;
   }
-  // An answer to a message older than the probe says nothing about the probe.
+  // A reply to a message older than the current probe does not end probing.
   if (event.matchIndex + 1 < nextIndex) return;
   progress.mode = 'replicate';
   progress.isPaused = false;
@@ -211,7 +219,7 @@ export function raiseMatch(context: RaftContext, progress: Draft<Progress>, inde
   progress.nextIndex = Math.max(progress.nextIndex, index + 1);
 }
 
-/** Looks where both logs may agree, at least a term further back (Raft §5.3). */
+/** Handles a rejection: moves `nextIndex` back to where the logs may match (Raft §5.3). */
 function retreat(
   { log }: RaftContext,
   progress: Draft<Progress>,
@@ -220,13 +228,13 @@ function retreat(
   const { rejectedIndex, conflictIndex, conflictTerm } = event;
   const { mode, matchIndex, nextIndex } = progress;
   if (mode === 'snapshot' || rejectedIndex <= matchIndex) return;
-  // An answer to an older probe: the newer one is still out.
+  // Ignore a reply to an older probe; the current probe is still in flight.
   if (mode === 'probe' && rejectedIndex !== nextIndex - 1) return;
   const agreed = lastIndexOfTermUpTo(log, conflictIndex, conflictTerm);
   probeFrom(progress, Math.min(Math.max(agreed, matchIndex), rejectedIndex - 1) + 1);
 }
 
-/** The follower is asked next whether it has the entry before that one. */
+/** Switches to probing. The next append tests whether the follower has entry `nextIndex - 1`. */
 export function probeFrom(progress: Draft<Progress>, nextIndex: number): void {
   progress.mode = 'probe';
   progress.isPaused = false;
@@ -234,15 +242,15 @@ export function probeFrom(progress: Draft<Progress>, nextIndex: number): void {
   progress.transfer = null;
 }
 
-/** The own disk counts like a follower's, and only now (thesis §10.2.1; B12). */
+/** The leader counts toward a quorum only after its own write is durable (thesis §10.2.1; B12). */
 export function countOwnDisk(context: RaftContext, event: EventOf<'persisted'>): Result {
   const done = advanceCommit(context, event.now);
   return joined(done, endRace(done[0]));
 }
 
 /**
- * An entry is committed when a quorum has it on disk and it is of the leader's own term; those
- * before it are then too, and never by their own number (Raft §5.4.2, Figure 8).
+ * Commits the highest entry that a quorum has on disk, if it is from the current term. Entries of
+ * earlier terms commit only indirectly, never by counting replicas (Raft §5.4.2, Figure 8).
  */
 export function advanceCommit(context: RaftContext, now: Micros): Result {
   if (context.commitIndex === context.log.lastIndex) return [context, []];
@@ -252,7 +260,7 @@ export function advanceCommit(context: RaftContext, now: Micros): Result {
   let done = commitTo(context, index);
   done = joined(done, askEarlyReads(done[0], now));
   done = joined(done, advanceChange(done[0], now));
-  // Who stays must know that the leader could go.
+  // A removed leader is about to step down, so send the new commit index to all followers now.
   return isRemoved(done[0]) ? joined(done, replicateAll(dissolveReserve(done[0]), 'round')) : done;
 }
 

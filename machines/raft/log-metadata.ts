@@ -1,7 +1,7 @@
 /**
- * What a node knows of its log without its payloads: where it starts and ends, terms as runs, the
- * configurations in it, and roughly how many bytes lie where. It grows with the number of terms
- * since the last snapshot, not with the number of entries.
+ * The log without its payloads: index range, terms, configurations and approximate sizes. Terms are
+ * run-length encoded, so this grows with the number of terms since the last snapshot, not with the
+ * number of entries. The payloads are in the actor's log cache.
  */
 import type { Configuration } from './configuration.js';
 
@@ -10,18 +10,18 @@ export type Index = number;
 
 export type Term = number;
 
-/** Entries from `from` on, up to the next run, are of this term. */
+/** The entries from index `from` up to the next run all have this term. */
 export type TermRun = readonly [term: Term, from: Index];
 
-/** In messages and records: so many entries of this term, one run behind the other. */
+/** A run as encoded in messages and records: `count` consecutive entries of this term. */
 export type TermCount = readonly [term: Term, count: number];
 
 export type PlacedConfiguration = readonly [index: Index, configuration: Configuration];
 
-/** All entries up to `index` have about this many bytes together. */
+/** The approximate cumulative size of the entries up to `index`. */
 type SizeMark = readonly [index: Index, bytes: number];
 
-/** The latest snapshot: the state after `index`, and who the members were then. */
+/** The last index and term that a snapshot covers, and the configuration at that index. */
 export interface SnapshotMetadata {
   readonly index: Index;
   readonly term: Term;
@@ -29,19 +29,19 @@ export interface SnapshotMetadata {
 }
 
 export interface LogMetadata {
-  /** The oldest entry that is still there; `lastIndex + 1` in an empty log. */
+  /** The oldest entry that is not compacted; `lastIndex + 1` in an empty log. */
   readonly firstIndex: Index;
-  /** The term of the entry before the first. */
+  /** The term of entry `firstIndex - 1`. */
   readonly baseTerm: Term;
   readonly lastIndex: Index;
   readonly runs: readonly TermRun[];
-  /** Ascending; the first is the one in force at the snapshot, the last is the effective one. */
+  /** Sorted by index. The first is the snapshot's configuration, and the last is in effect. */
   readonly configurations: readonly PlacedConfiguration[];
   readonly snapshot: SnapshotMetadata;
   readonly sizes: readonly SizeMark[];
 }
 
-/** Entries as they are appended: their terms, the configurations among them, their bytes. */
+/** Describes a batch of entries to append, starting at index `first`. */
 export interface Appended {
   readonly first: Index;
   readonly runs: readonly TermCount[];
@@ -49,11 +49,11 @@ export interface Appended {
   readonly sizeBytes: number;
 }
 
-/** A mark of sizes for at least this many bytes, and this many marks at most. */
+/** Size marks closer together than `MARK_BYTES` are merged, and at most `MARKS_MAX` are kept. */
 const MARK_BYTES = 32 * 1024;
 const MARKS_MAX = 256;
 
-/** A log that holds nothing but what a snapshot covers. */
+/** An empty log that starts right after the snapshot. */
 export function logAfter(snapshot: SnapshotMetadata): LogMetadata {
   return {
     firstIndex: snapshot.index + 1,
@@ -66,7 +66,7 @@ export function logAfter(snapshot: SnapshotMetadata): LogMetadata {
   };
 }
 
-/** The term of an entry; undefined when it is compacted away or not there yet. */
+/** The term of an entry, or undefined if the entry is compacted or past the end of the log. */
 export function termAt(log: LogMetadata, index: Index): Term | undefined {
   if (index > log.lastIndex || index < log.firstIndex - 1) return undefined;
   for (let at = log.runs.length - 1; at >= 0; at--) {
@@ -93,8 +93,8 @@ export function runsOf(log: LogMetadata, first: Index, last: Index): readonly Te
 }
 
 /**
- * The largest index at or below `index` whose term is at most `term`; `firstIndex - 1` when none
- * is. Both sides of a conflict go back by it, so that a probe skips whole terms (Raft §5.3).
+ * The largest index at or below `index` whose term is at most `term`, or `firstIndex - 1` if there
+ * is none. Leader and follower both use it to skip whole terms after a conflict (Raft §5.3).
  */
 export function lastIndexOfTermUpTo(log: LogMetadata, index: Index, term: Term): Index {
   let end = Math.min(index, log.lastIndex);
@@ -106,7 +106,7 @@ export function lastIndexOfTermUpTo(log: LogMetadata, index: Index, term: Term):
   return end;
 }
 
-/** The first index from `first` on at which the log has another term; undefined if none has. */
+/** The first index at which the log's term differs from `runs`, or undefined if there is none. */
 export function firstConflict(
   log: LogMetadata,
   first: Index,
@@ -117,7 +117,7 @@ export function firstConflict(
     for (const end = index + count; index < end; index++) {
       if (index > log.lastIndex) return undefined;
       if (termAt(log, index) !== term) return index;
-      // The rest of a run that both have in common needs no look at each entry.
+      // The terms match until one of the two runs ends, so skip ahead.
       index = Math.min(end, runEnd(log, index) + 1) - 1;
     }
   }
@@ -129,7 +129,7 @@ function runEnd(log: LogMetadata, index: Index): Index {
   return log.lastIndex;
 }
 
-/** Replaces everything from `first` on by the new entries (Raft §5.3, receiver rules 3, 4). */
+/** Replaces the log from `first` onward with new entries (Raft Figure 2, receiver rules 3, 4). */
 export function appendTo(log: LogMetadata, appended: Appended): LogMetadata {
   const { first } = appended;
   const kept = first <= log.lastIndex ? truncateFrom(log, first) : log;
@@ -156,7 +156,7 @@ export function appendTo(log: LogMetadata, appended: Appended): LogMetadata {
   };
 }
 
-/** Drops `first` and all behind it; the configurations among them are not in force any more. */
+/** Drops entry `first` and all later ones, which also reverts any configurations among them. */
 export function truncateFrom(log: LogMetadata, first: Index): LogMetadata {
   const lastIndex = first - 1;
   return {
@@ -171,8 +171,8 @@ export function truncateFrom(log: LogMetadata, first: Index): LogMetadata {
 }
 
 /**
- * Notes a snapshot, and drops the entries up to `upTo` (at most the snapshot's index: some entries
- * stay for followers that lag a little).
+ * Records a snapshot and drops the entries up to `upTo`. Passing less than the snapshot's index
+ * keeps some entries for slightly lagging followers.
  */
 export function compactTo(
   log: LogMetadata,
@@ -198,35 +198,38 @@ export function compactTo(
   };
 }
 
-/** In force on append, committed or not (Raft §6). */
+/** The latest configuration. It takes effect when appended, even before it commits (Raft §6). */
 export function effectiveConfiguration(log: LogMetadata): Configuration {
   return (log.configurations.at(-1) as PlacedConfiguration)[1];
 }
 
-/** Where the effective configuration stands. */
+/** The log index of the latest configuration. */
 export function configurationIndex(log: LogMetadata): Index {
   return (log.configurations.at(-1) as PlacedConfiguration)[0];
 }
 
-/** The configuration in force at an index that is not below the snapshot's. */
+/** The configuration in effect at `index`, which must not be below the snapshot's index. */
 export function configurationAt(log: LogMetadata, index: Index): Configuration {
   let found = (log.configurations[0] as PlacedConfiguration)[1];
   for (const [at, configuration] of log.configurations) if (at <= index) found = configuration;
   return found;
 }
 
-/** Whether a log that ends so is at least as complete as this one (Raft §5.4.1). */
+/** Whether a log ending at (`term`, `index`) is at least as up to date as `log` (Raft §5.4.1). */
 export function isUpToDate(log: LogMetadata, term: Term, index: Index): boolean {
   const own = lastTerm(log);
   return term > own || (term === own && index >= log.lastIndex);
 }
 
-/** About how many bytes the entries `first … last` have. */
+/** The approximate size in bytes of entries `first … last`. */
 export function bytesOf(log: LogMetadata, first: Index, last: Index): number {
   return last < first ? 0 : bytesUpTo(log, last) - bytesUpTo(log, first - 1);
 }
 
-/** The last entry of at most `bytes` from `first` on; at least `first` itself. */
+/**
+ * The highest index up to `last` such that the entries from `first` fit in `bytes`. Includes at
+ * least one entry if the range is not empty.
+ */
 export function lastWithin(log: LogMetadata, first: Index, last: Index, bytes: number): Index {
   if (bytesOf(log, first, last) <= bytes) return last;
   let low = first;
@@ -239,7 +242,7 @@ export function lastWithin(log: LogMetadata, first: Index, last: Index, bytes: n
   return low;
 }
 
-/** Between two marks entries count as equally large: flow control needs no more. */
+/** Interpolates linearly between size marks, which is accurate enough for flow control. */
 function bytesUpTo(log: LogMetadata, index: Index): number {
   for (let at = log.sizes.length - 1; at >= 0; at--) {
     const mark = log.sizes[at] as SizeMark;
@@ -260,6 +263,6 @@ function withSize(sizes: readonly SizeMark[], index: Index, bytes: number): read
   const marks = sizes.slice();
   marks[isNear ? sizes.length - 1 : sizes.length] = mark;
   if (marks.length <= MARKS_MAX) return marks;
-  // The older half gets coarser: what lags that far needs no fine grain.
+  // Drop every other mark in the older half. Followers that far behind need less precision.
   return marks.filter((_, at) => at > MARKS_MAX / 2 || at % 2 === 0);
 }

@@ -1,7 +1,7 @@
 /**
- * The chart of a Raft node: which role hears what. Beside the roles stand what has a life of its
- * own: the membership, which is joint for a while, and the receiving of a snapshot. Both follow
- * from the log and from messages, in whatever role the node is.
+ * The statechart of a Raft node. It has three parallel regions: the node's role, the state of a
+ * membership change, and whether a snapshot is being received. The last two are derived from the
+ * context and apply in every role.
  */
 import { setup } from 'xstate';
 import { BOUNDED, reducerFor } from '../reducer.js';
@@ -38,7 +38,10 @@ function isNewer({ context, event }: Guarded): boolean {
   return termOf(event) > context.currentTerm;
 }
 
-/** Who waits for its disk to have a term would only wait for it again in the next. */
+/**
+ * Whether the election timeout has expired and the node may campaign. It does not start an election
+ * until the current term is on disk: the next term would wait for the disk too.
+ */
 function isDue({ context, event }: Guarded): boolean {
   const { now } = event as EventOf<'electionTimer'>;
   const isOver = context.electionMicros !== null && now >= context.electionDeadline;
@@ -48,7 +51,7 @@ function isDue({ context, event }: Guarded): boolean {
 const GUARDS = {
   isNewerTerm: isNewer,
   isStaleTerm: ({ context, event }: Guarded) => termOf(event) < context.currentTerm,
-  /** Answers to pre-votes name the term that was asked for: only a refusal's is a real one. */
+  /** A granted pre-vote echoes the proposed term. Only a rejection carries the voter's term. */
   isNewerRefusal: (it: Guarded) => {
     return !(it.event as EventOf<'preVoteResult'>).isGranted && isNewer(it);
   },
@@ -137,13 +140,13 @@ export const raftMachine = setup({
   actions: actionsOf(RAFT_REDUCERS),
 }).createMachine({
   id: 'raft',
-  description: 'One server of a replicated log.',
+  description: 'One node of a Raft group.',
   options: BOUNDED,
   type: 'parallel',
   context: ({ input }) => initialContext(input),
   states: {
     role: {
-      description: 'What the server is to the others.',
+      description: 'The role of the node in the current term.',
       initial: 'follower',
       on: {
         preVote: { actions: 'answerPreVote' },
@@ -169,7 +172,7 @@ export const raftMachine = setup({
       },
       states: {
         follower: {
-          description: 'Takes what the leader sends; waits for its silence.',
+          description: 'Accepts entries from the leader until the election timeout expires.',
           meta: { source: 'Raft §5.1-5.3', timers: { election: 'T..2T' } },
           entry: 'follow',
           on: {
@@ -185,7 +188,7 @@ export const raftMachine = setup({
           },
         },
         preCandidate: {
-          description: 'Asks whether an election could be won, in a term that nobody enters.',
+          description: 'Checks whether it could win an election, without raising its term.',
           meta: { source: 'thesis §9.6', timers: { election: 'T..2T' } },
           entry: 'askPreVotes',
           always: { guard: 'hasVotes', target: 'candidate' },
@@ -200,7 +203,7 @@ export const raftMachine = setup({
           },
         },
         candidate: {
-          description: 'Has voted for itself in a new term and asks the others.',
+          description: 'Has voted for itself in a new term and is requesting votes.',
           meta: { source: 'Raft §5.2', timers: { election: 'T..2T' } },
           entry: 'campaign',
           always: { guard: 'hasVotes', target: 'leader' },
@@ -214,7 +217,7 @@ export const raftMachine = setup({
           },
         },
         leader: {
-          description: 'Appends and replicates, and counts what is on disk.',
+          description: 'Appends and replicates entries, and commits those stored by a quorum.',
           meta: { source: 'Raft §5.3-5.4, §8', timers: { heartbeat: 'H', reserve: 'R' } },
           tags: 'leads',
           initial: 'serving',
@@ -249,7 +252,7 @@ export const raftMachine = setup({
           },
           states: {
             serving: {
-              description: 'Takes proposals.',
+              description: 'Accepts proposals.',
               meta: { source: 'Raft §5.3' },
               tags: 'acceptsProposals',
               on: {
@@ -261,7 +264,7 @@ export const raftMachine = setup({
               },
             },
             transferring: {
-              description: 'Hands its office to another server, and takes no proposals.',
+              description: 'Is transferring leadership to another node, and rejects proposals.',
               meta: { source: 'thesis §3.10' },
               always: { guard: 'isTransferOver', target: 'serving' },
             },
@@ -270,11 +273,11 @@ export const raftMachine = setup({
       },
     },
     membership: {
-      description: 'Whose agreement counts.',
+      description: 'The state of a membership change.',
       initial: 'settled',
       states: {
         settled: {
-          description: 'One set of voters, and nobody asked this leader for another.',
+          description: 'There is one set of voters, and no change is pending on this node.',
           meta: { source: 'Raft §6' },
           always: [
             { guard: 'isJoint', target: 'joint' },
@@ -282,7 +285,7 @@ export const raftMachine = setup({
           ],
         },
         catchingUp: {
-          description: 'New voters learn the log before they count.',
+          description: 'A change is pending. New voters first catch up as learners.',
           meta: { source: 'thesis §4.2.1' },
           always: [
             { guard: 'isJoint', target: 'joint' },
@@ -290,23 +293,23 @@ export const raftMachine = setup({
           ],
         },
         joint: {
-          description: 'The old and the new voters must both agree.',
+          description: 'Decisions need a majority of both the old and the new voters.',
           meta: { source: 'Raft §6' },
           always: { guard: 'isSimple', target: 'settled' },
         },
       },
     },
     snapshot: {
-      description: 'Whether a snapshot is on its way to this server.',
+      description: 'Whether this node is receiving a snapshot from the leader.',
       initial: 'none',
       states: {
         none: {
-          description: 'The log goes on where it ends.',
+          description: 'No snapshot is being received.',
           meta: { source: 'Raft §7' },
           always: { guard: 'isReceiving', target: 'receiving' },
         },
         receiving: {
-          description: 'Pieces of a snapshot have come, and some are missing.',
+          description: 'Some chunks of a snapshot have arrived, but not all.',
           meta: { source: 'Raft §7' },
           always: { guard: 'isNotReceiving', target: 'none' },
         },
@@ -315,7 +318,7 @@ export const raftMachine = setup({
   },
 });
 
-/** The same chart with other reducers: how the simulator breaks a rule to see it noticed. */
+/** Builds the statechart with other reducers. The simulator uses this to inject bugs. */
 export function createRaftMachine(reducers: RaftReducers): typeof raftMachine {
   return raftMachine.provide({ actions: actionsOf(reducers) });
 }

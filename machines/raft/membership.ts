@@ -1,8 +1,11 @@
 /**
- * Change of membership by joint consensus (Raft §6), any number of members at once. New voters
- * learn first (thesis §4.2.1); then `C_old,new` is appended, and, once it is committed, `C_new`.
- * Each is in force as soon as it is in the log, and not any more when it is truncated. Whoever
- * leads while a joint configuration is committed leaves it, also one that did not start the change.
+ * Membership changes by joint consensus (Raft §6). One change can add and remove any number of
+ * members. New voters first catch up as learners (thesis §4.2.1). The leader then appends
+ * `C_old,new` and, once that is committed, `C_new`.
+ *
+ * A configuration takes effect when it is appended, and is reverted if it is truncated. Any leader
+ * that finds a committed joint configuration appends `C_new`, even if an earlier leader started the
+ * change.
  */
 import {
   afterJoint,
@@ -30,10 +33,10 @@ import {
 } from './state.js';
 import { answerAdmin, failed } from './transfer.js';
 
-/** About what a configuration or a no-op takes in the log. */
+/** The approximate size of a configuration or no-op entry. */
 const OWN_ENTRY_BYTES = 64;
 
-/** Appends an entry of the protocol's own: a configuration, or (null) the term's no-op. */
+/** Appends a configuration entry, or the term's no-op if `configuration` is null. */
 export function appendOwn(
   context: RaftContext,
   configuration: Configuration | null,
@@ -53,9 +56,9 @@ export function appendOwn(
 }
 
 /**
- * Takes a request for a change, one at a time. Where it cannot begin yet it waits for the term's
- * first commit, and for an earlier leader's change to end: `advanceChange` begins it. A request
- * with a current epoch replaces the pending one, so a change that cannot finish blocks no other.
+ * Accepts a membership change; only one can be pending. `advanceChange` starts it once the leader
+ * has committed an entry in its term and any earlier leader's change has finished. A request with a
+ * current epoch replaces the pending one, so a change that cannot finish blocks no other.
  */
 export function requestChange(context: RaftContext, event: EventOf<'changeRequested'>): Result {
   const { membership, waiter, now } = event;
@@ -80,15 +83,15 @@ export function requestChange(context: RaftContext, event: EventOf<'changeReques
 }
 
 /**
- * No configuration is on its way, and the leader has committed something of its term: otherwise two
- * leaders could make changes whose quorums do not meet.
+ * True if the latest configuration and an entry of the current term are both committed. Without
+ * this rule, two leaders could create configurations whose quorums do not overlap.
  */
 export function mayAppendConfiguration(context: RaftContext): boolean {
   const { commitIndex, log } = context;
   return commitIndex >= Math.max(leaderOf(context).startIndex, configurationIndex(log));
 }
 
-/** The next step of a change, if it can be taken now: after a commit, or news of a follower. */
+/** Takes the next step of a membership change, if possible. Called after commits and replies. */
 export function advanceChange(context: RaftContext, now: Micros): Result {
   if (!mayAppendConfiguration(context)) return [context, []];
   const current = configurationOf(context);
@@ -112,14 +115,14 @@ function withLearners(current: Configuration, newcomers: readonly NodeId[]): Con
   return simpleConfiguration({ ...current, learners: [...current.learners, ...newcomers] });
 }
 
-/** Without this an empty node would count at once, and writes wait for it (thesis §4.2.1; D10). */
+/** A new voter must catch up before it counts, or commits would stall (thesis §4.2.1; D10). */
 function isCaughtUp(context: RaftContext, id: NodeId): boolean {
   const progress = progressOf(leaderOf(context), id);
   if (progress === undefined || progress.mode !== 'replicate') return false;
   return progress.matchIndex + context.options.catchUpEntries >= context.log.lastIndex;
 }
 
-/** The configuration is in force from here on. */
+/** Appends and replicates a configuration, which takes effect immediately. */
 function enter(context: RaftContext, configuration: Configuration, now: Micros): Result {
   return chain(
     appendOwn(context, configuration, now),
@@ -132,7 +135,7 @@ function finish(context: RaftContext, { waiter }: Change): Result {
   return [withLeader(context, { change: null }), [answerAdmin(waiter, { ok: true })]];
 }
 
-/** At each beat: learners that do not catch up do not hold up other changes for ever. */
+/** Runs at each heartbeat. Fails a change whose learners have not caught up by the deadline. */
 export function reviewChange(context: RaftContext, now: Micros): Result {
   const { change } = leaderOf(context);
   if (change === null) return [context, []];
@@ -144,8 +147,8 @@ export function reviewChange(context: RaftContext, now: Micros): Result {
 }
 
 /**
- * For leaders only: one that is not in the committed configuration gives up its office (thesis
- * §4.2.2; D11).
+ * Whether the committed configuration no longer has this leader as a voter. The leader must then
+ * step down (thesis §4.2.2; D11). Call this only on a leader.
  */
 export function isRemoved(context: RaftContext): boolean {
   if (!mayAppendConfiguration(context)) return false;
@@ -153,7 +156,7 @@ export function isRemoved(context: RaftContext): boolean {
   return !isJoint(configuration) && !configuration.voters.includes(context.id);
 }
 
-/** Whether a change that this leader was asked for waits for its learners. */
+/** Whether this node is a leader with a pending membership change. */
 export function isCatchingUp(context: RaftContext): boolean {
   return context.leader !== null && context.leader.change !== null;
 }

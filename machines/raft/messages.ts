@@ -1,70 +1,72 @@
 /**
- * What a Raft node hears: messages of its peers (`RaftMessage`, the only events that the codec
- * decodes), and what its host and its service tell it (`RaftInternal`). Messages are batches: an
- * `appendEntries` is a range of the log, a `propose` all that was proposed in one turn.
+ * The events of the Raft machine: messages from peers (`RaftMessage`) and local events from the
+ * host, clients and the service (`RaftInternal`). Events are batched: `appendEntries` carries a
+ * range of the log, and `propose` carries the proposals of one turn.
  */
 import type { Configuration, Membership, NodeId } from './configuration.js';
 import type { Index, PlacedConfiguration, Term, TermCount } from './log-metadata.js';
 
-/** Microseconds of the node's own monotonic clock. */
+/** Microseconds on the node's own monotonic clock. */
 export type Micros = number;
 
-/** Whom to answer; opaque to the machine, plain data. */
+/** Identifies the caller to reply to. Plain data that the machine does not inspect. */
 export type Waiter = unknown;
 
-/** The bytes of a snapshot, or the durable file that has them; opaque to the machine. */
+/** A snapshot's bytes, or the durable file that holds them. The machine does not inspect them. */
 export type SnapshotBytes = Uint8Array | { readonly file: string; readonly sizeBytes: number };
 
 interface FromPeer {
   readonly from: NodeId;
-  /** When the turn began that took it from the mailbox. */
+  /** The start time of the turn that processes this message. */
   readonly now: Micros;
-  /** The sender's term; in a pre-vote, the term that it would campaign in. */
+  /** The sender's term. In a pre-vote, the term in which the sender would campaign. */
   readonly term: Term;
 }
 
-/** Asks for a vote (Raft §5.2), or whether one would be given (thesis §9.6). */
+/** RequestVote (Raft §5.2) or its pre-vote variant (thesis §9.6). */
 interface VoteRequest extends FromPeer {
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** The leader itself wants the election: no stickiness (thesis §4.2.3, §3.10). */
+  /** The leader requested this election, so stickiness does not apply (thesis §4.2.3, §3.10). */
   readonly isTransfer: boolean;
 }
 
-/** In answer to a pre-vote that is granted, `term` is the one asked for. */
+/** The reply to a vote or pre-vote. A granted pre-vote echoes the requested `term`. */
 interface VoteResult extends FromPeer {
   readonly isGranted: boolean;
-  /** What a sync takes there, if that is long: a vote waits for the voter's disk. */
+  /** The voter's sync latency, sent only if its disk is slow. A vote has to wait for a sync. */
   readonly syncMicros?: Micros;
 }
 
-/** Entries `prevIndex + 1 …` of the leader's log; without entries a heartbeat (Raft §5.3). */
+/**
+ * Carries the leader's entries after `prevIndex`. With no entries it is a heartbeat (Raft §5.3).
+ */
 export interface AppendEntries {
   readonly term: Term;
   readonly prevIndex: Index;
   readonly prevTerm: Term;
   readonly commitIndex: Index;
-  /** Number of the leader's round of heartbeats, echoed: it confirms reads (thesis §6.4). */
+  /** The leader's heartbeat round. The follower echoes it to confirm reads (thesis §6.4). */
   readonly round: number;
   readonly runs: readonly TermCount[];
   /** Present while the follower lacks entries that it once acknowledged: it needs this index. */
   readonly lostIndex?: Index;
 }
 
-/** What a follower has of what it was sent, or where its log parts from the leader's. */
+/** The follower's reply to AppendEntries. */
 export interface AppendResult {
   readonly term: Term;
   readonly round: number;
   readonly isSuccess: boolean;
-  /** On success: the last entry that is verified and on the follower's disk. */
+  /** On success: the last entry that matches the leader's log and is on the follower's disk. */
   readonly matchIndex: Index;
-  /** On failure: the `prevIndex` that did not match, and where to look next (Raft §5.3). */
+  /** On failure: the `prevIndex` that did not match. The next two fields are the conflict hint. */
   readonly rejectedIndex: Index;
   readonly conflictIndex: Index;
   readonly conflictTerm: Term;
 }
 
-/** A piece of a snapshot (Raft §7). */
+/** One chunk of a snapshot, starting at byte `offset` (Raft §7). */
 export interface InstallSnapshot {
   readonly term: Term;
   readonly round: number;
@@ -78,9 +80,9 @@ export interface SnapshotResult {
   readonly term: Term;
   readonly round: number;
   readonly lastIndex: Index;
-  /** How many bytes of it the follower has. */
+  /** The number of snapshot bytes that the follower has received. */
   readonly nextOffset: number;
-  /** It is installed and on disk, or the follower has committed as much already. */
+  /** The snapshot is installed and durable, or the follower had already committed its index. */
   readonly isDone: boolean;
 }
 
@@ -93,7 +95,7 @@ export type RaftMessage =
       AppendEntries & {
         readonly type: 'appendEntries';
         readonly count: number;
-        /** Packed, opaque. */
+        /** The packed entries. The machine does not inspect them. */
         readonly entries: Uint8Array;
         readonly configurations: readonly PlacedConfiguration[];
       })
@@ -105,7 +107,7 @@ export type RaftMessage =
         readonly isLast: boolean;
       })
   | (FromPeer & SnapshotResult & { readonly type: 'snapshotResult' })
-  /** The leader asks this node to campaign at once (thesis §3.10). */
+  /** The leader asks this node to start an election immediately (thesis §3.10). */
   | (FromPeer & { readonly type: 'timeoutNow' });
 
 interface Told {
@@ -113,14 +115,14 @@ interface Told {
 }
 
 export type RaftInternal =
-  /** All that the service's clients proposed in one turn, packed; one waiter for each entry. */
+  /** The commands proposed in one turn, packed, with one waiter per entry. */
   | (Told & {
       readonly type: 'propose';
       readonly count: number;
       readonly entries: Uint8Array;
       readonly waiters: readonly Waiter[];
     })
-  /** Linearizable reads: all that were asked for in one turn. */
+  /** The linearizable reads requested in one turn. */
   | (Told & { readonly type: 'readsRequested'; readonly waiters: readonly Waiter[] })
   | (Told & {
       readonly type: 'transferRequested';
@@ -133,19 +135,19 @@ export type RaftInternal =
       readonly waiter: Waiter;
     })
   | (Told & { readonly type: 'statusRequested'; readonly waiter: Waiter })
-  /** The service has put everything up to `index` into a snapshot. */
+  /** The service has finished a snapshot of its state after entry `index`. */
   | (Told & {
       readonly type: 'snapshotTaken';
       readonly index: Index;
       readonly bytes: SnapshotBytes;
     })
-  /** `draw` is an unsigned 32-bit random number: the jitter of the next time-out. */
+  /** `draw` is a random unsigned 32-bit number, used to randomize the election timeout. */
   | (Told & { readonly type: 'electionTimer'; readonly draw: number })
   | (Told & { readonly type: 'heartbeatTimer' })
   | (Told & { readonly type: 'reserveTimer' })
   /**
-   * All own writes with a token up to `upTo` are on disk. `syncMicros`: what a sync takes here, as
-   * far as is known.
+   * All local writes with a token up to `upTo` are on disk. `syncMicros` is the disk's estimated
+   * sync latency, if known.
    */
   | (Told & {
       readonly type: 'persisted';

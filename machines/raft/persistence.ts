@@ -1,8 +1,11 @@
 /**
- * What is written when, and what has become durable. Hard state and entries are records of one
- * stream; the host holds every `durable` message until all writes before it are on disk, so that
- * no vote and no acknowledgement leaves early (Raft Figure 2: "updated on stable storage before
- * responding to RPCs"), and a leader counts itself only on `persisted` (thesis §10.2.1).
+ * Tracks which writes are durable. Hard state (term and vote) and entries are records in one
+ * write-ahead log. Each write has an increasing token, and `persisted` reports the highest token
+ * that is on disk.
+ *
+ * The host holds a message marked `durable` until all earlier writes are on disk, so no vote or
+ * acknowledgement is sent too early (Raft Figure 2). A leader counts its own copy of an entry only
+ * after `persisted` (thesis §10.2.1).
  */
 import { draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
@@ -17,17 +20,17 @@ import {
 } from './state.js';
 import { slowDiskOf } from './timing.js';
 
-/** A snapshot takes that many tokens: its pieces are records of their own. */
+/** The number of tokens reserved for a snapshot, which is written as several records. */
 export const SNAPSHOT_TOKENS = 2 ** 20;
 
 /**
- * Where entries are on the disk is noted for a part of `rewrittenBytesMax` at a time, and in so
- * many places at most.
+ * `placed` gets a new element about every `rewrittenBytesMax / PLACES_PER_TAIL` bytes of entries,
+ * and holds at most `PLACES_MAX` elements.
  */
 const PLACES_PER_TAIL = 4;
 const PLACES_MAX = 256;
 
-/** Writes term and vote if a step has changed them. */
+/** Persists the term and vote if they differ from `before`. */
 export function saveHardState(before: RaftContext, result: Result): Result {
   const after = result[0];
   if (before.currentTerm === after.currentTerm && before.votedFor === after.votedFor) return result;
@@ -38,9 +41,9 @@ export function saveHardState(before: RaftContext, result: Result): Result {
 }
 
 /**
- * When an answer leaves that says no more than that this node has heard of a term. A slow disk
- * holds it up only until that has the term; with a quick one it leaves with the turn's others, for
- * an answer before it would cost another message.
+ * When to send a reply that depends on the current term but on no unsynced entry. The term must be
+ * on disk first. After that, a node with a slow disk replies immediately. A node with a fast disk
+ * waits for the sync, because an early reply would cost an extra message.
  */
 export function whenHeard(
   { termToken, unsynced, slowDisk, options }: RaftContext,
@@ -51,7 +54,7 @@ export function whenHeard(
   return slowDisk !== null || waited > options.heartbeatMicros / 4 ? 'now' : 'durable';
 }
 
-/** Notes that the log has changed by a write that takes the next token. */
+/** Updates the log metadata for appended entries, and records their write under the next token. */
 export function withAppended(context: RaftContext, appended: Appended, now: Micros): RaftContext {
   const token = context.writtenToken + 1;
   const log = appendTo(context.log, appended);
@@ -68,7 +71,7 @@ export function withAppended(context: RaftContext, appended: Appended, now: Micr
   return next;
 }
 
-/** `from` and what follows are written now; places that are near each other are one. */
+/** Records that entries from `from` onward are written under `token`. Merges nearby positions. */
 function withPlace(
   { placed, log, options }: RaftContext,
   from: Index,
@@ -84,8 +87,8 @@ function withPlace(
 }
 
 /**
- * A token such that no earlier record holds anything of the entries from `first` on. Undefined: an
- * earlier life has written some of them.
+ * Returns a token such that no earlier record holds entry `first` or a later entry. Returns
+ * undefined if an earlier incarnation wrote some of those entries.
  */
 export function recordsOf(
   { placed }: Pick<RaftContext, 'placed'>,
@@ -94,12 +97,12 @@ export function recordsOf(
   return placed.findLast(([from]) => from <= first)?.[1];
 }
 
-/** What older writes brought beyond `last` has been replaced. */
+/** After a truncation, caps pending writes at `last`, so they cannot mark new entries durable. */
 export function cutWrites(writes: readonly Write[], last: number): readonly Write[] {
   return writes.map((it) => (it.lastIndex > last ? { ...it, lastIndex: last } : it));
 }
 
-/** The disk has everything up to a token. */
+/** Handles `persisted`: all writes up to a token are now on disk. */
 export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): Result {
   const { upTo } = event;
   const { unsynced, unsyncedSnapshots, termToken, ballotToken } = context;
@@ -110,12 +113,12 @@ export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): 
   next.unsynced = unsynced.filter(({ token }) => token > upTo);
   next.slowDisk = slowDiskOf(context, event);
   if (termToken !== null && termToken <= upTo) next.termToken = null;
-  // The vote for itself counts only now.
+  // A candidate's vote for itself counts only once it is durable.
   if (ballotToken !== null && ballotToken <= upTo) {
     next.votes = [...context.votes, context.id];
     next.ballotToken = null;
   }
-  // Later ones may be under way all the time: none of them is waited for.
+  // Clean up after the newest durable snapshot. Waiting for later ones could take forever.
   const latest = unsyncedSnapshots.findLast(({ token }) => token <= upTo);
   if (latest === undefined) return [next, []];
   const { before, index: snapshotIndex } = latest;

@@ -1,7 +1,7 @@
 /**
- * Linearizable reads without the log: the leader notes its commit index and makes sure that it is
- * still the leader, by a round of heartbeats that started after the read came, or by a lease
- * (Raft §8; thesis §6.4).
+ * Linearizable reads that bypass the log (ReadIndex). The leader records its commit index, then
+ * confirms that it is still the leader, either with a heartbeat round that starts after the read
+ * arrived or with its lease (Raft §8; thesis §6.4).
  */
 import { quorumValue } from './configuration.js';
 import type { RaftEffect } from './effects.js';
@@ -18,10 +18,13 @@ import {
 
 const MILLION = 1_000_000;
 
-/** Reads that wait for the start of the term; more are refused. */
+/** The most reads that may wait for the term's first commit. Further reads fail with `busy`. */
 const EARLY_READS_MAX = 65_536;
 
-/** Whether anything of this term is committed; if not, reads wait for it (thesis §6.4; H2). */
+/**
+ * Whether an entry of this term is committed. Until then, the leader's commit index may be out of
+ * date, so reads must wait (thesis §6.4; H2).
+ */
 export function isSettled(context: RaftContext): boolean {
   return context.commitIndex >= leaderOf(context).startIndex;
 }
@@ -38,14 +41,14 @@ export function askReads(context: RaftContext, event: EventOf<'readsRequested'>)
   if (holdsLease(context, now)) {
     return [context, [{ type: 'answerReads', index, waiters, by: 'lease' }]];
   }
-  // Only answers to a round that starts now, or later, can confirm them (H3).
+  // Only a round that starts after the reads arrived can confirm them (H3).
   const reads = [...leader.reads, { round: leader.round + 1, index, waiters }];
   return askNextRound(withLeader(context, { reads }), now);
 }
 
 /**
- * One round for reads at a time: those that come meanwhile share the next. The next heartbeat
- * replaces a round that was lost.
+ * Starts a round for waiting reads, unless earlier reads still wait for theirs. Reads that arrive
+ * in the meantime share the next round. If a round is lost, the next heartbeat replaces it.
  */
 export function askNextRound(context: RaftContext, now: Micros): Result {
   const { reads, round } = leaderOf(context);
@@ -54,7 +57,7 @@ export function askNextRound(context: RaftContext, now: Micros): Result {
   return chain(startRound(context, now, 'round'), confirmRounds);
 }
 
-/** After a commit: reads that waited for the first of the term. */
+/** Resumes the reads that were waiting for the term's first commit. */
 export function askEarlyReads(context: RaftContext, now: Micros): Result {
   const { early: waiters } = leaderOf(context);
   if (waiters.length === 0) return [context, []];
@@ -75,7 +78,9 @@ export function confirmedRound(context: RaftContext): number {
   });
 }
 
-/** What a quorum has answered is confirmed, and begins a lease at the time of its sending. */
+/**
+ * Answers reads whose round a quorum has confirmed. Renews the lease from the round's send time.
+ */
 export function confirmRounds(context: RaftContext): Result {
   const leader = leaderOf(context);
   if (leader.rounds.length === 0 && leader.reads.length === 0) return [context, []];
@@ -95,16 +100,17 @@ export function confirmRounds(context: RaftContext): Result {
 }
 
 /**
- * Nobody votes for another leader until an election time-out after it has heard this one; it heard
- * it after the round was sent. Both clocks may be off by the bound, in opposite directions
- * (thesis §6.4.1). A transfer lets a node campaign at once: then there is no lease (E4).
+ * Whether the leader's lease is valid. A follower refuses votes for one election timeout after it
+ * receives a round, which is later than the leader sent it. The lease is shortened to allow both
+ * clocks to drift in opposite directions (thesis §6.4.1). A leadership transfer bypasses
+ * stickiness, so it disables the lease (E4).
  */
 export function holdsLease(context: RaftContext, now: Micros): boolean {
   const end = leaseEnd(context);
   return end !== null && now < end;
 }
 
-/** When the lease ends, by the own clock; null: there is no lease. */
+/** The time on the local clock at which the lease expires, or null if there is no lease. */
 export function leaseEnd(context: RaftContext): Micros | null {
   const { options, leader } = context;
   if (leader === null || !options.leaseReads || !options.checkQuorum) return null;

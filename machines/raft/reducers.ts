@@ -1,7 +1,7 @@
 /**
- * The table of all reducers, by the name of their action in the chart. A machine is built from a
- * table, so that the simulator can put a wrong one in the place of a right one and see whether the
- * invariants notice; the product is built from this one, and holds no trace of the others.
+ * All reducers, keyed by their action name in the statechart. Production code uses this table as it
+ * is. The simulator replaces single reducers with buggy ones, to test that its checkers detect the
+ * bugs.
  */
 import { acceptAppend, failOnSecondLeader, rejectStaleAppend } from './append.js';
 import {

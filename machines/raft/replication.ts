@@ -1,7 +1,7 @@
 /**
- * The leader's side of replication: what each follower is sent, and when. Sending runs ahead of
- * the answers within a window; where the logs may differ it probes, one message at a time; what is
- * compacted away goes as a snapshot (Raft §5.3, §7; thesis §10.2.1, §10.2.2).
+ * The leader's side of log replication. Appends are pipelined within a flow-control window. While
+ * the leader does not know where a follower's log matches, it probes with one message at a time. If
+ * the follower needs compacted entries, it gets a snapshot (Raft §5.3, §7; thesis §10.2).
  */
 import { membersOf, type NodeId } from './configuration.js';
 import { draftOfOffice, draftOfProgress } from './drafts.js';
@@ -24,18 +24,18 @@ import {
 } from './state.js';
 import { shortestTimeout } from './timing.js';
 
-/** Rounds that are remembered while no quorum answers; a lease needs no more. */
+/** The most unconfirmed rounds whose send time is kept. Skipping one can only shorten the lease. */
 const ROUNDS_MAX = 64;
-/** No old snapshot is kept for a follower that has been silent for so many time-outs. */
+/** After this many election timeouts without a reply, a follower's old snapshot is released. */
 const SILENT_TIMEOUTS = 20;
 
 /**
- * Why something is sent: there may be news; or a round needs an answer from everybody; or it is
- * time to repeat what may have been lost.
+ * Why the leader is sending. `news`: send new entries, if any. `round`: send at least a heartbeat,
+ * because the round needs replies. `beat`: like `round`, and also resend a snapshot chunk.
  */
 type Cause = 'news' | 'round' | 'beat';
 
-/** A follower of which nothing is known yet (Raft Figure 2, "volatile state on leaders"). */
+/** The initial progress of a follower (Raft Figure 2, "volatile state on leaders"). */
 export function freshProgress(lastIndex: Index, now: Micros): Progress {
   return {
     matchIndex: 0,
@@ -61,7 +61,7 @@ export function withProgress(context: RaftContext, id: NodeId, progress: Progres
   return withOffice(context, leader);
 }
 
-/** Follows the effective configuration: who is new is probed, who has left is let go. */
+/** Matches `progress` to the latest configuration: adds new members and drops removed ones. */
 export function syncProgress(context: RaftContext, now: Micros): Result {
   const leader = leaderOf(context);
   const members = membersOf(configurationOf(context)).filter((id) => id !== context.id);
@@ -93,7 +93,7 @@ export function propose(context: RaftContext, event: EventOf<'propose'>): Result
   return joined([next, effects], replicateAll(next, 'news'));
 }
 
-/** Who cannot take it says who could. */
+/** Rejects proposals or reads, and tells the callers which node is the leader, if known. */
 export function refuse(
   context: RaftContext,
   { type, waiters }: EventOf<'propose'> | EventOf<'readsRequested'>,
@@ -104,7 +104,7 @@ export function refuse(
   return [context, [{ type: 'refuse', request, waiters, error, term, leader }]];
 }
 
-/** Every follower is sent what there is for it; those in reserve wait. A beat finds none there. */
+/** Replicates to every follower that is not deferred. At a heartbeat, no follower is deferred. */
 export function replicateAll(context: RaftContext, cause: Cause): Result {
   const leader = draftOfOffice(leaderOf(context));
   const effects: RaftEffect[] = [];
@@ -122,12 +122,12 @@ export function replicateAll(context: RaftContext, cause: Cause): Result {
   return isKeptBack ? joined([next, effects], awaitReserve(next)) : [next, effects];
 }
 
-/** Whether that follower is sent it later, with what else there will be (`reserve.ts`). */
+/** Whether this follower is deferred and gets its entries later, in a batch (`thrifty.ts`). */
 function mayWait(leader: LeaderState, id: NodeId, { mode }: Progress): boolean {
   return mode === 'replicate' && leader.reserve.includes(id);
 }
 
-/** Something was kept back from the reserve: its timer runs from the first such thing. */
+/** Starts the timer that updates the deferred followers, unless it is already running. */
 export function awaitReserve(context: RaftContext): Result {
   const { awaited, round } = leaderOf(context);
   if (awaited !== null) return [context, []];
@@ -151,7 +151,7 @@ export function replicateTo(context: RaftContext, to: NodeId): Result {
   return next === progress ? [context, effects] : [withProgress(context, to, next), effects];
 }
 
-/** Everybody is asked to confirm the leader; the answers are counted by round (thesis §6.4). */
+/** Starts a heartbeat round. Replies from a quorum confirm the leadership (thesis §6.4). */
 export function startRound(context: RaftContext, now: Micros, cause: 'round' | 'beat'): Result {
   const leader = leaderOf(context);
   const round = leader.round + 1;
@@ -160,7 +160,7 @@ export function startRound(context: RaftContext, now: Micros, cause: 'round' | '
   return replicateAll(withLeader(context, { round, rounds }), cause);
 }
 
-/** What one follower is sent goes into `effects`. */
+/** The arguments for replicating to one follower. Messages are appended to `effects`. */
 interface Sending {
   readonly context: RaftContext;
   readonly to: NodeId;
@@ -168,14 +168,14 @@ interface Sending {
   readonly effects: RaftEffect[];
 }
 
-/** Returns what is known of the follower then. */
+/** Sends the messages that the follower's mode calls for, and returns its updated progress. */
 function replicate(sending: Sending, progress: Progress): Progress {
   if (progress.mode === 'snapshot') return remind(sending, progress);
   if (progress.nextIndex < sending.context.log.firstIndex) return beginTransfer(sending, progress);
   return progress.mode === 'replicate' ? stream(sending, progress) : probe(sending, progress);
 }
 
-/** One message at a time, until it is known where the logs agree. */
+/** Sends one append at a time until the leader finds where the two logs match. */
 function probe(sending: Sending, progress: Progress): Progress {
   const { context, cause, effects } = sending;
   const { log, options } = context;
@@ -189,7 +189,7 @@ function probe(sending: Sending, progress: Progress): Progress {
   return changeProgress(progress, { isPaused: true });
 }
 
-/** Everything that the window lets pass, in messages of bounded size. */
+/** Sends all entries that fit in the flow-control window, in messages of bounded size. */
 function stream(sending: Sending, progress: Progress): Progress {
   const { context, cause, effects } = sending;
   const { log, options } = context;
@@ -198,7 +198,7 @@ function stream(sending: Sending, progress: Progress): Progress {
   const isOpen = nextIndex <= reach;
   const limit = isOpen ? lastWithin(log, matchIndex + 1, reach, options.windowBytes) : reach;
   if (nextIndex > limit) {
-    // What was lost shows: the follower does not have the entry before the next one.
+    // An empty append also detects lost messages: the follower rejects it if entries are missing.
     if (cause !== 'news') effects.push(append(sending, progress, nextIndex, nextIndex - 1));
     return progress;
   }
@@ -232,7 +232,7 @@ function append(
   });
 }
 
-/** The snapshot stays the same until it has arrived, whatever newer ones there are (F11, F14). */
+/** Starts sending the latest snapshot. Newer snapshots do not restart the transfer (F11, F14). */
 function beginTransfer({ context, to, effects }: Sending, progress: Progress): Progress {
   const transfer = { lastIndex: context.log.snapshot.index, offset: 0 };
   effects.push(sendChunk(context, to, transfer));
@@ -240,8 +240,9 @@ function beginTransfer({ context, to, effects }: Sending, progress: Progress): P
 }
 
 /**
- * Who has long been silent may be gone for good, and its snapshot would fill the leader's memory or
- * disk for ever. It is offered the latest one, which it needs anyway should it come back (F18).
+ * Switches a long-silent follower to the latest snapshot. The follower may never return, and its
+ * pinned snapshot would otherwise use the leader's memory or disk forever. If it does return, it
+ * needs the latest snapshot anyway (F18).
  */
 export function renewTransfers(context: RaftContext, now: Micros): Result {
   const lastIndex = context.log.snapshot.index;
@@ -266,8 +267,8 @@ export function sendChunk(
 }
 
 /**
- * During a transfer a round goes as a message that fits any log: the entry before the first. A
- * beat repeats the piece that may have been lost.
+ * Sends a heartbeat during a snapshot transfer, with `prevIndex` 0 so that it matches any log. On
+ * the heartbeat timer, also resends the current chunk in case it was lost.
  */
 function remind({ context, to, cause, effects }: Sending, progress: Progress): Progress {
   if (cause === 'news') return progress;

@@ -1,11 +1,14 @@
 /**
- * Followers in reserve. A quorum is enough to commit an entry and to confirm a read, so a leader
- * sends news at once only to as many followers as make one with it. The others are in reserve: they
- * get the same entries some milliseconds later (`reserveMicros`), gathered, at a fraction of the
- * messages and disk writes. After each heartbeat, which goes to all, and when the quorum has not
- * answered by then, everybody is asked, and those who answer first are chosen. (For Paxos the first
- * half is known as "thrifty": Moraru, Andersen, Kaminsky, "There Is More Consensus in Egalitarian
- * Parliaments", SOSP 2013.)
+ * Thrifty replication. A quorum is enough to commit an entry or confirm a read, so the leader sends
+ * immediately only to enough followers to form one. The other followers are deferred: they get the
+ * same entries up to `reserveMicros` later, in batches, which saves messages and disk writes.
+ *
+ * Quorum selection decides which followers to defer. The leader sends to all of them and keeps
+ * those that reply first. It repeats this at every heartbeat, and whenever the selected quorum has
+ * not replied within `reserveMicros`.
+ *
+ * The term "thrifty" is from Moraru, Andersen and Kaminsky, "There Is More Consensus in Egalitarian
+ * Parliaments", SOSP 2013.
  */
 import { isQuorum, isVoter, type NodeId } from './configuration.js';
 import type { EventOf } from './messages.js';
@@ -21,18 +24,18 @@ import {
   withLeader,
 } from './state.js';
 
-/** At each beat everybody is asked again, and the quickest are found anew. */
+/** Starts quorum selection at a heartbeat. No follower is deferred until the selection ends. */
 export function beginRace(context: RaftContext): RaftContext {
   if (context.options.reserveMicros === 0) return context;
-  // The beat's own round says nothing about disks, and is answered by those with nothing to do.
+  // Skip the heartbeat's own round: it involves no disk write, so it would favor idle followers.
   const race = { lastIndex: context.log.lastIndex, round: leaderOf(context).round + 1 };
   return withLeader(context, { reserve: [], race });
 }
 
 /**
- * When something that all were asked for is committed, or a read confirmed, those who have made the
- * quorum are found: from now on the others are in reserve. Not while new voters learn the log, or
- * the next leader does: they are not to be kept waiting.
+ * Ends quorum selection once a new entry commits or a new round is confirmed. Followers outside
+ * that quorum become deferred. Selection stays open during a membership change or leadership
+ * transfer, so that new voters and the transfer target are not delayed.
  */
 export function endRace(context: RaftContext): Result {
   const { race, progress, change, transfer } = leaderOf(context);
@@ -40,7 +43,7 @@ export function endRace(context: RaftContext): Result {
   const reached = { lastIndex: context.commitIndex, round: confirmedRound(context) };
   const isOver = reached.lastIndex > race.lastIndex || reached.round > race.round;
   if (!isOver) return [context, []];
-  // The others have committed it without this disk: they are all needed.
+  // The followers committed before the leader's own disk did, so defer none of them.
   if (!has(context, context.id, reached)) return [withLeader(context, { race: null }), []];
   const configuration = configurationOf(context);
   const isAble = (id: NodeId) => isVoter(configuration, id) && has(context, id, reached);
@@ -49,21 +52,21 @@ export function endRace(context: RaftContext): Result {
   return [withLeader(context, { reserve, race: null }), []];
 }
 
-/** Whether that node has so much on its disk, and has answered that round. */
+/** Whether the node has `lastIndex` on disk and has replied to `round`. */
 function has(context: RaftContext, id: NodeId, { lastIndex, round }: Reached): boolean {
   if (id === context.id) return context.durableIndex >= lastIndex;
   const progress = progressOf(leaderOf(context), id);
   return progress !== undefined && progress.matchIndex >= lastIndex && progress.round >= round;
 }
 
-/** Everybody hears everything at once, until the race after the next beat. */
+/** Stops deferring followers until the next quorum selection ends. */
 export function dissolveReserve(context: RaftContext): RaftContext {
   return withLeader(context, { reserve: [] });
 }
 
 /**
- * The reserve is sent what it lacks. If the others have not done their part, everybody is asked,
- * and it is a race again.
+ * Handles the timer: sends the deferred followers their missing entries. If the selected quorum has
+ * not replied in time, sends to all followers and starts a new selection.
  */
 export function catchUpReserve(context: RaftContext, _event: EventOf<'reserveTimer'>): Result {
   const { awaited, reads, reserve } = leaderOf(context);
@@ -80,7 +83,7 @@ export function catchUpReserve(context: RaftContext, _event: EventOf<'reserveTim
   return isIdle ? sendToReserve(fired) : chain(sendToReserve(fired), awaitReserve);
 }
 
-/** Sends what was kept back, and leaves the reserve as it is. */
+/** Sends the deferred followers their missing entries. They remain deferred. */
 export function sendToReserve(context: RaftContext): Result {
   const { reserve } = leaderOf(context);
   if (reserve.length === 0) return [context, []];

@@ -1,7 +1,7 @@
 /**
- * Snapshots (Raft §7): the service's own, and one that the leader sends in pieces because the
- * entries are gone. A snapshot replaces the log up to its index and nothing else: entries behind it
- * stay if the log agrees with it (receiver rule 6; F1).
+ * Snapshots (Raft §7): compacting the log after the service takes a snapshot, and installing one
+ * that the leader sends in chunks. A snapshot replaces the log only up to its index. Later entries
+ * are kept if the log matches the snapshot (Raft Figure 13, receiver rule 6; F1).
  */
 import { answeredRound, follows } from './append.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
@@ -23,8 +23,8 @@ import { sendToReserve } from './reserve.js';
 import { chain, changeContext, leaderOf, type RaftContext, type Result } from './state.js';
 
 /**
- * The service has everything up to `index` in a snapshot: those entries may go. A leader's reserve
- * is sent what it lacks of them first, or it would need the snapshot.
+ * Compacts the log after the service has taken a snapshot. A leader first sends its deferred
+ * followers their missing entries; otherwise they would need the whole snapshot.
  */
 export function takeSnapshot(context: RaftContext, event: EventOf<'snapshotTaken'>): Result {
   const told: Result = context.leader === null ? [context, []] : sendToReserve(context);
@@ -34,7 +34,7 @@ export function takeSnapshot(context: RaftContext, event: EventOf<'snapshotTaken
 function compact(context: RaftContext, event: EventOf<'snapshotTaken'>): Result {
   const { index, bytes, now } = event;
   const { log, commitIndex, options } = context;
-  // A newer one has been installed meanwhile (F3).
+  // A newer snapshot was installed while the service was writing this one (F3).
   if (index <= log.snapshot.index) return [context, [{ type: 'discardSnapshot', bytes }]];
   if (index > commitIndex) {
     throw new RangeError(`a snapshot at ${index} holds entries beyond the applied ${commitIndex}`);
@@ -93,7 +93,10 @@ function writeSnapshot(
   return [next, [effect]];
 }
 
-/** Where the entries behind the snapshot are on the disk, if they are too many to write again. */
+/**
+ * Returns the token from which records must be kept, if the entries after the snapshot are too
+ * large to rewrite. Returns undefined if they should be rewritten.
+ */
 function tailThatStays(
   context: RaftContext,
   { snapshot, lastIndex }: LogMetadata,
@@ -103,7 +106,7 @@ function tailThatStays(
   return isLong ? recordsOf(context, first) : undefined;
 }
 
-/** A piece of an old leader's snapshot: the answer's term deposes it. */
+/** Rejects a chunk from an older term. The reply's term makes the sender step down. */
 export function rejectStaleSnapshot(
   context: RaftContext,
   event: EventOf<'installSnapshot'>,
@@ -118,7 +121,7 @@ export function acceptSnapshot(context: RaftContext, event: EventOf<'installSnap
 
 function receive(context: RaftContext, event: EventOf<'installSnapshot'>): Result {
   const { from, term, lastIndex, offset, bytes, isLast } = event;
-  // As much is committed here already: the state must not go back (F1, F16).
+  // The snapshot's index is already committed here. Installing it could undo entries (F1, F16).
   if (lastIndex <= context.commitIndex) {
     const [next, effects] = dropIncoming(context);
     return [next, [...effects, answer(next, event, 0, true)]];
@@ -139,7 +142,7 @@ function receive(context: RaftContext, event: EventOf<'installSnapshot'>): Resul
   );
 }
 
-/** What has arrived of this very snapshot; a piece of another one begins anew. */
+/** The progress of receiving this snapshot. A chunk of a different snapshot starts again at 0. */
 function incomingFor(
   { incoming }: RaftContext,
   { from, term, lastIndex }: EventOf<'installSnapshot'>,
@@ -158,8 +161,9 @@ function dropIncoming(context: RaftContext): Result {
 }
 
 /**
- * The snapshot's configuration is in force unless an entry behind it, which stays, says otherwise
- * (D4). It is written, with what stays of the log, in the order of the log itself.
+ * Installs a fully received snapshot. Its configuration takes effect unless a retained later entry
+ * holds a newer one (D4). The snapshot goes through the same write-ahead log as entries, so the
+ * writes stay in order.
  */
 function install(context: RaftContext, event: EventOf<'installSnapshot'>): Result {
   const { lastIndex: index, lastTerm: term, configuration, now } = event;
@@ -195,7 +199,7 @@ function answer(
   return { type: 'send', to: from, message, after: 'durable' };
 }
 
-/** The leader sends the next piece, or goes on with the log when all has arrived. */
+/** Handles a reply to a chunk: sends the next chunk, or resumes log replication after the last. */
 export function countSnapshotResult(
   context: RaftContext,
   event: EventOf<'snapshotResult'>,
@@ -223,7 +227,7 @@ export function countSnapshotResult(
   return afterAnswer([withProgress(context, from, after), effects], from, now);
 }
 
-/** Whether the follower has more than before, or has lost all of it and begins anew. */
+/** Whether the follower made progress, or lost its chunks and needs to start again. */
 function isNews(nextOffset: number, offset: number): boolean {
   return nextOffset > offset || (nextOffset === 0 && offset > 0);
 }

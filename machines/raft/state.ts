@@ -1,6 +1,7 @@
 /**
- * A node's state: plain data that survives `structuredClone` and does not grow with the log. What
- * must survive a crash is written before anything that relies on it leaves (Raft Figure 2).
+ * The state of a Raft node. It is plain data that survives `structuredClone`, and its size does not
+ * depend on the number of entries. Persistent fields are written to disk before any message that
+ * depends on them is sent (Raft Figure 2).
  */
 import type { Reduced } from '../reducer.js';
 import type { Configuration, Membership, NodeId } from './configuration.js';
@@ -9,47 +10,57 @@ import type { RaftEffect } from './effects.js';
 import { effectiveConfiguration, type Index, type LogMetadata, type Term } from './log-metadata.js';
 import type { Micros, RaftEvent, Waiter } from './messages.js';
 
+/** Tuning options of the Raft protocol. Times are in microseconds. */
 export interface RaftOptions {
-  /** The shortest election time-out; each is drawn from this range (Raft §5.2, §9.3). */
+  /** The minimum election timeout. Each timeout is random, between this and the maximum. */
   readonly electionMinMicros: Micros;
-  /** The longest election time-out. */
+  /** The maximum election timeout. */
   readonly electionMaxMicros: Micros;
-  /** The leader is heard from at least this often. Well below `electionMinMicros`. */
+  /** The heartbeat interval. Keep it well below `electionMinMicros`. */
   readonly heartbeatMicros: Micros;
-  /** Ask before campaigning, so that nobody deposes a leader that works (thesis §9.6). */
+  /** Run a pre-vote first, so a rejoining node cannot depose a healthy leader (thesis §9.6). */
   readonly preVote: boolean;
-  /** A leader that cannot hear a quorum gives up, and its followers stick to it (thesis §6.2). */
+  /**
+   * A leader steps down when it loses contact with a quorum, and followers of a live leader refuse
+   * votes (thesis §6.2, §4.2.3).
+   */
   readonly checkQuorum: boolean;
   /**
-   * Followers that no quorum needs are sent new entries so much later, gathered; 0: at once, like
-   * all others (`reserve.ts`).
+   * Thrifty replication: followers outside the fastest quorum get entries in batches, up to this
+   * much later. 0 turns it off.
    */
   readonly reserveMicros: Micros;
-  /** Reads without a round of messages while a lease holds. Needs `checkQuorum` (thesis §6.4.1). */
+  /**
+   * Serve reads under a leader lease, without a heartbeat round. Needs `checkQuorum` (thesis
+   * §6.4.1).
+   */
   readonly leaseReads: boolean;
-  /** Every node's clock runs within this of true time, in parts per million. For leases. */
+  /** The maximum drift of any node's clock, in parts per million. Only leases depend on it. */
   readonly clockDriftPpm: number;
-  /** So many bytes of entries may be on their way to one follower. */
+  /** The maximum bytes of entries in flight to one follower. */
   readonly windowBytes: number;
-  /** So many entries may be on their way to one follower. */
+  /** The maximum number of entries in flight to one follower. */
   readonly windowEntries: number;
-  /** One message carries about so many bytes of entries. */
+  /** The approximate maximum bytes of entries in one message. */
   readonly appendBytesMax: number;
-  /** Proposals are refused while more bytes than this are not committed. */
+  /** Backpressure: the leader rejects proposals while more bytes than this are uncommitted. */
   readonly uncommittedBytesMax: number;
-  /** Entries that a snapshot covers and that stay for followers that lag a little. */
+  /**
+   * The number of entries kept after compaction, so slightly lagging followers need no snapshot.
+   */
   readonly keepEntries: number;
   /**
-   * What a snapshot does not cover is written again behind it, up to so many bytes, so that all
-   * that is before it can go. More stays where it is on the disk.
+   * Entries after a snapshot are rewritten if they total at most this many bytes, so that all older
+   * records can be deleted. A longer tail stays in place.
    */
   readonly rewrittenBytesMax: number;
-  /** A learner that lags at most this many entries is caught up (thesis §4.2.1). */
+  /** A learner counts as caught up when it lags by at most this many entries (thesis §4.2.1). */
   readonly catchUpEntries: number;
-  /** How long a change of membership waits for its learners. */
+  /** How long a membership change waits for new voters to catch up. */
   readonly catchUpMicros: Micros;
 }
 
+/** The default value of each Raft option. */
 export const DEFAULT_OPTIONS: RaftOptions = {
   electionMinMicros: 150_000,
   electionMaxMicros: 300_000,
@@ -69,9 +80,9 @@ export const DEFAULT_OPTIONS: RaftOptions = {
   catchUpMicros: 10_000_000,
 };
 
-/** What a leader knows of a follower; `matchIndex < nextIndex`. */
+/** The leader's view of one follower. Invariant: `matchIndex < nextIndex`. */
 export interface Progress {
-  /** On the follower's disk, and equal to the leader's log up to there. */
+  /** The highest entry known to match the leader's log and to be on the follower's disk. */
   readonly matchIndex: Index;
   /**
    * The leader's round when `matchIndex` last grew. Messages of later rounds were sent after the
@@ -80,20 +91,21 @@ export interface Progress {
   readonly matchRound: number;
   /** Set once the follower is known to have lost entries that it acknowledged in this term. */
   readonly loss: DetectedLoss | null;
-  /** Next entry to send. */
+  /** The next entry to send. In `replicate` mode it advances without waiting for replies. */
   readonly nextIndex: Index;
   /**
-   * `probe`: looks for where the logs agree, one message at a time. `replicate`: sends ahead of the
-   * answers. `snapshot`: what it needs next is compacted away.
+   * `probe`: the leader looks for where the logs match, one message at a time. `replicate`: the
+   * leader pipelines appends. `snapshot`: the follower needs compacted entries and is being sent a
+   * snapshot.
    */
   readonly mode: 'probe' | 'replicate' | 'snapshot';
-  /** A probe is out; the next one waits for its answer, or for a heartbeat. */
+  /** A probe is in flight. Until its reply arrives, the follower gets only heartbeats. */
   readonly isPaused: boolean;
-  /** When it last answered in this term. */
+  /** The time of the follower's last reply, or of when tracking began. Used by CheckQuorum. */
   readonly heardAt: Micros;
-  /** The latest round that it answered. */
+  /** The latest heartbeat round that the follower replied to. */
   readonly round: number;
-  /** The snapshot that it is being sent, and how much of it it has. */
+  /** The snapshot being sent and the bytes acknowledged so far. Set only in `snapshot` mode. */
   readonly transfer: { readonly lastIndex: Index; readonly offset: number } | null;
 }
 
@@ -114,41 +126,45 @@ export interface LogEnd {
 export interface PendingReads {
   /** Confirmed when a quorum has answered this round, or a later one. */
   readonly round: number;
-  /** The commit index when the reads were asked for. */
+  /** The commit index when the reads arrived. */
   readonly index: Index;
   readonly waiters: readonly Waiter[];
 }
 
-/** A leader's volatile state (Raft Figure 2), gone with its office. */
+/** A leader's volatile state (Raft Figure 2). It is discarded when the leader steps down. */
 export interface LeaderState {
-  /** By name, sorted; everybody that receives the log but the leader. */
+  /** The progress of every other member, including learners, sorted by name. */
   readonly progress: readonly (readonly [NodeId, Progress])[];
-  /** The no-op at the start of the term: nothing is committed, read or changed before it is. */
+  /** The index of the term's first entry. Reads and membership changes wait until it commits. */
   readonly startIndex: Index;
+  /** The latest heartbeat round. Rounds count from 1 in each term. */
   readonly round: number;
-  /** Rounds without a quorum of answers: when they were sent. At most `ROUNDS_MAX`. */
+  /** The send times of rounds that no quorum has confirmed yet. At most `ROUNDS_MAX`. */
   readonly rounds: readonly (readonly [round: number, sentAt: Micros])[];
-  /** When the latest round was sent that a quorum has answered. */
+  /** The send time of the latest confirmed round. The lease starts at this time. */
   readonly leaseFrom: Micros | null;
+  /** Reads that wait for a round to be confirmed, oldest first. */
   readonly reads: readonly PendingReads[];
-  /** Reads that came before anything of this term was committed. */
+  /** Reads that wait for the term's first commit. */
   readonly early: readonly Waiter[];
+  /** The leadership transfer in progress, if any. */
   readonly transfer: Transfer | null;
-  /** A transfer has begun in this term: there are no leases any more (E4). */
-  readonly hasAsked: boolean;
-  readonly change: Change | null;
-  /** Followers that hear news later than the others: the quorum is made without them. */
-  readonly reserve: readonly NodeId[];
   /**
-   * All are asked, and those by whom more than this is committed, or confirmed, will be the quorum
-   * that is asked; null: there is no such race.
+   * A transfer was started in this term. Leases stay off for the rest of the term, because a
+   * delayed `timeoutNow` could still start an election (E4).
    */
+  readonly hasAsked: boolean;
+  /** The pending membership change, if any. */
+  readonly change: Change | null;
+  /** Deferred followers, which get entries later and in batches. The others must form a quorum. */
+  readonly reserve: readonly NodeId[];
+  /** Set during quorum selection: the first quorum to get past this point is selected. */
   readonly race: Reached | null;
-  /** The latest entry and round when the reserve's timer was armed; null: it is not armed. */
+  /** The last index and round when the deferred followers' timer was set; null if it is not set. */
   readonly awaited: Reached | null;
 }
 
-/** The end of the log, and the latest round, at some time. */
+/** A point in replication: a log index and a heartbeat round. */
 export interface Reached {
   readonly lastIndex: Index;
   readonly round: number;
@@ -160,11 +176,11 @@ export interface Transfer {
   readonly deadline: Micros;
 }
 
-/** A change of membership that this leader was asked for. */
+/** A membership change that this leader has accepted but not finished. */
 export interface Change {
   readonly membership: Membership;
   readonly waiter: Waiter;
-  /** Until then its learners must have caught up. */
+  /** The change fails if its new voters have not caught up by this time. */
   readonly deadline: Micros;
 }
 
@@ -176,30 +192,30 @@ export interface Incoming {
   readonly nextOffset: number;
 }
 
-/** A write that is not known to be on disk. */
+/** A write that is not yet known to be on disk. */
 export interface Write {
   readonly token: number;
-  /** The last entry of the log as this write leaves it. */
+  /** The last index of the log after this write. */
   readonly lastIndex: Index;
   readonly at: Micros;
 }
 
-/** A snapshot that is not known to be on disk. */
+/** A snapshot that is not yet known to be on disk. */
 export interface SnapshotWrite {
   readonly index: Index;
-  /** Its last record. */
+  /** The token of the snapshot's last record. */
   readonly token: number;
-  /** Once it is on disk, records before this token may go. */
+  /** Once the snapshot is durable, records before this token can be deleted. */
   readonly before: number;
 }
 
 export interface SlowDisk {
   readonly syncMicros: Micros;
-  /** Without another slow sync the disk counts as quick again from this time on. */
+  /** The disk counts as fast again after this time, unless another slow sync is reported. */
   readonly until: Micros;
 }
 
-/** The entry `from` and all behind it are in records of this token and later ones. */
+/** Entry `from` and all later entries are in records with this token or a later one. */
 export type PlacedEntries = readonly [from: Index, token: number];
 
 export interface RaftContext {
@@ -211,44 +227,47 @@ export interface RaftContext {
   readonly log: LogMetadata;
   // Volatile on all nodes.
   readonly commitIndex: Index;
-  /** Whom this node takes for the leader of the current term. */
+  /** The leader of the current term, if known. */
   readonly leaderId: NodeId | null;
-  /** When the leader was last heard; null: not in this life. */
+  /** When the last message from a leader arrived; null if none has in this incarnation. */
   readonly contactAt: Micros | null;
-  /** The time-out of the present silence; null while that is shorter than the shortest one. */
+  /** The randomized election timeout; null until the minimum timeout has passed (`timing.ts`). */
   readonly electionMicros: Micros | null;
-  /** When the shortest time-out, or then the one that was drawn, is over. */
+  /** When the minimum timeout expires or, once `electionMicros` is set, the randomized one. */
   readonly electionDeadline: Micros;
-  /** When the one election timer will fire; null: it is not armed. Deadlines move, it stays. */
+  /** When the election timer fires; null if it is not set. It may fire before the deadline. */
   readonly electionTimerAt: Micros | null;
+  /** The token of the latest write. Tokens increase within an incarnation. */
   readonly writtenToken: number;
+  /** Log writes that are not yet durable, oldest first. */
   readonly unsynced: readonly Write[];
-  /** Ascending; see `recordsOf`. */
+  /** Maps log indexes to the records that hold them, in ascending order. See `recordsOf`. */
   readonly placed: readonly PlacedEntries[];
-  /** The write that holds the term and the vote as they are now; null: it is on disk. */
+  /** The token of the write that holds the current term and vote; null once it is durable. */
   readonly termToken: number | null;
-  /** The own disk, as long as it is so slow that time-outs grow with it; see `timing.ts`. */
+  /** Set while the local disk is slow enough to lengthen the election timeout (`timing.ts`). */
   readonly slowDisk: SlowDisk | null;
-  /** What a sync takes with those who were asked for votes since there was a leader; 0: little. */
+  /** The highest sync latency that voters reported in this election; 0 if none is slow. */
   readonly votersSyncMicros: Micros;
-  /** The last entry that is on the own disk. */
+  /** The last entry that is on the local disk. */
   readonly durableIndex: Index;
   /**
    * Set when a leader reports that this node has lost entries. The node votes only for a log that
    * reaches this point, and campaigns only when its own log does (`lost-entries.ts`).
    */
   readonly voteFloor: LogEnd | null;
-  /** Answers to the (pre-)votes asked for. */
+  /** The nodes that granted the current vote or pre-vote. */
   readonly votes: readonly NodeId[];
-  /** The write that holds the vote for itself: it counts when that is on disk (A5). */
+  /** The token of the write that holds this node's vote for itself, until it is durable (A5). */
   readonly ballotToken: number | null;
+  /** Set exactly while this node is the leader. */
   readonly leader: LeaderState | null;
   readonly incoming: Incoming | null;
-  /** In their order: any of them may be the latest that a crash leaves. */
+  /** Snapshots not yet durable, oldest first. After a crash, any of them may be the latest. */
   readonly unsyncedSnapshots: readonly SnapshotWrite[];
 }
 
-/** What a life starts from. */
+/** The state that a node starts with, recovered from its disk. */
 export interface RaftInput {
   readonly id: NodeId;
   readonly options: RaftOptions;
@@ -259,8 +278,8 @@ export interface RaftInput {
   /** An unsigned 32-bit random number. */
   readonly draw: number;
   /**
-   * The first time-out, where it is not drawn: all members begin, and no leader of an earlier life
-   * can be there to be waited for.
+   * A fixed first election timeout. Use it only when all members start together, so that no earlier
+   * leader can still be running.
    */
   readonly firstMicros?: Micros;
 }
@@ -278,7 +297,7 @@ export function initialContext(input: RaftInput): RaftContext {
     log,
     commitIndex: log.snapshot.index,
     leaderId: null,
-    // An earlier life may have promised a lease: it holds for a node that has just started too.
+    // The previous incarnation may have backed a lease, so refuse votes for one timeout.
     contactAt: options.leaseReads && firstMicros === undefined ? now : null,
     electionMicros,
     electionDeadline: now + electionMicros,
@@ -299,19 +318,22 @@ export function initialContext(input: RaftInput): RaftContext {
   };
 }
 
-/** Uniform over the range of election time-outs. */
+/** Maps a random number to an election timeout, uniformly within the configured range. */
 export function drawTimeout(options: RaftOptions, draw: number): Micros {
   const { electionMinMicros, electionMaxMicros } = options;
-  // Whole already, but V8 keeps the rest of a large number in a box, and then every time it meets.
+  // The remainder is already an integer. `Math.floor` makes V8 store it unboxed, which keeps all
+  // times computed from it unboxed too.
   return electionMinMicros + Math.floor(draw % (electionMaxMicros - electionMinMicros + 1));
 }
 
-/** The time of an event; of the one that starts the machine, which has none, any will do. */
+/** The time of an event. XState's initial event has none. */
 export function nowOf(event: RaftEvent): Micros | undefined {
   return (event as { now?: Micros }).now;
 }
 
-/** One step after another: each sees what the one before has left, all effects come in order. */
+/**
+ * Runs steps in order. Each gets the previous step's context, and their effects are concatenated.
+ */
 export function chain(
   start: RaftContext | Result,
   ...steps: readonly ((context: RaftContext) => Result)[]
@@ -322,25 +344,25 @@ export function chain(
 }
 
 /**
- * The same of two steps that have been taken. For the way of every entry: there a closure for each
- * step costs more than most steps do.
+ * Combines the results of two consecutive steps. The hot path uses this instead of `chain`, because
+ * allocating a closure costs more than most steps do.
  */
 export function joined(first: Result, second: Result): Result {
   if (first[1].length === 0) return second;
   return [second[0], second[1].length === 0 ? first[1] : [...first[1], ...second[1]]];
 }
 
-/** In force on append (Raft §6). */
+/** The latest configuration in the log, committed or not (Raft §6). */
 export function configurationOf(context: RaftContext): Configuration {
   return effectiveConfiguration(context.log);
 }
 
 export function leaderOf(context: RaftContext): LeaderState {
-  if (context.leader === null) throw new Error(`'${context.id}' holds no office`);
+  if (context.leader === null) throw new Error(`'${context.id}' is not the leader`);
   return context.leader;
 }
 
-/** The context with some fields changed. The way of every entry sets them in a draft instead. */
+/** Copies the context with some fields changed. The hot path mutates a draft instead. */
 export function changeContext(context: RaftContext, changes: Partial<RaftContext>): RaftContext {
   return Object.assign(draftOf(context), changes);
 }

@@ -1,14 +1,14 @@
 /**
- * The election time-out, in two parts: a silence of the shortest time-out, and then the random
- * rest, which is drawn only then. So each silence has a time-out of its own (Raft §5.2), drawn
- * uniformly however often heartbeats came before. The deadline moves with every heartbeat, the one
- * timer stays where it is; when it fires too early it is armed for the rest, so that a heartbeat
- * costs no timer. Only a deadline that moves down, from a long time-out that was drawn to a short
- * one that begins anew, takes the timer with it.
+ * The election timeout. A node first waits for the minimum timeout, and only then samples the
+ * random remainder. Each loss of contact thus gets a fresh, uniformly distributed timeout (Raft
+ * §5.2), and heartbeats need no random numbers.
  *
- * An election waits for disks, so where a sync takes long the time-outs are longer. What a lease
- * relies on is not (`leaseEnd`): no follower promises it less than the shortest time-out of the
- * options, and the leader does not know who promises more (`isLoyal`).
+ * A heartbeat moves the deadline but does not touch the timer. If the timer fires early, it is set
+ * again for the remaining time. It is replaced only when the deadline moves earlier.
+ *
+ * Elections wait for disk syncs, so timeouts grow when a disk is slow. Leases do not grow
+ * (`leaseEnd`): the leader can rely only on the configured minimum, because it does not know which
+ * followers wait longer (`isLoyal`).
  */
 import { type Draft, draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
@@ -22,14 +22,16 @@ import {
   type SlowDisk,
 } from './state.js';
 
-/** Two for the candidate's own vote, two for its voters': each may find a sync under way. */
+/**
+ * The candidate's vote and a voter's vote each take up to two syncs: one in flight, then its own.
+ */
 const SYNCS_PER_ELECTION = 4;
-/** However slow a disk is: a time-out is at most twice as long as this. */
+/** The cap on the minimum election timeout, however slow the disk is. */
 const STRETCHED_MICROS_MAX: Micros = 10_000_000;
-/** A slow sync longer ago than this says nothing about the disk any more. */
+/** A slow sync stops affecting timeouts after this long. */
 const SLOW_FOR_MICROS: Micros = 60_000_000;
 
-/** The shortest time-out, as disks are now. */
+/** The minimum election timeout, lengthened if the local disk or a voter's disk is slow. */
 export function shortestTimeout(context: RaftContext, now: Micros): Micros {
   const { options, slowDisk, votersSyncMicros } = context;
   if (slowDisk === null && votersSyncMicros === 0) return options.electionMinMicros;
@@ -38,7 +40,7 @@ export function shortestTimeout(context: RaftContext, now: Micros): Micros {
   return Math.max(options.electionMinMicros, Math.min(needed, STRETCHED_MICROS_MAX));
 }
 
-/** The own disk, if it is slow enough to matter. */
+/** Returns the local sync latency if it is high enough to lengthen timeouts, otherwise null. */
 export function slowDiskOf(
   { options }: RaftContext,
   { now, syncMicros = 0 }: EventOf<'persisted'>,
@@ -47,7 +49,7 @@ export function slowDiskOf(
   return isSlow ? { syncMicros, until: now + SLOW_FOR_MICROS } : null;
 }
 
-/** The node waits a whole time-out again. */
+/** Restarts the election timeout from `now`. */
 export function postponeElection(context: RaftContext, now: Micros): RaftContext {
   return postponeIn(draftOf(context), now);
 }
@@ -58,7 +60,7 @@ export function postponeIn(draft: Draft<RaftContext>, now: Micros): RaftContext 
   return draft;
 }
 
-/** Arms the timer unless it will fire by the deadline anyway. */
+/** Sets the election timer, unless it is already set to fire by the deadline. */
 export function armElection(context: RaftContext, now: Micros): Result {
   const { electionDeadline, electionTimerAt } = context;
   if (electionTimerAt !== null && electionTimerAt <= electionDeadline) return [context, []];
@@ -67,7 +69,7 @@ export function armElection(context: RaftContext, now: Micros): Result {
   return [changeContext(context, { electionTimerAt: electionDeadline }), [effect]];
 }
 
-/** Entering the follower's state. One that resigned from office waits a whole time-out. */
+/** Entry action of the follower state. Restarts an expired timeout, such as a former leader's. */
 export function follow(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event);
   if (now === undefined) {
@@ -78,7 +80,7 @@ export function follow(context: RaftContext, event: RaftEvent): Result {
   return armElection(isOverdue ? postponeElection(context, now) : context, now);
 }
 
-/** The timer has fired, and there is no campaign yet. */
+/** Handles an election timer that does not start an election, and sets the timer again. */
 export function rearmElection(
   context: RaftContext,
   { now, draw }: EventOf<'electionTimer'>,
@@ -86,7 +88,7 @@ export function rearmElection(
   const { options, electionMicros, electionDeadline } = context;
   const fired = changeContext(context, { electionTimerAt: null });
   if (electionDeadline > now) return armElection(fired, now);
-  // A node that may not campaign keeps waiting: it may be made a voter at any time.
+  // The node cannot campaign now, but keeps its timer because it may become a voter later.
   if (electionMicros !== null) return armElection(postponeElection(fired, now), now);
   const shortest = shortestTimeout(context, now);
   const share = shortest / options.electionMinMicros;
@@ -98,12 +100,12 @@ export function rearmElection(
   );
 }
 
-/** A leader needs no election timer; it is armed again when it resigns. */
+/** A leader needs no election timer. The timer is set again when the leader steps down. */
 export function dropElectionTimer(context: RaftContext): Result {
   return [changeContext(context, { electionTimerAt: null }), []];
 }
 
-/** The next time-out is drawn anew, or votes would split again (Raft §5.2). */
+/** Discards the sampled timeout. Reusing it could split the vote again (Raft §5.2). */
 export function redraw(context: RaftContext): Result {
   return [changeContext(context, { electionMicros: null, electionTimerAt: null }), []];
 }

@@ -1,7 +1,7 @@
 /**
- * Leadership transfer (thesis §3.10): the leader stops taking proposals, brings the target up to
- * date and tells it to campaign at once. If that takes longer than an election time-out it goes on
- * as before.
+ * Leadership transfer (thesis §3.10). The leader stops accepting proposals, brings the target up to
+ * date and sends it `timeoutNow`. If the transfer takes longer than an election timeout, the leader
+ * aborts it and accepts proposals again.
  */
 import type { NodeId } from './configuration.js';
 import type { AdminOutcome, RaftEffect, Refusal } from './effects.js';
@@ -20,7 +20,7 @@ import { shortestTimeout } from './timing.js';
 
 type Request = EventOf<'transferRequested'>;
 
-/** The target must be a voter: a learner cannot win (E5). */
+/** The target must be another voter, because a learner cannot win an election (E5). */
 export function mayTransfer(context: RaftContext, { target }: Request): boolean {
   return target !== context.id && configurationOf(context).voters.includes(target);
 }
@@ -30,27 +30,27 @@ export function beginTransfer(context: RaftContext, event: Request): Result {
   const deadline = now + shortestTimeout(context, now);
   const transfer = { target, waiter, deadline };
   return chain(
-    // From now on somebody may campaign in spite of a lease.
+    // The target may now be elected despite stickiness, so the lease is no longer safe.
     withLeader(dissolveReserve(context), { transfer, hasAsked: true }),
     (next) => replicateAll(next, 'news'),
     (next) => [next, pushTarget(next, target)],
   );
 }
 
-/** A target that leads already has what was asked for: an election may have come first. */
+/** Rejects a non-voter. A transfer to the leader itself succeeds: it may have just been elected. */
 export function refuseTransfer(context: RaftContext, { target, waiter }: Request): Result {
   if (target === context.id) return [context, [answerAdmin(waiter, { ok: true })]];
-  return [context, [answerAdmin(waiter, failed(context, 'invalid', `'${target}' is no voter`))]];
+  return [context, [answerAdmin(waiter, failed(context, 'invalid', `'${target}' is not a voter`))]];
 }
 
-/** After an answer of the target, which may be up to date now. */
+/** After a reply from the target, sends `timeoutNow` if the target is now up to date. */
 export function advanceTransfer(context: RaftContext, from: NodeId): Result {
   const { transfer } = leaderOf(context);
   if (transfer === null || transfer.target !== from) return [context, []];
   return [context, pushTarget(context, from)];
 }
 
-/** Repeats the call to campaign (E6), and gives up a transfer that takes too long (E2). */
+/** Runs at each heartbeat. Resends `timeoutNow` (E6), or aborts a transfer that timed out (E2). */
 export function reviewTransfer(context: RaftContext, now: Micros): Result {
   const { transfer } = leaderOf(context);
   if (transfer === null) return [context, []];
@@ -79,13 +79,13 @@ export function failed(context: RaftContext, error: Refusal, detail: string): Ad
   return { ok: false, error, leader: context.leaderId, detail };
 }
 
-/** A node that is no leader, or hands its office to somebody already. */
+/** Rejects an admin request because this node is not the leader or is transferring leadership. */
 export function refuseAdmin(
   context: RaftContext,
   { waiter }: Request | EventOf<'changeRequested'>,
 ): Result {
   const isLeader = context.leader !== null;
-  const detail = isLeader ? 'a transfer is under way' : 'this node is not the leader';
+  const detail = isLeader ? 'a leadership transfer is in progress' : 'this node is not the leader';
   const outcome = failed(context, isLeader ? 'busy' : 'notLeader', detail);
   return [context, [answerAdmin(waiter, outcome)]];
 }
