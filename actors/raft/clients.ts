@@ -1,6 +1,6 @@
 /**
- * What a node's clients ask for, and what they are told: proposals, reads, and requests of an
- * operator. Every request has an answer, unless the node dies.
+ * Encodes and decodes client requests to a Raft node (proposals, reads and admin requests) and
+ * their replies. A node replies to every request unless it crashes.
  */
 import type { Membership, NodeId } from '../../machines/raft/configuration.js';
 import type { AdminOutcome, RaftEffect, RaftStatus } from '../../machines/raft/effects.js';
@@ -10,15 +10,15 @@ import { type Encodable, encode } from '../codec/positional.js';
 import type { Address, Envelope } from '../ports.js';
 import { fromConfiguration, toConfiguration } from './entries.js';
 
-/** Whom to answer. */
+/** The address and correlation id to send a reply to. */
 export interface Caller {
   readonly client: Address;
   readonly correlation: number;
 }
 
 /**
- * The answer to `start(command)`: where the command stands in the log, if this node leads. It will
- * be applied there, in that term, or never.
+ * The result of `start(command)`. A leader returns the command's index and term. The command is
+ * either applied at that index with that term, or not at all.
  */
 export type ProposeResult =
   | { readonly isLeader: true; readonly index: number; readonly term: number }
@@ -29,7 +29,7 @@ export type ProposeResult =
       readonly leader: NodeId | null;
     };
 
-/** The state after `index`, or a later one, answers the read. */
+/** On success, the read may use any state that has applied at least `index`. */
 export type ReadResult =
   | { readonly ok: true; readonly index: number }
   | { readonly ok: false; readonly error: string; readonly leader: NodeId | null };
@@ -39,7 +39,10 @@ export type AdminRequest =
   | { readonly type: 'transfer'; readonly target: NodeId }
   | { readonly type: 'change'; readonly membership: Membership };
 
-/** With what the disk must hold: the labs' `PersistBytes`, without the snapshot. */
+/**
+ * A node's role, log range and configuration. `persistBytes` is the size of its persistent state
+ * without the snapshot, like the labs' `PersistBytes`.
+ */
 export type Status = RaftStatus & { readonly persistBytes: number };
 
 export function encodeProposeResult(result: ProposeResult): Uint8Array {
@@ -70,7 +73,7 @@ export function encodeAdminRequest(request: AdminRequest): Uint8Array {
   return encode(['change', voters, learners, ...(epoch === undefined ? [] : [epoch])]);
 }
 
-/** The machine's event. */
+/** Decodes an admin request into an event for the Raft machine. */
 export function decodeAdminRequest({ payload, from, correlation }: Envelope, now: number) {
   const waiter: Caller = { client: from, correlation };
   const [type, second, third, epoch] = array(unpack(payload), 1);
@@ -79,7 +82,7 @@ export function decodeAdminRequest({ payload, from, correlation }: Envelope, now
     const target = text(second);
     return { type: 'transferRequested', now, target, waiter } satisfies RaftInternal;
   }
-  if (type !== 'change') throw new MalformedMessage('a request of no known kind');
+  if (type !== 'change') throw new MalformedMessage('unknown admin request type');
   const membership = {
     voters: array(second, 0).map(text),
     learners: array(third, 0).map(text),
@@ -129,7 +132,7 @@ export function decodeStatus(bytes: Uint8Array): Status {
   };
 }
 
-/** The answer to what the machine would not take. */
+/** Encodes the reply to a rejected proposal or read. */
 export function encodeRefusal(effect: Extract<RaftEffect, { type: 'refuse' }>): Uint8Array {
   const { request, term, error, leader } = effect;
   if (request === 'read') return encodeReadResult({ ok: false, error, leader });

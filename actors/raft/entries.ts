@@ -1,6 +1,6 @@
 /**
- * What an entry of a Raft log is as bytes: its kind, then the command, or the configuration. The
- * log cache, the disk and the wire carry it like that; nobody encodes it twice.
+ * The byte format of a log entry: one byte for its kind, then the command or configuration. The log
+ * cache, the disk and the network share this format, so an entry is encoded only once.
  */
 import { type Configuration, MEMBERS_MAX } from '../../machines/raft/configuration.js';
 import type { PlacedConfiguration } from '../../machines/raft/log-metadata.js';
@@ -14,7 +14,7 @@ const CONFIGURATION = 2;
 
 const LENGTH_BYTES = 4;
 
-/** Packs commands of clients, in order, for the log cache. */
+/** Packs client commands into consecutive length-prefixed entries. */
 export function packCommands(commands: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0;
   for (const command of commands) sizeBytes += LENGTH_BYTES + 1 + command.length;
@@ -33,7 +33,7 @@ export function packCommands(commands: readonly Uint8Array[]): Uint8Array {
   return packed;
 }
 
-/** An entry of the protocol's own: a configuration, or (null) a no-op. */
+/** Encodes a configuration entry, or a no-op if `configuration` is null. */
 export function ownEntry(configuration: Configuration | null): Uint8Array {
   if (configuration === null) return Uint8Array.of(NO_OP);
   const fields = encode(fromConfiguration(configuration));
@@ -43,12 +43,12 @@ export function ownEntry(configuration: Configuration | null): Uint8Array {
   return entry;
 }
 
-/** The command of an entry, as a view; null when it is the protocol's own. */
+/** Returns a view of the entry's command, or null for a no-op or configuration entry. */
 export function commandOf(entry: Uint8Array): Uint8Array | null {
   return entry[0] === COMMAND ? entry.subarray(1) : null;
 }
 
-/** Walks packed entries that someone else has sent or written: how many, which configurations. */
+/** Validates packed entries from a peer or from disk. Returns their count and configurations. */
 export function readEntries(
   packed: Uint8Array,
   first: number,
@@ -82,12 +82,12 @@ export function toConfiguration(value: unknown): Configuration {
   const configuration = { voters, outgoing, learners, learnersNext, ...epoch } as Configuration;
   const all = [...configuration.voters, ...configuration.outgoing];
   if (configuration.learners.some((id) => all.includes(id))) {
-    throw new MalformedMessage('a member that votes and learns');
+    throw new MalformedMessage('a member is both a voter and a learner');
   }
   return configuration;
 }
 
-/** Sorted, without repetitions, and not more than anybody would have meant. */
+/** Decodes a list of members, which must be sorted, unique and at most `MEMBERS_MAX` long. */
 function names(value: unknown): readonly string[] {
   const list = array(value, 0).map(text);
   if (list.length > MEMBERS_MAX) throw new MalformedMessage(`${list.length} members`);

@@ -1,4 +1,4 @@
-/** Messages and records with a payload: the header's length in two bytes, the header, the rest. */
+/** Framing of messages and records: a two-byte header length, the header, then the payload. */
 import { MalformedMessage, unpackPart } from '../codec/fields.js';
 import { type Encodable, encodeBehind } from '../codec/positional.js';
 
@@ -13,7 +13,7 @@ export function headerOf(fields: Encodable): Uint8Array {
   return header;
 }
 
-/** The rest is a view. */
+/** Decodes the header. `rest` is a view of the payload, not a copy. */
 export function splitHeader(bytes: Uint8Array): { fields: unknown; rest: Uint8Array } {
   const end = 2 + ((bytes[0] ?? 0) | ((bytes[1] ?? 0) << 8));
   if (bytes.length < end) throw new MalformedMessage('the header is cut off');

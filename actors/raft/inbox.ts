@@ -1,7 +1,7 @@
 /**
- * A turn's mailbox as few events: messages of the peers in their order (the answers of one follower
- * as one where they say the same kind of thing), then timers, then all proposals in one event and
- * all reads in another.
+ * Batches the inputs of one turn into as few events as possible. Peer messages and timers keep
+ * their order, and successful append replies from the same follower are merged. Proposals follow in
+ * one event (more if they are large), and then all reads in one event.
  */
 import type { Draft } from '../../machines/raft/drafts.js';
 import type { RaftEvent, SnapshotBytes } from '../../machines/raft/messages.js';
@@ -11,15 +11,15 @@ import { type Caller, decodeAdminRequest } from './clients.js';
 import { packCommands } from './entries.js';
 import { decodeMessage } from './wire.js';
 
-/** One event, and so one record and one message, carries at most about this many bytes. */
+/** The approximate size limit of one `propose` event, and thus of its log record. */
 const PROPOSE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** What the service in this actor asks for, by `complete('service', …)`. */
+/** The event that the service sends with `complete('service', …)` when a snapshot is ready. */
 export interface SnapshotTaken {
   readonly type: 'snapshotTaken';
-  /** The snapshot holds everything up to this entry, which has been applied. */
+  /** The last entry that the snapshot covers. It must already be applied. */
   readonly index: number;
-  /** Kept, not copied; a file is durable already. */
+  /** The node keeps these bytes without copying them. A file must already be durable. */
   readonly bytes: SnapshotBytes;
 }
 
@@ -84,7 +84,7 @@ class Inbox {
     if (kind === 'raftPropose') this.#propose(envelope);
     else if (kind === 'raftRead') this.#reads.push({ client: from, correlation });
     else {
-      // A message that does not decode was sent by nobody of this version: as if it were lost.
+      // Drop a malformed message, such as one from another version. Raft tolerates lost messages.
       try {
         this.#push(envelope);
       } catch (error) {

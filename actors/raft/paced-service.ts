@@ -1,7 +1,7 @@
 /**
- * What is committed, handed to a service in slices, so that no turn waits for all of it: a large
- * snapshot is read and handed over piece by piece between the turns of a node, while the node goes
- * on hearing its peers. What is committed meanwhile is applied afterwards, from the log.
+ * Passes committed entries and snapshots to a service in short slices, so that the node keeps
+ * responding to its peers. A large snapshot is restored chunk by chunk between turns. Entries that
+ * commit in the meantime are applied afterwards, from the log.
  */
 import type { LogCache } from '../log-cache.js';
 import { commandOf } from './entries.js';
@@ -9,23 +9,23 @@ import type { RaftService } from './raft-actor.js';
 import { RECORD_SNAPSHOT_BYTES_MAX, type SnapshotSource } from './snapshot-store.js';
 
 const PIECE_BYTES = 256 * 1024;
-/** What an entry costs that has nothing in it. */
+/** The fixed cost that each entry adds to a slice, in addition to its size. */
 const ENTRY_BYTES = 64;
 const GROUP_ENTRIES = 64;
 
-/** Takes the bytes of a snapshot piece by piece. */
+/** Receives a snapshot in chunks. Returned by `NodeService.beginRestore`. */
 export interface RestoreSink {
-  /** The next bytes, in pieces of any size. They may be kept. */
+  /** Receives the next chunk, which can have any size. The service may keep the bytes. */
   take(bytes: Uint8Array): void;
-  /** That was all: the state is the one that the bytes hold, and nothing else. */
+  /** Called after the last chunk. The snapshot must now replace the service's whole state. */
   end(): void;
 }
 
-/** A service in a node's thread. */
+/** A service that runs in a node's thread and can restore large snapshots incrementally. */
 export interface NodeService extends RaftService {
   /**
-   * In the place of `restore` for a snapshot of more than 1 MiB, if it is there. It may be begun
-   * anew before it has ended.
+   * If defined, called instead of `restore` for a snapshot larger than 1 MiB. It may be called
+   * again before the previous restore has ended; that restore is then abandoned.
    */
   beginRestore?(index: number, term: number): RestoreSink;
 }
@@ -36,16 +36,16 @@ interface Restoring {
   offset: number;
 }
 
-/** How long a slice is. */
+/** Decides when a slice of work ends. */
 export interface Slices {
   begin(): void;
-  /** So many bytes of a snapshot, or of entries, have been handed over. */
+  /** Records that this many bytes of entries or of a snapshot were passed to the service. */
   spent(bytes: number): void;
-  /** Whether there may be one piece more, or one entry. */
+  /** Whether the slice has capacity for another chunk or entry. */
   hasRoom(): boolean;
 }
 
-/** By what is in them: the same on every run, so that a recorded one can be had again. */
+/** Limits slices by bytes instead of time, so that a recorded run can be replayed exactly. */
 export class CountedSlices implements Slices {
   readonly #bytesMax: number;
   #bytes = 0;
@@ -69,16 +69,16 @@ export class CountedSlices implements Slices {
 
 export interface PacedServiceParts {
   readonly log: LogCache;
-  /** Calls between the turns of the node, soon. */
+  /** Schedules work to run soon, between the node's turns. */
   readonly later: (work: () => void) => void;
   readonly slices: Slices;
-  /** Called when the service has been given something outside of a turn. */
+  /** Called after each slice that ran outside a turn. */
   readonly afterSlice: () => void;
-  /** A snapshot up to this size is restored at once; default 1 MiB. */
+  /** A snapshot up to this size is restored in one call; default 1 MiB. */
   readonly wholeBytesMax?: number;
-  /** The pieces of a larger one; default 256 KiB. */
+  /** The chunk size for larger snapshots; default 256 KiB. */
   readonly pieceBytes?: number;
-  /** Entries that a slice applies before it looks at its time again; default 64. */
+  /** The number of entries applied between checks of the slice limit; default 64. */
   readonly groupEntries?: number;
 }
 
@@ -86,12 +86,12 @@ export class PacedService implements RaftService {
   readonly #service: NodeService;
   readonly #parts: PacedServiceParts;
   #restoring: Restoring | undefined;
-  /** The entries that are committed and not applied to the service yet, and their terms. */
+  /** Entries `#next … #last` are committed but not applied yet. `#behind` holds their terms. */
   #next = 1;
   #last = 0;
   #behind: { readonly term: number; readonly first: number }[] = [];
   #isScheduled = false;
-  /** What a turn applies is a slice, too: `beginTurn` has been called. */
+  /** Set by `beginTurn`: entries applied during a turn also count against a slice. */
   #isTurnLimited = false;
 
   constructor(service: NodeService, parts: PacedServiceParts) {
@@ -99,12 +99,12 @@ export class PacedService implements RaftService {
     this.#parts = parts;
   }
 
-  /** Something that was committed, or a snapshot, has not all been given to the service. */
+  /** Whether committed entries or part of a snapshot still wait to be passed to the service. */
   get isBehind(): boolean {
     return this.#restoring !== undefined || this.#next <= this.#last;
   }
 
-  /** From here on entries are applied at once for no longer than a slice. */
+  /** Starts a slice for this turn. Entries that do not fit are applied after the turn. */
   beginTurn(): void {
     this.#isTurnLimited = true;
     this.#parts.slices.begin();
@@ -165,7 +165,7 @@ export class PacedService implements RaftService {
 
   readonly #slice = (): void => {
     this.#isScheduled = false;
-    // It may have been restored at once meanwhile.
+    // A synchronous `restore` may have cleared the backlog since this slice was scheduled.
     if (!this.isBehind) return;
     const { slices, afterSlice } = this.#parts;
     slices.begin();

@@ -1,7 +1,7 @@
 /**
- * A Raft node: its machine, the log cache with the payloads, the snapshots, and the service that
- * applies what is committed. The leader's entries leave with the turn, in parallel with its own
- * disk write; votes and acknowledgements wait for the disk.
+ * The Raft actor. It connects the machine to the log cache, the snapshot store and the service that
+ * applies committed entries. A leader sends entries in parallel with its own disk write. Votes and
+ * acknowledgements are sent only after the disk write.
  */
 import type { Configuration } from '../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../machines/raft/effects.js';
@@ -36,20 +36,25 @@ import {
 import { appendHeader, encodeMessage, KIND_OF, snapshotHeader } from './wire.js';
 
 /**
- * What the log replicates: the consumer of the apply stream. Entries come in the order of the log,
- * without gaps, each once in a life; after a snapshot the next is the one behind it. To let the log
- * be shortened it calls `complete('service', { type: 'snapshotTaken', index, bytes })`.
+ * The state machine that Raft replicates. It receives entries in log order, without gaps, once per
+ * incarnation. After a `restore`, entries continue at the snapshot's index plus one.
+ *
+ * To compact the log, call `ServiceContext.snapshot`. A service embedded directly in the actor
+ * calls `complete('service', { type: 'snapshotTaken', index, bytes })` instead.
  */
 export interface RaftService {
-  /** A committed entry; `command` is null for one of the protocol's own. A view: copy it. */
+  /**
+   * Applies a committed entry. `command` is null for Raft's no-op and configuration entries. It is
+   * a view into the log, so copy it to keep it.
+   */
   apply(index: number, term: number, command: Uint8Array | null): void;
-  /** The state is the one that `bytes` hold, and nothing else. */
+  /** Replaces the whole state with the snapshot in `bytes`. */
   restore(index: number, term: number, bytes: Uint8Array): void;
-  /** This node leads that term from now on. */
+  /** Called when this node becomes the leader of `term`. */
   elected?(term: number): void;
-  /** It does not any more: what it took and has not applied may come true, or never. */
+  /** Called when this node steps down. Proposals not yet applied may or may not commit. */
   resigned?(): void;
-  /** In the place of `restore`, if it is there: for who reads a large snapshot piece by piece. */
+  /** If defined, called instead of `restore`, so the service can read a snapshot in chunks. */
   restoreFrom?(index: number, term: number, source: SnapshotSource): void;
 }
 
@@ -59,7 +64,7 @@ export interface RaftPorts extends ActorPorts {
   readonly service: RaftService;
 }
 
-/** The ports of a node that only its service must be added to. */
+/** Creates the Raft-specific ports of a node for the given service. */
 export function raftPorts(
   service: RaftService,
   options: SnapshotStoreOptions = {},
@@ -68,27 +73,27 @@ export function raftPorts(
   return { log, snapshots: new SnapshotStore(options), service };
 }
 
-/** What is given at spawn. */
+/** The input that a Raft actor is spawned with. */
 export interface RaftSpawnInput {
   readonly options: RaftOptions;
-  /** The members of a new system, the same for all of them; `NO_MEMBERS` of one that joins. */
+  /** The initial configuration, identical on all initial members; `NO_MEMBERS` when joining. */
   readonly configuration: Configuration;
   /**
-   * All members begin their first lives now, and nothing of what ran before is left. Then there is
-   * no leader to wait for: they campaign at once, one soon after the other.
+   * Set when all members start at the same time and no earlier instance is still running. There is
+   * then no leader to wait for, so the members campaign immediately, slightly staggered.
    */
   readonly beginTogether?: boolean;
 }
 
-/** Term and vote as they stand on disk, about: for the labs' count of bytes. */
+/** The approximate size of the term and vote on disk, for `persistBytes`. */
 const HARD_STATE_BYTES = 16;
 
-/** So much of the shortest time-out lies between the first campaigns of two members. */
+/** The delay between two members' first elections, as a fraction of the minimum timeout. */
 const FIRST_SHARE = 1 / 4;
-/** One that has more to execute before it can serve leaves the others that time, about. */
+/** Estimated replay time per log byte. A member with more to replay campaigns later. */
 const MICROS_PER_BYTE = 1 / 50;
 
-/** When a member that begins with all others campaigns; undefined: after a time-out, as ever. */
+/** The first election timeout under `beginTogether`. Undefined means a normal random timeout. */
 function firstCampaign(
   { name, incarnation, input }: Boot<RaftSpawnInput>,
   log: LogMetadata,
@@ -122,7 +127,7 @@ const persistSnapshot: Row<'persistSnapshot'> = (effect, { snapshots, log, stora
   snapshots.put(metadata, bytes);
   if (isReset) log.reset(metadata.index);
   else log.compactTo(effect.log.firstIndex - 1);
-  // The disk is about to let go of the records before those that go on.
+  // The records of these entries may be deleted soon, so the cache must not rely on them.
   log.hold(effect.writesTail ? effect.log.lastIndex : metadata.index);
   writeSnapshot(effect, bytes, log, storage);
 };
@@ -232,7 +237,7 @@ const perform: EffectTable<typeof raftMachine, RaftPorts> = {
   cancelTimer: ({ timer }, { timers }) => timers.cancel(timer),
 };
 
-/** The node around a machine: `raftMachine`, or one that the simulator has broken on purpose. */
+/** Defines the Raft actor for `raftMachine`, or for a variant with an injected bug. */
 export function defineRaftActor(
   machine: typeof raftMachine,
 ): ActorDefinition<typeof raftMachine, RaftPorts, RaftSpawnInput> {

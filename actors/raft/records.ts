@@ -1,9 +1,10 @@
 /**
- * What a node writes, and what it makes of it when it starts again. Hard state, entries and
- * snapshots are records of one stream: what follows replaces what was before. A crash keeps a
- * prefix of the records, so that whatever is there is consistent; a snapshot counts only when its
- * last record, the marker, is there. The bytes of a large one are in a file that is durable before
- * the marker, which names it, is written.
+ * The records in a node's write-ahead log, and recovery from them. Hard state, entries and
+ * snapshots share one log, in which later records override earlier ones. A crash keeps a prefix of
+ * the records, and every prefix is consistent.
+ *
+ * A snapshot is valid only once its last record, the marker, is written. A large snapshot is stored
+ * in a separate file, which is made durable before the marker that names it.
  */
 import type { Configuration } from '../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../machines/raft/effects.js';
@@ -29,10 +30,10 @@ const HARD_STATE = 0;
 const ENTRIES = 1;
 const PIECE = 2;
 const MARKER = 3;
-/** A marker, too; what the snapshot does not cover is not behind it but before it. */
+/** A marker whose following entries were not rewritten: they are in earlier records. */
 const LATE_MARKER = 4;
 
-/** A record holds at most about this much of a log's tail, or of a snapshot. */
+/** The approximate size limit of a record of rewritten entries or snapshot bytes. */
 const RECORD_BYTES = 1024 * 1024;
 
 type PersistSnapshot = Extract<RaftEffect, { type: 'persistSnapshot' }>;
@@ -41,14 +42,14 @@ export function hardStateRecord(currentTerm: number, votedFor: string | null): U
   return headerOf([HARD_STATE, currentTerm, votedFor]);
 }
 
-/** What stands before the entries from `first` on, which replace all that the log has there. */
+/** The header of a record whose entries replace the log from index `first` onward. */
 export function entriesHeader(first: number, runs: readonly TermCount[]): Uint8Array {
   return headerOf([ENTRIES, first, runs]);
 }
 
 /**
- * Writes a snapshot and, behind it, the entries that it does not cover, unless they are to stay
- * where they are: one turn, one sync.
+ * Writes a snapshot and, if `writesTail` is set, rewrites the entries after it. All records are
+ * written in one turn, so they share one sync.
  */
 export function writeSnapshot(
   effect: PersistSnapshot,
@@ -84,7 +85,7 @@ interface EntriesRange {
   readonly last: number;
 }
 
-/** The entries `first … last` as records of bounded size; none when `last < first`. */
+/** Writes entries `first … last` as records of bounded size. Writes nothing if `last < first`. */
 export function writeEntries(
   { log, cache, first, last }: EntriesRange,
   write: (record: readonly Uint8Array[], isLast: boolean) => void,
@@ -97,7 +98,7 @@ export function writeEntries(
   }
 }
 
-/** The last entry of a record that begins at `first`. */
+/** The last entry that fits in a record starting at `first`. */
 function endOfRecord(log: LogCache, first: number, last: number): number {
   let bytes = 0;
   let end = first;
@@ -108,7 +109,7 @@ function endOfRecord(log: LogCache, first: number, last: number): number {
   return end;
 }
 
-/** The entries in a node's records. Undefined: nobody can read those again. */
+/** Lets the log cache reread entries from disk. Undefined if the storage cannot reread records. */
 export function entriesIn(records: RecordArchive | undefined): LogArchive | undefined {
   return records && new EntryArchive(records);
 }
@@ -137,14 +138,14 @@ class EntryArchive implements LogArchive {
   }
 }
 
-/** What a life begins with. */
+/** The persistent state recovered at startup. */
 export interface Recovered {
   readonly currentTerm: number;
   readonly votedFor: string | null;
   readonly log: LogMetadata;
 }
 
-/** Reads the records of earlier lives, and fills the log cache and the snapshot store. */
+/** Replays the records of earlier incarnations, and fills the log cache and the snapshot store. */
 export function recover(
   records: Iterable<Uint8Array>,
   initial: Configuration,
@@ -163,11 +164,11 @@ class Recovery {
   #votedFor: string | null = null;
   #log: LogMetadata;
   /**
-   * The log begins in the middle: the records before were let go, and a snapshot that covers what
-   * was in them must follow. One that does not is older, and what stands behind it goes on.
+   * The records start in the middle of the log because earlier ones were deleted. A marker that
+   * covers the gap must follow. Markers of older snapshots do not clear this flag.
    */
   #lacksStart = false;
-  /** The latest; those before it need not be there any more. */
+  /** The latest snapshot seen. It is opened only at the end: older files may have been deleted. */
   #snapshot: { readonly metadata: SnapshotMetadata; readonly bytes: SnapshotBytes } | undefined;
   #pieces: Uint8Array[] = [];
 
@@ -188,11 +189,14 @@ class Recovery {
   }
 
   finish(): Recovered {
-    if (this.#lacksStart) throw new MalformedMessage('the log begins behind its last snapshot');
+    if (this.#lacksStart)
+      throw new MalformedMessage(
+        'entries are missing between the last snapshot and the start of the log',
+      );
     if (this.#snapshot !== undefined) {
       this.#snapshots.put(this.#snapshot.metadata, this.#snapshot.bytes);
     }
-    // What a life left that was over before the log could name it.
+    // Delete old snapshot files, and any whose marker was not written before a crash.
     this.#snapshots.forgetOlder();
     return { currentTerm: this.#currentTerm, votedFor: this.#votedFor, log: this.#log };
   }
@@ -230,14 +234,14 @@ class Recovery {
     if (flag(isReset) || lastIndex < metadata.index || !isWhole) this.#restart(metadata);
     else if (this.#lacksStart && firstIndex > metadata.index + 1) return;
     else {
-      // Only what the snapshot says is known of the entry before the first.
+      // The entry at the snapshot's index may be gone, so take its term from the snapshot.
       this.#log = { ...compactTo(this.#log, metadata), baseTerm: metadata.term };
       this.#cache.compactTo(metadata.index);
     }
     this.#lacksStart = false;
   }
 
-  /** In a file, or in the pieces before. */
+  /** The snapshot's file, or the bytes of the chunk records that preceded the marker. */
   #bytesOf(sizeBytes: number, file: unknown): SnapshotBytes {
     const bytes = concatenate(this.#pieces);
     this.#pieces = [];

@@ -1,72 +1,71 @@
 /**
- * The snapshots of a node: the latest, those that are being sent (each pinned until its transfer
- * has ended, whatever newer ones there are), and one that is coming in. Small ones are in memory,
- * and on disk records of the log; a large one is a file from its first piece on, and is read piece
- * by piece.
+ * Holds a node's snapshots: the latest one, older ones pinned while they are being sent, and one
+ * that is being received. A small snapshot is kept in memory and persisted as log records. A large
+ * snapshot is a separate file that is written and read in chunks.
  */
 import type { NodeId } from '../../machines/raft/configuration.js';
 import type { SnapshotMetadata } from '../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../machines/raft/messages.js';
 
-/** The bytes of a snapshot, wherever they are. */
+/** Read access to a snapshot in memory or on disk. */
 export interface SnapshotSource {
   readonly sizeBytes: number;
-  /** A part of them; fewer at the end. Throws `DATA_CORRUPT` when the disk has something else. */
+  /** Reads `length` bytes, or fewer at the end. Throws `DATA_CORRUPT` if the data is corrupt. */
   read(offset: number, length: number): Uint8Array;
 }
 
-/** A snapshot that is being written. Nobody finds it before it is finished. */
+/** Writes a snapshot file. The file cannot be opened until `finish` returns. */
 export interface SnapshotWriter {
   readonly sizeBytes: number;
-  /** Writes, and now and then syncs, so that neither call takes long. Throws `STORAGE`. */
+  /** Appends bytes and syncs periodically, so that no single sync takes long. Throws `STORAGE`. */
   append(bytes: Uint8Array): void;
   /**
-   * Whether what was appended is still being written behind the caller's back; `then` is called
-   * once that is over. Whoever does not wait has it pile up in memory. Throws `STORAGE`.
+   * Returns true if appended bytes are still being written in the background, and calls `then` when
+   * they are done. Wait for this, or the bytes accumulate in memory. Throws `STORAGE`.
    */
   whenWritten(then: () => void): boolean;
-  /** That was all. Throws `STORAGE`. */
+  /** Marks the end of the data. Throws `STORAGE`. */
   end(): void;
-  /** Makes it durable and gives it its name. All of it must have been written. Throws `STORAGE`. */
+  /** Makes the file durable under its final name. Writes must be complete. Throws `STORAGE`. */
   finish(): SnapshotFile;
-  /** It is not wanted any more. */
+  /** Abandons the snapshot. */
   discard(): void;
 }
 
 export type SnapshotFile = Exclude<SnapshotBytes, Uint8Array>;
 
-/** Where large snapshots are: files that are there whole or not at all. */
+/** Storage for large snapshots. Each file is created atomically. */
 export interface SnapshotFiles {
-  /** `isPatient`: the caller waits by `whenWritten`. For others everything is written at once. */
+  /** If `isPatient`, writes run in the background (see `whenWritten`); otherwise they block. */
   create(isPatient?: boolean): SnapshotWriter;
-  /** Throws `DATA_CORRUPT` when the file is missing or is not that one. */
+  /** Throws `DATA_CORRUPT` if the file is missing or does not match `file`. */
   open(file: SnapshotFile): SnapshotSource & { close(): void };
-  /** Removes all files but those. */
+  /** Deletes all snapshot files except `names`. */
   keepOnly(names: readonly string[]): void;
 }
 
-/** Who is being sent a snapshot: a follower, or somebody on this machine. */
+/** The recipient that a snapshot is pinned for: a follower, or a local reader. */
 export type Holder = NodeId | object;
 
 export interface StoredSnapshot {
   readonly metadata: SnapshotMetadata;
   readonly source: SnapshotSource;
-  /** Null: in memory. */
+  /** Null if the snapshot is in memory. */
   readonly file: string | null;
 }
 
-/** A snapshot up to this size is written with the log: one write and one sync for both. */
+/** A snapshot up to this size is stored in the log, so that both share one write and sync. */
 export const RECORD_SNAPSHOT_BYTES_MAX = 1024 * 1024;
 
-/** What one message carries of a snapshot. */
+/** The snapshot bytes in one message. */
 const PIECE_BYTES = 256 * 1024;
 
 export interface SnapshotStoreOptions {
-  /** Without them all snapshots are in memory. */
+  /** If omitted, all snapshots are kept in memory. */
   readonly files?: SnapshotFiles | undefined;
-  /** Larger ones become files; default `RECORD_SNAPSHOT_BYTES_MAX`. */
+  /** Larger snapshots become files; default `RECORD_SNAPSHOT_BYTES_MAX`. */
   readonly recordBytesMax?: number;
-  /** Followers are sent pieces of so many bytes; default 256 KiB. */
+  /** The size of the chunks sent to followers; default 256 KiB. */
   readonly pieceBytes?: number;
 }
 
@@ -80,11 +79,11 @@ export class SnapshotStore {
   #piecesBytes = 0;
   #writer: SnapshotWriter | undefined;
   /**
-   * The snapshots that the log on disk may name last: all since the one that it is known to name.
-   * Where they follow each other quickly a crash may leave any as the latest.
+   * The file of the last durable snapshot and of all later ones. After a crash, the log may refer
+   * to any of them, so none can be deleted yet.
    */
   #named: { readonly index: number; readonly file: string }[] = [];
-  /** Finished files of which the machine has not heard yet. */
+  /** Finished files that the machine has not processed yet. They must not be deleted. */
   readonly #announced = new Set<string>();
 
   constructor(options: SnapshotStoreOptions = {}) {
@@ -98,7 +97,7 @@ export class SnapshotStore {
     return this.#latest;
   }
 
-  /** Bytes are kept, not copied. Throws `DATA_CORRUPT` when a file is not what was written. */
+  /** Sets the latest snapshot, without copying it. Throws `DATA_CORRUPT` for a corrupt file. */
   put(metadata: SnapshotMetadata, bytes: SnapshotBytes): void {
     const before = this.#latest;
     if (bytes instanceof Uint8Array) {
@@ -112,7 +111,7 @@ export class SnapshotStore {
     if (before !== undefined) this.#close(before);
   }
 
-  /** The snapshot at that index, pinned for that holder from its first piece on. */
+  /** Pins the snapshot at `index` for a recipient. It stays readable until `release`. */
   pin(to: Holder, index: number): StoredSnapshot {
     const pinned = this.#pinned.get(to);
     if (pinned?.metadata.index === index) return pinned;
@@ -133,8 +132,8 @@ export class SnapshotStore {
   }
 
   /**
-   * The log names the snapshot at that index (default: the latest), and does so durably: no older
-   * one is needed but what is pinned. Newer ones may be named already.
+   * Deletes unpinned snapshots older than `durableIndex` (default: the latest snapshot). Call it
+   * only when the marker of that snapshot is durable.
    */
   forgetOlder(durableIndex = this.#latest?.metadata.index ?? 0): void {
     this.#named = this.#named.filter(({ index }) => index >= durableIndex);
@@ -142,8 +141,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Begins a file for the service's own state, which is written behind the back of the node;
-   * undefined when there is no disk for it. When it is finished, the machine is to hear of it next.
+   * Starts a snapshot file for the service, written in the background. Returns undefined if there
+   * is no disk. The caller must report the finished file to the machine.
    */
   begin(): SnapshotWriter | undefined {
     const writer = this.#files?.create(true);
@@ -164,7 +163,7 @@ export class SnapshotStore {
     };
   }
 
-  /** What `begin` wrote is not wanted: the machine has a newer one. */
+  /** Deletes a file from `begin` that a newer snapshot has superseded. */
   discard(bytes: SnapshotBytes): void {
     if (bytes instanceof Uint8Array) return;
     this.#announced.delete(bytes.file);
@@ -176,7 +175,7 @@ export class SnapshotStore {
     this.#files?.keepOnly([...needed, ...this.#announced]);
   }
 
-  /** Keeps a copy of a piece; the one at offset 0 begins anew. */
+  /** Stores a copy of a received chunk. Offset 0 starts a new snapshot. */
   addPiece(offset: number, bytes: Uint8Array): void {
     if (offset === 0) this.dropPieces();
     if (this.#writer !== undefined) {
@@ -199,7 +198,7 @@ export class SnapshotStore {
     this.#piecesBytes = 0;
   }
 
-  /** All pieces as one, which are let go; a file is durable then. */
+  /** Returns the received chunks as one snapshot and clears them. A file is durable on return. */
   takePieces(): SnapshotBytes {
     const writer = this.#writer;
     this.#writer = undefined;
@@ -215,7 +214,7 @@ export class SnapshotStore {
   }
 }
 
-/** All bytes of a snapshot as one. */
+/** Reads a whole snapshot into memory. */
 export function wholeOf({ source }: StoredSnapshot): Uint8Array {
   return source.read(0, source.sizeBytes);
 }

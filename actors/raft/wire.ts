@@ -1,6 +1,7 @@
 /**
- * Raft's messages as bytes: positional arrays, entries and snapshots behind a header. Decoders
- * check every field that the machine relies on and throw `MalformedMessage`.
+ * The wire format of Raft messages. Fields are positional arrays, and entries or snapshot bytes
+ * follow a header. Decoders validate every field that the machine relies on, and throw
+ * `MalformedMessage`.
  */
 import type { Configuration } from '../../machines/raft/configuration.js';
 import type { PlainMessage, RaftEffect } from '../../machines/raft/effects.js';
@@ -13,7 +14,7 @@ import type { Envelope } from '../ports.js';
 import { fromConfiguration, readEntries, toConfiguration } from './entries.js';
 import { headerOf, splitHeader } from './framing.js';
 
-/** The router's kind of each message. */
+/** The router's message kind for each Raft message type. */
 export const KIND_OF = {
   preVote: 'raftPreVote',
   preVoteResult: 'raftPreVoteResult',
@@ -56,12 +57,12 @@ export function encodeMessage(message: PlainMessage): Uint8Array {
   }
 }
 
-/** The field is there only where the disk is slow. */
+/** `syncMicros` is encoded only if the sender's disk is slow. */
 function syncOf({ syncMicros }: { readonly syncMicros?: number }): readonly number[] {
   return syncMicros === undefined ? [] : [syncMicros];
 }
 
-/** What stands before the entries. */
+/** The header that precedes the entries of an append. */
 export function appendHeader(effect: Replicate): Uint8Array {
   const { term, prevIndex, prevTerm, commitIndex, round, runs, lostIndex } = effect;
   const fields = [term, prevIndex, prevTerm, commitIndex, round, runs];
@@ -69,21 +70,21 @@ export function appendHeader(effect: Replicate): Uint8Array {
 }
 
 /**
- * Says only that the sender of an append leads: the entry before the first, which fits any log, and
- * no round. So it may overtake whatever was sent before.
+ * Builds a minimal heartbeat with the term of `append`. It has `prevIndex` 0, which matches any
+ * log, and confirms no round. It can therefore safely overtake earlier messages.
  */
 export function signOfLife(append: Uint8Array): Uint8Array {
   const [term] = array(splitHeader(append).fields, 6);
   return headerOf([count(term), 0, 0, 0, 0, []]);
 }
 
-/** Which piece of which snapshot a message has: the same for one that is sent again. */
+/** A key that identifies a snapshot chunk. A retransmitted chunk has the same key. */
 export function pieceOf(payload: Uint8Array): string {
   const { term, lastIndex, offset } = decodeSnapshot(payload);
   return `${term} ${lastIndex} ${offset}`;
 }
 
-/** What stands before a piece of a snapshot. */
+/** The header that precedes a snapshot chunk. */
 export function snapshotHeader(
   { term, round, lastIndex, offset }: Extract<RaftEffect, { type: 'sendSnapshot' }>,
   snapshot: { readonly term: number; readonly configuration: Configuration },
@@ -93,7 +94,7 @@ export function snapshotHeader(
   return headerOf([term, round, lastIndex, snapshot.term, configuration, offset, isLast]);
 }
 
-/** The machine's event, or undefined when the envelope is of another protocol. */
+/** Decodes a message into a machine event. Returns undefined if it is not a Raft message. */
 export function decodeMessage(
   { kind, from, payload }: Pick<Envelope, 'kind' | 'from' | 'payload'>,
   now: number,
@@ -147,7 +148,7 @@ function decodeRare(
   }
 }
 
-// Nearly all messages are of the next two kinds: their events are made in one piece, not of parts.
+// Appends and their replies are the hot path, so their events are built without object spreads.
 
 function appendResult(value: unknown, from: string, now: number): RaftMessage {
   const fields = array(value, 4);
@@ -167,7 +168,7 @@ function appendResult(value: unknown, from: string, now: number): RaftMessage {
   };
 }
 
-/** In the place of an answer that says where the logs part. */
+/** Zeros for the conflict fields, which a successful reply omits. */
 const NOWHERE: readonly unknown[] = [0, 0, 0, 0, 0, 0, 0];
 
 function decodeAppend(payload: Uint8Array, from: string, now: number): RaftMessage {
@@ -179,7 +180,7 @@ function decodeAppend(payload: Uint8Array, from: string, now: number): RaftMessa
   const runs = toRuns(header[5], term);
   const { count: entryCount, configurations } = readEntries(rest, prevIndex + 1);
   if (runs.reduce((sum, run) => sum + run[1], 0) !== entryCount) {
-    throw new MalformedMessage(`terms of another number than ${entryCount} entries`);
+    throw new MalformedMessage(`the term runs do not cover exactly ${entryCount} entries`);
   }
   if (prevTerm > (runs[0]?.[0] ?? term)) {
     throw new MalformedMessage('a term below the one before it');
@@ -201,7 +202,7 @@ function decodeAppend(payload: Uint8Array, from: string, now: number): RaftMessa
   return header.length > 6 ? { ...message, lostIndex: count(header[6]) } : message;
 }
 
-/** Terms that go up, none above the sender's, and no empty run. */
+/** Decodes term runs. Terms must ascend and not exceed `termMax`, and no run may be empty. */
 export function toRuns(value: unknown, termMax: number): readonly TermCount[] {
   let before = 0;
   return array(value, 0).map((it): TermCount => {
@@ -219,7 +220,8 @@ export function toRuns(value: unknown, termMax: number): readonly TermCount[] {
 function decodeSnapshot(payload: Uint8Array) {
   const { fields, rest: bytes } = splitHeader(payload);
   const [term, round, lastIndex, lastTerm, configuration, offset, isLast] = array(fields, 7);
-  if (count(lastTerm) > count(term)) throw new MalformedMessage('a snapshot from the future');
+  if (count(lastTerm) > count(term))
+    throw new MalformedMessage("the snapshot's term is newer than the sender's");
   return {
     term: count(term),
     round: count(round),

@@ -1,9 +1,8 @@
 /**
- * What is applied, passed on to whoever follows it from another thread. A follower has a position
- * in the log and is sent what the log cache has from there on, at most a window ahead of what it
- * has consumed. So a slow one holds nothing up and costs no memory: it lags, and when the log has
- * been compacted beyond its position it is given the snapshot instead, as a slow follower of Raft
- * is.
+ * Streams applied entries to consumers in other threads. Each consumer has a position in the log,
+ * and is sent entries from the log cache at most one window ahead of what it has consumed. A slow
+ * consumer therefore neither blocks the node nor uses extra memory. If the log is compacted past
+ * its position, the consumer gets the snapshot instead, like a lagging Raft follower.
  */
 import type { LogCache } from '../../actors/log-cache.js';
 import type { NodeService, RestoreSink } from '../../actors/raft/paced-service.js';
@@ -15,11 +14,11 @@ import {
 import type { TermCount } from '../../machines/raft/log-metadata.js';
 import type { FromNode, Outcome, ToNode, Wait } from './node-protocol.js';
 
-/** One message carries at most about this much; a piece of a snapshot, no more. */
+/** The approximate size limit of a message of entries, and the size of a snapshot chunk. */
 const MESSAGE_BYTES = 256 * 1024;
 const MESSAGE_ENTRIES = 4096;
 
-/** Sends to one owner of the node. */
+/** The channel to one owner of the node. */
 export interface FeedPort {
   postMessage(message: FromNode, transfer: readonly ArrayBuffer[]): void;
 }
@@ -29,9 +28,9 @@ interface Feed {
   readonly port: FeedPort;
   /** The next entry to send. */
   next: number;
-  /** What may still be sent before more is consumed. */
+  /** Flow control: the bytes that may be sent before the consumer grants more. */
   creditBytes: number;
-  /** The snapshot that it is being sent, pinned for it, and how much of it has left. */
+  /** The pinned snapshot being sent to this consumer, and the bytes sent so far. */
   sending: { readonly snapshot: StoredSnapshot; offset: number } | undefined;
 }
 
@@ -43,15 +42,15 @@ interface Waiting {
 
 export class ApplyFeed implements NodeService {
   readonly #service: NodeService;
-  /** Only if the service has it. */
+  /** Defined only if the wrapped service defines it. */
   readonly beginRestore?: (index: number, term: number) => RestoreSink;
   readonly #log: LogCache;
   readonly #snapshots: SnapshotStore;
-  /** The last entry that was applied, or that a snapshot holds. */
+  /** The last entry that was applied or restored from a snapshot. */
   #applied = 0;
-  /** Where each term begins among what was applied in this life, the oldest first. */
+  /** The first applied index of each term since the last restore, oldest first. */
   #terms: { readonly term: number; readonly first: number }[] = [];
-  /** The first entry that was applied one by one since the last snapshot was restored. */
+  /** The first index after the last restored snapshot. */
   #floor = 1;
   readonly #feeds = new Set<Feed>();
   readonly #waiting = new Map<number, Waiting[]>();
@@ -66,7 +65,7 @@ export class ApplyFeed implements NodeService {
     this.#snapshots = snapshots;
   }
 
-  /** The last entry that the service has been given. */
+  /** The last entry that the service has applied. */
   get applied(): number {
     return this.#applied;
   }
@@ -113,7 +112,7 @@ export class ApplyFeed implements NodeService {
     this.#service.resigned?.();
   }
 
-  /** What the owner asks for. */
+  /** Handles a request from the owner. */
   hear(message: Exclude<ToNode, { type: 'snapshot' }>, port: FeedPort): void {
     switch (message.type) {
       case 'feed': {
@@ -139,7 +138,7 @@ export class ApplyFeed implements NodeService {
     this.flush();
   }
 
-  /** This owner is gone. */
+  /** Ends the feeds of an owner whose channel has closed. */
   drop(port: FeedPort): void {
     for (const feed of this.#feeds) if (feed.port === port) this.#end(feed);
     this.#settled.delete(port);
@@ -150,7 +149,7 @@ export class ApplyFeed implements NodeService {
     if (feed.sending !== undefined) this.#snapshots.release(feed);
   }
 
-  /** Sends what there is to send: after each turn. */
+  /** Sends pending outcomes and entries. Called after each turn. */
   flush(): void {
     for (const [port, settled] of this.#settled) port.postMessage({ type: 'settled', settled }, []);
     this.#settled.clear();
@@ -186,7 +185,7 @@ export class ApplyFeed implements NodeService {
     ]);
   }
 
-  /** A large snapshot leaves as it is consumed: no turn reads more of it than the window. */
+  /** Sends one snapshot chunk. Flow control keeps a turn from reading more than one window. */
   #sendPiece(feed: Feed, sending: NonNullable<Feed['sending']>): void {
     const { metadata, source } = sending.snapshot;
     const { index, term } = metadata;
@@ -212,7 +211,7 @@ export class ApplyFeed implements NodeService {
     feed.port.postMessage(piece, [bytes.buffer]);
   }
 
-  /** The terms of the entries `first … last`, all of them applied one by one. */
+  /** The terms of entries `first … last`, which must all be at or after `#floor`. */
   #runs(first: number, last: number): TermCount[] {
     const runs: TermCount[] = [];
     for (const [at, { term, first: begins }] of this.#terms.entries()) {
@@ -253,7 +252,7 @@ export class ApplyFeed implements NodeService {
     else settled.push([id, outcome]);
   }
 
-  /** Terms that end before what the log cache still has. */
+  /** Drops the terms whose entries are no longer in the log cache. */
   #forgetTerms(): void {
     while ((this.#terms[1]?.first ?? Number.POSITIVE_INFINITY) <= this.#log.firstIndex) {
       this.#terms.shift();

@@ -1,18 +1,18 @@
-/** The owner's end of a feed: what one node applies, in the order of the log, each entry once. */
+/** The consumer's end of an `ApplyFeed`: the entries that one node applies, in order, once each. */
 import { unpackEntries } from '../../actors/log-cache.js';
 import { commandOf } from '../../actors/raft/entries.js';
 import type { FromNode, ToNode } from './node-protocol.js';
 
-/** What a node has applied. */
+/** An item of an `ApplyStream`: a log entry or a snapshot. */
 export type Applied =
-  /** `command` is null for an entry of the protocol's own. */
+  /** `command` is null for Raft's no-op and configuration entries. */
   | {
       readonly type: 'entry';
       readonly index: number;
       readonly term: number;
       readonly command: Uint8Array | null;
     }
-  /** The state after entry `index`: the entries up to there are gone from the node's log. */
+  /** The state after entry `index`. It replaces entries that the node has compacted. */
   | {
       readonly type: 'snapshot';
       readonly index: number;
@@ -20,7 +20,7 @@ export type Applied =
       readonly bytes: Uint8Array;
     };
 
-/** How far a node runs ahead of its consumer. */
+/** The most bytes that a node sends ahead of its consumer. */
 export const FEED_WINDOW_BYTES = 1024 * 1024;
 
 interface Batch {
@@ -32,9 +32,15 @@ type FeedMessage = Extract<FromNode, { type: 'entries' | 'restored' }>;
 type Pull = (result: IteratorResult<Applied, undefined>) => void;
 
 /**
- * An async iterator. A node never waits for it: whoever consumes slowly lags, and is given a
- * snapshot when the log has been shortened beyond where it is. It goes on over the node's lives,
- * where it was, and ends when it is returned or its system closes.
+ * An async iterator over the entries that a node applies. The node never waits for the consumer: a
+ * slow consumer lags, and gets a snapshot if the log is compacted past its position. The stream
+ * continues across restarts of the node. It ends when the consumer calls `return` or the cluster
+ * closes.
+ *
+ * @example
+ * for await (const item of raft.applied('n1')) {
+ *   if (item.type === 'entry') console.log(item.index, item.command);
+ * }
  */
 export class ApplyStream implements AsyncIterableIterator<Applied> {
   readonly id: number;
@@ -44,9 +50,9 @@ export class ApplyStream implements AsyncIterableIterator<Applied> {
   /** Position in the first batch. */
   #at = 0;
   #pulls: Pull[] = [];
-  /** The snapshot of which pieces have come. */
+  /** The buffer for the snapshot being received. */
   #incoming = new Uint8Array(0);
-  /** The next entry that is to arrive. */
+  /** The index of the next entry expected from the node. */
   #next: number;
   #isOver = false;
 
@@ -62,13 +68,13 @@ export class ApplyStream implements AsyncIterableIterator<Applied> {
     this.#onEnd = onEnd;
   }
 
-  /** A life of the node has begun: it goes on there. */
+  /** Asks the node's current incarnation to continue from the next expected entry. */
   resume(): void {
     const { id } = this;
     this.#post({ type: 'feed', id, from: this.#next, windowBytes: FEED_WINDOW_BYTES });
   }
 
-  /** From the node. */
+  /** Handles a message from the node. */
   take(message: FeedMessage): void {
     if (this.#isOver) return;
     const batch = message.type === 'entries' ? batchOf(message) : this.#takePiece(message);
@@ -82,7 +88,7 @@ export class ApplyStream implements AsyncIterableIterator<Applied> {
     }
   }
 
-  /** The whole snapshot with its last piece. */
+  /** Stores a snapshot chunk. Returns the whole snapshot after the last chunk. */
   #takePiece(message: Extract<FeedMessage, { type: 'restored' }>): Batch | undefined {
     const { id } = this;
     const { index, term, sizeBytes, offset, bytes: piece } = message;
@@ -98,7 +104,7 @@ export class ApplyStream implements AsyncIterableIterator<Applied> {
     return { items: [{ type: 'snapshot', index, term, bytes }], bytes: consumed };
   }
 
-  /** No more comes; what has come already can still be had. */
+  /** Ends the stream. Items that have already arrived can still be read. */
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;

@@ -1,7 +1,7 @@
 /**
- * Which nodes a data directory has, and with which members it began. An empty log begins with
- * those: nodes that disagreed about them could elect two leaders, so a later start is held to what
- * the first one wrote.
+ * Records a data directory's nodes and initial voters. An empty log starts with the initial voters,
+ * and nodes that disagreed about them could elect two leaders. Every later start must therefore use
+ * the list that the first start wrote.
  */
 import { join } from 'node:path';
 import {
@@ -22,11 +22,11 @@ const VERSION = 1;
 
 interface Layout {
   readonly version: number;
-  /** The voters that the system began with. */
+  /** The initial voters. */
   readonly founders: readonly NodeName[];
-  /** The nodes that run, members or not. */
+  /** The nodes to run, whether or not they are members. */
   readonly nodes: readonly NodeName[];
-  /** What their log is about, in a word; older directories do not say. */
+  /** One word for the kind of data in the log. Older directories do not have it. */
   readonly content?: string;
 }
 
@@ -35,10 +35,9 @@ export class ClusterLayout {
   #layout: Layout;
 
   /**
-   * Reads the layout of a directory that this process has opened, or writes it there; without a
-   * directory it is kept in memory. `content` is what the log is about, in a word. Throws `USAGE`
-   * when the directory has another, or other nodes than `names`; `DATA_CORRUPT`, `DATA_VERSION`,
-   * `STORAGE`.
+   * Reads the layout of an open data directory, or creates it. Without a directory, the layout is
+   * kept in memory. Throws `USAGE` if the stored `content` or nodes differ from the arguments. Also
+   * throws `DATA_CORRUPT`, `DATA_VERSION` and `STORAGE`.
    */
   constructor(dataDir: string | undefined, names: readonly NodeName[], content: string) {
     this.#path = dataDir === undefined ? undefined : join(dataDir, LAYOUT_FILES.group);
@@ -61,7 +60,7 @@ export class ClusterLayout {
     return this.#layout.nodes;
   }
 
-  /** What the node's log begins with. */
+  /** The configuration that the node's log starts with. */
   configurationOf(node: NodeName): Configuration {
     const { founders } = this.#layout;
     if (!founders.includes(node)) return NO_MEMBERS;

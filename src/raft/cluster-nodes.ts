@@ -1,6 +1,6 @@
 /**
- * The nodes of a Raft system on threads: their lives, the network between them, and the endpoint
- * through which their owner asks them.
+ * Runs the nodes of a `RaftCluster`: their threads, the network between them, and the endpoint
+ * through which the owner sends them requests.
  */
 
 import type { MessageKind } from '../../actors/message-kinds.js';
@@ -34,7 +34,7 @@ const OWNER = 'raft-owner';
 
 export class ClusterNodes {
   readonly system: ActorSystem;
-  /** The links between the nodes, and no others. */
+  /** The links between the nodes. It excludes the owner's links. */
   readonly network: Network;
   readonly watch: LeaderWatch;
   readonly settlements = new Settlements(() => this.alive());
@@ -44,9 +44,7 @@ export class ClusterNodes {
   readonly #layout: ClusterLayout;
   readonly #links = new Map<NodeName, NodeLink>();
 
-  /**
-   * Starts all nodes. Rejects with what a `ClusterLayout` throws or an `ActorSystem` rejects with.
-   */
+  /** Starts all nodes. Rejects with the errors of `ClusterLayout` and `ActorSystem`. */
   static async start(given: RaftClusterOptions): Promise<ClusterNodes> {
     const options = raftOptions(given);
     const names = nodeNames(given.nodes);
@@ -92,7 +90,7 @@ export class ClusterNodes {
     return [...this.#links.keys()];
   }
 
-  /** Throws `NO_SUCH_ACTOR` on a name that no node has. */
+  /** Throws `NO_SUCH_ACTOR` if there is no node with this name. */
   link(name: NodeName): NodeLink {
     const link = this.#links.get(name);
     if (link !== undefined) return link;
@@ -103,7 +101,7 @@ export class ClusterNodes {
     return [...this.#links.values()].filter(({ isAlive }) => isAlive);
   }
 
-  /** Starts a node that is no member yet, or that was one before it was removed. */
+  /** Starts a new node, or one that was removed earlier. This does not make it a member. */
   async add(name: NodeName, signal?: AbortSignal): Promise<void> {
     if (this.#links.has(name)) {
       throw new ConclaveError('NAME_IN_USE', `there is a node '${name}' already`);
@@ -126,7 +124,7 @@ export class ClusterNodes {
       configuration: this.#layout.configurationOf(name),
       service: serviceSeat(service),
     };
-    // Without its disk a new life would vote a second time in a term: it must stay dead.
+    // Without a disk, a restarted node would forget its vote and could vote twice in one term.
     const keeps = this.#given.dataDir !== undefined;
     const supervision = { restart: keeps ? 'onFailure' : 'never' } as const;
     try {
@@ -144,7 +142,7 @@ export class ClusterNodes {
     }
   }
 
-  /** Ends a node cleanly and forgets it; its log stays on disk. */
+  /** Stops a node cleanly and removes it from the layout. Its log stays on disk. */
   async remove(name: NodeName): Promise<void> {
     const link = this.link(name);
     await this.system.stop(name);
@@ -156,7 +154,7 @@ export class ClusterNodes {
   async restart(name: NodeName): Promise<void> {
     this.link(name);
     if (this.#given.dataDir === undefined) {
-      const message = `node '${name}' kept its log in memory: it has no other life`;
+      const message = `cannot restart node '${name}': its log was in memory. Use a dataDir.`;
       throw new ConclaveError('USAGE', message);
     }
     try {
@@ -167,8 +165,8 @@ export class ClusterNodes {
   }
 
   /**
-   * Asks a living node. Rejects with `ACTOR_FAILED` at once when it is dead, and with `TIMEOUT`
-   * when it dies, or does not answer in time: whether the request had an effect is then unknown.
+   * Sends a request to a node. Rejects with `ACTOR_FAILED` if the node is already dead. Rejects
+   * with `TIMEOUT` if it dies or does not reply in time; the outcome is then unknown.
    */
   async ask(
     name: NodeName,
@@ -187,16 +185,16 @@ export class ClusterNodes {
     await this.system.close();
   }
 
-  /** What the system tells of its threads. */
+  /** Handles an event from the actor system. */
   hear(event: SystemEvent): void {
     const link = event.type === 'log' ? undefined : this.#links.get(event.actor);
-    // The life is the system's present one only when this event has been heard.
+    // The system switches to the new incarnation only after this handler returns.
     if (event.type === 'spawned') queueMicrotask(() => link?.up());
     if (event.type === 'exited') link?.down();
     this.#given.onEvent?.(event);
   }
 
-  /** After a power failure the nodes may not have the same. */
+  /** Reconciles the nodes' logs if a power failure may have lost unsynced writes. */
   #agree(): void {
     const { dataDir, fsync = true } = this.#given;
     if (dataDir === undefined) return;
@@ -215,7 +213,7 @@ export class ClusterNodes {
   }
 }
 
-/** What a node could not boot for has a code of its own: a damaged disk, a service that is none. */
+/** Gives a startup failure the error code of its cause, such as `DATA_CORRUPT` or `APP`. */
 function asItsCause(error: unknown): unknown {
   if (!(error instanceof ConclaveError) || !(error.cause instanceof ConclaveError)) return error;
   return new ConclaveError(error.cause.code, error.message, { cause: error.cause });

@@ -1,4 +1,4 @@
-/** What a Raft system on threads is started with, and what it tells its owner. */
+/** The options and events of `RaftCluster`. */
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../machines/raft/state.js';
 import { usage } from '../errors.js';
 import type { SystemEvent } from '../host/system-options.js';
@@ -8,39 +8,40 @@ import { moduleUrl } from '../user-module.js';
 import type { NodeState } from './node-protocol.js';
 import { SERVICE, type ServiceSeat, type ServiceSpec } from './service.js';
 
-/** The name of a node: its address. */
+/** A node's name, which is also its address. */
 export type NodeName = string;
 
-/** Where a node can be named, the promise of a name will do: `raft.kill(raft.leader())`. */
+/** A node's name or a promise of one, which allows `raft.kill(raft.leader())`. */
 export type NodeRef = NodeName | PromiseLike<NodeName>;
 
+/** The options of `RaftCluster.start`. */
 export interface RaftClusterOptions {
-  /** How many (`n1`, `n2`, …), or their names. */
+  /** The number of nodes (named `n1`, `n2`, …), or a list of names. */
   readonly nodes: number | readonly NodeName[];
-  /** Where the nodes keep their logs; default: in memory. */
+  /** The directory for the nodes' logs; default: in memory. */
   readonly dataDir?: string;
-  /** Keeps the logs in memory; not together with `dataDir`. */
+  /** Keeps the logs in memory. Cannot be combined with `dataDir`. */
   readonly memory?: boolean;
-  /** Whether writes wait for the disk; default true. False: a power failure may lose them. */
+  /** Whether writes are synced to disk; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
-  /** An election time-out is drawn from this range, both ends included; default 150 to 300. */
+  /** The inclusive range of the random election timeout; default 150 to 300. */
   readonly electionMs?: readonly [min: number, max: number];
-  /** How often a leader is heard from; default: a third of the smallest election time-out. */
+  /** The heartbeat interval; default: a third of the minimum election timeout. */
   readonly heartbeatMs?: number;
-  /** How long methods of the system wait before they reject with `TIMEOUT`; default 10 000. */
+  /** How long methods wait before they reject with `TIMEOUT`; default 10,000. */
   readonly timeoutMs?: number;
-  /** The other options of the protocol (`RaftOptions`). */
+  /** Further protocol options (`RaftOptions`). */
   readonly options?: Partial<RaftOptions>;
-  /** The state machine that every node applies the log to; default: one that keeps nothing. */
+  /** The state machine that every node applies the log to; default: none. */
   readonly service?: ServiceSpec;
   /** The links between the nodes. */
   readonly network?: {
-    /** Decides what happens to the n-th message of each link; default: drawn. */
+    /** Seeds the faults injected on each link; default: random. */
     readonly seed?: number | bigint | string;
-    /** The network by name (`PRESETS`); default `reliable`. */
+    /** A named set of network faults (`PRESETS`); default `reliable`. */
     readonly preset?: PresetName;
   };
-  /** Called with lives, deaths and log lines of nodes, and when a node's role or term changes. */
+  /** Called when a node starts, exits, logs a line, or changes its role or term. */
   readonly onEvent?: (event: RaftClusterEvent) => void;
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
   readonly signal?: AbortSignal;
@@ -61,12 +62,13 @@ export const CLUSTER_OPTIONS: NamesOf<RaftClusterOptions> = {
   signal: 0,
 };
 
-/** A node sees its system differently: it leads, or follows another. */
+/** Reports that a node's term, role, vote or known leader has changed. */
 export interface NodeStateEvent extends NodeState {
   readonly type: 'state';
   readonly node: NodeName;
 }
 
+/** An event passed to `RaftClusterOptions.onEvent`. */
 export type RaftClusterEvent = SystemEvent | NodeStateEvent;
 
 const NODES_MAX = 31;
@@ -74,7 +76,8 @@ const NODES_MAX = 31;
 /** The names of the nodes. Throws `USAGE`. */
 export function nodeNames(nodes: RaftClusterOptions['nodes']): readonly NodeName[] {
   const isCount = typeof nodes === 'number';
-  if (isCount && !Number.isInteger(nodes)) throw usage(`there are no ${nodes} nodes`);
+  if (isCount && !Number.isInteger(nodes))
+    throw usage(`the number of nodes must be an integer, not ${nodes}`);
   const names = isCount ? Array.from({ length: nodes }, (_, i) => `n${i + 1}`) : [...nodes];
   if (names.length < 1 || names.length > NODES_MAX) {
     throw usage(`a system has 1 to ${NODES_MAX} nodes, not ${isCount ? nodes : names.length}`);
@@ -83,7 +86,7 @@ export function nodeNames(nodes: RaftClusterOptions['nodes']): readonly NodeName
   return names;
 }
 
-/** The protocol's options in its own units. Throws `USAGE`. */
+/** Merges and validates the options, and converts milliseconds to microseconds. Throws `USAGE`. */
 export function raftOptions(
   given: Pick<RaftClusterOptions, 'electionMs' | 'heartbeatMs' | 'options'>,
 ): RaftOptions {
@@ -98,9 +101,12 @@ export function raftOptions(
   let { heartbeatMicros } = options;
   if (given.heartbeatMs !== undefined) heartbeatMicros = micros(given.heartbeatMs);
   else if (!isGiven) heartbeatMicros = Math.floor(min / 3);
-  if (!(min > 0 && min <= max)) throw usage(`no range of election time-outs: ${min} to ${max} µs`);
+  if (!(min > 0 && min <= max)) throw usage(`invalid election timeout range: ${min} to ${max} µs`);
   if (!(heartbeatMicros > 0 && heartbeatMicros < min)) {
-    throw usage(`a heartbeat every ${heartbeatMicros} µs is not within a time-out of ${min} µs`);
+    throw usage(
+      `the heartbeat interval (${heartbeatMicros} µs) must be positive and less than the ` +
+        `minimum election timeout (${min} µs)`,
+    );
   }
   return { ...options, electionMinMicros: min, electionMaxMicros: max, heartbeatMicros };
 }

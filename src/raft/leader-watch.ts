@@ -1,4 +1,4 @@
-/** Who leads, as the nodes tell it, and waiting for that to change. */
+/** Tracks the leader from the state that the nodes report, and lets callers wait for changes. */
 
 import { ConclaveError } from '../errors.js';
 import { clearTimeout, performance, setTimeout } from '../timers.js';
@@ -31,8 +31,8 @@ export class LeaderWatch {
   }
 
   /**
-   * The living node that leads in the highest term, if one does. One that is cut off may think so
-   * for a while after others have elected another: the higher term wins.
+   * The live leader with the highest term above `newerThan`, if any. A partitioned leader may not
+   * know yet that it was replaced, so two nodes can claim to be the leader.
    */
   current(newerThan = 0): NodeLink | undefined {
     let best: NodeLink | undefined;
@@ -61,7 +61,7 @@ export class LeaderWatch {
     }
   }
 
-  /** Resolves when a node sees its system differently, and at the latest after that time. */
+  /** Resolves when any node's state changes, or after `timeoutMs`. */
   changed(timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeoutMs);
@@ -72,7 +72,7 @@ export class LeaderWatch {
     });
   }
 
-  /** A node sees its system differently, or has died. */
+  /** Wakes all waiters. Called when a node's state changes or the node dies. */
   tell(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -87,7 +87,7 @@ export class LeaderWatch {
 
 function describe({ name, state, isAlive }: NodeLink): string {
   if (!isAlive) return `${name} is dead`;
-  if (state === undefined) return `${name} boots`;
+  if (state === undefined) return `${name} is starting`;
   const { term, isLeader, leader } = state;
   if (isLeader) return `${name} leads term ${term}`;
   return `${name} follows ${leader ?? 'nobody'} in term ${term}`;

@@ -1,6 +1,4 @@
-/**
- * A node as its owner sees it, over all its lives: its state, its apply streams, what it is asked.
- */
+/** The owner's handle to one node across restarts: its state, streams and pending requests. */
 
 import type { MessagePort } from 'node:worker_threads';
 import { ConclaveError } from '../errors.js';
@@ -10,13 +8,13 @@ import type { FromNode, NodeState, Outcome, ToNode } from './node-protocol.js';
 
 export interface NodeLinkOptions {
   readonly name: string;
-  /** Opens a channel to the present life. */
+  /** Opens a channel to the node's current incarnation. */
   readonly open: () => MessagePort;
-  /** Its state has changed, or it has died. */
+  /** Called when the node's state changes or the node dies. */
   readonly onState: (link: NodeLink) => void;
 }
 
-/** How a wait ended; `died`: the node did, before anything was known. */
+/** The outcome of a proposal. `died` means that the node died before reporting one. */
 export type Settled = Outcome | 'died';
 
 interface Request {
@@ -33,7 +31,7 @@ export class NodeLink {
   #ids = 0;
   readonly #streams = new Map<number, ApplyStream>();
   readonly #waits = new Map<number, (settled: Settled) => void>();
-  /** Waits of this tick, which leave together. */
+  /** Waits created in this tick. They are sent in one message. */
   #newWaits: [number, number, number][] = [];
   readonly #snapshots = new Map<number, Request>();
   readonly #deaths = new Set<() => void>();
@@ -43,17 +41,17 @@ export class NodeLink {
     this.#options = options;
   }
 
-  /** Undefined while it is dead, or has not booted yet. */
+  /** Undefined while the node is dead or still starting. */
   get state(): NodeState | undefined {
     return this.#state;
   }
 
-  /** Its thread has been started and has not died. */
+  /** Whether the node's thread has started and has not exited. */
   get isAlive(): boolean {
     return this.#isAlive;
   }
 
-  /** A life begins. */
+  /** Connects to a new incarnation and resumes the streams. */
   up(): void {
     this.#isAlive = true;
     const port = this.#options.open();
@@ -64,7 +62,7 @@ export class NodeLink {
     for (const stream of this.#streams.values()) stream.resume();
   }
 
-  /** The life has ended: what was asked of it has no answer. */
+  /** Handles the node's exit: fails all pending requests. */
   down(): void {
     this.#isAlive = false;
     this.#port?.close();
@@ -80,14 +78,14 @@ export class NodeLink {
     this.#options.onState(this);
   }
 
-  /** No stream goes on. */
+  /** Ends all streams and disconnects. */
   close(): void {
     for (const stream of this.#streams.values()) stream.end();
     this.#streams.clear();
     this.down();
   }
 
-  /** `promise`, unless the node dies before: then whether it had an effect is unknown. */
+  /** Settles like `promise`, but rejects with `TIMEOUT` if the node dies first. */
   whileAlive<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const tell = () => reject(this.#deathError());
@@ -96,7 +94,7 @@ export class NodeLink {
     });
   }
 
-  /** Adds the stream that `make` makes of a number of its own and of how to reach the node. */
+  /** Registers a stream. `make` receives a unique id and a function that posts to the node. */
   stream(make: (id: number, post: (message: ToNode) => void) => ApplyStream): ApplyStream {
     const stream = make(++this.#ids, (message) => this.#post(message));
     this.#streams.set(stream.id, stream);
@@ -108,7 +106,7 @@ export class NodeLink {
     this.#streams.delete(stream.id);
   }
 
-  /** What becomes of the proposal that was taken at `index`, in `term`, once that is applied. */
+  /** Resolves with the outcome of the proposal at (`index`, `term`) once `index` is applied. */
   settled(index: number, term: number): Promise<Settled> {
     if (this.#port === undefined) return Promise.resolve('died');
     return new Promise((resolve) => {
@@ -119,7 +117,7 @@ export class NodeLink {
     });
   }
 
-  /** Resolves with what is wrong with it, or undefined. */
+  /** Gives the node a snapshot. Resolves with the reason for a rejection, or undefined. */
   snapshot(index: number, bytes: Uint8Array): Promise<string | undefined> {
     return new Promise((resolve, reject) => {
       if (this.#port === undefined) {
@@ -168,7 +166,7 @@ export class NodeLink {
   }
 
   #deathError(): ConclaveError {
-    const message = `node '${this.name}' has died: whether it had an effect is unknown`;
+    const message = `node '${this.name}' has died: the outcome of the request is unknown`;
     return new ConclaveError('TIMEOUT', message);
   }
 }

@@ -1,41 +1,40 @@
 /**
- * What the owner of a Raft node and the node's own ports say to each other, beside the network:
- * over one channel for each life of the node (`ActorSystem.channel`). Nothing is lost on it, and it
- * closes when that life ends.
+ * The messages between a Raft node and its owner that bypass the network. Each incarnation has one
+ * channel (`ActorSystem.channel`), which loses no messages and closes when the node exits.
  */
 import type { Micros } from '../../actors/ports.js';
 import type { TermCount } from '../../machines/raft/log-metadata.js';
 
-/** How a node sees its system. */
+/** A node's term, role, known leader and vote. */
 export interface NodeState {
-  /** When it came to see it so: microseconds since the start of the system. */
+  /** When the node entered this state, in microseconds since the cluster started. */
   readonly at: Micros;
   readonly term: number;
   readonly isLeader: boolean;
-  /** Whom it takes for the leader of that term. */
+  /** The leader of this term, if the node knows it. */
   readonly leader: string | null;
-  /** Whom it has voted for in that term; a candidate, for itself. */
+  /** The node's vote in this term. A candidate votes for itself. */
   readonly votedFor: string | null;
 }
 
 /**
- * What has become of the proposal that a leader took at an index, in a term. `unknown`: a snapshot
- * that covers the index has come in the place of the entries.
+ * The outcome of a proposal. `unknown` means that the node can no longer tell, because a snapshot
+ * has replaced the entry.
  */
 export type Outcome = 'committed' | 'lost' | 'unknown';
 
-/** Whether the entry that is applied at `index` is that of `term`. */
+/** Asks whether the entry applied at `index` has this `term`. */
 export type Wait = readonly [id: number, index: number, term: number];
 
 export type ToNode =
-  /** Begins to send what is applied from entry `from` on, at most `windowBytes` ahead of `more`. */
+  /** Starts a feed at entry `from`, with an initial flow-control credit of `windowBytes`. */
   | {
       readonly type: 'feed';
       readonly id: number;
       readonly from: number;
       readonly windowBytes: number;
     }
-  /** So many bytes of a feed have been consumed. */
+  /** The consumer has processed this many bytes, so the node may send as many more. */
   | { readonly type: 'more'; readonly id: number; readonly bytes: number }
   | { readonly type: 'endFeed'; readonly id: number }
   | { readonly type: 'await'; readonly waits: readonly Wait[] }
@@ -47,7 +46,7 @@ export type ToNode =
     };
 
 export type FromNode =
-  /** At once, and whenever it changes. */
+  /** Sent when the channel opens and whenever the state changes. */
   | { readonly type: 'state'; readonly state: NodeState }
   /** Entries `first …`, packed as in the log cache, and their terms. */
   | {
@@ -58,8 +57,8 @@ export type FromNode =
       readonly packed: Uint8Array;
     }
   /**
-   * In the place of the entries up to `index`, which are compacted away: a piece of a snapshot of
-   * `sizeBytes`. The pieces come in order; each but the last is consumed when it has come.
+   * One chunk of a snapshot that replaces the compacted entries up to `index`. Chunks arrive in
+   * order. The consumer returns the credit for each chunk on arrival, except for the last.
    */
   | {
       readonly type: 'restored';
@@ -71,5 +70,5 @@ export type FromNode =
       readonly bytes: Uint8Array;
     }
   | { readonly type: 'settled'; readonly settled: readonly (readonly [number, Outcome])[] }
-  /** The node's disk has the snapshot, or it says why not. */
+  /** The snapshot is durable, or `problem` says why the node rejected it. */
   | { readonly type: 'snapshotTaken'; readonly id: number; readonly problem: string | undefined };

@@ -1,6 +1,6 @@
 /**
- * What a leader could not do yet is asked for again while the caller waits. Only what the caller
- * has to decide comes back: a membership that cannot be, a change that somebody else has begun.
+ * Retries admin requests after transient failures, until the caller's deadline. Errors that need a
+ * decision from the caller, such as an invalid membership or a competing change, are not retried.
  */
 
 import type { AdminRequest } from '../../actors/raft/clients.js';
@@ -9,12 +9,12 @@ import { sleep } from '../timers.js';
 import type { Deadline } from './leader-watch.js';
 
 /**
- * A leader takes no proposals while it hands over its office, which ends after an election
- * time-out: the pauses grow, so that a target that nobody reaches stops writes for ever less.
+ * The initial backoff. Each transfer attempt blocks writes for up to an election timeout, so the
+ * backoff doubles to limit the time that an unreachable target blocks them.
  */
 const PAUSE_MS = 150;
 
-/** What passes by itself. */
+/** The transient errors of each request type. */
 const PASSING: Readonly<Record<AdminRequest['type'], readonly Refusal[]>> = {
   status: [],
   transfer: ['busy', 'timeout'],
@@ -23,14 +23,14 @@ const PASSING: Readonly<Record<AdminRequest['type'], readonly Refusal[]>> = {
 
 export interface Asking {
   readonly deadline: Deadline;
-  /** Whether it is worth while to go on; a transfer to a server that is dead is not. */
+  /** Returns false if retrying is pointless, for example because the transfer target is dead. */
   readonly isPossible?: () => boolean;
-  /** An earlier request has had its effect, though the answer said that it had not yet. */
+  /** Returns true if an earlier attempt took effect even though it reported a failure. */
   readonly isDone?: () => Promise<boolean>;
   readonly ask: (request: AdminRequest) => Promise<AdminOutcome>;
 }
 
-/** Resolves with the last answer when none is final before the deadline. */
+/** Retries with exponential backoff. Resolves with the last outcome when time runs out. */
 export async function askUntilTaken(request: AdminRequest, asking: Asking): Promise<AdminOutcome> {
   const { deadline, ask } = asking;
   for (let pauseMs = PAUSE_MS; ; pauseMs *= 2) {

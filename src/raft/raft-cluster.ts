@@ -1,7 +1,6 @@
 /**
- * A Raft system on worker threads: each node an actor on a thread of its own, with its log on disk.
- * The handle is in the owner's thread, which is no part of the nodes' network: what it asks a node
- * is never lost, whatever the network between the nodes does.
+ * A Raft cluster with one worker thread per node. The `RaftCluster` object lives in the caller's
+ * thread. Its requests bypass the network between the nodes, so injected faults never drop them.
  */
 import {
   type AdminRequest,
@@ -39,16 +38,16 @@ import {
 import { Deadline } from './leader-watch.js';
 import { askUntilTaken } from './patience.js';
 
-/** Bytes, or a text that stands for its UTF-8 bytes. */
+/** A command to replicate. A string is encoded as UTF-8. */
 export type Command = Uint8Array | string;
 
-/** How long to wait. */
+/** The timeout and abort signal of a call. */
 export interface Waiting extends Abortable {
-  /** Rejects with `TIMEOUT` after this long; default: what the system was started with. */
+  /** The call rejects with `TIMEOUT` after this long; default: the cluster's `timeoutMs`. */
   readonly timeoutMs?: number;
 }
 
-/** Where a leader put a command: it will be applied there, in that term, or never. */
+/** The log position that a leader gave a command. It is applied there, or not at all. */
 export interface Placed {
   readonly node: NodeName;
   readonly index: number;
@@ -56,27 +55,36 @@ export interface Placed {
 }
 
 const TIMEOUT_MS = 10_000;
-/** A change of membership waits until its learners have caught up: at least so long. */
+/** The minimum default timeout of a membership change, which waits for learners to catch up. */
 const CHANGE_TIMEOUT_MS = 30_000;
-/** A leader that is busy, or a follower that knows no leader, is asked again after this long. */
+/** The retry delay after a reply from a busy leader, or from a follower that knows no leader. */
 const AGAIN_MS = 5;
 const NO_BYTES = new Uint8Array();
 
+/**
+ * Runs a Raft cluster on worker threads, with methods to submit commands and inject faults.
+ *
+ * @example
+ * const raft = await RaftCluster.start({ nodes: 3 });
+ * const { index } = await raft.submit('hello');
+ * console.log(`committed at index ${index}`);
+ * await raft.close();
+ */
 export class RaftCluster {
   readonly #nodes: ClusterNodes;
-  /** How long its methods wait unless they are told otherwise. */
+  /** The default timeout of the methods. */
   readonly #timeoutMs: number;
   #closing: Promise<void> | undefined;
 
   /**
-   * Starts the nodes (all voters when the data directory is new, else with whatever members the
-   * system has by then) and resolves when all have booted; they elect a leader by themselves.
-   * Rejects with `USAGE`, and with what `ActorSystem.start` and `ActorSystem.spawn` reject with.
+   * Starts the nodes and resolves when all are running; a leader may not be elected yet. In a new
+   * data directory all nodes are voters. An existing directory keeps its stored membership. Rejects
+   * with `USAGE`, or with the errors of `ActorSystem.start` and `ActorSystem.spawn`.
    */
   static async start(options: RaftClusterOptions): Promise<RaftCluster> {
     refuseMisspelt('RaftCluster.start', options, CLUSTER_OPTIONS);
     if (options.memory === true && options.dataDir !== undefined) {
-      throw usage('a system keeps its logs in memory or in a dataDir, not in both');
+      throw usage('set either memory or dataDir, not both');
     }
     const start = () => ClusterNodes.start(options);
     const nodes = await abortableStart('RaftCluster.start', signalOf(options), start);
@@ -93,19 +101,19 @@ export class RaftCluster {
     return this.#nodes.names();
   }
 
-  /** The links between the nodes: cuts, partitions, presets, counters. */
+  /** The network between the nodes. Use it to cut links, create partitions and read counters. */
   get network(): Network {
     return this.#nodes.network;
   }
 
-  /** Microseconds since the start of the system, as in `NodeStateEvent.at`. */
+  /** Microseconds since the cluster started, as in `NodeStateEvent.at`. */
   now(): number {
     return this.#nodes.system.now();
   }
 
   /**
-   * Resolves with the leader as soon as there is one: the living node that leads in the highest
-   * term. With `newerThan`, only one of a later term.
+   * Waits for a leader and resolves with its name. If several live nodes claim to lead, the highest
+   * term wins. With `newerThan`, waits for a leader of a later term.
    */
   async leader(options: Waiting & { readonly newerThan?: number } = {}): Promise<NodeName> {
     const { newerThan, ...waiting } = options;
@@ -115,8 +123,8 @@ export class RaftCluster {
   }
 
   /**
-   * The labs' `Start`: gives a command to that node. If it leads, it answers at once where the
-   * command stands; that is no promise that it will be committed.
+   * The labs' `Start`: proposes a command to one node. A leader replies immediately with the
+   * command's index and term. This does not guarantee that the command will commit.
    */
   async start(node: NodeRef, command: Command, options: Waiting = {}): Promise<ProposeResult> {
     return this.#within('start', options, async ({ totalMs, signal }) => {
@@ -127,9 +135,9 @@ export class RaftCluster {
   }
 
   /**
-   * Gives a command to the leader, whoever that is by then, and resolves when it has been taken.
-   * Rejects with `TIMEOUT`: if no leader was found it had no effect; if a leader that was asked
-   * died, that is unknown.
+   * Finds the leader, proposes a command and resolves once the leader has appended it. Rejects with
+   * `TIMEOUT` if no leader was found (no effect) or if the leader died before replying (outcome
+   * unknown).
    */
   async propose(command: Command, options: Waiting = {}): Promise<Placed> {
     const bytes = bytesOf(command);
@@ -145,9 +153,9 @@ export class RaftCluster {
   }
 
   /**
-   * Resolves when what `propose` or `start` has placed is applied, with `committed`, or with `lost`
-   * when another entry is applied there: then it never will be. Rejects with `TIMEOUT` when that
-   * cannot be told (no majority, or a snapshot stands in the place of the entry).
+   * Waits for the outcome of a proposal: `committed`, or `lost` if another entry was applied at its
+   * index. Rejects with `TIMEOUT` if the outcome cannot be determined, because there is no majority
+   * or a snapshot has replaced the entry.
    */
   async settled(placed: Placed, options: Waiting = {}): Promise<'committed' | 'lost'> {
     return this.#within('settled', options, (deadline) => this.#settled(placed, deadline));
@@ -158,9 +166,8 @@ export class RaftCluster {
   }
 
   /**
-   * Gives a command to the leader and resolves when it is committed and that leader has applied it.
-   * One that is lost on the way is given again. Rejects with `TIMEOUT`: then it may still be
-   * committed.
+   * Proposes a command and resolves once it is committed and applied. If the entry is lost in a
+   * leader change, proposes it again. After a `TIMEOUT`, the command may still commit.
    */
   async submit(command: Command, options: Waiting = {}): Promise<Placed> {
     const bytes = bytesOf(command);
@@ -173,8 +180,8 @@ export class RaftCluster {
   }
 
   /**
-   * A linearizable read: the state of `node` after entry `index`, or after a later one, answers
-   * what was asked before this call.
+   * Starts a linearizable read. Once `node` has applied `index`, its state includes every command
+   * that committed before this call.
    */
   async readIndex(options: Waiting = {}): Promise<{ node: NodeName; index: number }> {
     return this.#within('readIndex', options, (deadline) => this.#readIndex(deadline));
@@ -189,12 +196,13 @@ export class RaftCluster {
     });
   }
 
-  /** What the labs' `GetState` tells: the node's term, and whether it thinks that it leads. */
+  /** The labs' `GetState`: the node's term, and whether it believes that it is the leader. */
   async getState(node: NodeRef, options?: Waiting): Promise<{ term: number; isLeader: boolean }> {
     const { currentTerm, isLeader } = await this.status(node, options);
     return { term: currentTerm, isLeader };
   }
 
+  /** The node's role, term, log range and configuration. */
   async status(node: NodeRef, options: Waiting = {}): Promise<Status> {
     const payload = encodeAdminRequest({ type: 'status' });
     return this.#within('status', options, async ({ totalMs }) => {
@@ -203,12 +211,12 @@ export class RaftCluster {
     });
   }
 
-  /** What the node's disk must hold beside the snapshot: the labs' `PersistBytes`. */
+  /** The labs' `PersistBytes`: the size of the node's persistent state, without the snapshot. */
   async persistBytes(node: NodeRef, options?: Waiting): Promise<number> {
     return (await this.status(node, options)).persistBytes;
   }
 
-  /** How the node's thread and its disk fare. */
+  /** Statistics of the node's thread and disk. */
   async stats(node: NodeRef, options?: Abortable): Promise<ThreadStats> {
     return abortableOn('stats', node, options, (name) => {
       return this.#nodes.system.stats(this.#nodes.link(name).name);
@@ -216,9 +224,9 @@ export class RaftCluster {
   }
 
   /**
-   * Hands the leadership to a voter and resolves when there is another leader, at once where this
-   * one leads, or when it has failed. A target that is alive and does not take over is asked again
-   * while there is time. In a bad network the other may be a third one.
+   * Transfers leadership to a voter. Resolves when there is a new leader, or with the failure. If
+   * the target already leads, resolves immediately. A live target is retried until the timeout. On
+   * an unreliable network, a different node may win the election.
    */
   async transferLeadership(target: NodeRef, options: Waiting = {}): Promise<AdminOutcome> {
     return this.#within('transferLeadership', options, (it) => this.#transfer(target, it));
@@ -241,9 +249,9 @@ export class RaftCluster {
   }
 
   /**
-   * Makes these the members, by joint consensus, and resolves when they are or when it has failed:
-   * with `busy` while another change is under way. New ones must run (`addNode`), and have the time
-   * to catch up; those that are left out go on running, and are not told.
+   * Changes the membership by joint consensus, and resolves with the outcome. Fails with `busy`
+   * while another change is in progress. Start new members with `addNode` first; they need time to
+   * catch up. Removed members keep running and are not notified.
    */
   async changeMembership(membership: Membership, options: Waiting = {}): Promise<AdminOutcome> {
     const { voters, learners } = membership;
@@ -255,22 +263,21 @@ export class RaftCluster {
     });
   }
 
-  /** Starts a node that waits to be made a member (`changeMembership`). */
+  /** Starts a node that is not a member yet. Add it with `changeMembership`. */
   addNode(name: NodeName, options?: Abortable): Promise<void> {
     this.#assertOpen();
     return abortableCall('addNode', options, () => this.#nodes.add(name));
   }
 
-  /** Ends a node that is no member any more; its log stays on disk. */
+  /** Stops a node that is no longer a member. Its log stays on disk. */
   async removeNode(node: NodeRef, options?: Abortable): Promise<void> {
     await abortableOn('removeNode', node, options, (name) => this.#nodes.remove(name));
   }
 
   /**
-   * The labs' `Snapshot`: the state after entry `index`, which the node has applied, is in `bytes`,
-   * and its log up to there may go. For a state machine that follows `applied` in this thread; a
-   * service in the node's thread has its own way (`ServiceContext.snapshot`). Resolves when it is
-   * on the node's disk. Rejects with `USAGE`.
+   * The labs' `Snapshot`: stores `bytes` as the state after the applied entry `index`, and compacts
+   * the log. Use it for a state machine that reads `applied`; a service in the node's thread uses
+   * `ServiceContext.snapshot`. Resolves when the snapshot is durable. Rejects with `USAGE`.
    */
   async snapshot(
     node: NodeRef,
@@ -285,10 +292,10 @@ export class RaftCluster {
   }
 
   /**
-   * What a node applies, in the order of the log, from entry `from` on (default: the first). The
-   * node never waits for the consumer: at most 1 MiB is on its way, a slow consumer lags, and gets
-   * a snapshot in the place of entries that have been compacted away meanwhile. After a restart of
-   * the node it goes on where it was. An abort of `signal` ends the stream.
+   * Streams the entries that a node applies, in log order, starting at `from` (default 1). The node
+   * never waits for the consumer. About 1 MiB is buffered, and a slow consumer gets a snapshot
+   * instead of compacted entries. The stream continues across restarts of the node. Aborting
+   * `signal` ends it.
    */
   applied(node: NodeName, options: Abortable & { readonly from?: number } = {}): ApplyStream {
     this.#assertOpen();
@@ -307,33 +314,37 @@ export class RaftCluster {
     return stream;
   }
 
-  /** Ends the node's thread where it stands; nothing is flushed. Resolves when it is dead. */
+  /**
+   * Terminates the node's thread without flushing anything. Resolves when the thread has exited.
+   */
   async kill(node: NodeRef, options?: Abortable): Promise<void> {
     await abortableOn('kill', node, options, (name) => {
       return this.#nodes.system.kill(this.#nodes.link(name).name);
     });
   }
 
-  /** Kills it if it is alive, and gives it a new life with the disk of the last. */
+  /** Restarts the node from its disk, killing it first if it is running. Requires a `dataDir`. */
   async restart(node: NodeRef, options?: Abortable): Promise<void> {
     this.#assertOpen();
     await abortableOn('restart', node, options, (name) => this.#nodes.restart(name));
   }
 
-  /** The node stands still, timers included, until `resume`; messages to it wait. */
+  /** Pauses the node and its timers until `resume`. Messages to it are queued. */
   async pause(node: NodeRef): Promise<void> {
     this.#nodes.system.pause(this.#nodes.link(await node).name);
   }
 
+  /** Resumes a paused node. */
   async resume(node: NodeRef): Promise<void> {
     this.#nodes.system.resume(this.#nodes.link(await node).name);
   }
 
+  /** Whether the node's thread is running. A paused node counts as alive. */
   isAlive(node: NodeName): boolean {
     return this.#nodes.link(node).isAlive;
   }
 
-  /** Stops all nodes cleanly. What is under way rejects with `CLOSED` or `TIMEOUT`. */
+  /** Stops all nodes cleanly. Pending calls reject with `CLOSED` or `TIMEOUT`. */
   close(): Promise<void> {
     this.#closing ??= this.#nodes.close();
     return this.#closing;
@@ -366,7 +377,7 @@ export class RaftCluster {
     });
   }
 
-  /** Asks whoever leads until one that does has answered. */
+  /** Sends a request to the leader, following redirects and retrying until the deadline. */
   async #atLeader<T>(deadline: Deadline, ask: (node: NodeName) => Promise<Answer<T>>): Promise<T> {
     let hint: NodeName | null = null;
     for (;;) {
@@ -375,7 +386,7 @@ export class RaftCluster {
       try {
         answer = await ask(node);
       } catch (error) {
-        // It was dead already: nobody was asked.
+        // `ACTOR_FAILED` means that the request was never sent, so retrying is safe.
         if (!(error instanceof ConclaveError && error.code === 'ACTOR_FAILED')) throw error;
         answer = { isLeader: false, leader: null };
       }
@@ -385,7 +396,10 @@ export class RaftCluster {
       hint = isNews && this.isAlive(leader) ? leader : null;
       if (hint === null) await this.#nodes.watch.changed(Math.min(AGAIN_MS, deadline.remainingMs));
       if (deadline.remainingMs === 0) {
-        throw new ConclaveError('TIMEOUT', `no leader took it within ${deadline.totalMs} ms`);
+        throw new ConclaveError(
+          'TIMEOUT',
+          `no leader accepted the request within ${deadline.totalMs} ms`,
+        );
       }
     }
   }
@@ -395,15 +409,15 @@ export class RaftCluster {
   }
 }
 
-/** What a node said that was taken for the leader. */
+/** The reply of a presumed leader: a result, or a redirect. */
 type Answer<T> =
   | { readonly isLeader: true; readonly value: T }
   | { readonly isLeader: false; readonly leader: NodeName | null };
 
-/** Throws `USAGE` for what is neither: on its way it would be cut, or become something else. */
+/** Encodes a command. Throws `USAGE` for any value that encoding would silently alter. */
 function bytesOf(command: Command): Uint8Array {
   if (command instanceof Uint8Array) return command;
   if (typeof command === 'string' && command.isWellFormed())
     return new TextEncoder().encode(command);
-  throw usage('a command is a Uint8Array, or a text without half characters');
+  throw usage('a command must be a Uint8Array, or a string without lone surrogates');
 }

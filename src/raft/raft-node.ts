@@ -1,6 +1,6 @@
 /**
- * What a thread runs as a Raft node: the Raft actor, its service beside it, and the node's end of
- * the channels to its owner.
+ * The entry module of a node's thread. It connects the Raft actor, the user's service and the
+ * channels to the owner.
  */
 
 import type { MessagePort } from 'node:worker_threads';
@@ -17,7 +17,7 @@ import type { FromNode, NodeState, ToNode } from './node-protocol.js';
 import { type CreateService, loadService, noService, type ServiceSeat } from './service.js';
 import { laterIn, SnapshotTaker, timedSlices } from './snapshot-taker.js';
 
-/** What a node is spawned with. */
+/** The input that a node is spawned with. */
 export interface RaftNodeInput extends RaftSpawnInput {
   readonly service: ServiceSeat | undefined;
 }
@@ -65,12 +65,12 @@ function nodePorts(
   return { log, snapshots, service: new PacedService(feed, parts) };
 }
 
-/** Those who have opened a channel to this node. */
+/** Serves the channels that owners have opened to this node. */
 class Owners {
   readonly #feed: ApplyFeed;
   readonly #take: (index: number, bytes: Uint8Array) => boolean;
   readonly #ports = new Set<MessagePort>();
-  /** Snapshots that are not on disk yet, and who waits for that. */
+  /** Snapshot requests that wait for their snapshot to become durable. */
   #taking: { readonly id: number; readonly index: number; readonly port: MessagePort }[] = [];
   #unsynced: RaftContext['unsyncedSnapshots'] = [];
   #state: NodeState | undefined;
@@ -80,7 +80,7 @@ class Owners {
     this.#take = take;
   }
 
-  /** What comes over the port is heard in `guard`: a damaged disk may show itself there. */
+  /** Handlers run inside `guard`, so that an error such as disk corruption fails the actor. */
   add(port: MessagePort, guard: (work: () => void) => void): void {
     this.#ports.add(port);
     port.on('message', (message: ToNode) => guard(() => this.#hear(message, port)));
@@ -91,10 +91,11 @@ class Owners {
     if (this.#state !== undefined) tell(port, { type: 'state', state: this.#state });
   }
 
-  /** After a turn. What it wrote may be on its way to a slow disk. */
+  /** Called after each turn. The turn's writes may not be durable yet. */
   see(context: RaftContext, at: number): void {
     const { log, unsyncedSnapshots: unsynced } = context;
-    // Who has left the list is on disk, whatever follows; if nobody is left, the latest is.
+    // A snapshot that has left the unsynced list is durable. If the list is empty, so is the
+    // latest.
     const settled = this.#unsynced.findLast((it) => !unsynced.includes(it));
     const onDisk = unsynced.length === 0 ? log.snapshot : settled;
     this.#unsynced = unsynced;
@@ -133,7 +134,7 @@ class Owners {
     else tell(port, { type: 'snapshotTaken', id, problem });
   }
 
-  /** Snapshots up to that index are there, or a newer one is. */
+  /** Acknowledges the snapshot requests that the durable snapshot at `snapshotIndex` covers. */
   #answer(snapshotIndex: number): void {
     const waiting = this.#taking;
     this.#taking = waiting.filter(({ index }) => index > snapshotIndex);

@@ -1,10 +1,11 @@
 /**
- * Replicas of one group whose logs did not wait for their disks, after a power failure that took
- * them all: each has the log that it had at some moment, not all at the same. Raft rests on what
- * a majority has on disk. Left to themselves they could elect one that lacks what another has
- * applied and holds in a snapshot only, or use a term twice. So before any of them begins, the most
- * complete log is found, and what the others lack of it is written to theirs. What no disk has is
- * lost; the rest is a state that the group can have been in.
+ * Recovery after a power failure hits all replicas of a group that ran without fsync. Each replica
+ * keeps its log as of a different moment, which breaks Raft's assumption that acknowledged writes
+ * are durable. The group could reuse a term, or elect a leader that lacks entries which another
+ * replica holds only in a snapshot.
+ *
+ * Before any replica starts, this module finds the most complete log and copies its entries to the
+ * others. Writes that reached no disk are lost, but the result is a valid state of the group.
  */
 import { constants, copyFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -42,18 +43,18 @@ export interface GroupInDoubt {
   /** A data directory that this process has opened. */
   readonly dataDir: string;
   readonly nodes: readonly string[];
-  /** Whether the system is to wait for its disks from now on. */
+  /** Whether the group will run with fsync from now on. */
   readonly fsync: boolean;
-  /** Hears what was cut off, in a line for the operator. */
+  /** Receives a message for the operator when data is discarded. */
   readonly tell: (node: string, message: string) => void;
 }
 
-/** What a replica has on its disk. */
+/** The on-disk state of one replica. */
 interface Replica {
   readonly node: string;
   readonly directory: string;
   readonly log: SegmentedLog;
-  /** Undefined: nothing can be made of it. */
+  /** Undefined if the replica's data is unusable. */
   readonly contents: Contents | undefined;
 }
 
@@ -64,13 +65,13 @@ interface Contents {
 
 type Sound = Replica & { readonly contents: Contents };
 
-/** Before any of the nodes begins. Does nothing if their disks have all that they were given. */
+/** Call this before any node starts. Does nothing unless unsynced writes may have been lost. */
 export function agreeAfterPowerFailure({ dataDir, nodes, fsync, tell }: GroupInDoubt): void {
   const there = nodes
     .map((node) => ({ node, directory: actorPath(dataDir, node) }))
     .filter(({ directory }) => existsSync(directory));
   if (!there.some(({ directory }) => isInDoubt(directory, fsync ? 'always' : 'never'))) return;
-  // All are in doubt until all agree, also for a start after this one was cut off.
+  // Mark all logs as unsynced first, so that an interrupted recovery runs again at the next start.
   for (const { directory } of there) syncMarkOf(directory).write(false);
   const replicas: Replica[] = [];
   try {
@@ -94,7 +95,7 @@ function open(
   return { node, directory, log, contents };
 }
 
-/** Undefined: what the log builds on is not there. */
+/** Returns undefined if the records are malformed or their snapshot is missing or corrupt. */
 function read(directory: string, records: Iterable<Uint8Array>): Contents | undefined {
   const cache = new LogCache();
   const snapshots = new SnapshotStore({ files: openDiskSnapshots(directory) });
@@ -103,7 +104,7 @@ function read(directory: string, records: Iterable<Uint8Array>): Contents | unde
     readThrough(snapshots.latest);
     return { state, cache };
   } catch (error) {
-    // A damaged log is cut, and read again.
+    // The caller truncates a corrupt log and reads it again.
     if (error instanceof CorruptLogError) throw error;
     if (error instanceof MalformedMessage || hasCode(error, 'DATA_CORRUPT')) return undefined;
     throw error;
@@ -112,7 +113,7 @@ function read(directory: string, records: Iterable<Uint8Array>): Contents | unde
   }
 }
 
-/** Each block has a checksum, which is looked at when it is read. */
+/** Reads the whole snapshot file, which verifies the checksum of every block. */
 function readThrough(snapshot: StoredSnapshot | undefined): void {
   if (snapshot?.file == null) return;
   const { source } = snapshot;
@@ -125,7 +126,7 @@ function agree(replicas: readonly Replica[], tell: GroupInDoubt['tell']): void {
   const currentTerm = Math.max(0, ...terms);
   const behind = replicas.filter((it) => it !== best && !(best && bringUp(it, best)));
   for (const { log, contents } of replicas) {
-    // Nobody may lead a second time in a term of which some disk has entries.
+    // Raise every replica to the highest term, so that no term can get a second leader.
     if ((contents?.state.currentTerm ?? currentTerm) < currentTerm) {
       log.append(hardStateRecord(currentTerm, null), 1);
     }
@@ -139,8 +140,8 @@ function agree(replicas: readonly Replica[], tell: GroupInDoubt['tell']): void {
 }
 
 /**
- * Among those that have what any snapshot covers, the one that would win an election. What is in a
- * snapshot was committed: no other log can be more complete than all of these.
+ * The most up-to-date log among those that contain the newest snapshot's last entry. That entry was
+ * committed, so a log without it cannot be the right choice.
  */
 export function mostComplete<T extends { readonly contents: { readonly state: Recovered } }>(
   replicas: readonly T[],
@@ -157,7 +158,7 @@ export function mostComplete<T extends { readonly contents: { readonly state: Re
     }, undefined);
 }
 
-/** Writes to a log what it lacks; false if it must be replaced as a whole. */
+/** Appends the entries that a replica lacks. Returns false if its log must be replaced instead. */
 function bringUp({ log, contents }: Replica, { contents: best }: Sound): boolean {
   if (contents === undefined) return false;
   const { log: full } = best.state;
@@ -168,7 +169,7 @@ function bringUp({ log, contents }: Replica, { contents: best }: Sound): boolean
   return true;
 }
 
-/** Up to there two logs are the same; undefined: one of them begins behind that. */
+/** The last index at which two logs match, or undefined if one was compacted past that index. */
 export function lastInCommon(a: LogMetadata, b: LogMetadata): number | undefined {
   const first = Math.max(a.firstIndex, b.firstIndex) - 1;
   for (let index = Math.min(a.lastIndex, b.lastIndex); index >= first; index--) {
@@ -177,7 +178,7 @@ export function lastInCommon(a: LogMetadata, b: LogMetadata): number | undefined
   return undefined;
 }
 
-/** A crash on the way leaves logs that are in doubt, and a part of a sound one among them. */
+/** Replaces a replica's files with a copy. After a crash here, recovery runs again. */
 function replaceBy(source: string, directory: string): void {
   for (const name of readdirSync(directory)) {
     if (name !== SYNC_MARK) removeTree(join(directory, name));
@@ -199,12 +200,12 @@ function copyInto(source: string, directory: string): void {
   syncDirectory(directory);
 }
 
-/** For who can make more of it than its replica can, which begins anew. */
+/** Moves an unusable directory aside for manual recovery. The replica starts empty. */
 function setAside(node: string, directory: string, tell: GroupInDoubt['tell']): void {
   const aside = `${directory}.lost`;
   removeTree(aside);
   renameFile(directory, aside);
   mkdirSync(directory, PRIVATE_DIRECTORY);
   syncDirectory(dirname(directory));
-  tell(node, `a power failure has left nothing usable of its log; what there is, is in ${aside}`);
+  tell(node, `its log is unusable after a power failure; the files were moved to ${aside}`);
 }

@@ -1,59 +1,68 @@
 /**
- * The service of a Raft node on threads: a user's deterministic state machine, found by module URL
- * and run in the node's own thread. It is the consumer of the apply stream (`RaftService`); every
- * node is given the same entries in the same order, so every node's service has the same state.
+ * Loads a node's service: the user's deterministic state machine, which runs in the node's thread.
+ * Every node applies the same entries in the same order, so all services reach the same state.
  */
 import type { Address } from '../../actors/ports.js';
 import type { NodeService } from '../../actors/raft/paced-service.js';
 import { ConclaveError, messageOf } from '../errors.js';
 import { UserModule } from '../user-module.js';
 
-/** What a service may use of its node. */
+/** The argument that a node passes to `CreateService`. */
 export interface ServiceContext {
   readonly name: Address;
-  /** The node's life, counted from 1. */
+  /** The node's incarnation: 1 at first, incremented by each restart. */
   readonly incarnation: number;
-  /** The plain data of `ServiceSpec`. */
+  /** The value of `ServiceSpec.input`. */
   readonly input: unknown;
   /**
-   * The state after entry `index`, which has been applied, as bytes, which are kept and not copied,
-   * or as chunks: these are pulled a few at a time, between turns, and go to disk piece by piece,
-   * so they must come from a view that later entries do not change. When they are on disk the log
-   * up to there goes. False, and nothing happens, while the chunks of an earlier one are being
-   * pulled.
+   * Saves the state after the applied entry `index`, and compacts the log once it is on disk. Bytes
+   * are kept without copying. An iterable is read a few chunks at a time between turns, so it must
+   * iterate over a view that later entries do not change. Returns false and does nothing while an
+   * earlier snapshot is still being written.
    */
   snapshot(index: number, state: Uint8Array | Iterable<Uint8Array>): boolean;
   /** Runs when the node stops cleanly (not when it is killed). */
   onStop(cleanup: () => void | Promise<void>): void;
 }
 
-/** What a service's module exports, by default under the name `service`. */
+/**
+ * Creates a node's service. The service module exports it, by default as `service`.
+ *
+ * @example
+ * export const service: CreateService = () => {
+ *   let count = 0;
+ *   return {
+ *     apply: (_index, _term, command) => { if (command !== null) count++; },
+ *     restore: (_index, _term, bytes) => { count = Number(new TextDecoder().decode(bytes)); },
+ *   };
+ * };
+ */
 export type CreateService = (context: ServiceContext) => NodeService;
 
-/** Where a node finds its service. */
+/** Tells the nodes which module to load their service from. */
 export interface ServiceSpec {
-  /** A URL, or a path: a relative one is from the current folder. */
+  /** A URL or a path. A relative path is resolved against the working directory. */
   readonly module: URL | string;
   /** The name of the `CreateService` that the module exports; default `service`. */
   readonly exportName?: string;
-  /** Plain data for it. */
+  /** Plain data that the service receives as `ServiceContext.input`. */
   readonly input?: unknown;
 }
 
-/** As a `ServiceSpec`, but plain data, as it travels to the thread. */
+/** A resolved `ServiceSpec`, as plain data that can be sent to a thread. */
 export interface ServiceSeat {
   readonly module: string;
   readonly exportName: string;
   readonly input: unknown;
 }
 
-/** The name of its export, unless another is given. */
+/** The default export name. */
 export const SERVICE = 'service';
 
-/** Keeps nothing: for a user whose state machine follows the apply stream in another thread. */
+/** The default service, which stores nothing. The user can read `applied` in another thread. */
 export const noService: CreateService = () => ({ apply: () => {}, restore: () => {} });
 
-/** Imports a service. Throws `APP` when there is none. */
+/** Imports a service. Throws `APP` if the module fails to load or exports no service. */
 export async function loadService(seat: ServiceSeat): Promise<CreateService> {
   const { module, exportName } = seat;
   const exported = await importModule(module);
@@ -63,7 +72,7 @@ export async function loadService(seat: ServiceSeat): Promise<CreateService> {
   const service =
     exported.named(exportName) ?? (exportName === SERVICE ? exported.whole(isService) : undefined);
   if (typeof service === 'function') return service as CreateService;
-  // The thread is the node's own, and so is the module.
+  // A plain service object is safe, because each node's thread has its own copy of the module.
   if (isService(service)) return () => service as NodeService;
   throw new ConclaveError(
     'APP',

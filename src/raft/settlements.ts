@@ -1,7 +1,7 @@
 /**
- * What becomes of proposals that leaders have taken. The node that took one is asked, and every
- * leader that comes later: the one that took it may have been cut off, and whoever has applied
- * another entry at its index knows that it is lost.
+ * Determines whether proposals were committed or lost. It asks the leader that accepted a proposal
+ * and every later leader, because the first may be partitioned. Any node that has applied a
+ * different entry at the same index knows that the proposal is lost.
  */
 
 import { ConclaveError } from '../errors.js';
@@ -13,7 +13,7 @@ interface Open {
   readonly index: number;
   readonly term: number;
   readonly asked: Set<NodeLink>;
-  /** How many of those have not answered. */
+  /** The number of nodes in `asked` that have not replied. */
   waiting: number;
   readonly resolve: (outcome: 'committed' | 'lost') => void;
   readonly reject: (error: ConclaveError) => void;
@@ -27,7 +27,7 @@ export class Settlements {
     this.#alive = alive;
   }
 
-  /** Rejects with `TIMEOUT` when it cannot be told in time. */
+  /** Rejects with `TIMEOUT` if the outcome cannot be determined before the deadline. */
   settled(
     link: NodeLink,
     { index, term }: { readonly index: number; readonly term: number },
@@ -58,7 +58,7 @@ export class Settlements {
     });
   }
 
-  /** A node has begun to lead. */
+  /** Asks a newly elected leader about all open proposals. */
   leads(link: NodeLink): void {
     for (const open of this.#open) if (!open.asked.has(link)) this.#ask(open, link);
   }
@@ -75,7 +75,7 @@ export class Settlements {
       open.resolve(settled);
       return;
     }
-    // It can be asked again in another life.
+    // The node can be asked again after it restarts.
     if (settled === 'died') open.asked.delete(link);
     if (open.waiting > 0 || !this.#open.has(open)) return;
     const other = this.#alive().find((it) => it !== link && !open.asked.has(it));
@@ -85,5 +85,5 @@ export class Settlements {
 }
 
 function unknown(index: number): ConclaveError {
-  return new ConclaveError('TIMEOUT', `what became of entry ${index} is unknown`);
+  return new ConclaveError('TIMEOUT', `the outcome of entry ${index} is unknown`);
 }

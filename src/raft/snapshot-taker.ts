@@ -1,6 +1,6 @@
 /**
- * The service's own state, pulled and written a slice at a time between the turns of a node, so
- * that no turn waits for a whole one.
+ * Writes a service's snapshot in short slices between the node's turns, so that taking a snapshot
+ * does not stall the node.
  */
 
 import type { SnapshotTaken } from '../../actors/raft/inbox.js';
@@ -14,33 +14,33 @@ import {
 import type { PortContext } from '../host/binding.js';
 import { performance, setImmediate, setTimeout } from '../timers.js';
 
-/** A slice ends after this long, or after so many bytes, whichever comes first. */
+/** A slice ends at this time limit or byte limit, whichever comes first. */
 const SLICE = { ms: 2, bytes: 256 * 1024 } as const;
 /**
- * For a snapshot that the log, which is in memory too, has outrun by so much: it would grow several
- * times as large as the state. Then there are no pauses either.
+ * The limits used once the log has grown `OUTRUN_BYTES` more than the snapshot has. Large slices
+ * run without pauses; otherwise the in-memory log could grow to several times the state's size.
  */
 const LARGE_SLICE = { ms: 6, bytes: 4 * 1024 * 1024 } as const;
-/** The log's own syncs wait for the same disk: after a slice that took longer, one is smaller. */
+/** A slower slice halves the next large slice, because the log's syncs share the same disk. */
 const WRITTEN_MS_MAX = 50;
 const OUTRUN_BYTES = 16 * 1024 * 1024;
-/** A node that has other things to do for a larger share of this time is wanted by somebody. */
+/** The node counts as busy if other work takes more than this share of a `LOOK_MS` interval. */
 const WANTED_SHARE = 0.5;
 const LOOK_MS = 50;
 /**
- * Then there is no slice for so many times as long as the last one took, its writing included: all
- * replicas of a group write their snapshots at about the same time. One that takes long is written
- * faster, before the log has grown too much.
+ * A busy node pauses for this multiple of the last slice's duration, including its write, because
+ * all replicas of a group take snapshots at about the same time. After `PATIENCE_MS` the pauses get
+ * shorter, so that the snapshot finishes before the log grows too large.
  */
 const PAUSES_PER_SLICE = 9;
 const PATIENCE_MS = 15_000;
 const PAUSES_PER_LATE_SLICE = 1;
 const PIECE_BYTES = 256 * 1024;
 
-/** Runs something between the turns of a node: soon, or after so many milliseconds. */
+/** Schedules work between the node's turns, as soon as possible or after `delayMs`. */
 export type Later = (work: () => void, delayMs?: number) => void;
 
-/** What is thrown there is the actor's failure, as what is thrown in a turn. */
+/** Creates a `Later`. An exception in the scheduled work fails the actor, as it would in a turn. */
 export function laterIn({ thread }: Pick<PortContext, 'thread'>): Later {
   return (work, delayMs = 0) => {
     const guarded = () => (thread === undefined ? work() : thread.guard(work));
@@ -49,7 +49,7 @@ export function laterIn({ thread }: Pick<PortContext, 'thread'>): Later {
   };
 }
 
-/** Slices of some milliseconds. */
+/** Slices that are limited by time (`SLICE.ms`). */
 export function timedSlices(): Slices {
   let endMs = 0;
   return {
@@ -64,26 +64,26 @@ export function timedSlices(): Slices {
 interface Taking {
   readonly begunMs: number;
   readonly demand: Demand;
-  /** What the log had then, and what has been written since, in bytes. */
+  /** The log's size when the snapshot started. `writtenBytes` counts the snapshot's bytes. */
   readonly logBytes: number;
   writtenBytes: number;
-  /** What the next large slice has. */
+  /** The byte limit of the next large slice. */
   largeBytes: number;
   readonly index: number;
-  /** Given back what is not needed any more, as `StateMachine.snapshot` has it. */
+  /** `next` receives the previous chunk for reuse, as described at `StateMachine.snapshot`. */
   readonly chunks: Iterator<Uint8Array, unknown, Uint8Array | undefined>;
-  /** Undefined: there is no disk, the state is gathered in memory. */
+  /** Undefined if there is no disk; the chunks are then collected in `pieces`. */
   readonly writer: SnapshotWriter | undefined;
   readonly pieces: Uint8Array[];
   chunk: Uint8Array | undefined;
-  /** What is left of it. */
+  /** The unwritten part of `chunk`. */
   rest: Uint8Array;
 }
 
-/** What a snapshot is taken with. */
+/** The dependencies of a `SnapshotTaker`. */
 interface Parts {
   readonly snapshots: SnapshotStore;
-  /** That the snapshot will shorten. */
+  /** The log that the snapshot will compact. */
   readonly log: { readonly sizeBytes: number };
   readonly later: Later;
   readonly done: (event: SnapshotTaken) => void;
@@ -97,12 +97,12 @@ export class SnapshotTaker {
     this.#parts = parts;
   }
 
-  /** One that was begun is not written yet. */
+  /** Whether a snapshot is being written. */
   get isTaking(): boolean {
     return this.#taking !== undefined;
   }
 
-  /** Begins; false while one that was begun before is still being written. */
+  /** Starts a snapshot. Returns false if an earlier one is still being written. */
   take(index: number, state: Uint8Array | Iterable<Uint8Array>): boolean {
     if (this.#taking !== undefined) return false;
     if (state instanceof Uint8Array && state.byteLength <= RECORD_SNAPSHOT_BYTES_MAX) {
@@ -128,7 +128,7 @@ export class SnapshotTaker {
     return true;
   }
 
-  /** The node has stopped: what is being written is wanted no more. */
+  /** Abandons the current snapshot. Called when the node stops. */
   close(): void {
     const taking = this.#taking;
     this.#taking = undefined;
@@ -167,12 +167,12 @@ export class SnapshotTaker {
     });
   };
 
-  /** Whether far more has come into the log than into the snapshot. */
+  /** Whether the log has grown much faster than the snapshot is being written. */
   #isOutrun({ logBytes, writtenBytes }: Taking): boolean {
     return this.#parts.log.sizeBytes - logBytes > writtenBytes + OUTRUN_BYTES;
   }
 
-  /** Between two turns, unless the node has stopped meanwhile. */
+  /** Runs `then` between turns once pending writes finish, unless the snapshot was abandoned. */
   #whenWritten(taking: Taking, then: () => void): void {
     const next = (): void => {
       this.#parts.later(() => {
@@ -189,13 +189,13 @@ export class SnapshotTaker {
   }
 }
 
-/** How much of its time a thread gives to others than the one who asks. */
+/** Measures how busy the thread is with work other than the snapshot. */
 class Demand {
   #sinceMs = performance.now();
   #activeMs = performance.eventLoopUtilization().active;
   #isHigh = false;
 
-  /** The asker has had the thread for so long. */
+  /** Excludes time spent on the snapshot from the measurement. */
   used(ms: number): void {
     this.#activeMs += ms;
   }
@@ -212,17 +212,17 @@ class Demand {
   }
 }
 
-/** After the slice that began then. */
+/** The pause in milliseconds after the slice that began at `startedMs`. */
 function pauseAfter({ begunMs }: Taking, startedMs: number): number {
   const nowMs = performance.now();
   const isLate = nowMs > begunMs + PATIENCE_MS;
   return (isLate ? PAUSES_PER_LATE_SLICE : PAUSES_PER_SLICE) * (nowMs - startedMs);
 }
 
-/** At most `PIECE_BYTES`, or undefined at the end. */
+/** Returns up to `PIECE_BYTES` of the snapshot, or undefined at the end. */
 function nextPiece(taking: Taking): Uint8Array | undefined {
   while (taking.rest.byteLength === 0) {
-    // What is gathered in memory is needed until the end.
+    // Without a writer the chunks are kept until the end, so they cannot be reused.
     const next = taking.chunks.next(taking.writer && taking.chunk);
     if (next.done === true) return undefined;
     taking.chunk = next.value;
