@@ -11,8 +11,8 @@ import {
   writeBatchHead,
   writeCommandHead,
 } from '../rsm/wire.js';
+import { BatchPolicy } from './batch-policy.js';
 import type { Part, ShardQueue } from './shard-queue.js';
-import { Traffic } from './traffic.js';
 
 export class Group {
   readonly gid: GroupId;
@@ -22,8 +22,8 @@ export class Group {
   isPausing = false;
   /** So it was since the controller last answered: its shards may be elsewhere. */
   isSilent = false;
-  readonly reads = new Traffic();
-  readonly writes = new Traffic();
+  readonly reads = new BatchPolicy();
+  readonly writes = new BatchPolicy();
   /** These have more for it. */
   readonly waiting = new Set<ShardQueue>();
   /** Sent, and somebody waits for the answer. */
@@ -34,7 +34,7 @@ export class Group {
     this.route = firstRoute(nodes);
   }
 
-  trafficOf(isRead: boolean): Traffic {
+  batchPolicyOf(isRead: boolean): BatchPolicy {
     return isRead ? this.reads : this.writes;
   }
 

@@ -202,7 +202,7 @@ export class ShardedClient {
       }
       const message = new GroupMessage(this.#sender, group, parts.splice(0, count), now);
       group.out = [...group.out, message];
-      group.trafficOf(message.isRead).sent(message.count);
+      group.batchPolicyOf(message.isRead).sent(message.count);
       this.#host.send(message);
     }
   }
@@ -220,7 +220,7 @@ export class ShardedClient {
     const { group, isRead, count, sentAt } = message;
     group.route = afterAnswer(group.route, from);
     group.isPausing = false;
-    const traffic = group.trafficOf(isRead);
+    const traffic = group.batchPolicyOf(isRead);
     const waitMicros = traffic.answered(count, group.gathered(isRead), this.#host.now() - sentAt);
     if (waitMicros > 0) {
       this.#host.pause(traffic, waitMicros, () => {
@@ -281,7 +281,7 @@ export class ShardedClient {
   #takeBack(message: GroupMessage): void {
     if (!this.#remove(message)) return;
     const { group, isRead, count, parts } = message;
-    group.trafficOf(isRead).unanswered(count);
+    group.batchPolicyOf(isRead).unanswered(count);
     for (const part of parts) {
       this.#again(part, true);
       this.#want(part.queue);

@@ -13,7 +13,7 @@ import {
 } from './log-metadata.js';
 import { withVoteFloor } from './lost-entries.js';
 import type { AppendResult, EventOf } from './messages.js';
-import { saveHardState, skipRuns, whenHeard, withAppended } from './persistence.js';
+import { replyTiming, saveHardState, skipRuns, withAppended } from './persistence.js';
 import { joined, type RaftContext, type Result } from './state.js';
 import { armElection, postponeIn } from './timing.js';
 
@@ -106,7 +106,7 @@ export function commitTo(context: RaftContext, index: Index): Result {
 function accept(context: RaftContext, event: Append, matchIndex: Index): RaftEffect[] {
   const { durableIndex } = context;
   const isWritten = matchIndex <= durableIndex;
-  const after = whenHeard(context, event.now);
+  const after = replyTiming(context, event.now);
   const whole = { isSuccess: true, matchIndex };
   if (isWritten || after === 'durable') return [answer(context, event, whole, after)];
   const early = answer(context, event, { isSuccess: true, matchIndex: durableIndex }, after);
@@ -122,7 +122,7 @@ function reject(context: RaftContext, event: Append, rejectedIndex: Index): Raft
   const conflictIndex = lastIndexOfTermUpTo(log, event.prevIndex, event.prevTerm);
   const conflictTerm = termAt(log, conflictIndex) ?? 0;
   const where = { rejectedIndex, conflictIndex, conflictTerm };
-  return answer(context, event, { isSuccess: false, ...where }, whenHeard(context, event.now));
+  return answer(context, event, { isSuccess: false, ...where }, replyTiming(context, event.now));
 }
 
 /**

@@ -37,7 +37,7 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
   };
 }
 
-export function draftOfOffice(before: LeaderState): Draft<LeaderState> {
+export function draftOfLeader(before: LeaderState): Draft<LeaderState> {
   return {
     progress: before.progress,
     startIndex: before.startIndex,
@@ -47,7 +47,7 @@ export function draftOfOffice(before: LeaderState): Draft<LeaderState> {
     reads: before.reads,
     early: before.early,
     transfer: before.transfer,
-    hasAsked: before.hasAsked,
+    transferStarted: before.transferStarted,
     change: before.change,
     reserve: before.reserve,
     race: before.race,

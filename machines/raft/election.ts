@@ -4,7 +4,7 @@ import type { PlainMessage, RaftEffect } from './effects.js';
 import { isUpToDate, lastTerm, type PlacedConfiguration } from './log-metadata.js';
 import { meetsVoteFloor } from './lost-entries.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
-import { saveHardState, whenHeard } from './persistence.js';
+import { replyTiming, saveHardState } from './persistence.js';
 import {
   chain,
   changeContext,
@@ -56,7 +56,7 @@ export function canCampaign(context: RaftContext): boolean {
  * partitioned node cannot depose a healthy leader. Leases depend on this rule. The timeout grows on
  * slow disks, so a leader that stalls briefly on its disk still counts as alive.
  */
-export function isLoyal(context: RaftContext, now: Micros): boolean {
+export function hasLiveLeader(context: RaftContext, now: Micros): boolean {
   const { options, contactAt, leader } = context;
   if (!options.checkQuorum) return false;
   if (leader !== null) return true;
@@ -136,18 +136,18 @@ export function answerPreVote(context: RaftContext, event: EventOf<'preVote'>): 
   const { from, term, now } = event;
   const isGranted =
     term > context.currentTerm &&
-    !isLoyal(context, now) &&
+    !hasLiveLeader(context, now) &&
     isUpToDate(context.log, event.lastTerm, event.lastIndex) &&
     meetsVoteFloor(context, event);
   const answered = isGranted ? term : context.currentTerm;
   const result = { type: 'preVoteResult', term: answered, isGranted } as const;
-  return [context, [reply(context, from, result, whenHeard(context, now))]];
+  return [context, [reply(context, from, result, replyTiming(context, now))]];
 }
 
 /** Rejects a vote and ignores its term, because the current leader is alive (thesis §4.2.3). */
 export function refuseVote(context: RaftContext, event: Request): Result {
   const result = { type: 'voteResult', term: context.currentTerm, isGranted: false } as const;
-  return [context, [reply(context, event.from, result, whenHeard(context, event.now))]];
+  return [context, [reply(context, event.from, result, replyTiming(context, event.now))]];
 }
 
 /** Sends a vote result. If the local disk is slow, the reply includes its sync latency. */

@@ -22,7 +22,6 @@ import {
   syncProgress,
   withProgress,
 } from './replication.js';
-import { beginRace, dissolveReserve, endRace } from './reserve.js';
 import {
   chain,
   changeContext,
@@ -34,6 +33,7 @@ import {
   type RaftContext,
   type Result,
 } from './state.js';
+import { beginQuorumSelection, clearDeferred, endQuorumSelection } from './thrifty.js';
 import { shortestTimeout } from './timing.js';
 import { advanceTransfer, answerAdmin, failed, reviewTransfer } from './transfer.js';
 
@@ -45,7 +45,7 @@ import { advanceTransfer, answerAdmin, failed, reviewTransfer } from './transfer
  * configuration. A node that joins later can thus derive the membership at every index from the
  * log, and record it in its snapshots (thesis §4.4; D6).
  */
-export function takeOffice(context: RaftContext, event: RaftEvent): Result {
+export function becomeLeader(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event) ?? context.electionDeadline;
   const leader = {
     progress: [],
@@ -56,7 +56,7 @@ export function takeOffice(context: RaftContext, event: RaftEvent): Result {
     reads: [],
     early: [],
     transfer: null,
-    hasAsked: false,
+    transferStarted: false,
     change: null,
     reserve: [],
     race: null,
@@ -90,7 +90,7 @@ function heartbeatTimer({ options }: RaftContext): RaftEffect {
 }
 
 /** Steps down: cancels the leader's timers, releases snapshots and answers pending requests. */
-export function resign(context: RaftContext): Result {
+export function stepDown(context: RaftContext): Result {
   const { reads, early, transfer, change, progress, awaited } = leaderOf(context);
   const effects: RaftEffect[] = [{ type: 'cancelTimer', timer: 'heartbeat' }];
   if (awaited !== null) effects.push({ type: 'cancelTimer', timer: 'reserve' });
@@ -119,11 +119,11 @@ export function resign(context: RaftContext): Result {
 }
 
 /** Sends heartbeats, and aborts a leadership transfer or membership change that has timed out. */
-export function beat(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): Result {
+export function sendHeartbeats(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): Result {
   let done = reviewTransfer(context, now);
   done = joined(done, reviewChange(done[0], now));
   done = joined(done, renewTransfers(done[0], now));
-  done = joined(done, startRound(beginRace(done[0]), now, 'beat'));
+  done = joined(done, startRound(beginQuorumSelection(done[0]), now, 'beat'));
   done = joined(done, [done[0], [heartbeatTimer(context)]]);
   return joined(done, confirmRounds(done[0]));
 }
@@ -149,7 +149,7 @@ export function countAppendResult(context: RaftContext, event: EventOf<'appendRe
   const { from, now } = event;
   const before = progressOf(leaderOf(context), from);
   if (before === undefined || event.term < context.currentTerm) return [context, []];
-  const after = heardFrom(before, event);
+  const after = recordReply(before, event);
   const effects: RaftEffect[] = [];
   if (provesLoss(before, event)) {
     effects.push({ type: 'reportLostEntries', node: from, index: before.matchIndex });
@@ -166,7 +166,7 @@ export function countAppendResult(context: RaftContext, event: EventOf<'appendRe
 }
 
 /** Records a reply. Even a rejection shows that the follower is alive, and confirms its round. */
-export function heardFrom(
+export function recordReply(
   before: Progress,
   { now, round }: EventOf<'appendResult' | 'snapshotResult'>,
 ): Draft<Progress> {
@@ -181,7 +181,7 @@ export function afterAnswer(result: Result, from: string, now: Micros): Result {
   let done = joined(result, confirmRounds(result[0]));
   done = joined(done, askNextRound(done[0], now));
   done = joined(done, advanceCommit(done[0], now));
-  done = joined(done, endRace(done[0]));
+  done = joined(done, endQuorumSelection(done[0]));
   done = joined(done, replicateTo(done[0], from));
   done = joined(done, advanceTransfer(done[0], from));
   return leaderOf(done[0]).change === null ? done : joined(done, advanceChange(done[0], now));
@@ -245,7 +245,7 @@ export function probeFrom(progress: Draft<Progress>, nextIndex: number): void {
 /** The leader counts toward a quorum only after its own write is durable (thesis §10.2.1; B12). */
 export function countOwnDisk(context: RaftContext, event: EventOf<'persisted'>): Result {
   const done = advanceCommit(context, event.now);
-  return joined(done, endRace(done[0]));
+  return joined(done, endQuorumSelection(done[0]));
 }
 
 /**
@@ -261,7 +261,7 @@ export function advanceCommit(context: RaftContext, now: Micros): Result {
   done = joined(done, askEarlyReads(done[0], now));
   done = joined(done, advanceChange(done[0], now));
   // A removed leader is about to step down, so send the new commit index to all followers now.
-  return isRemoved(done[0]) ? joined(done, replicateAll(dissolveReserve(done[0]), 'round')) : done;
+  return isRemoved(done[0]) ? joined(done, replicateAll(clearDeferred(done[0]), 'round')) : done;
 }
 
 /** The last entry that a quorum has on disk. */

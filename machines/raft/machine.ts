@@ -7,7 +7,7 @@ import { setup } from 'xstate';
 import { BOUNDED, reducerFor } from '../reducer.js';
 import { isJoint } from './configuration.js';
 import type { RaftEffect } from './effects.js';
-import { canCampaign, hasVotes, isLoyal } from './election.js';
+import { canCampaign, hasLiveLeader, hasVotes } from './election.js';
 import { lacksQuorum } from './leadership.js';
 import { isCatchingUp, isRemoved } from './membership.js';
 import type { EventOf, RaftEvent } from './messages.js';
@@ -55,9 +55,9 @@ const GUARDS = {
   isNewerRefusal: (it: Guarded) => {
     return !(it.event as EventOf<'preVoteResult'>).isGranted && isNewer(it);
   },
-  isDisloyal: ({ context, event }: Guarded) => {
+  hasLiveLeader: ({ context, event }: Guarded) => {
     const { isTransfer, now } = event as EventOf<'requestVote'>;
-    return !isTransfer && isLoyal(context, now);
+    return !isTransfer && hasLiveLeader(context, now);
   },
   isElectionDue: isDue,
   isPreVoteDue: (it: Guarded) => isDue(it) && it.context.options.preVote,
@@ -90,10 +90,10 @@ function actionsOf(r: RaftReducers) {
     answerVote: on('requestVote', r.answerVote),
     askPreVotes: on('*', r.askPreVotes),
     askReads: on('readsRequested', r.askReads),
-    beat: on('heartbeatTimer', r.beat),
+    sendHeartbeats: on('heartbeatTimer', r.sendHeartbeats),
     beginTransfer: on('transferRequested', r.beginTransfer),
     campaign: on('*', r.campaign),
-    catchUpReserve: on('reserveTimer', r.catchUpReserve),
+    catchUpDeferred: on('reserveTimer', r.catchUpDeferred),
     countAppendResult: on('appendResult', r.countAppendResult),
     countOwnDisk: on('persisted', r.countOwnDisk),
     countPreVote: on('preVoteResult', r.countPreVote),
@@ -105,7 +105,7 @@ function actionsOf(r: RaftReducers) {
     noteDurable: on('persisted', r.noteDurable),
     propose: on('propose', r.propose),
     rearmElection: on('electionTimer', r.rearmElection),
-    redraw: on('electionTimer', r.redraw),
+    resetElectionTimeout: on('electionTimer', r.resetElectionTimeout),
     refuse: on(['propose', 'readsRequested'], r.refuse),
     refuseAdmin: on(['transferRequested', 'changeRequested'], r.refuseAdmin),
     refuseTransfer: on('transferRequested', r.refuseTransfer),
@@ -113,10 +113,10 @@ function actionsOf(r: RaftReducers) {
     rejectStaleAppend: on('appendEntries', r.rejectStaleAppend),
     rejectStaleSnapshot: on('installSnapshot', r.rejectStaleSnapshot),
     requestChange: on('changeRequested', r.requestChange),
-    resign: on('*', r.resign),
-    takeOffice: on('*', r.takeOffice),
+    stepDown: on('*', r.stepDown),
+    becomeLeader: on('*', r.becomeLeader),
     takeSnapshot: on('snapshotTaken', r.takeSnapshot),
-    tellStatus: on('statusRequested', r.tellStatus),
+    reportStatus: on('statusRequested', r.reportStatus),
   };
 }
 
@@ -129,8 +129,8 @@ const sends = [
   { target: 'follower', actions: 'acceptSnapshot' },
 ] as const;
 const nextCampaign = [
-  { guard: 'isPreVoteDue', target: 'preCandidate', reenter: true, actions: 'redraw' },
-  { guard: 'isElectionDue', target: 'candidate', reenter: true, actions: 'redraw' },
+  { guard: 'isPreVoteDue', target: 'preCandidate', reenter: true, actions: 'resetElectionTimeout' },
+  { guard: 'isElectionDue', target: 'candidate', reenter: true, actions: 'resetElectionTimeout' },
   { actions: 'rearmElection' },
 ] as const;
 
@@ -151,7 +151,7 @@ export const raftMachine = setup({
       on: {
         preVote: { actions: 'answerPreVote' },
         requestVote: [
-          { guard: 'isDisloyal', actions: 'refuseVote' },
+          { guard: 'hasLiveLeader', actions: 'refuseVote' },
           { guard: 'isNewerTerm', target: '.follower', actions: 'answerVote' },
           { actions: 'answerVote' },
         ],
@@ -161,7 +161,7 @@ export const raftMachine = setup({
         snapshotResult: { guard: 'isNewerTerm', target: '.follower', actions: 'adoptTerm' },
         persisted: { actions: 'noteDurable' },
         snapshotTaken: { actions: 'takeSnapshot' },
-        statusRequested: { actions: 'tellStatus' },
+        statusRequested: { actions: 'reportStatus' },
         propose: { actions: 'refuse' },
         readsRequested: { actions: 'refuse' },
         transferRequested: { actions: 'refuseAdmin' },
@@ -221,8 +221,8 @@ export const raftMachine = setup({
           meta: { source: 'Raft §5.3-5.4, §8', timers: { heartbeat: 'H', reserve: 'R' } },
           tags: 'leads',
           initial: 'serving',
-          entry: 'takeOffice',
-          exit: 'resign',
+          entry: 'becomeLeader',
+          exit: 'stepDown',
           always: { guard: 'isRemoved', target: 'follower' },
           on: {
             appendEntries: [
@@ -244,8 +244,11 @@ export const raftMachine = setup({
               { actions: 'countSnapshotResult' },
             ],
             persisted: { actions: ['noteDurable', 'countOwnDisk'] },
-            heartbeatTimer: [{ guard: 'lacksQuorum', target: 'follower' }, { actions: 'beat' }],
-            reserveTimer: { actions: 'catchUpReserve' },
+            heartbeatTimer: [
+              { guard: 'lacksQuorum', target: 'follower' },
+              { actions: 'sendHeartbeats' },
+            ],
+            reserveTimer: { actions: 'catchUpDeferred' },
             readsRequested: { actions: 'askReads' },
             changeRequested: { actions: 'requestChange' },
             electionTimer: { actions: 'dropElectionTimer' },

@@ -45,7 +45,7 @@ export function saveHardState(before: RaftContext, result: Result): Result {
  * on disk first. After that, a node with a slow disk replies immediately. A node with a fast disk
  * waits for the sync, because an early reply would cost an extra message.
  */
-export function whenHeard(
+export function replyTiming(
   { termToken, unsynced, slowDisk, options }: RaftContext,
   now: Micros,
 ): 'now' | 'durable' {

@@ -114,7 +114,7 @@ export function holdsLease(context: RaftContext, now: Micros): boolean {
 export function leaseEnd(context: RaftContext): Micros | null {
   const { options, leader } = context;
   if (leader === null || !options.leaseReads || !options.checkQuorum) return null;
-  if (leader.hasAsked || leader.leaseFrom === null) return null;
+  if (leader.transferStarted || leader.leaseFrom === null) return null;
   const { electionMinMicros, clockDriftPpm } = options;
   const share = (MILLION - clockDriftPpm) / (MILLION + clockDriftPpm);
   return leader.leaseFrom + Math.floor(electionMinMicros * share);

@@ -14,13 +14,18 @@ import {
   countVote,
   refuseVote,
 } from './election.js';
-import { beat, countAppendResult, countOwnDisk, resign, takeOffice } from './leadership.js';
+import {
+  becomeLeader,
+  countAppendResult,
+  countOwnDisk,
+  sendHeartbeats,
+  stepDown,
+} from './leadership.js';
 import { requestChange } from './membership.js';
 import type { EventOf } from './messages.js';
 import { noteDurable } from './persistence.js';
 import { askReads } from './reads.js';
 import { propose, refuse } from './replication.js';
-import { catchUpReserve } from './reserve.js';
 import {
   acceptSnapshot,
   countSnapshotResult,
@@ -28,10 +33,11 @@ import {
   takeSnapshot,
 } from './snapshot.js';
 import { configurationOf, type RaftContext, type Result } from './state.js';
-import { dropElectionTimer, follow, rearmElection, redraw } from './timing.js';
+import { catchUpDeferred } from './thrifty.js';
+import { dropElectionTimer, follow, rearmElection, resetElectionTimeout } from './timing.js';
 import { beginTransfer, refuseAdmin, refuseTransfer } from './transfer.js';
 
-function tellStatus(context: RaftContext, { waiter }: EventOf<'statusRequested'>): Result {
+function reportStatus(context: RaftContext, { waiter }: EventOf<'statusRequested'>): Result {
   const { id, currentTerm, leader, leaderId, commitIndex, log } = context;
   const status = {
     id,
@@ -55,10 +61,10 @@ export const RAFT_REDUCERS = {
   answerVote,
   askPreVotes,
   askReads,
-  beat,
+  sendHeartbeats,
   beginTransfer,
   campaign,
-  catchUpReserve,
+  catchUpDeferred,
   countAppendResult,
   countOwnDisk,
   countPreVote,
@@ -70,7 +76,7 @@ export const RAFT_REDUCERS = {
   noteDurable,
   propose,
   rearmElection,
-  redraw,
+  resetElectionTimeout,
   refuse,
   refuseAdmin,
   refuseTransfer,
@@ -78,10 +84,10 @@ export const RAFT_REDUCERS = {
   rejectStaleAppend,
   rejectStaleSnapshot,
   requestChange,
-  resign,
-  takeOffice,
+  stepDown,
+  becomeLeader,
   takeSnapshot,
-  tellStatus,
+  reportStatus,
 };
 
 export type RaftReducers = typeof RAFT_REDUCERS;

@@ -4,7 +4,7 @@
  * the follower needs compacted entries, it gets a snapshot (Raft §5.3, §7; thesis §10.2).
  */
 import { membersOf, type NodeId } from './configuration.js';
-import { draftOfOffice, draftOfProgress } from './drafts.js';
+import { draftOfLeader, draftOfProgress } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { bytesOf, type Index, lastWithin, runsOf, type Term, termAt } from './log-metadata.js';
 import { withLossNotice } from './lost-entries.js';
@@ -20,7 +20,7 @@ import {
   type RaftContext,
   type Result,
   withLeader,
-  withOffice,
+  withLeaderState,
 } from './state.js';
 import { shortestTimeout } from './timing.js';
 
@@ -56,9 +56,9 @@ export function progressOf(leader: LeaderState, id: NodeId): Progress | undefine
 }
 
 export function withProgress(context: RaftContext, id: NodeId, progress: Progress): RaftContext {
-  const leader = draftOfOffice(leaderOf(context));
+  const leader = draftOfLeader(leaderOf(context));
   leader.progress = leader.progress.map((entry) => (entry[0] === id ? [id, progress] : entry));
-  return withOffice(context, leader);
+  return withLeaderState(context, leader);
 }
 
 /** Matches `progress` to the latest configuration: adds new members and drops removed ones. */
@@ -106,29 +106,29 @@ export function refuse(
 
 /** Replicates to every follower that is not deferred. At a heartbeat, no follower is deferred. */
 export function replicateAll(context: RaftContext, cause: Cause): Result {
-  const leader = draftOfOffice(leaderOf(context));
+  const leader = draftOfLeader(leaderOf(context));
   const effects: RaftEffect[] = [];
-  let isKeptBack = false;
+  let hasDeferred = false;
   leader.progress = leader.progress.map((entry) => {
     const to = entry[0];
-    if (mayWait(leader, to, entry[1])) {
-      isKeptBack = true;
+    if (isDeferred(leader, to, entry[1])) {
+      hasDeferred = true;
       return entry;
     }
     const next = replicate({ context, to, cause, effects }, entry[1]);
     return next === entry[1] ? entry : [to, next];
   });
-  const next = withOffice(context, leader);
-  return isKeptBack ? joined([next, effects], awaitReserve(next)) : [next, effects];
+  const next = withLeaderState(context, leader);
+  return hasDeferred ? joined([next, effects], armDeferredTimer(next)) : [next, effects];
 }
 
 /** Whether this follower is deferred and gets its entries later, in a batch (`thrifty.ts`). */
-function mayWait(leader: LeaderState, id: NodeId, { mode }: Progress): boolean {
+function isDeferred(leader: LeaderState, id: NodeId, { mode }: Progress): boolean {
   return mode === 'replicate' && leader.reserve.includes(id);
 }
 
 /** Starts the timer that updates the deferred followers, unless it is already running. */
-export function awaitReserve(context: RaftContext): Result {
+export function armDeferredTimer(context: RaftContext): Result {
   const { awaited, round } = leaderOf(context);
   if (awaited !== null) return [context, []];
   const { log, options } = context;
@@ -143,8 +143,8 @@ export function replicateTo(context: RaftContext, to: NodeId): Result {
   const leader = leaderOf(context);
   const progress = progressOf(leader, to);
   if (progress === undefined) return [context, []];
-  if (mayWait(leader, to, progress)) {
-    return progress.nextIndex > context.log.lastIndex ? [context, []] : awaitReserve(context);
+  if (isDeferred(leader, to, progress)) {
+    return progress.nextIndex > context.log.lastIndex ? [context, []] : armDeferredTimer(context);
   }
   const effects: RaftEffect[] = [];
   const next = replicate({ context, to, cause: 'news', effects }, progress);
@@ -170,7 +170,7 @@ interface Sending {
 
 /** Sends the messages that the follower's mode calls for, and returns its updated progress. */
 function replicate(sending: Sending, progress: Progress): Progress {
-  if (progress.mode === 'snapshot') return remind(sending, progress);
+  if (progress.mode === 'snapshot') return heartbeatDuringSnapshot(sending, progress);
   if (progress.nextIndex < sending.context.log.firstIndex) return beginTransfer(sending, progress);
   return progress.mode === 'replicate' ? stream(sending, progress) : probe(sending, progress);
 }
@@ -270,7 +270,10 @@ export function sendChunk(
  * Sends a heartbeat during a snapshot transfer, with `prevIndex` 0 so that it matches any log. On
  * the heartbeat timer, also resends the current chunk in case it was lost.
  */
-function remind({ context, to, cause, effects }: Sending, progress: Progress): Progress {
+function heartbeatDuringSnapshot(
+  { context, to, cause, effects }: Sending,
+  progress: Progress,
+): Progress {
   if (cause === 'news') return progress;
   const { currentTerm: term } = context;
   const { round } = leaderOf(context);

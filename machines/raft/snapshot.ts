@@ -5,7 +5,7 @@
  */
 import { answeredRound, follows } from './append.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
-import { afterAnswer, heardFrom, probeFrom, raiseMatch } from './leadership.js';
+import { afterAnswer, probeFrom, raiseMatch, recordReply } from './leadership.js';
 import {
   bytesOf,
   compactTo,
@@ -19,15 +19,15 @@ import { mayPredateLoss } from './lost-entries.js';
 import type { EventOf, SnapshotBytes } from './messages.js';
 import { cutWrites, recordsOf, SNAPSHOT_TOKENS, saveHardState } from './persistence.js';
 import { progressOf, sendChunk, withProgress } from './replication.js';
-import { sendToReserve } from './reserve.js';
 import { chain, changeContext, leaderOf, type RaftContext, type Result } from './state.js';
+import { sendToDeferred } from './thrifty.js';
 
 /**
  * Compacts the log after the service has taken a snapshot. A leader first sends its deferred
  * followers their missing entries; otherwise they would need the whole snapshot.
  */
 export function takeSnapshot(context: RaftContext, event: EventOf<'snapshotTaken'>): Result {
-  const told: Result = context.leader === null ? [context, []] : sendToReserve(context);
+  const told: Result = context.leader === null ? [context, []] : sendToDeferred(context);
   return chain(told, (next) => compact(next, event));
 }
 
@@ -207,7 +207,7 @@ export function countSnapshotResult(
   const { from, now, lastIndex, nextOffset, isDone } = event;
   const before = progressOf(leaderOf(context), from);
   if (before === undefined || event.term < context.currentTerm) return [context, []];
-  const after = heardFrom(before, event);
+  const after = recordReply(before, event);
   const { transfer } = before;
   const effects: RaftEffect[] = [];
   if (mayPredateLoss(before, event)) {

@@ -5,7 +5,7 @@
  */
 import type { Reduced } from '../reducer.js';
 import type { Configuration, Membership, NodeId } from './configuration.js';
-import { draftOf, draftOfOffice, draftOfProgress } from './drafts.js';
+import { draftOf, draftOfLeader, draftOfProgress } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { effectiveConfiguration, type Index, type LogMetadata, type Term } from './log-metadata.js';
 import type { Micros, RaftEvent, Waiter } from './messages.js';
@@ -153,7 +153,7 @@ export interface LeaderState {
    * A transfer was started in this term. Leases stay off for the rest of the term, because a
    * delayed `timeoutNow` could still start an election (E4).
    */
-  readonly hasAsked: boolean;
+  readonly transferStarted: boolean;
   /** The pending membership change, if any. */
   readonly change: Change | null;
   /** Deferred followers, which get entries later and in batches. The others must form a quorum. */
@@ -368,10 +368,10 @@ export function changeContext(context: RaftContext, changes: Partial<RaftContext
 }
 
 export function withLeader(context: RaftContext, changes: Partial<LeaderState>): RaftContext {
-  return withOffice(context, Object.assign(draftOfOffice(leaderOf(context)), changes));
+  return withLeaderState(context, Object.assign(draftOfLeader(leaderOf(context)), changes));
 }
 
-export function withOffice(context: RaftContext, leader: LeaderState): RaftContext {
+export function withLeaderState(context: RaftContext, leader: LeaderState): RaftContext {
   const next = draftOf(context);
   next.leader = leader;
   return next;

@@ -106,6 +106,6 @@ export function dropElectionTimer(context: RaftContext): Result {
 }
 
 /** Discards the sampled timeout. Reusing it could split the vote again (Raft §5.2). */
-export function redraw(context: RaftContext): Result {
+export function resetElectionTimeout(context: RaftContext): Result {
   return [changeContext(context, { electionMicros: null, electionTimerAt: null }), []];
 }

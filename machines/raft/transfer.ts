@@ -7,7 +7,6 @@ import type { NodeId } from './configuration.js';
 import type { AdminOutcome, RaftEffect, Refusal } from './effects.js';
 import type { EventOf, Micros, Waiter } from './messages.js';
 import { progressOf, replicateAll } from './replication.js';
-import { dissolveReserve } from './reserve.js';
 import {
   chain,
   configurationOf,
@@ -16,6 +15,7 @@ import {
   type Result,
   withLeader,
 } from './state.js';
+import { clearDeferred } from './thrifty.js';
 import { shortestTimeout } from './timing.js';
 
 type Request = EventOf<'transferRequested'>;
@@ -31,7 +31,7 @@ export function beginTransfer(context: RaftContext, event: Request): Result {
   const transfer = { target, waiter, deadline };
   return chain(
     // The target may now be elected despite stickiness, so the lease is no longer safe.
-    withLeader(dissolveReserve(context), { transfer, hasAsked: true }),
+    withLeader(clearDeferred(context), { transfer, transferStarted: true }),
     (next) => replicateAll(next, 'news'),
     (next) => [next, pushTarget(next, target)],
   );

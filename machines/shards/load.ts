@@ -17,7 +17,7 @@ const GAIN_SHARE = 0.05;
 /** In one configuration; what is left over shows in the next measurements. */
 const MOVES_MAX = 8;
 
-interface Part {
+interface GroupLoad {
   readonly gid: GroupId;
   readonly weight: number;
   rate: number;
@@ -36,7 +36,7 @@ export function relieve(
   rates: readonly number[],
 ): readonly GroupId[] {
   if (groups.length === 0) return owners;
-  const parts = groups.map(({ gid, weight }): Part => ({ gid, weight, rate: 0 }));
+  const parts = groups.map(({ gid, weight }): GroupLoad => ({ gid, weight, rate: 0 }));
   for (const [shard, owner] of owners.entries()) {
     const part = parts.find(({ gid }) => gid === owner);
     if (part !== undefined) part.rate += rates[shard] ?? 0;
@@ -62,15 +62,15 @@ export function relieve(
   return isBegun ? next : owners;
 }
 
-function loadOf({ rate, weight }: Part): number {
+function loadOf({ rate, weight }: GroupLoad): number {
   return rate / weight;
 }
 
 function best(
   owners: readonly GroupId[],
   rates: readonly number[],
-  from: Part,
-  to: Part,
+  from: GroupLoad,
+  to: GroupLoad,
 ): Move | undefined {
   let found: Move | undefined;
   for (const [shard, owner] of owners.entries()) {

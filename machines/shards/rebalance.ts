@@ -5,7 +5,7 @@
 import { type GroupId, type GroupSpec, NOBODY, type Shard } from './configuration.js';
 
 /** What a group has, and what it is to have. */
-interface Part {
+interface GroupShare {
   readonly gid: GroupId;
   readonly shards: Shard[];
   /** The whole part of its share. */
@@ -28,21 +28,21 @@ export function rebalance(
   if (groups.length === 0) return owners.map(() => NOBODY);
   const parts = partsOf(owners, groups);
   const next = [...owners];
-  const homeless = owners.flatMap((owner, shard) => {
+  const unassigned = owners.flatMap((owner, shard) => {
     return parts.some(({ gid }) => gid === owner) ? [] : [shard];
   });
   // Groups give up their last shards.
-  for (const { shards, target } of parts) homeless.push(...shards.splice(target));
-  homeless.sort((a, b) => a - b);
+  for (const { shards, target } of parts) unassigned.push(...shards.splice(target));
+  unassigned.sort((a, b) => a - b);
   for (const { gid, shards, target } of parts) {
-    for (const shard of homeless.splice(0, target - shards.length)) next[shard] = gid;
+    for (const shard of unassigned.splice(0, target - shards.length)) next[shard] = gid;
   }
   return next;
 }
 
-function partsOf(owners: readonly GroupId[], groups: readonly GroupSpec[]): readonly Part[] {
+function partsOf(owners: readonly GroupId[], groups: readonly GroupSpec[]): readonly GroupShare[] {
   const sum = groups.reduce((total, { weight }) => total + weight, 0);
-  const parts = groups.map(({ gid, weight }): Part => {
+  const parts = groups.map(({ gid, weight }): GroupShare => {
     const share = owners.length * weight;
     const floor = Math.floor(share / sum);
     const shards = owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
@@ -55,7 +55,7 @@ function partsOf(owners: readonly GroupId[], groups: readonly GroupSpec[]): read
 }
 
 /** Who keeps a shard by it, then who is owed most, then by number. */
-function byClaim(a: Part, b: Part): number {
+function byClaim(a: GroupShare, b: GroupShare): number {
   const keeps = Number(b.shards.length > b.floor) - Number(a.shards.length > a.floor);
   return keeps || b.rest - a.rest || a.gid - b.gid;
 }

@@ -113,7 +113,7 @@ export class ApplyFeed implements NodeService {
   }
 
   /** Handles a request from the owner. */
-  hear(message: Exclude<ToNode, { type: 'snapshot' }>, port: FeedPort): void {
+  handle(message: Exclude<ToNode, { type: 'snapshot' }>, port: FeedPort): void {
     switch (message.type) {
       case 'feed': {
         const { id, from, windowBytes } = message;

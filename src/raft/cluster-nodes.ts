@@ -25,8 +25,8 @@ import {
 } from './cluster-options.js';
 import { LeaderWatch } from './leader-watch.js';
 import { NodeLink } from './node-link.js';
+import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 import type { RaftNodeInput } from './raft-node.js';
-import { agreeAfterPowerFailure } from './replicas-in-doubt.js';
 import { Settlements } from './settlements.js';
 
 const NODE = new URL('./raft-node.js', import.meta.url);
@@ -55,7 +55,7 @@ export class ClusterNodes {
       ...(dataDir === undefined ? {} : { dataDir }),
       ...(network?.seed === undefined ? {} : { network: { seed: network.seed } }),
       fsync: fsync ?? true,
-      onEvent: (event) => nodes?.hear(event),
+      onEvent: (event) => nodes?.handle(event),
     });
     try {
       const layout = new ClusterLayout(dataDir, names, 'raft');
@@ -186,7 +186,7 @@ export class ClusterNodes {
   }
 
   /** Handles an event from the actor system. */
-  hear(event: SystemEvent): void {
+  handle(event: SystemEvent): void {
     const link = event.type === 'log' ? undefined : this.#links.get(event.actor);
     // The system switches to the new incarnation only after this handler returns.
     if (event.type === 'spawned') queueMicrotask(() => link?.up());
@@ -200,7 +200,7 @@ export class ClusterNodes {
     if (dataDir === undefined) return;
     const tell = (actor: string, message: string) => {
       const line = { type: 'log', actor, at: this.system.now(), level: 'warn' } as const;
-      this.hear({ ...line, message, fields: undefined });
+      this.handle({ ...line, message, fields: undefined });
     };
     agreeAfterPowerFailure({ dataDir, nodes: this.#layout.nodes, fsync, tell });
   }

@@ -57,7 +57,7 @@ export class NodeLink {
     const port = this.#options.open();
     this.#port = port;
     port.on('message', (message: FromNode) => {
-      if (this.#port === port) this.#hear(message);
+      if (this.#port === port) this.#handle(message);
     });
     for (const stream of this.#streams.values()) stream.resume();
   }
@@ -130,7 +130,7 @@ export class NodeLink {
     });
   }
 
-  #hear(message: FromNode): void {
+  #handle(message: FromNode): void {
     switch (message.type) {
       case 'state':
         this.#state = message.state;

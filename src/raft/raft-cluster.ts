@@ -27,6 +27,7 @@ import { ConclaveError, usage } from '../errors.js';
 import type { ThreadStats } from '../host/control-protocol.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';
+import { retryAdminRequest } from './admin-retry.js';
 import { ApplyStream } from './apply-stream.js';
 import { ClusterNodes } from './cluster-nodes.js';
 import {
@@ -36,7 +37,6 @@ import {
   type RaftClusterOptions,
 } from './cluster-options.js';
 import { Deadline } from './leader-watch.js';
-import { askUntilTaken } from './patience.js';
 
 /** A command to replicate. A string is encoded as UTF-8. */
 export type Command = Uint8Array | string;
@@ -235,7 +235,7 @@ export class RaftCluster {
   async #transfer(target: NodeRef, deadline: Deadline): Promise<AdminOutcome> {
     const { name: leader, state } = await this.#nodes.watch.leader(deadline);
     const name = await target;
-    const outcome = await askUntilTaken(
+    const outcome = await retryAdminRequest(
       { type: 'transfer', target: name },
       {
         deadline,
@@ -259,7 +259,7 @@ export class RaftCluster {
     const waiting = { timeoutMs: Math.max(CHANGE_TIMEOUT_MS, this.#timeoutMs), ...options };
     return this.#within('changeMembership', waiting, (deadline) => {
       const ask = (request: AdminRequest) => this.#administer(request, deadline);
-      return askUntilTaken({ type: 'change', membership }, { deadline, ask });
+      return retryAdminRequest({ type: 'change', membership }, { deadline, ask });
     });
   }
 

@@ -83,7 +83,7 @@ class Owners {
   /** Handlers run inside `guard`, so that an error such as disk corruption fails the actor. */
   add(port: MessagePort, guard: (work: () => void) => void): void {
     this.#ports.add(port);
-    port.on('message', (message: ToNode) => guard(() => this.#hear(message, port)));
+    port.on('message', (message: ToNode) => guard(() => this.#handle(message, port)));
     port.on('close', () => {
       this.#ports.delete(port);
       this.#feed.drop(port);
@@ -119,9 +119,9 @@ class Owners {
     for (const port of this.#ports) tell(port, { type: 'state', state });
   }
 
-  #hear(message: ToNode, port: MessagePort): void {
+  #handle(message: ToNode, port: MessagePort): void {
     if (message.type !== 'snapshot') {
-      this.#feed.hear(message, port);
+      this.#feed.handle(message, port);
       return;
     }
     const { id, index, bytes } = message;

@@ -66,10 +66,10 @@ export class Settlements {
   #ask(open: Open, link: NodeLink): void {
     open.asked.add(link);
     open.waiting++;
-    void link.settled(open.index, open.term).then((settled) => this.#hear(open, link, settled));
+    void link.settled(open.index, open.term).then((settled) => this.#handle(open, link, settled));
   }
 
-  #hear(open: Open, link: NodeLink, settled: Settled): void {
+  #handle(open: Open, link: NodeLink, settled: Settled): void {
     open.waiting--;
     if (settled === 'committed' || settled === 'lost') {
       open.resolve(settled);

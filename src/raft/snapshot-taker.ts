@@ -29,11 +29,11 @@ const WANTED_SHARE = 0.5;
 const LOOK_MS = 50;
 /**
  * A busy node pauses for this multiple of the last slice's duration, including its write, because
- * all replicas of a group take snapshots at about the same time. After `PATIENCE_MS` the pauses get
+ * all replicas of a group take snapshots at about the same time. After `LATE_AFTER_MS` the pauses get
  * shorter, so that the snapshot finishes before the log grows too large.
  */
 const PAUSES_PER_SLICE = 9;
-const PATIENCE_MS = 15_000;
+const LATE_AFTER_MS = 15_000;
 const PAUSES_PER_LATE_SLICE = 1;
 const PIECE_BYTES = 256 * 1024;
 
@@ -81,7 +81,7 @@ interface Taking {
 }
 
 /** The dependencies of a `SnapshotTaker`. */
-interface Parts {
+interface SnapshotTakerParts {
   readonly snapshots: SnapshotStore;
   /** The log that the snapshot will compact. */
   readonly log: { readonly sizeBytes: number };
@@ -90,10 +90,10 @@ interface Parts {
 }
 
 export class SnapshotTaker {
-  readonly #parts: Parts;
+  readonly #parts: SnapshotTakerParts;
   #taking: Taking | undefined;
 
-  constructor(parts: Parts) {
+  constructor(parts: SnapshotTakerParts) {
     this.#parts = parts;
   }
 
@@ -215,7 +215,7 @@ class Demand {
 /** The pause in milliseconds after the slice that began at `startedMs`. */
 function pauseAfter({ begunMs }: Taking, startedMs: number): number {
   const nowMs = performance.now();
-  const isLate = nowMs > begunMs + PATIENCE_MS;
+  const isLate = nowMs > begunMs + LATE_AFTER_MS;
   return (isLate ? PAUSES_PER_LATE_SLICE : PAUSES_PER_SLICE) * (nowMs - startedMs);
 }
 

@@ -14,7 +14,7 @@ import type { SystemEvent } from '../host/system-options.js';
 import type { NamesOf } from '../misspelt.js';
 import { ClusterLayout } from '../raft/cluster-layout.js';
 import { nodeNames, raftOptions } from '../raft/cluster-options.js';
-import { agreeAfterPowerFailure } from '../raft/replicas-in-doubt.js';
+import { agreeAfterPowerFailure } from '../raft/power-failure-recovery.js';
 import type { Network } from '../router/network.js';
 import type { PresetName } from '../router/presets.js';
 import { asItsCause, Replicas } from './replicas.js';

@@ -37,8 +37,8 @@ import {
 import { type Abortable, abortable, signalOf } from '../aborted.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../errors.js';
 import { warnOfUnknownOptions } from '../misspelt.js';
+import { retryAdminRequest } from '../raft/admin-retry.js';
 import { Deadline } from '../raft/leader-watch.js';
-import { askUntilTaken } from '../raft/patience.js';
 import { TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { asItsCause } from '../rsm/replicas.js';
 import { clearTimeout, setTimeout, sleep } from '../timers.js';
@@ -225,7 +225,7 @@ export class ShardAdmin {
     const deadline = new Deadline(this.#timeoutMs ?? TRANSFER_MS);
     const isDone = async () => (await replicas.leader(nodes, deadline.remainingMs)) === node;
     if (await isDone()) return;
-    const outcome = await askUntilTaken(
+    const outcome = await retryAdminRequest(
       { type: 'transfer', target: node },
       {
         deadline,

@@ -24,7 +24,7 @@ import { THREAD_LOOP } from '../event-loop.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { SystemEvent } from '../host/system-options.js';
-import { agreeAfterPowerFailure } from '../raft/replicas-in-doubt.js';
+import { agreeAfterPowerFailure } from '../raft/power-failure-recovery.js';
 import type { Network } from '../router/network.js';
 import type { MemoryWatch } from '../rsm/memory-watch.js';
 import type { ReplicaGroupOptions } from '../rsm/replica-group.js';

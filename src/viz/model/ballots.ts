@@ -4,7 +4,7 @@
  */
 import type { Address } from '../../../actors/ports.js';
 import { decodeMessage } from '../../../actors/raft/wire.js';
-import { isLoyal } from '../../../machines/raft/election.js';
+import { hasLiveLeader } from '../../../machines/raft/election.js';
 import { isUpToDate } from '../../../machines/raft/log-metadata.js';
 import type { EventOf, RaftMessage } from '../../../machines/raft/messages.js';
 import type { Flight } from './flights.js';
@@ -74,7 +74,7 @@ function ruleAgainst(request: Request, snapshot: unknown, now: number): string |
   const { context, term, leaderId, votedFor } = voter;
   const { from, lastTerm, lastIndex } = request;
   if (request.term < term) return `it is in term ${term}, and ${from}’s term is older (Raft §5.1)`;
-  if (!request.isTransfer && isLoyal(context, now)) {
+  if (!request.isTransfer && hasLiveLeader(context, now)) {
     const whom =
       voter.role === 'leader' ? 'is the leader' : `just heard from ${leaderId ?? 'a leader'}`;
     return `it ${whom}, and does not replace a live leader (thesis §4.2.3)`;

@@ -15,8 +15,8 @@ import {
 } from '../../../../machines/raft/log-metadata.js';
 import { confirmRounds, leaseEnd } from '../../../../machines/raft/reads.js';
 import { replicateTo } from '../../../../machines/raft/replication.js';
-import { sendToReserve } from '../../../../machines/raft/reserve.js';
 import { joined, type RaftContext, type Result } from '../../../../machines/raft/state.js';
+import { sendToDeferred } from '../../../../machines/raft/thrifty.js';
 import { isSameData } from '../raft/shell/same-data.js';
 import { lastAgreeable, termOf } from '../raft/steps/step.js';
 import { Broken, type Ground } from './fuzzer.js';
@@ -51,7 +51,7 @@ export function checkIdle(node: RaftContext, now: number): void {
   const results = [
     confirmRounds(node),
     advanceCommit(node, now),
-    ...(leader.reserve.length === 0 ? [sendToReserve(node)] : []),
+    ...(leader.reserve.length === 0 ? [sendToDeferred(node)] : []),
     ...leader.progress.map(([id]) => replicateTo(node, id)),
   ];
   for (const [after, effects] of results) {

@@ -7,6 +7,7 @@
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import type { Call, Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import { encodeRefused, encodeResults, encodeSession } from '../../../../actors/rsm/wire.js';
+import { BatchPolicy } from '../../../../actors/shards/batch-policy.js';
 import {
   encodeControllerError,
   encodeFound,
@@ -15,7 +16,6 @@ import { Deadlines } from '../../../../actors/shards/deadlines.js';
 import { Group, type GroupMessage } from '../../../../actors/shards/group-message.js';
 import { ShardQueue } from '../../../../actors/shards/shard-queue.js';
 import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
-import { Traffic } from '../../../../actors/shards/traffic.js';
 import { DeadlineRules } from './deadline-rules.js';
 import { type Fuzzer, type Ground, MILLI, type Move } from './fuzzer.js';
 import { DUE_MICROS, MapRules, REFRESH_MICROS } from './map-rules.js';
@@ -98,7 +98,7 @@ export class ShardedClientFuzzer implements Fuzzer {
           if (whose instanceof Group) ground.did('pauses', delay);
           if (whose instanceof Deadlines) this.#deadlines.lookAt = this.#now + delay;
           if (whose instanceof RsmClient) ground.expect(delay !== REFRESH_MICROS, 'it pauses so');
-          if (whose instanceof Traffic) ground.expect(delay > 0, 'it waits for some time');
+          if (whose instanceof BatchPolicy) ground.expect(delay > 0, 'it waits for some time');
           this.#timers.set(whose, over);
         },
         wantFlush: () => {
@@ -116,7 +116,7 @@ export class ShardedClientFuzzer implements Fuzzer {
     this.#deadlines.check(this.#now, this.#count);
     this.#thrift.check();
     if (this.#isFlushWanted) return;
-    const gathers = [...this.#timers.keys()].some((it) => it instanceof Traffic);
+    const gathers = [...this.#timers.keys()].some((it) => it instanceof BatchPolicy);
     for (const { shard, isRead } of waiting) {
       const { gid, isResting } = this.#map.routeOf(shard);
       const isPausing = this.#replicas.get(gid)?.isPausing === true;

@@ -35,7 +35,7 @@ export class ThriftRules {
       const own = [...this.#queues].filter(({ gid, isResting }) => gid === group.gid && !isResting);
       const mayLeave = (isRead: boolean): boolean => {
         const counts = own.map((queue) => queue.countOf(isRead));
-        return group.trafficOf(isRead).mayLeave(sumOf(counts));
+        return group.batchPolicyOf(isRead).mayLeave(sumOf(counts));
       };
       this.#mayLeave.set(group, [mayLeave(true), mayLeave(false)]);
     }

@@ -1,10 +1,10 @@
 /** Fuzzes the batching policy, which decides when a client sends its queued requests to a group. */
-import { Traffic } from '../../../../actors/shards/traffic.js';
+import { BatchPolicy } from '../../../../actors/shards/batch-policy.js';
 import { type Fuzzer, type Ground, MILLI, type Move, sumOf } from './fuzzer.js';
 
 export class TrafficFuzzer implements Fuzzer {
   readonly #ground: Ground;
-  readonly #traffic = new Traffic();
+  readonly #traffic = new BatchPolicy();
   /** How many requests each message has that is out. */
   readonly #out: number[] = [];
   #gathered = 0;

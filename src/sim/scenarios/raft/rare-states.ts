@@ -3,7 +3,7 @@
  * to dead code or a weak test. The checker passes every step, message and loss to this file.
  */
 import { isJoint, isVoter } from '../../../../machines/raft/configuration.js';
-import { isLoyal } from '../../../../machines/raft/election.js';
+import { hasLiveLeader } from '../../../../machines/raft/election.js';
 import { roleOf } from '../../../../machines/raft/invariants.js';
 import { quorumIndex } from '../../../../machines/raft/leadership.js';
 import {
@@ -289,7 +289,7 @@ export class RareStates {
         this.#heardAppend(a, event);
         break;
       case 'preVote':
-        if (event.term > a.currentTerm && isLoyal(a, event.now)) {
+        if (event.term > a.currentTerm && hasLiveLeader(a, event.now)) {
           this.#count('pre-vote refused out of loyalty');
         }
         break;

@@ -1,4 +1,4 @@
-/** How long a run's leader delays entries for deferred followers (`machines/raft/reserve.ts`). */
+/** How long a run's leader delays entries for deferred followers (`machines/raft/thrifty.ts`). */
 import type { RaftOptions } from '../../../../machines/raft/state.js';
 import type { Simulation } from '../../simulation.js';
 

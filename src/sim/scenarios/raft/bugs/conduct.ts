@@ -73,8 +73,8 @@ export const CONDUCT_BUGS: Zoo = {
     what: 'a new leader still records another node as the leader',
     caughtBy: ['S28'],
     reducers: {
-      takeOffice: (c, e) => {
-        const [next, effects] = right.takeOffice(c, e);
+      becomeLeader: (c, e) => {
+        const [next, effects] = right.becomeLeader(c, e);
         return [{ ...next, leaderId: c.leaderId }, effects];
       },
     },
@@ -160,8 +160,8 @@ export const CONDUCT_BUGS: Zoo = {
     what: 'a leader sometimes stops sending heartbeats',
     caughtBy: ['L2', 'L1', 'S39'],
     reducers: {
-      beat: (c, e) => {
-        const [next, effects] = right.beat(c, e);
+      sendHeartbeats: (c, e) => {
+        const [next, effects] = right.sendHeartbeats(c, e);
         const isDue = (next.leader?.round ?? 0) % 50 !== 0;
         return [next, isDue ? effects : effects.map((it) => slower(it, 50))];
       },
@@ -172,8 +172,8 @@ export const CONDUCT_BUGS: Zoo = {
     caughtBy: ['S28'],
     under: { reserveMicros: 5000 },
     reducers: {
-      beat: (c, e) => {
-        const [next, effects] = right.beat(c, e);
+      sendHeartbeats: (c, e) => {
+        const [next, effects] = right.sendHeartbeats(c, e);
         const all = inOffice(next, ({ progress }) => ({ reserve: progress.map(([id]) => id) }));
         return [all, effects];
       },
@@ -195,8 +195,8 @@ export const CONDUCT_BUGS: Zoo = {
     what: 'a leader sends fifty heartbeats instead of one',
     caughtBy: ['L11', 'S39'],
     reducers: {
-      beat: (c, e) => {
-        const [next, effects] = right.beat(c, e);
+      sendHeartbeats: (c, e) => {
+        const [next, effects] = right.sendHeartbeats(c, e);
         return [next, effects.map((it) => slower(it, 1 / 50))];
       },
     },

@@ -87,11 +87,11 @@ export const ELECTION_BUGS: Zoo = {
     what: 'a leader does not step down when it loses contact with a quorum',
     caughtBy: ['L1', 'L3', 'L4', 'S34'],
     reducers: {
-      beat: (c, e) => {
+      sendHeartbeats: (c, e) => {
         const heard = inOffice(c, ({ progress }) => ({
           progress: progress.map(([id, it]) => [id, { ...it, heardAt: e.now }] as const),
         }));
-        return right.beat(heard, e);
+        return right.sendHeartbeats(heard, e);
       },
     },
   },

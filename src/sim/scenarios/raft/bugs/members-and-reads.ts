@@ -262,8 +262,8 @@ export const READ_BUGS: Zoo = {
     what: 'a leader extends its lease without replies from a quorum',
     caughtBy: ['S29', 'S16', 'S35'],
     reducers: {
-      beat: (c, e) => {
-        const [next, effects] = right.beat(c, e);
+      sendHeartbeats: (c, e) => {
+        const [next, effects] = right.sendHeartbeats(c, e);
         const has = next.leader?.leaseFrom != null;
         return [has ? inOffice(next, () => ({ leaseFrom: e.now })) : next, effects];
       },

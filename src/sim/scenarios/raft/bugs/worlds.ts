@@ -6,11 +6,11 @@ export const WORLD_BUGS: Zoo = {
     what: 'a membership change waits forever for its new voters',
     caughtBy: ['L6', 'S43'],
     reducers: {
-      beat: (c, e) => {
+      sendHeartbeats: (c, e) => {
         const patient = inOffice(c, ({ change }) => ({
           change: change && { ...change, deadline: Number.MAX_SAFE_INTEGER },
         }));
-        return right.beat(patient, e);
+        return right.sendHeartbeats(patient, e);
       },
     },
   },
@@ -18,10 +18,10 @@ export const WORLD_BUGS: Zoo = {
     what: 'a leader serves lease reads again after an aborted transfer',
     caughtBy: ['S29', 'S16', 'S35'],
     reducers: {
-      beat: (c, e) => {
-        const [next, effects] = right.beat(c, e);
+      sendHeartbeats: (c, e) => {
+        const [next, effects] = right.sendHeartbeats(c, e);
         const isGivenUp = c.leader?.transfer != null && next.leader?.transfer === null;
-        return [isGivenUp ? inOffice(next, () => ({ hasAsked: false })) : next, effects];
+        return [isGivenUp ? inOffice(next, () => ({ transferStarted: false })) : next, effects];
       },
     },
   },
@@ -29,12 +29,12 @@ export const WORLD_BUGS: Zoo = {
     what: 'a leader keeps an old snapshot forever for a dead follower',
     caughtBy: ['L12'],
     reducers: {
-      beat: (c, e) => {
+      sendHeartbeats: (c, e) => {
         // To this beat everybody has just been heard.
         const hopeful = inOffice(c, ({ progress }) => ({
           progress: progress.map(([id, it]) => [id, { ...it, heardAt: e.now }] as const),
         }));
-        const [next, effects] = right.beat(hopeful, e);
+        const [next, effects] = right.sendHeartbeats(hopeful, e);
         const before = new Map(c.leader?.progress);
         const sober = inOffice(next, ({ progress }) => ({
           progress: progress.map(([id, it]) => {

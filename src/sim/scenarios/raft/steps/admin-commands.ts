@@ -34,7 +34,9 @@ export function checkCall({ event, was, is }: CheckedStep, to: NodeId): string |
     return `S42: ${to} is called to campaign with ${has} of ${was.log.lastIndex} entries`;
   }
   // From now on somebody may be elected in spite of a lease.
-  return is.leader?.hasAsked === false ? `S42: ${to} is called, and leases go on` : undefined;
+  return is.leader?.transferStarted === false
+    ? `S42: ${to} is called, and leases go on`
+    : undefined;
 }
 
 /** After each step of a leader: a transfer begins, goes on, or ends. */

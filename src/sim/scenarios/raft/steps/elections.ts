@@ -26,7 +26,7 @@ import {
 type EventOf<T extends RaftEvent['type']> = Extract<RaftEvent, { type: T }>;
 
 /** Whether it sticks to a leader: it is one, or has heard one too recently. */
-function isLoyal({ was, wasRole, now }: CheckedStep, { heardAt }: Memory): boolean {
+function hasLiveLeader({ was, wasRole, now }: CheckedStep, { heardAt }: Memory): boolean {
   if (!was.options.checkQuorum) return false;
   return wasRole === 'leader' || now < heardAt + shortestSilence(was, now);
 }
@@ -54,7 +54,7 @@ export function checkVote(
 ): string | undefined {
   const { was, is, effects } = step;
   const { from, term, lastTerm, lastIndex, isTransfer } = event;
-  const isDeaf = !isTransfer && isLoyal(step, memory);
+  const isDeaf = !isTransfer && hasLiveLeader(step, memory);
   const isFree = term > was.currentTerm || was.votedFor === null || was.votedFor === from;
   const isBehind = term < was.currentTerm || !isAsComplete(was.log, lastTerm, lastIndex);
   const isDue = !isDeaf && isFree && !isBehind;
@@ -82,7 +82,7 @@ export function checkPreVote(
 ): string | undefined {
   const { was, effects } = step;
   const { from, term, lastTerm, lastIndex, isTransfer } = event;
-  const isDeaf = !isTransfer && isLoyal(step, memory);
+  const isDeaf = !isTransfer && hasLiveLeader(step, memory);
   const wouldVote = term > was.currentTerm && isAsComplete(was.log, lastTerm, lastIndex);
   const [answer, ...more] = saidTo(effects, from, 'preVoteResult');
   if (answer === undefined || more.length > 0) return `S33: ${from} asked for a pre-vote, in vain`;

@@ -71,7 +71,8 @@ export function checkLease(step: CheckedStep, memory: Memory): string | undefine
       : `S35: its term begins at ${startIndex}`;
   }
   // A call to campaign may arrive at any later time.
-  if (leader.hasAsked && !is.leader.hasAsked) return 'S35: it has leases again after a transfer';
+  if (leader.transferStarted && !is.leader.transferStarted)
+    return 'S35: it has leases again after a transfer';
   const begun = is.leader.rounds.at(-1);
   if (begun !== undefined && begun[0] > leader.round && begun[1] !== now) {
     return `S35: round ${begun[0]} begins at ${now}, not at ${begun[1]}`;
@@ -86,7 +87,7 @@ export function checkLease(step: CheckedStep, memory: Memory): string | undefine
     const { leaseReads, checkQuorum, clockDriftPpm: drift, electionMinMicros } = options;
     const share = (1_000_000 - drift) / (1_000_000 + drift);
     const end = (leader.leaseFrom ?? Number.NEGATIVE_INFINITY) + electionMinMicros * share;
-    const holds = leaseReads && checkQuorum && !leader.hasAsked && now < Math.floor(end);
+    const holds = leaseReads && checkQuorum && !leader.transferStarted && now < Math.floor(end);
     const mayRead = holds && hasCommitted(was);
     const reads = effects.some((it) => it.type === 'answerReads' && it.by === 'lease');
     return reads === mayRead ? undefined : `S35: a lease until ${end}, and it is ${now}`;

@@ -1,7 +1,7 @@
 /**
  * S45, thrifty replication: a leader picks the fastest followers that complete a quorum and defers
  * the others. Each chosen follower has shown that it can keep up. If one stops doing so, the leader
- * sends to all followers again (`machines/raft/reserve.ts`).
+ * sends to all followers again (`machines/raft/thrifty.ts`).
  */
 import type { NodeId } from '../../../../../machines/raft/configuration.js';
 import type { LeaderState, RaftContext } from '../../../../../machines/raft/state.js';

@@ -13,7 +13,7 @@
 import { isQuorum, isVoter, type NodeId } from './configuration.js';
 import type { EventOf } from './messages.js';
 import { confirmedRound } from './reads.js';
-import { awaitReserve, progressOf, replicateAll } from './replication.js';
+import { armDeferredTimer, progressOf, replicateAll } from './replication.js';
 import {
   chain,
   configurationOf,
@@ -25,7 +25,7 @@ import {
 } from './state.js';
 
 /** Starts quorum selection at a heartbeat. No follower is deferred until the selection ends. */
-export function beginRace(context: RaftContext): RaftContext {
+export function beginQuorumSelection(context: RaftContext): RaftContext {
   if (context.options.reserveMicros === 0) return context;
   // Skip the heartbeat's own round: it involves no disk write, so it would favor idle followers.
   const race = { lastIndex: context.log.lastIndex, round: leaderOf(context).round + 1 };
@@ -37,7 +37,7 @@ export function beginRace(context: RaftContext): RaftContext {
  * that quorum become deferred. Selection stays open during a membership change or leadership
  * transfer, so that new voters and the transfer target are not delayed.
  */
-export function endRace(context: RaftContext): Result {
+export function endQuorumSelection(context: RaftContext): Result {
   const { race, progress, change, transfer } = leaderOf(context);
   if (race === null || change !== null || transfer !== null) return [context, []];
   const reached = { lastIndex: context.commitIndex, round: confirmedRound(context) };
@@ -60,7 +60,7 @@ function has(context: RaftContext, id: NodeId, { lastIndex, round }: Reached): b
 }
 
 /** Stops deferring followers until the next quorum selection ends. */
-export function dissolveReserve(context: RaftContext): RaftContext {
+export function clearDeferred(context: RaftContext): RaftContext {
   return withLeader(context, { reserve: [] });
 }
 
@@ -68,7 +68,7 @@ export function dissolveReserve(context: RaftContext): RaftContext {
  * Handles the timer: sends the deferred followers their missing entries. If the selected quorum has
  * not replied in time, sends to all followers and starts a new selection.
  */
-export function catchUpReserve(context: RaftContext, _event: EventOf<'reserveTimer'>): Result {
+export function catchUpDeferred(context: RaftContext, _event: EventOf<'reserveTimer'>): Result {
   const { awaited, reads, reserve } = leaderOf(context);
   const fired = withLeader(context, { awaited: null });
   if (awaited === null || reserve.length === 0) return [fired, []];
@@ -80,13 +80,13 @@ export function catchUpReserve(context: RaftContext, _event: EventOf<'reserveTim
     return replicateAll(withLeader(fired, { reserve: [], race }), 'round');
   }
   const isIdle = reads.length === 0 && context.commitIndex === context.log.lastIndex;
-  return isIdle ? sendToReserve(fired) : chain(sendToReserve(fired), awaitReserve);
+  return isIdle ? sendToDeferred(fired) : chain(sendToDeferred(fired), armDeferredTimer);
 }
 
 /** Sends the deferred followers their missing entries. They remain deferred. */
-export function sendToReserve(context: RaftContext): Result {
+export function sendToDeferred(context: RaftContext): Result {
   const { reserve } = leaderOf(context);
   if (reserve.length === 0) return [context, []];
-  const [sent, effects] = replicateAll(dissolveReserve(context), 'news');
+  const [sent, effects] = replicateAll(clearDeferred(context), 'news');
   return [withLeader(sent, { reserve }), effects];
 }

@@ -19,7 +19,7 @@ const SHARE_FOR_OTHERS = 1 / 8;
 const WAIT_MICROS_MIN: Micros = 500;
 
 /** The queries, or the commands, that a client has sent to a group. */
-export class Traffic {
+export class BatchPolicy {
   #messages = 0;
   #requests = 0;
   #isSlow = false;

@@ -15,13 +15,13 @@ import type { Deadline } from './leader-watch.js';
 const PAUSE_MS = 150;
 
 /** The transient errors of each request type. */
-const PASSING: Readonly<Record<AdminRequest['type'], readonly Refusal[]>> = {
+const TRANSIENT_ERRORS: Readonly<Record<AdminRequest['type'], readonly Refusal[]>> = {
   status: [],
   transfer: ['busy', 'timeout'],
   change: ['timeout'],
 };
 
-export interface Asking {
+export interface RetryOptions {
   readonly deadline: Deadline;
   /** Returns false if retrying is pointless, for example because the transfer target is dead. */
   readonly isPossible?: () => boolean;
@@ -31,13 +31,16 @@ export interface Asking {
 }
 
 /** Retries with exponential backoff. Resolves with the last outcome when time runs out. */
-export async function askUntilTaken(request: AdminRequest, asking: Asking): Promise<AdminOutcome> {
-  const { deadline, ask } = asking;
+export async function retryAdminRequest(
+  request: AdminRequest,
+  options: RetryOptions,
+): Promise<AdminOutcome> {
+  const { deadline, ask } = options;
   for (let pauseMs = PAUSE_MS; ; pauseMs *= 2) {
     const outcome = await ask(request);
-    if (outcome.ok || !PASSING[request.type].includes(outcome.error)) return outcome;
-    if (deadline.remainingMs <= pauseMs || asking.isPossible?.() === false) return outcome;
+    if (outcome.ok || !TRANSIENT_ERRORS[request.type].includes(outcome.error)) return outcome;
+    if (deadline.remainingMs <= pauseMs || options.isPossible?.() === false) return outcome;
     await sleep(pauseMs);
-    if (await asking.isDone?.()) return { ok: true };
+    if (await options.isDone?.()) return { ok: true };
   }
 }

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { AdminOutcome, Refusal } from '../../machines/raft/effects.js';
+import { retryAdminRequest } from '../../src/raft/admin-retry.js';
 import { Deadline } from '../../src/raft/leader-watch.js';
-import { askUntilTaken } from '../../src/raft/patience.js';
 
 const transfer = { type: 'transfer', target: 'b' } as const;
 const change = { type: 'change', membership: { voters: ['a'], learners: [] } } as const;
@@ -23,11 +23,13 @@ function leader(...answers: readonly AdminOutcome[]) {
 test('raft: what passes by itself is asked for again, within the time of the caller', async (t) => {
   const late = leader(refused('busy'), refused('timeout'), { ok: true });
   const deadline = new Deadline(60_000);
-  t.same(await askUntilTaken(transfer, { deadline, ask: late.ask }), { ok: true });
+  t.same(await retryAdminRequest(transfer, { deadline, ask: late.ask }), { ok: true });
   t.equal(late.count(), 3);
   const never = leader(refused('timeout'));
   const short = new Deadline(10);
-  t.match(await askUntilTaken(change, { deadline: short, ask: never.ask }), { error: 'timeout' });
+  t.match(await retryAdminRequest(change, { deadline: short, ask: never.ask }), {
+    error: 'timeout',
+  });
   t.equal(never.count(), 1);
 });
 
@@ -39,7 +41,7 @@ test('raft: what the caller must decide comes back at once', async (t) => {
     [change, 'busy'],
   ] as const) {
     const { ask, count } = leader(refused(error));
-    t.match(await askUntilTaken(request, { deadline, ask }), { ok: false, error });
+    t.match(await retryAdminRequest(request, { deadline, ask }), { ok: false, error });
     t.equal(count(), 1, `${request.type}: ${error}`);
   }
 });
@@ -48,10 +50,12 @@ test('raft: an order whose target is dead, or that is carried out already, is no
   const deadline = new Deadline(60_000);
   const dead = leader(refused('timeout'));
   const isPossible = () => false;
-  t.match(await askUntilTaken(transfer, { deadline, ask: dead.ask, isPossible }), { ok: false });
+  t.match(await retryAdminRequest(transfer, { deadline, ask: dead.ask, isPossible }), {
+    ok: false,
+  });
   t.equal(dead.count(), 1);
   const done = leader(refused('timeout'), refused('invalid'));
   const isDone = async () => true;
-  t.same(await askUntilTaken(transfer, { deadline, ask: done.ask, isDone }), { ok: true });
+  t.same(await retryAdminRequest(transfer, { deadline, ask: done.ask, isDone }), { ok: true });
   t.equal(done.count(), 1);
 });

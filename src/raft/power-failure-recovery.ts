@@ -63,7 +63,7 @@ interface Contents {
   readonly cache: LogCache;
 }
 
-type Sound = Replica & { readonly contents: Contents };
+type UsableReplica = Replica & { readonly contents: Contents };
 
 /** Call this before any node starts. Does nothing unless unsynced writes may have been lost. */
 export function agreeAfterPowerFailure({ dataDir, nodes, fsync, tell }: GroupInDoubt): void {
@@ -121,7 +121,9 @@ function readThrough(snapshot: StoredSnapshot | undefined): void {
 }
 
 function agree(replicas: readonly Replica[], tell: GroupInDoubt['tell']): void {
-  const best = mostComplete(replicas.filter((it): it is Sound => it.contents !== undefined));
+  const best = mostComplete(
+    replicas.filter((it): it is UsableReplica => it.contents !== undefined),
+  );
   const terms = replicas.map(({ contents }) => contents?.state.currentTerm ?? 0);
   const currentTerm = Math.max(0, ...terms);
   const behind = replicas.filter((it) => it !== best && !(best && bringUp(it, best)));
@@ -159,7 +161,7 @@ export function mostComplete<T extends { readonly contents: { readonly state: Re
 }
 
 /** Appends the entries that a replica lacks. Returns false if its log must be replaced instead. */
-function bringUp({ log, contents }: Replica, { contents: best }: Sound): boolean {
+function bringUp({ log, contents }: Replica, { contents: best }: UsableReplica): boolean {
   if (contents === undefined) return false;
   const { log: full } = best.state;
   const common = lastInCommon(contents.state.log, full);

@@ -1,12 +1,12 @@
 import { test } from 'tap';
-import { Traffic } from '../../../actors/shards/traffic.js';
+import { BatchPolicy } from '../../../actors/shards/batch-policy.js';
 
 const QUICK = 300;
 const SLOW = 10_000;
 
 /** Requests in the messages of clients that ask again `thinkMicros` after each answer. */
 function sizes(clients: number, tookMicros: number, thinkMicros: number): readonly number[] {
-  const traffic = new Traffic();
+  const traffic = new BatchPolicy();
   const sent: number[] = [];
   const events: [at: number, run: () => void][] = [];
   let [now, waiting] = [0, 0];
@@ -60,7 +60,7 @@ test('traffic: many clients are in few messages', (t) => {
 });
 
 test('traffic: who does not ask again is not waited for long', (t) => {
-  const traffic = new Traffic();
+  const traffic = new BatchPolicy();
   traffic.sent(10);
   const waitMicros = traffic.answered(10, 1, SLOW);
   t.notOk(traffic.mayLeave(1));
