@@ -1,39 +1,39 @@
 /**
- * When what a client has gathered for a group leaves. Each message costs every replica a turn, and
- * a command each disk a sync, however much is in it. So what comes while the group is at work is
- * gathered: the more clients ask at the same time, the more one message has. Who is alone waits for
- * nobody.
+ * Decides when a client sends its batch to a group. A message costs every replica a turn, and a
+ * write also costs a disk sync, regardless of its size. Requests that arrive while the group is
+ * busy are therefore batched, and batches grow with concurrency. A lone request is sent
+ * immediately.
  *
- * The group may have two messages, so that it finds the next one when it has done with the first.
- * Where answers take long it has one: what came during a sync would wait for the next two. And
- * where they take very long, those who have just been answered are waited for a little, because
- * they ask again most of the time: then all are in one sync.
+ * Up to two messages may be in flight, so that the group has the next one ready. If replies are
+ * slow, only one may be, because a request would otherwise wait for two syncs. If replies are very
+ * slow, the client also waits briefly for the callers it has just answered: they usually send
+ * another request, which can then share the same sync.
  */
 import type { Micros } from '../ports.js';
 
 const MESSAGES_MAX = 2;
 const SLOW_MICROS: Micros = 1_000;
-/** Those that were answered have this share of the time of an answer to ask again. */
+/** The time to wait for answered callers, as a fraction of the last reply's latency. */
 const SHARE_FOR_OTHERS = 1 / 8;
-/** Shorter times are none for an event loop, whose timers take a millisecond. */
+/** Shorter waits are skipped, because event loop timers have a resolution of 1 ms. */
 const WAIT_MICROS_MIN: Micros = 500;
 
-/** The queries, or the commands, that a client has sent to a group. */
+/** The batching state for either the queries or the commands that a client sends to one group. */
 export class BatchPolicy {
   #messages = 0;
   #requests = 0;
   #isSlow = false;
-  /** So many are waited for, for a while. */
+  /** The batch size to wait for, until `waited` is called. */
   #expected = 0;
-  /** The next message takes the place of one that was not answered. */
+  /** The next message retries an unanswered one, so it is sent without delay. */
   #isOwed = false;
 
-  /** Whether as many as are gathered may leave. */
+  /** Whether a batch of `gathered` requests may be sent now. */
   mayLeave(gathered: number): boolean {
     if (gathered === 0) return false;
     if (this.#isOwed) return true;
     if (this.#messages === 0) return gathered >= this.#expected;
-    // A small message behind a large one would only make the next ones smaller.
+    // Sending a small message after a large one would only make the following batches smaller.
     return !this.#isSlow && this.#messages < MESSAGES_MAX && gathered >= this.#requests;
   }
 
@@ -44,7 +44,7 @@ export class BatchPolicy {
     this.#isOwed = false;
   }
 
-  /** A message will not be answered: what it had waits neither for others nor behind them. */
+  /** Records that a message will get no reply. Its requests may be resent immediately. */
   unanswered(requests: number): void {
     this.#messages--;
     this.#requests -= requests;
@@ -52,8 +52,8 @@ export class BatchPolicy {
   }
 
   /**
-   * A message has been answered that took so long. Returns after which time `waited` is to be
-   * called; 0: it is not.
+   * Records a reply and its latency. Returns the delay after which the caller must call `waited`,
+   * or 0 if there is no need to.
    */
   answered(requests: number, gathered: number, tookMicros: Micros): Micros {
     this.#messages--;
@@ -65,7 +65,7 @@ export class BatchPolicy {
     return waitMicros;
   }
 
-  /** Who has not asked by now is waited for no longer. */
+  /** Stops waiting for more requests. */
   waited(): void {
     this.#expected = 0;
   }

@@ -1,4 +1,4 @@
-/** Configurations as bytes: in commands, in snapshots and on the way to whoever asks. */
+/** The binary encoding of shard configurations, used in commands, snapshots and replies. */
 import type { GroupSpec, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { GROUPS_MAX, SHARDS_MAX } from '../../machines/shards/configuration.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
@@ -56,7 +56,7 @@ export function readNumbers(reader: ByteReader, most: number): readonly number[]
   return numbers;
 }
 
-/** A length from the network must not decide how much memory is taken. */
+/** Reads a list length and bounds it, so that a bad message cannot exhaust memory. */
 function counted(reader: ByteReader, most: number): number {
   const count = reader.u32();
   if (count > most) throw new MalformedMessage(`a list of ${count}`);

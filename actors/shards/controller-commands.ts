@@ -1,4 +1,4 @@
-/** The commands and queries of the shard controller as bytes, and their results. */
+/** The binary encoding of the shard controller's commands, queries and results. */
 import type { Change, ChangeError } from '../../machines/shards/changes.js';
 import {
   GROUPS_MAX,
@@ -38,14 +38,14 @@ const PROGRESS = 33;
 const SERVERS = 34;
 const PLACEMENT = 35;
 
-/** The newest configuration, whatever its number. */
+/** Pass this as the number to query the newest configuration. */
 export const NEWEST = -1;
 
 export type ControllerCommand =
   | { readonly type: 'change'; readonly change: Change }
-  /** A group has made that configuration true, as far as it concerns the group. */
+  /** The group has finished all of its shard moves for this configuration. */
   | { readonly type: 'settled'; readonly gid: GroupId; readonly number: number }
-  /** What a group's shards are asked, measured in that configuration. */
+  /** The operation rates of the group's shards, measured in this configuration. */
   | {
       readonly type: 'load';
       readonly gid: GroupId;
@@ -86,9 +86,9 @@ export interface Follower {
 export type ControllerQuery =
   | { readonly type: 'configuration'; readonly number: number; readonly follower?: Follower }
   | { readonly type: 'progress' }
-  /** The placement, if it is newer than that one. */
+  /** Returns the placement if it is newer than `number`. */
   | { readonly type: 'placement'; readonly number: number }
-  /** Where a group is, or was last before it left. */
+  /** Returns a group's replica addresses, or its last known ones if it has left. */
   | { readonly type: 'servers'; readonly gid: GroupId };
 
 export function encodeChange(change: Change): Uint8Array {
@@ -154,7 +154,7 @@ function readObject(reader: ByteReader): object {
   throw new MalformedMessage('text that is not a JSON object');
 }
 
-/** Throws `MalformedMessage` on what no client of this version has sent. */
+/** Throws `MalformedMessage` if the bytes are not a valid command. */
 export function decodeControllerCommand(bytes: Uint8Array): ControllerCommand {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
@@ -209,7 +209,7 @@ export function encodeServersQuery(gid: GroupId): Uint8Array {
   return new ByteWriter(8).u8(SERVERS).u32(gid).finish();
 }
 
-/** Asks for the placement, if it is newer than that one. */
+/** Asks for the placement, if it is newer than `number`. */
 export function encodePlacementQuery(number: number): Uint8Array {
   return new ByteWriter(16).u8(PLACEMENT).number(number).finish();
 }
@@ -232,9 +232,9 @@ export type ControllerError =
   | ChangeError
   /** No configuration has that number yet. */
   | 'unknownNumber'
-  /** It is so old that nobody needs it; see `Configurations`. */
+  /** The configuration is so old that it was dropped; see `ControllerMachine`. */
   | 'forgotten'
-  /** Too many configurations wait for a group that does not follow them. */
+  /** Too many configurations are incomplete, or the store is being repaired. */
   | 'busy';
 
 const ERRORS: readonly ControllerError[] = [
@@ -252,7 +252,7 @@ const ERRORS: readonly ControllerError[] = [
 const OK = 0;
 
 export type ChangeResult =
-  /** The configuration in which it is so; `isNew`: this change made it. */
+  /** The configuration that reflects the change. `isNew` is true if this change created it. */
   { readonly ok: true; readonly number: number; readonly isNew: boolean } | ControllerRefusal;
 
 export interface ControllerRefusal {
@@ -265,16 +265,16 @@ export interface Found {
   readonly ok: true;
   readonly configuration: ShardConfiguration;
   readonly newest: number;
-  /** All up to this one are true: every shard is where it says. */
+  /** All shard moves up to this configuration have finished. */
   readonly complete: number;
 }
 
 export interface Progress {
   readonly newest: number;
   readonly complete: number;
-  /** The oldest that is kept. */
+  /** The oldest configuration that is still kept. */
   readonly oldest: number;
-  /** Up to where each group has come. */
+  /** The latest configuration that each group has settled. */
   readonly settled: readonly (readonly [gid: GroupId, number: number])[];
 }
 
@@ -330,14 +330,14 @@ export function encodePlacement({ number, text }: Placement): Uint8Array {
   return new ByteWriter(16 + text.length).u8(OK).number(number).text(text).finish();
 }
 
-/** An empty text: there is none that is newer. */
+/** `text` is empty if there is no newer placement. */
 export function decodePlacement(result: Uint8Array): Placement {
   const reader = new ByteReader(result);
   if (reader.u8() !== OK) throw new MalformedMessage('no placement');
   return { number: reader.count(), text: reader.text() };
 }
 
-/** None: nobody knows the group any more. */
+/** Returns an empty list if the controller does not know the group. */
 export function decodeServers(result: Uint8Array): readonly string[] {
   const reader = new ByteReader(result);
   if (reader.u8() !== OK) throw new MalformedMessage('no addresses');

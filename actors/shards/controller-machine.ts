@@ -49,15 +49,15 @@ import {
 import { LoadReports, type ShardRates, sorted } from './load-reports.js';
 
 export interface ControllerOptions {
-  /** How many shards there are, for ever. */
+  /** The number of shards. It can never change. */
   readonly shards: number;
-  /** So many configurations are kept at least; default 1024. */
+  /** The minimum number of configurations to keep; default 1024. */
   readonly historyMin?: number;
-  /** Changes are refused while so many are not complete; default 1024. */
+  /** Changes are rejected while this many configurations are incomplete; default 1024. */
   readonly pendingMax?: number;
 }
 
-/** What an observer sees of the controller. */
+/** The controller's state as reported to observers such as the visualizer. */
 export interface ShownController {
   readonly type: 'controller';
   readonly newest: ShardConfiguration;
@@ -66,7 +66,7 @@ export interface ShownController {
 
 const HISTORY_MIN = 1024;
 const PENDING_MAX = 1024;
-/** The first had no placement. */
+/** Version 1 has no placement. */
 const SNAPSHOT_VERSIONS = [1, 2];
 const SNAPSHOT_VERSION = 2;
 const AS_MADE: Placement = { number: 0, text: '' };
@@ -79,19 +79,18 @@ interface LoadReport {
 }
 
 /**
- * The policy of the history: the newest `historyMin` configurations are kept, and every one that a
- * group may still have to follow. What can pile up so is bounded by refusing changes (`busy`) while
- * `pendingMax` are not complete.
+ * The history keeps the newest `historyMin` configurations, plus any that a group may still need.
+ * It stays bounded because changes fail with `busy` while `pendingMax` are incomplete.
  */
 export class ControllerMachine implements StateMachine {
   readonly #historyMin: number;
   readonly #pendingMax: number;
   /** Consecutive; the last is the newest. */
   #history: ShardConfiguration[];
-  /** By group, for those that still take part. */
+  /** The latest settled configuration of each group that is still involved. */
   readonly #settled = new Map<GroupId, number>();
   readonly #loads = new LoadReports();
-  /** Groups that have left and changed their members since; others still take shards from them. */
+  /** New addresses of groups that have left but may still have shards to hand over. */
   readonly #left = new Map<GroupId, readonly string[]>();
   #complete = 0;
   #placement = AS_MADE;
@@ -111,7 +110,7 @@ export class ControllerMachine implements StateMachine {
     return this.#history.at(-1) as ShardConfiguration;
   }
 
-  /** All up to this one are true, as far as the groups have said. */
+  /** The latest configuration that all groups involved have reported as settled. */
   get complete(): number {
     return this.#complete;
   }
@@ -124,7 +123,7 @@ export class ControllerMachine implements StateMachine {
     return this.#layout;
   }
 
-  /** That configuration, while it is kept. */
+  /** The configuration with this number, if it is still in the history. */
   at(number: number): ShardConfiguration | undefined {
     return this.#history[number - this.oldest];
   }
@@ -191,7 +190,7 @@ export class ControllerMachine implements StateMachine {
     this.#layout = layout?.version === LAYOUT_VERSION ? layout : undefined;
   }
 
-  /** A seam for the simulator: what a change makes of the newest configuration. */
+  /** Computes the next configuration. The simulator overrides this to inject bugs. */
   protected next(...args: Parameters<typeof changed>): ReturnType<typeof changed> {
     return changed(...args);
   }
@@ -287,7 +286,9 @@ export class ControllerMachine implements StateMachine {
     return encodeChanged(configuration.number, isNew);
   }
 
-  /** A group that is in no configuration any more may still have shards to hand over. */
+  /**
+   * Updates the addresses of a group that has left, since it may still have shards to hand over.
+   */
   #readdressLeft(change: Extract<Change, { type: 'readdress' }>): boolean {
     const { gid } = change;
     const latest = this.#history.findLast((it) => groupIn(it, gid) !== undefined);
@@ -297,7 +298,7 @@ export class ControllerMachine implements StateMachine {
     return result.ok;
   }
 
-  /** Not while shards are on their way: what is measured then says little. */
+  /** Handles a load report. Reports are ignored during moves, which distort the measurements. */
   #relieve({ gid, number, rates }: LoadReport): Uint8Array {
     const { newest } = this;
     if (number !== newest.number || number !== this.#complete) return encodeChanged(number, false);
@@ -308,7 +309,7 @@ export class ControllerMachine implements StateMachine {
     return encodeChanged(this.newest.number, result?.ok === true);
   }
 
-  /** Two that were made of the same one would each undo what the other has done. */
+  /** Compare-and-set: two placements derived from the same one would overwrite each other. */
   #place(placement: Placement): Uint8Array {
     const { number } = this.#placement;
     if (placement.number !== number + 1 || this.#layout !== undefined) {
@@ -324,7 +325,7 @@ export class ControllerMachine implements StateMachine {
   }
 
   #settle(gid: GroupId, number: number): Uint8Array {
-    // What a stranger says is forgotten at once.
+    // A report from a group that is not involved is dropped again by `#forget`.
     if (number <= this.newest.number && number > (this.#settled.get(gid) ?? 0)) {
       this.#settled.set(gid, number);
       this.#advance();
@@ -332,7 +333,7 @@ export class ControllerMachine implements StateMachine {
     return encodeChanged(this.#complete, false);
   }
 
-  /** A configuration is complete when all that are in it, or were before it, have settled it. */
+  /** A configuration is complete once all groups in it or in its predecessor have settled it. */
   #advance(): void {
     for (;;) {
       const before = this.at(this.#complete);

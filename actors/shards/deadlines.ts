@@ -1,8 +1,10 @@
 /**
- * The deadlines of a client's requests. One timer runs, to the earliest or for a tenth of a second;
- * when it fires, all that is open is looked at. A request that ends in time costs nothing more.
+ * Enforces the deadlines of a client's requests with a single timer. The timer fires at the
+ * earliest deadline, or after 100 ms at most, and then all open requests are checked. A request
+ * that finishes in time needs no timer of its own.
  *
- * Time in which the thread stood still does not count: the answers may lie in its mailbox.
+ * Time during which the thread was stalled does not count, because the replies may already be in
+ * its mailbox.
  */
 import type { Micros } from '../ports.js';
 import type { ShardRequest, TimeLimit } from './shard-queue.js';
@@ -18,18 +20,18 @@ export interface OpenRequests {
 }
 
 const NEVER = Number.POSITIVE_INFINITY;
-/** No timer is longer: one that outlasts its requests would keep a program from ending. */
+/** The longest timer delay. A longer timer could keep the process alive after its last request. */
 const DELAY_MICROS_MAX: Micros = 100_000;
-/** A timer that is later than that has found a thread that stood still. */
+/** A timer that fires later than this means that the thread was stalled. */
 const STILL_MICROS: Micros = 100_000;
-/** The next look waits so long for each request of this one: looks take little of the time. */
+/** The minimum delay between scans, per open request. It bounds the CPU share of scanning. */
 const MICROS_PER_REQUEST: Micros = 1;
 
 export class Deadlines {
   readonly #host: DeadlinesHost;
   readonly #requests: OpenRequests;
   #lookAt: Micros = NEVER;
-  /** The last look came after a standstill, and spared somebody whose time was over. */
+  /** The last scan followed a stall and gave an expired request extra time. */
   #hasSpared = false;
 
   constructor(host: DeadlinesHost, requests: OpenRequests) {
@@ -37,7 +39,7 @@ export class Deadlines {
     this.#requests = requests;
   }
 
-  /** Its time begins now. */
+  /** Starts the request's timeout. */
   set(request: ShardRequest, limit: TimeLimit): void {
     const now = this.#host.now();
     request.askedAt = now;
@@ -56,7 +58,8 @@ export class Deadlines {
     const lateMicros = now - this.#lookAt;
     this.#lookAt = NEVER;
     const wasStill = lateMicros > STILL_MICROS;
-    // The mailbox comes first; not twice in a row, or an overloaded thread would end nobody.
+    // Let the mailbox drain first. Not twice in a row, or an overloaded thread would never time
+    // out.
     const spares = wasStill && !this.#hasSpared;
     const open = this.#requests.open();
     let next = NEVER;

@@ -1,7 +1,7 @@
 /**
- * What the replicas of a group are asked: operations on a shard by clients, and the steps of a move
- * by the group's own leader and by other groups'. An operation is a whole batch of the shard's own
- * (`actors/rsm/wire.ts`), so that sessions are the shard's and move with it.
+ * The binary encoding of a group's commands and queries: client operations on a shard, and the
+ * steps of a shard move. An operation wraps a whole batch for the shard's own state machine
+ * (`actors/rsm/wire.ts`), so client sessions belong to the shard and move with it.
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { ChunkKind } from '../../machines/shards/shard.js';
@@ -28,25 +28,25 @@ export interface ShardInConfiguration {
   readonly number: number;
 }
 
-/** A piece of a copy of a shard. */
+/** One chunk of a copy of a shard. */
 export interface Chunk {
-  /** Which copy: no other, of whichever leader of the source, has this number. */
+  /** The copy's id, which is unique across all leaders of the source group. */
   readonly copy: number;
   readonly at: number;
   readonly kind: ChunkKind;
-  /** For `content` as `snapshot()` gives it; for `entries` see `shard-copy.ts`. */
+  /** Snapshot bytes for `content` chunks. For `entries` chunks, see `shard-copy.ts`. */
   readonly bytes: Uint8Array;
 }
 
 const CHUNK_KINDS: readonly ChunkKind[] = ['content', 'contentEnd', 'entries', 'entriesEnd'];
 
 export type GroupCommand =
-  /** `entry` is a view. */
+  /** `entry` is a view of the command's bytes, not a copy. */
   | { readonly type: 'operate'; readonly shard: Shard; readonly entry: Uint8Array }
   | { readonly type: 'configure'; readonly configuration: ShardConfiguration }
   /** A step of a repair (`machines/topology/repair.ts`). The result is the group's status. */
   | { readonly type: 'reset'; readonly configuration: ShardConfiguration }
-  /** Its bytes are a view. */
+  /** `chunk.bytes` is a view of the command's bytes, not a copy. */
   | ({ readonly type: 'chunk'; readonly chunk: Chunk } & ShardInConfiguration)
   | ({ readonly type: 'sourceDeleted' } & ShardInConfiguration)
   | ({ readonly type: 'freeze'; readonly next: NextChunk } & ShardInConfiguration)
@@ -57,16 +57,16 @@ export type GroupQuery =
   | ({ readonly type: 'pull'; readonly wanted: WantedChunk } & ShardInConfiguration)
   | { readonly type: 'status' };
 
-/** Which chunk of which copy comes next. */
+/** Identifies the next chunk of a copy. */
 export type NextChunk = Pick<Chunk, 'copy' | 'at'>;
 
-/** `copy` 0: the first chunk of a new one. */
+/** A request for a chunk. `copy` 0 asks the source to start a new copy. */
 export interface WantedChunk extends NextChunk {
-  /** What was executed since is told only to whom has the content. */
+  /** True for a snapshot chunk. Entries can be requested only after the whole snapshot. */
   readonly isContent: boolean;
 }
 
-/** What stands before a shard's batch, or its queries. */
+/** The size of the header before a shard's batch or queries. */
 export const SHARD_HEAD_BYTES = 5;
 
 export function writeOperateHead(writer: ByteWriter, shard: Shard): ByteWriter {
@@ -90,7 +90,7 @@ export function encodeReset(configuration: ShardConfiguration): Uint8Array {
   return writer.finish();
 }
 
-/** In two parts: the content is not copied for its head. */
+/** Returns the header and the chunk separately, to avoid copying the chunk. */
 export function encodeChunk(
   { shard, number }: ShardInConfiguration,
   chunk: Chunk,
@@ -115,7 +115,7 @@ export function encodeSourceDeleted(of: ShardInConfiguration): Uint8Array {
   return step(SOURCE_DELETED, of);
 }
 
-/** To the source: the new owner has nearly all of it. The answer may be the next chunk. */
+/** Asks the source to freeze the shard. The reply may carry the next chunk. */
 export function encodeFreeze(
   { shard, number }: ShardInConfiguration,
   { copy, at }: NextChunk,
@@ -124,7 +124,7 @@ export function encodeFreeze(
   return writer.number(copy).u32(at).finish();
 }
 
-/** To the source: the new owner has committed all of it. */
+/** Asks the source to delete the shard, after the new owner has committed all of it. */
 export function encodeDelete(of: ShardInConfiguration): Uint8Array {
   return step(DELETE, of);
 }
@@ -133,7 +133,7 @@ function step(kind: number, { shard, number }: ShardInConfiguration): Uint8Array
   return new ByteWriter(16).u8(kind).u32(shard).number(number).finish();
 }
 
-/** Throws `MalformedMessage` on what no client of this version has sent. */
+/** Throws `MalformedMessage` if the bytes are not a valid command. */
 export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
@@ -144,7 +144,7 @@ export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
   if (kind === CHUNK) return { type: 'chunk', ...of, chunk: readChunk(reader) };
   if (kind === SOURCE_DELETED) return { type: 'sourceDeleted', ...of };
   if (kind === FREEZE) {
-    // An entry of an older log says no more: no copy has the number 0.
+    // Entries from older releases end here. Copy id 0 matches no copy.
     const next = reader.isAtEnd ? { copy: 0, at: 0 } : { copy: reader.count(), at: reader.u32() };
     return { type: 'freeze', ...of, next };
   }
@@ -156,7 +156,7 @@ export function writeAskHead(writer: ByteWriter, shard: Shard): ByteWriter {
   return writer.u8(ASK).u32(shard);
 }
 
-/** `queries` as `encodeQueries` makes them. */
+/** `queries` is the output of `encodeQueries`. */
 export function encodeAsk(shard: Shard, queries: Uint8Array): Uint8Array {
   const writer = new ByteWriter(SHARD_HEAD_BYTES + queries.length);
   return writeAskHead(writer, shard).raw(queries).finish();
@@ -189,36 +189,36 @@ export function decodeGroupQuery(bytes: Uint8Array): GroupQuery {
   throw new MalformedMessage(`a query of kind ${kind}`);
 }
 
-/** What a group says of a shard on the move that it does not serve: whom to ask. */
+/** A redirect for a moving shard: the group that the client should try instead. */
 export interface Elsewhere {
   readonly gid: GroupId;
-  /** That group is its new owner, and only it will serve it. False: it still has it, perhaps. */
+  /** True if `gid` is the new owner. False if it is the source, which may still serve the shard. */
   readonly isNew: boolean;
 }
 
-/** Stands in the place of a leader (`BatchStatus`, `misrouted`). */
+/** Encodes a redirect. A `misrouted` reply (`BatchStatus`) carries it in the leader field. */
 export function textOfElsewhere({ gid, isNew }: Elsewhere): string {
   return `${isNew ? 'to' : 'from'} ${gid}`;
 }
 
-/** Undefined: the group does not know, or no group of this version has said it. */
+/** Parses a redirect. Returns undefined if there is none or its format is unknown. */
 export function elsewhereIn(text: string | null): Elsewhere | undefined {
   const [, where, gid] = /^(to|from) (\d+)$/.exec(text ?? '') ?? [];
   return gid === undefined ? undefined : { gid: Number(gid), isNew: where === 'to' };
 }
 
-/** `bytes`: the chunk at hand, a view. */
+/** `bytes` is a view of the chunk being applied. */
 export interface StepContext extends ApplyContext {
   readonly bytes?: Uint8Array;
 }
 
-/** The answer to a step of a move. */
+/** The result of a step of a shard move. */
 export type StepResult =
-  /** It is so now, or was so already. */
+  /** The step has taken effect, now or earlier. */
   | 'done'
-  /** The group has not come to that configuration, or the step before is missing. */
+  /** The group has not reached this configuration, or an earlier step is missing. */
   | 'notYet'
-  /** The group has gone on: the move is over. */
+  /** The step is obsolete: the group is past this move, or no longer has this copy. */
   | 'over'
   | 'invalid';
 
@@ -242,14 +242,14 @@ export function encodePulled(chunk: Chunk): Uint8Array {
     .finish();
 }
 
-/** The bytes are a view. A step that was done may have no chunk for an answer. */
+/** Returns a chunk whose bytes are a view of `result`, or the status if there is no chunk. */
 export function decodePulled(result: Uint8Array): Chunk | StepResult {
   const status = decodeStepResult(result);
   const isChunk = status === 'done' && result.length > 1;
   return isChunk ? readChunk(new ByteReader(result.subarray(1))) : status;
 }
 
-/** What a group says of itself. */
+/** A group's current configuration and the states of its shards. */
 export interface GroupStatus {
   readonly gid: GroupId;
   readonly number: number;

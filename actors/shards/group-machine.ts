@@ -1,7 +1,7 @@
 /**
- * The state machine of a group of the sharded store: its configuration, and each shard's chart and
- * content. All that changes a shard here is an entry of the group's log, also what other groups
- * ask, and whether an operation is executed is decided when its entry is applied (J1).
+ * The replicated state machine of a shard group: its configuration, and the state and content of
+ * each shard. Every change to a shard is an entry in the group's log, including requests from other
+ * groups. Ownership is checked when an operation is applied, not when it is received (J1).
  */
 import {
   emptyConfiguration,
@@ -43,7 +43,7 @@ import { memoryUseOf, resultsOf, ShardSlot } from './shard-slot.js';
 import { ShardTimes, timeIn, unixMicrosAt } from './shard-time.js';
 import { encodedStatus, type ShownGroup, shownGroup } from './shown-group.js';
 
-/** What a shard holds: any state machine. It is told how many shards there are. */
+/** Creates the state machine of one shard. `shards` is the total number of shards. */
 export type CreateContent = (shard: Shard, shards: number) => StateMachine;
 
 export interface GroupOptions {
@@ -60,9 +60,9 @@ export class GroupMachine implements StateMachine {
   readonly slots: readonly ShardSlot[];
   readonly #options: GroupOptions;
   #configuration: ShardConfiguration;
-  /** The configuration before this one: it says where groups are that have left since. */
+  /** The previous configuration, which has the addresses of groups that have just left. */
   #before: ShardConfiguration;
-  /** Shards that are not settled. */
+  /** The number of shards that are not settled. */
   #moving = 0;
   /** Whether content was dropped since the last snapshot. */
   #hasDropped = false;
@@ -81,7 +81,7 @@ export class GroupMachine implements StateMachine {
     return this.#configuration;
   }
 
-  /** The configuration is true, as far as it concerns this group. */
+  /** Whether this group has finished all of its moves for the current configuration. */
   get isSettled(): boolean {
     return this.#moving === 0;
   }
@@ -91,19 +91,19 @@ export class GroupMachine implements StateMachine {
     return this.isSettled ? this.#configuration.number : this.#configuration.number - 1;
   }
 
-  /** Whether the group has no shard, nor is to get one, and its configuration does not name it. */
+  /** Whether the group is absent from its configuration, and neither holds nor expects a shard. */
   get isOutside(): boolean {
-    // What it has just handed over concerns nobody once a later configuration is complete.
+    // A shard in `deleting` counts as empty: no group asks about it once the move is complete.
     const isEmpty = this.slots.every((slot) => !slot.content && isSettled(slot.state));
     return isEmpty && groupIn(this.#configuration, this.gid) === undefined;
   }
 
-  /** What its shards were asked in this life of the replica; no part of the replicated state. */
+  /** Operations executed by this replica since it started. Not replicated. */
   get operationCount(): number {
     return this.slots.reduce((sum, { operations }) => sum + operations, 0);
   }
 
-  /** The replicas of a group, as this one knows them. */
+  /** The replica addresses of a group, from the current or the previous configuration. */
   serversOf(gid: GroupId): readonly string[] {
     const group = groupIn(this.#configuration, gid) ?? groupIn(this.#before, gid);
     return group?.servers ?? [];
@@ -113,7 +113,7 @@ export class GroupMachine implements StateMachine {
     try {
       return this.execute(decodeGroupCommand(bytes), context);
     } catch (error) {
-      // All replicas agree that it means nothing.
+      // Every replica rejects a malformed entry in the same way, so their states stay equal.
       if (error instanceof MalformedMessage) return NOT_EXECUTED;
       throw error;
     }
@@ -166,7 +166,7 @@ export class GroupMachine implements StateMachine {
   readonly memoryUse = () => memoryUseOf(this.slots);
   readonly dueMicros = (offsetMicros = 0) => this.#times.dueMicros(offsetMicros);
 
-  /** What has moved away is to go from the disk, too; once for all shards of a configuration. */
+  /** Requests one snapshot after all moves finish, to free the disk space of deleted shards. */
   hasShrunk(): boolean {
     return this.#hasDropped && this.isSettled;
   }
@@ -192,18 +192,18 @@ export class GroupMachine implements StateMachine {
     });
   }
 
-  // ---- seams for the simulator
+  // ---- methods that the simulator overrides to inject bugs
 
-  /** Whether the next configuration may begin: not while shards are on their way (J4). */
+  /** Whether `configuration` may start. It must wait for all current moves to finish (J4). */
   protected isReadyFor(configuration: ShardConfiguration): boolean {
     const { number } = this.#configuration;
     if (configuration.number === number + 1) return this.isSettled;
-    // What happened before it joined does not concern it, and may be forgotten.
+    // An outside group may skip configurations without it, which the controller may have dropped.
     const isOver = configuration.number > number && groupIn(configuration, this.gid) === undefined;
     return isOver && this.isOutside;
   }
 
-  /** The sessions of one shard: they move with it (J3). */
+  /** Creates a session table. Each shard has its own, which moves with the shard (J3). */
   protected sessions(): Sessions {
     return new Sessions(this.#options.sessionTtlMicros);
   }
@@ -226,12 +226,12 @@ export class GroupMachine implements StateMachine {
     return 'done';
   }
 
-  /** The content of a shard that is served here; undefined when another group has it. */
+  /** The shard's content if this group serves it, otherwise undefined. */
   protected servingAt(shard: Shard): Replicated | undefined {
     return this.slots[shard]?.serving;
   }
 
-  /** Whether the content may be handed over: also while this group waits for shards (J12). */
+  /** A group hands over shards even while it waits for others, or moves could deadlock (J12). */
   protected mayHandOver(): boolean {
     return true;
   }
@@ -246,15 +246,15 @@ export class GroupMachine implements StateMachine {
   }
 
   /**
-   * What a command may change beside its own shard: all shards, if the group has all for itself. Of
-   * one that is offered to another group a copy may be under way, and whoever has the copy executes
-   * what follows without the other shards (J16).
+   * The state machines that a cross-shard command may use: all shards, provided that this group
+   * owns them all and none is moving. The destination of a move replays entries on that shard
+   * alone, so it could not reproduce a cross-shard command (J16).
    */
   protected wholeAt(unixMicros: number): Whole | undefined {
     return this.#times.wholeAt(unixMicros);
   }
 
-  /** One entry for one shard. */
+  /** Applies one event to a shard's statechart and returns the effects. */
   protected step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
     const slot = this.slots[shard] as ShardSlot;
     const [state, effects] = stepShard(slot.state, event);
@@ -290,7 +290,7 @@ export class GroupMachine implements StateMachine {
     return results && encodeResults(results);
   }
 
-  /** While it moves whoever asks is told where it may be; otherwise the controller knows. */
+  /** Rejects an operation. For a moving shard, the reply names the other group in the move. */
   #misrouted(shard: Shard): Uint8Array {
     const { value, context } = this.slots[shard]?.state ?? ABSENT;
     if (value === 'absent') return encodeRefused('misrouted', null);
@@ -300,7 +300,7 @@ export class GroupMachine implements StateMachine {
 
   // ---- moves
 
-  /** The answer is what is left of the copy: it saves the new owner a round, while clients wait. */
+  /** Freezes a shard. The reply carries the next chunk, saving a round trip while clients wait. */
   #freeze(of: ShardInConfiguration, next: NextChunk, context: ApplyContext): Uint8Array {
     const { shard, number } = of;
     this.#take(of, { type: 'freezeAsked', number }, context);
@@ -338,7 +338,7 @@ export class GroupMachine implements StateMachine {
     const { shard, number } = command;
     this.#take(command, { type: 'deleteAsked', number }, context);
     const result = this.#stageOf(shard, number, 'deleting');
-    // The new owner asks, and has the content: it may be gone here already.
+    // A delete for a finished move succeeds, because the shard was already deleted.
     return result === 'over' ? 'done' : result;
   }
 
@@ -364,12 +364,12 @@ export class GroupMachine implements StateMachine {
     return typeof chunk === 'string' ? encodeStepResult(chunk) : encodePulled(chunk);
   }
 
-  /** Whoever takes a copy of the shard is to execute that, too. */
+  /** Records an applied entry, so that the destination of a move can replay it. */
   protected note(shard: Shard, context: ApplyContext, entry?: Uint8Array): void {
     this.slots[shard]?.note(context, entry);
   }
 
-  /** The office has ended: whoever leads next is asked for others. */
+  /** Drops all copies when this replica steps down. The next leader starts new ones. */
   dropCopies(): void {
     for (const slot of this.slots) slot.dropCopy();
   }
@@ -394,7 +394,7 @@ export class GroupMachine implements StateMachine {
         slot.content = this.#empty(shard);
         break;
       case 'freeze':
-        // What was read here by this group's time must hold in the next group too.
+        // Advance the shard's clock, so that expirations seen here also hold in the next group.
         if (slot.content !== undefined) this.#pass(shard, slot.content, context);
         break;
       case 'discard':

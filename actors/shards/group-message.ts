@@ -1,4 +1,4 @@
-/** A group as one client sees it, and one attempt to have it execute what was gathered. */
+/** A client's state for one group, and the batched messages that it sends to that group. */
 import { firstRoute, type Miss, type Route } from '../../machines/rsm/route.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import { ByteWriter, briefBytes } from '../codec/bytes.js';
@@ -16,17 +16,17 @@ import type { Part, ShardQueue } from './shard-queue.js';
 
 export class Group {
   readonly gid: GroupId;
-  /** Which of its replicas is asked. */
+  /** Tracks which replica to send to. */
   route: Route;
-  /** All of them were asked in vain: nothing leaves for a while. */
+  /** Backoff: every replica was tried without success, so nothing is sent for a while. */
   isPausing = false;
-  /** So it was since the controller last answered: its shards may be elsewhere. */
+  /** Every replica has failed since the controller last replied. The shards may have moved. */
   isSilent = false;
   readonly reads = new BatchPolicy();
   readonly writes = new BatchPolicy();
-  /** These have more for it. */
+  /** The shard queues that have requests for this group. */
   readonly waiting = new Set<ShardQueue>();
-  /** Sent, and somebody waits for the answer. */
+  /** The messages in flight. */
   out: readonly GroupMessage[] = [];
 
   constructor(gid: GroupId, nodes: readonly Address[]) {
@@ -38,7 +38,7 @@ export class Group {
     return isRead ? this.reads : this.writes;
   }
 
-  /** How many queries, or commands, wait for it. */
+  /** The number of queries (or commands) waiting to be sent to this group. */
   gathered(isRead: boolean): number {
     let count = 0;
     for (const queue of this.waiting) count += queue.countOf(isRead);
@@ -46,13 +46,13 @@ export class Group {
   }
 }
 
-/** Who is told how a message has ended. */
+/** Receives the outcome of a message. */
 export interface MessageSender {
   answered(message: GroupMessage, from: Address, payload: Uint8Array): void;
   missed(message: GroupMessage, miss: Miss): void;
 }
 
-/** Parts that leave for one replica together: one read of the group, or one entry of its log. */
+/** A batch of parts for one replica. It becomes one read or one log entry in the group. */
 export class GroupMessage implements Call {
   readonly #sender: MessageSender;
   readonly group: Group;
@@ -61,12 +61,12 @@ export class GroupMessage implements Call {
   readonly sentAt: Micros;
   /** In the order of their results. */
   readonly parts: readonly Part[];
-  /** How many requests they have. */
+  /** The total number of requests in the parts. */
   readonly count: number = 0;
-  /** Those that have not been given up, and the queues that wait for a session. */
+  /** The requests that have not timed out, plus the parts that open a session. */
   waiterCount = 0;
 
-  /** All parts are queries, or none is. */
+  /** The parts must be either all queries or all commands. */
   constructor(sender: MessageSender, group: Group, parts: readonly Part[], sentAt: Micros) {
     this.#sender = sender;
     this.group = group;
@@ -85,7 +85,7 @@ export class GroupMessage implements Call {
     return this.isRead ? 'rsmRead' : 'rsmSubmit';
   }
 
-  /** The group's commands have no session: those of its shards are within them. */
+  /** The outer batch has no session. Each part carries the session of its shard. */
   encode(): Uint8Array {
     const { isRead, parts } = this;
     const headBytes = isRead ? QUERY_HEAD_BYTES : COMMAND_HEAD_BYTES;

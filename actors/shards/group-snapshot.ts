@@ -1,6 +1,6 @@
 /**
- * The snapshot of a group: its configurations, the charts of its shards, and their contents, each
- * in chunks of the state as it was when the snapshot was taken.
+ * The snapshot format of a group: its configurations, the state of each shard, and each shard's
+ * content. It is written in chunks, which all reflect the moment when the snapshot was taken.
  */
 import type { Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { SHARD_VALUES } from '../../machines/shards/shard.js';
@@ -13,7 +13,7 @@ import { readConfiguration, writeConfiguration } from './configuration-codec.js'
 import type { ShardSlot } from './shard-slot.js';
 
 const SNAPSHOT_VERSION = 1;
-/** Behind the last chunk of a content. */
+/** Marks the end of a shard's chunks. */
 const END = 0xffff_ffff;
 const SMALL_BYTES = 4096;
 
@@ -32,7 +32,7 @@ export function writeGroupSnapshot(
     head.u32(staged.length);
   }
   const staged = slots.map((slot) => [...slot.staged]);
-  // Frozen now, all of them; written whenever they are asked for.
+  // Capture all shards now. Their chunks are produced later, on demand.
   const contents = slots.map(({ content }) => content?.snapshot());
   return chunksOf(head.finish(), staged, contents);
 }
@@ -51,7 +51,7 @@ function* chunksOf(
   }
 }
 
-/** Each after its length; a large one is not copied for it, and its memory is used again. */
+/** Prefixes each chunk with its length. A large chunk is not copied, and its buffer is reused. */
 function* framed(
   pieces: Iterable<Uint8Array>,
 ): Generator<Uint8Array, void, Uint8Array | undefined> {
@@ -73,7 +73,7 @@ interface Configurations {
   readonly before: ShardConfiguration;
 }
 
-/** Fills the slots, a piece after the other; `done` is given the configurations. */
+/** Restores the slots from a stream of chunks, then calls `done` with the configurations. */
 export function groupRestoring(
   slots: readonly ShardSlot[],
   emptyOf: (shard: Shard) => Replicated,

@@ -1,13 +1,13 @@
-/** Measures what a group's shards are asked, so that the controller can move the hottest. */
+/** Measures each shard's operation rate, so that the controller can move hot shards. */
 import type { Shard } from '../../machines/shards/configuration.js';
 import type { Micros } from '../ports.js';
 import type { GroupMachine } from './group-machine.js';
 import type { ShardRates } from './load-reports.js';
 
 export interface LoadOptions {
-  /** How often the load is reported; 0: never, and no shard is moved because of it. */
+  /** The reporting interval. 0 turns off reports, and with them rebalancing by load. */
   readonly loadMicros: Micros;
-  /** A shard with fewer operations in a second counts as idle: to move it would cost more. */
+  /** A shard with fewer operations per second counts as idle, and is not worth moving. */
   readonly idleRate: number;
 }
 
@@ -16,7 +16,7 @@ const SECOND = 1_000_000;
 export class LoadMeter {
   readonly #machine: GroupMachine;
   readonly #options: LoadOptions;
-  /** The configuration in which it counts. */
+  /** The configuration of the current measurement. */
   #number: number | undefined;
   #since: Micros = 0;
   #before: readonly number[] = [];
@@ -26,7 +26,7 @@ export class LoadMeter {
     this.#options = options;
   }
 
-  /** Once in a while: the rates since the last time. Nothing is measured while shards move. */
+  /** Returns the rates once per interval. Returns undefined in between and while shards move. */
   measure(now: Micros): { number: number; rates: ShardRates } | undefined {
     const { loadMicros, idleRate } = this.#options;
     const { configuration, isSettled, slots } = this.#machine;
@@ -47,7 +47,7 @@ export class LoadMeter {
     return isWhole ? { number, rates } : undefined;
   }
 
-  /** Somebody else has led meanwhile. */
+  /** Discards the current measurement. Called when the replica steps down. */
   reset(): void {
     this.#number = undefined;
   }

@@ -1,20 +1,20 @@
 /**
- * What groups have told of the load of their shards, in the newest configuration. It is judged when
- * every group has told of it several times in a row, so a short burst moves nothing; and it begins
- * anew with each configuration, so what a move has brought about is measured before the next.
+ * Collects the groups' load reports for the newest configuration. Rebalancing waits for several
+ * reports from every group, so a short burst moves nothing. Reports are cleared at each new
+ * configuration, so the effect of one move is measured before the next.
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { relieve } from '../../machines/shards/load.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 
-/** Operations in a second; whole numbers. */
+/** Operations per second of each shard, as integers. */
 export type ShardRates = readonly (readonly [shard: Shard, rate: number])[];
 
 const REPORTS_MIN = 3;
 
 interface Report {
   count: number;
-  /** Each report counts for as much as all before it. */
+  /** An exponential moving average, in which the latest report has weight 1/2. */
   readonly rates: Map<Shard, number>;
 }
 
@@ -22,7 +22,7 @@ export class LoadReports {
   #number = 0;
   readonly #groups = new Map<GroupId, Report>();
 
-  /** The owners after rebalancing; undefined: all are well where they are, or nobody knows yet. */
+  /** Adds a report. Returns new owners, or undefined if balanced or there are too few reports. */
   take(
     { number, owners, groups }: ShardConfiguration,
     gid: GroupId,
@@ -70,7 +70,7 @@ export class LoadReports {
   }
 }
 
-/** In the order of their numbers, so that equal states are equal bytes. */
+/** Sorts by key, so that equal states serialize to equal bytes. */
 export function sorted<T>(map: ReadonlyMap<number, T>): (readonly [number, T])[] {
   return [...map].sort(([a], [b]) => a - b);
 }

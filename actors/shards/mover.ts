@@ -1,9 +1,10 @@
 /**
- * The driver of a group's moves: it runs with the group's leader, follows the controller's
- * configurations one by one, and brings to this group the shards that it is to have. It keeps
- * nothing that matters: it looks at the group's state, asks other groups, and proposes entries that
- * are harmless when they come twice or late. So a new leader begins anew where the log stands, and
- * two at once do no harm (J11).
+ * Drives a group's shard moves. It runs on the group's leader, follows the controller's
+ * configurations in order, and fetches the shards assigned to this group.
+ *
+ * It has no durable state: it reads the group's state, queries other groups, and proposes
+ * idempotent entries. A new leader can therefore resume from the log, and two movers that run at
+ * once do no harm (J11).
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
@@ -30,15 +31,15 @@ export interface MoverOptions extends LoadOptions {
   readonly controllers: readonly Address[];
   /** Identifies the group's generation to the controller; see `Follower`. */
   readonly generation?: string;
-  /** How often the controller is asked when there is nothing new. */
+  /** The interval at which the controller is polled for a new configuration. */
   readonly pollMicros: Micros;
-  /** A move that makes no progress for this long is begun anew. */
+  /** A move that makes no progress for this long is retried. */
   readonly retryMicros: Micros;
-  /** So many shards are taken from one group at a time. */
+  /** The maximum number of concurrent moves from one source group. */
   readonly movesMax: number;
-  /** So many chunks of a shard are under way at a time. */
+  /** The maximum number of chunks in flight per shard. */
   readonly windowChunks: number;
-  /** Content is taken no faster, from all groups together, while clients ask; see `Pace`. */
+  /** The rate limit for all incoming shards together, while clients are active; see `Pace`. */
   readonly bytesPerSecond: number;
 }
 
@@ -54,7 +55,7 @@ export const DEFAULT_MOVER: Omit<MoverOptions, 'controllers'> = {
 
 const CONTROLLER = 0;
 const CONTROLLER_NAME = 'controller';
-/** A group that has no configuration yet asks more often: those who start a store wait for it. */
+/** A group without a configuration polls faster, because the store's startup waits for it. */
 const FIRST_POLL_MICROS = 10_000;
 
 export class Mover implements LeaderWork {
@@ -66,14 +67,11 @@ export class Mover implements LeaderWork {
   #controllers: readonly Address[];
   #wake: () => void = () => {};
   #leads = false;
-  /** The moves of the configuration in force, by shard. */
+  /** The moves of the current configuration, by shard. */
   readonly #moves = new Map<Shard, ShardMove>();
-  /** The configuration that comes next, once the controller has told it. */
+  /** The next configuration, once it has been fetched from the controller. */
   #next: ShardConfiguration | undefined;
-  /**
-   * The present servers of the groups that take part in moves, and when the controller was asked
-   * for them.
-   */
+  /** The latest addresses of the source groups, and when each was last looked up. */
   readonly #servers = new Map<GroupId, readonly Address[]>();
   readonly #askedAt = new Map<GroupId, Micros>();
   #isAsking = false;
@@ -102,10 +100,10 @@ export class Mover implements LeaderWork {
     this.#peers.begin(incarnation, router, wake);
   }
 
-  /** The controller has other replicas. */
+  /** Updates the addresses of the controller's replicas. */
   readdress(controllers: readonly Address[]): void {
     this.#controllers = controllers;
-    // What it waits for was asked of replicas that may all be gone.
+    // Redirect pending requests, whose replicas may all be gone.
     if (this.#leads) this.#peers.of(CONTROLLER_NAME, controllers);
   }
 
@@ -167,12 +165,12 @@ export class Mover implements LeaderWork {
       return;
     }
     if (this.#isAsking || this.#now < this.#pollAt) return;
-    // A group that has nothing begins with what is true now: the history may be long, or forgotten.
+    // An outside group skips to the latest complete configuration; older ones may be dropped.
     if (this.#machine.isOutside) this.#look(NEWEST, number);
     else this.#look(number + 1, number);
   }
 
-  /** Asks for a configuration, to find the one that follows `number`. */
+  /** Queries configuration `asked`, in order to find the one to adopt after `number`. */
   #look(asked: number, number: number): void {
     this.#isAsking = true;
     const { generation } = this.#options;
@@ -221,8 +219,8 @@ export class Mover implements LeaderWork {
   }
 
   /**
-   * A group's members may have changed since the configuration that this one follows, all of them
-   * perhaps: while a move takes long the controller is asked where they are.
+   * Asks the controller for a source group's addresses when a move is slow. Any or all of its
+   * replicas may have been replaced since the current configuration.
    */
   #locate(gid: GroupId): void {
     const askedAt = this.#askedAt.get(gid);
@@ -233,14 +231,14 @@ export class Mover implements LeaderWork {
       const servers = result === undefined ? [] : decodeServers(result);
       if (servers.length === 0 || !this.#askedAt.has(gid)) return;
       this.#servers.set(gid, servers);
-      // What has been asked is asked of them, too.
+      // Redirect pending requests to the new addresses too.
       this.#peers.of(String(gid), servers);
     });
   }
 
   #move(): void {
     const { slots, configuration } = this.#machine;
-    /** The number of shards that are being taken, by source. */
+    /** The number of moves in progress, by source group. */
     const busy = new Map<GroupId, number>();
     const waiting: ShardMove[] = [];
     for (const [shard, slot] of slots.entries()) {
@@ -283,7 +281,7 @@ export class Mover implements LeaderWork {
     return move;
   }
 
-  // ---- seams for the simulator
+  // ---- methods that the simulator overrides to inject bugs
 
   /** One configuration at a time (J4). */
   protected mayFollow(isSettled: boolean): boolean {
@@ -298,7 +296,7 @@ export class Mover implements LeaderWork {
     this.#entries.push(encodeCommand(command));
   }
 
-  /** `done` is given undefined when there was no answer; the request may have been executed. */
+  /** `done` receives undefined if there was no reply. The request may still have been executed. */
   #ask(
     gid: GroupId,
     kind: RequestKind,

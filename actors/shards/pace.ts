@@ -1,12 +1,12 @@
 /**
- * How fast a group takes the content of shards while it is asked for other things, too: each byte
- * of it is written and synced by every replica, on the cores and disks that serve clients, so a
- * move at full speed would be felt by all shards that stay where they are.
+ * Limits the rate of incoming shard data while the group serves clients. Every replica writes and
+ * syncs each byte on the cores and disks that also serve clients, so a move at full speed would
+ * raise the latency of all other shards.
  */
 import type { Micros } from '../ports.js';
 
 const SECOND: Micros = 1_000_000;
-/** Who was asked nothing for so long takes content as fast as it comes. */
+/** The limit is lifted after this long without client operations. */
 const IDLE_MICROS: Micros = 200_000;
 
 export class Pace {
@@ -19,7 +19,7 @@ export class Pace {
     this.#bytesPerSecond = bytesPerSecond;
   }
 
-  /** `operations`: how many the group has executed until now. */
+  /** Records received bytes. `operations` is the group's total operation count so far. */
   took(sizeBytes: number, now: Micros, operations: number): void {
     if (operations !== this.#operations) this.#askedAt = now;
     this.#operations = operations;
@@ -28,7 +28,7 @@ export class Pace {
     this.#freeAt = Math.max(now, this.#freeAt) + micros;
   }
 
-  /** Until more may be asked for; 0: at once. */
+  /** The time until more data may be requested; 0 means now. */
   waitMicros(now: Micros): Micros {
     return Math.max(0, this.#freeAt - now);
   }

@@ -1,6 +1,6 @@
 /**
- * The clients of other groups, and of the controller, that a leader has while it leads. They send
- * over the replica's own router and hear through its mailbox; they keep no sessions.
+ * The clients that a group's leader uses to reach other groups and the controller. They share the
+ * replica's router and mailbox, and use no sessions.
  */
 import { firstCorrelation } from '../../machines/correlation.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
@@ -9,13 +9,13 @@ import { Patience } from '../rsm/patience.js';
 
 export type Peer = RsmClient;
 
-/** The timers of the leader's work: one of its own, and a pause for each client. */
+/** The mover's own timer. Each client also has a backoff timer. */
 export const MAIN_TIMER = 'work';
 const PAUSE_TIMER = 'work.pause.';
 
 const REQUEST_MICROS = 500_000;
 const PAUSES = { pauseMicrosMin: 10_000, pauseMicrosMax: 200_000 } as const;
-/** No session is opened: whatever is asked is harmless when it is done twice. */
+/** No session is needed, because all requests are idempotent. */
 const NO_SESSIONS = Number.MAX_SAFE_INTEGER;
 
 interface Sent {
@@ -40,14 +40,14 @@ export class Peers {
   readonly #waiting = new Set<RsmClient>();
   #count = 0;
 
-  /** `incarnation`: of the replica; 1 for its first life. */
+  /** `incarnation` is the replica's, starting at 1. It keeps correlation ids unique. */
   begin(incarnation: number, router: RouterPort, wake: () => void): void {
     this.#count = firstCorrelation(incarnation);
     this.#router = router;
     this.#wake = wake;
   }
 
-  /** The client of that name, which asks those nodes. */
+  /** Returns the client with this name, creating it or updating its addresses as needed. */
   of(name: string, nodes: readonly Address[]): Peer {
     const known = this.#clients.get(name);
     if (known !== undefined) {
@@ -93,12 +93,12 @@ export class Peers {
     const sent = this.#sent.get(correlation);
     this.#sent.delete(correlation);
     this.#patience.answered();
-    // What is kept of an answer outlives the turn.
+    // The receiver may keep parts of the payload after this turn.
     sent?.client.answered(sent.request, from, payload);
     return true;
   }
 
-  /** At the end of a turn: what was asked leaves, and pauses are timed. */
+  /** Sends the queued requests and sets backoff timers. Called at the end of a turn. */
   flush(now: Micros, timers: TimersPort): void {
     this.#now = now;
     for (const client of this.#waiting) client.flush();
@@ -107,7 +107,7 @@ export class Peers {
     this.#pauses.clear();
   }
 
-  /** The office has ended. */
+  /** Closes all clients. Called when the replica steps down. */
   close(): void {
     const clients = [...this.#clients.values()];
     this.#clients.clear();

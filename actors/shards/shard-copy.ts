@@ -1,11 +1,11 @@
 /**
- * A copy of a shard for its new owner, made while the shard is served: the content as it was when
- * the copy was begun, in chunks, and then what has been executed since. Whoever executes that too
- * has the same content, so only the last entries are missing when the shard is frozen, however
- * large it is.
+ * The source's side of a shard move. While the shard is still served, the new owner receives a
+ * snapshot in chunks, followed by the entries applied since. Replaying them yields the same
+ * content. Only the last few entries remain to be sent after the freeze, however large the shard
+ * is.
  *
- * It lives in the memory of the leader that was asked for it, and only there. When that leader is
- * gone the new owner begins another one; nothing in the log depends on it.
+ * A copy exists only in the memory of the source's leader. If that leader fails, the new owner
+ * starts another copy. The source's log does not depend on it.
  */
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -14,13 +14,13 @@ import type { ApplyContext } from '../rsm/state-machine.js';
 import type { Chunk, StepResult, WantedChunk } from './group-commands.js';
 
 export interface CopyLimits {
-  /** Chunks that may be asked for again, because an answer was lost. */
+  /** The number of recent chunks kept for retransmission. */
   readonly keptChunks: number;
-  /** One piece of content: a value may be larger than an entry of the log. */
+  /** The maximum size of a snapshot chunk. Larger pieces are split to fit in a log entry. */
   readonly contentBytesMax: number;
-  /** A chunk of entries has at most about this many bytes, or one entry. */
+  /** The maximum size of a chunk of entries, unless a single entry is larger. */
   readonly entriesBytes: number;
-  /** A new owner that does not keep up with what is written has to begin anew. */
+  /** If more bytes than this wait for the new owner, the copy is dropped and must restart. */
   readonly waitingBytesMax: number;
 }
 
@@ -31,23 +31,23 @@ const LIMITS: CopyLimits = {
   waitingBytesMax: 64 * 1024 * 1024,
 };
 
-/** Stands for an entry that says nothing but the time. */
+/** An empty entry, which only advances the time. */
 const NO_ENTRY = new Uint8Array();
 
 export class ShardCopy {
   readonly id: number;
-  /** That of the content when the copy was begun: Unix time may be set meanwhile. */
+  /** The shard's clock offset when the copy started. The copy is dropped if the offset changes. */
   readonly offsetMicros: number;
   readonly #limits: CopyLimits;
   readonly #content: Iterator<Uint8Array>;
-  /** What is left of the piece that came from there last. */
+  /** The unsent part of the latest piece from `#content`. */
   #piece: Uint8Array = NO_ENTRY;
-  /** The next chunk of the content: who takes one must know whether it is the last. */
+  /** The next snapshot chunk, read ahead so that the last chunk can be marked as such. */
   #ahead: Uint8Array | undefined;
-  /** Executed since, and in no chunk yet. */
+  /** Entries applied since the snapshot that are not in a chunk yet. */
   #entries: Uint8Array[] = [];
   #waitingBytes = 0;
-  /** The latest chunks. */
+  /** The most recent chunks, kept for retransmission. */
   readonly #kept: Chunk[] = [];
   #count = 0;
 
@@ -60,7 +60,7 @@ export class ShardCopy {
     this.#ahead = this.#pull();
   }
 
-  /** Nobody has more of it than the first chunk. */
+  /** Whether at most the first chunk has been sent. */
   get isFresh(): boolean {
     return this.#count <= 1;
   }
@@ -69,7 +69,7 @@ export class ShardCopy {
     return this.#waitingBytes > this.#limits.waitingBytesMax;
   }
 
-  /** An entry is being executed, or time passes without one. */
+  /** Records an applied entry, or only the passage of time if `entry` is omitted. */
   note({ index, timeMicros }: ApplyContext, entry: Uint8Array = NO_ENTRY): void {
     const writer = new ByteWriter(20 + entry.length).number(index).number(timeMicros);
     this.#entries.push(writer.bytes(entry).finish());
@@ -85,7 +85,7 @@ export class ShardCopy {
     return this.#keep(isEnd ? 'entriesEnd' : 'entries', bytes);
   }
 
-  /** What still holds its content as it was lets it go. It is asked no more afterwards. */
+  /** Releases the snapshot. The copy must not be used afterwards. */
   drop(): void {
     this.#content.return?.();
   }
@@ -97,7 +97,7 @@ export class ShardCopy {
       this.#ahead = this.#pull();
       chunk = this.#keep(this.#ahead === undefined ? 'contentEnd' : 'content', bytes);
     }
-    // Beyond the last: those before it say so.
+    // The request is past the last snapshot chunk. The requester learns that from `contentEnd`.
     return chunk?.at === at ? chunk : 'notYet';
   }
 
@@ -134,7 +134,7 @@ export class ShardCopy {
   }
 }
 
-/** Executes what a chunk of entries holds, as the source did. */
+/** Applies a chunk of entries exactly as the source did. */
 export function replay(content: Replicated, bytes: Uint8Array): void {
   const reader = new ByteReader(bytes);
   while (!reader.isAtEnd) {
@@ -145,7 +145,7 @@ export function replay(content: Replicated, bytes: Uint8Array): void {
   }
 }
 
-/** What made no sense to the source makes none here, as far as it came. */
+/** A malformed entry fails at the same point as on the source, so the contents stay equal. */
 function execute(content: Replicated, { index, timeMicros }: ApplyContext, entry: Uint8Array) {
   try {
     content.apply(index, entry, false, timeMicros);
@@ -154,7 +154,7 @@ function execute(content: Replicated, { index, timeMicros }: ApplyContext, entry
   }
 }
 
-/** Time passes in a shard without an operation. */
+/** Advances a shard's clock without applying an operation. */
 export function passTime(content: Replicated, { index, timeMicros }: ApplyContext): void {
   const { offsetMicros } = content;
   content.machine.advance?.({ index, timeMicros: content.advanceTo(timeMicros), offsetMicros });

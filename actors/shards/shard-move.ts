@@ -1,9 +1,9 @@
 /**
- * One shard on its way to this group, as the group's leader drives it: takes a copy of its content
- * while the source serves it, a few chunks ahead of what is in the log; then what was executed
- * since; and when little of that is left, has the source freeze the shard and takes the rest. When
- * all of it is committed here the source deletes what it has. Whatever does not come on for a while
- * is asked for again, from where the group's state stands.
+ * The destination's side of one shard move, run by its leader. It pulls a snapshot while the source
+ * keeps serving, a few chunks ahead of its own log, and then pulls the entries applied since. When
+ * few remain, it asks the source to freeze the shard and pulls the rest. Once everything is
+ * committed here, it asks the source to delete the shard. A stalled step is retried from the
+ * group's committed state.
  */
 import type { Micros } from '../ports.js';
 import type { RequestKind } from '../rsm/requests.js';
@@ -22,13 +22,13 @@ import type { ShardSlot } from './shard-slot.js';
 
 export interface MoveHost {
   now(): Micros;
-  /** Asks the source. Undefined: no answer. */
+  /** Sends a request to the source. `done` receives undefined if there was no reply. */
   ask(kind: RequestKind, bytes: Uint8Array, done: (result: Uint8Array | undefined) => void): void;
-  /** A command, in parts. */
+  /** Proposes one command, given as parts to concatenate. */
   propose(command: readonly Uint8Array[]): void;
-  /** Counts content that has come, of any shard. */
+  /** Counts received bytes against the rate limit that all moves share. */
   took(sizeBytes: number): void;
-  /** How long to wait before more content of any shard may be asked for. */
+  /** How long the rate limit delays the next request for snapshot chunks. */
   waitMicros(): Micros;
 }
 
@@ -37,16 +37,16 @@ export interface MoveLimits {
   readonly windowChunks: number;
 }
 
-/** A source that is not there yet is asked again after this share of the retry time. */
+/** A source that is not ready is asked again after `retryMicros` divided by this. */
 const NOT_YET_SHARE = 20;
-/** So much is left to execute when a shard is frozen: a few milliseconds' work. */
+/** A catch-up round of at most this size is short enough to freeze: a few milliseconds of work. */
 const REST_BYTES = 64 * 1024;
-/** A shard that is written faster than this group takes it is frozen after so many rounds. */
+/** A shard that is written faster than it can be copied is frozen after this many rounds. */
 const ROUNDS_MAX = 256;
-/** So many short rounds tell how long one takes; and after so many it is frozen anyway. */
+/** The minimum short rounds to measure before freezing, and the maximum to wait for a fast one. */
 const SHORT_ROUNDS_MIN = 3;
 const SHORT_ROUNDS_MAX = 16;
-/** Both groups are calm when the last round took no longer than so many times the quickest. */
+/** A round counts as fast if it takes at most this multiple of the fastest round. */
 const CALM_RATIO = 1.5;
 
 export class ShardMove {
@@ -54,28 +54,28 @@ export class ShardMove {
   protected readonly of: ShardInConfiguration;
   readonly #limits: MoveLimits;
   protected readonly host: MoveHost;
-  /** Whether the move is under way; other moves from the same source wait for it. */
+  /** Whether the move has started. Other moves from the same source wait for it. */
   hasBegun = false;
   #isAsking = false;
   #askAt: Micros = 0;
-  /** The number of the copy that is being taken; 0: none has been begun. */
+  /** The id of the copy being pulled; 0 before one has started. */
   #copy = 0;
-  /** Requests for chunks without an answer yet. */
+  /** The number of chunk requests in flight. */
   #openCount = 0;
-  /** The next chunk to ask for, and to propose. */
+  /** The next chunk to request, and the next chunk to propose. */
   #nextAsked = 0;
   #nextProposed = 0;
   readonly #came = new Map<number, Chunk>();
-  /** All of the content has been proposed. */
+  /** Whether all snapshot chunks have been proposed. */
   #isWhole = false;
-  /** Chunks of what was executed since, and the size of the latest. */
+  /** The number of catch-up rounds (chunks of entries), and the size of the latest. */
   #rounds = 0;
   #restBytes = 0;
-  /** When the latest began, and how long the short ones took until they were committed. */
+  /** The start of the latest round, and the time that each short round took to commit. */
   #roundAt: Micros = 0;
   #roundsMicros: Micros[] = [];
   #isFrozen = false;
-  /** The chunks in the log when the move last made progress, and the time of that. */
+  /** The number of applied chunks at the last sign of progress, and the time of it. */
   #seen = -1;
   #seenAt: Micros = 0;
 
@@ -101,7 +101,7 @@ export class ShardMove {
   #claim(now: Micros): void {
     this.#askStep(now, encodeDelete(this.of), () => {
       this.host.propose([encodeSourceDeleted(this.of)]);
-      // The entry may be refused, or lost with the office.
+      // Retry later in case the entry is rejected or lost in a leader change.
       this.#askAt = this.host.now() + this.#limits.retryMicros;
     });
   }
@@ -141,7 +141,7 @@ export class ShardMove {
     });
   }
 
-  /** Chunks of this copy that have been applied here. */
+  /** The number of chunks of this copy that the group has applied. */
   get #applied(): number {
     const { copy, chunks } = this.slot.state.context;
     return copy === this.#copy ? chunks : 0;
@@ -173,8 +173,8 @@ export class ShardMove {
   }
 
   /**
-   * Little is left, and a disk or a thread that stands still would not be felt twice: clients wait
-   * from here until all is committed.
+   * Whether to freeze now. Clients wait from the freeze until the last chunk commits, so prefer a
+   * moment when few entries remain and the last round shows no disk or thread stall.
    */
   #decideFreeze(now: Micros): boolean {
     if (this.#rounds === 0 || this.#restBytes > REST_BYTES) return this.#rounds >= ROUNDS_MAX;
@@ -186,7 +186,7 @@ export class ShardMove {
     return length >= (isCalm ? SHORT_ROUNDS_MIN : SHORT_ROUNDS_MAX);
   }
 
-  /** Chunks that were proposed have not come into the log: asks for them again. */
+  /** Requests chunks again because they were proposed but never applied. */
   #goBack(now: Micros): void {
     this.#seenAt = now;
     this.#came.clear();
@@ -194,7 +194,7 @@ export class ShardMove {
     this.#nextProposed = this.#applied;
   }
 
-  /** The source has lost the copy, with its leader. */
+  /** Restarts the move because the source dropped the copy, for example in a leader change. */
   #beginAnew(): void {
     this.#goBack(this.host.now());
     this.#copy = 0;
@@ -222,12 +222,12 @@ export class ShardMove {
       if (copy !== this.#copy || result === undefined) return;
       const chunk = decodePulled(result);
       if (chunk === 'over') this.#beginAnew();
-      // Otherwise it is beyond the last: those before it say so.
+      // Any other status means that the request was past the last snapshot chunk.
       else if (typeof chunk !== 'string') this.#take(chunk);
     });
   }
 
-  /** Its bytes are a view. */
+  /** Proposes chunks in order. An early chunk is copied and buffered, as its bytes are a view. */
   #take(chunk: Chunk): void {
     if (chunk.at > this.#nextProposed) {
       this.#came.set(chunk.at, { ...chunk, bytes: chunk.bytes.slice() });
@@ -254,6 +254,6 @@ export class ShardMove {
     this.proposed(kind === 'entriesEnd');
   }
 
-  /** A seam for the simulator: what is proposed is not committed (J6). */
+  /** A hook with which the simulator injects the bug of acting before the commit (J6). */
   protected proposed(_isLast: boolean): void {}
 }

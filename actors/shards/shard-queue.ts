@@ -1,7 +1,6 @@
 /**
- * A shard as one client sees it: which group it asks, what waits to be sent there, and its session,
- * which moves with the shard. What it asks together is a _part_: one command or one query of the
- * group, of which a turn has one for each shard.
+ * A client's state for one shard: the group to send to, the queued requests, and the session.
+ * Requests that are sent together form a _part_, which the group handles as one command or query.
  */
 import { type GroupId, NOBODY, type Shard } from '../../machines/shards/configuration.js';
 import type { ByteWriter } from '../codec/bytes.js';
@@ -26,15 +25,15 @@ import {
 import { SHARD_HEAD_BYTES, writeAskHead, writeOperateHead } from './group-commands.js';
 import type { GroupMessage } from './group-message.js';
 
-/** How long a request may take. Many may share one, and it may grow while they are under way. */
+/** A request's timeout. Requests can share one, and it may grow while they are in flight. */
 export interface TimeLimit {
   readonly micros: Micros;
 }
 
-/** What somebody asked of a shard, from then until its outcome. */
+/** A caller's request to a shard. */
 export class ShardRequest extends Request {
   readonly shard: Shard;
-  /** What it was sent in. */
+  /** The part that the request was sent in; undefined until it is sent. */
   part: Part | undefined;
   askedAt: Micros = 0;
   limit: TimeLimit | undefined;
@@ -45,14 +44,14 @@ export class ShardRequest extends Request {
   }
 }
 
-/** Sent, and sent again where the shard is then, until it is answered or nobody waits for it. */
+/** A batch for one shard. It is resent to the shard's current owner until answered or abandoned. */
 export class Part {
   readonly queue: ShardQueue;
   readonly kind: RequestKind | 'open';
   readonly session: ClientSession | undefined;
   /** In the order of their results. */
   requests: readonly ShardRequest[];
-  /** What it is out in. */
+  /** The message that carries this part, while it is in flight. */
   message: GroupMessage | undefined;
 
   constructor(
@@ -71,12 +70,12 @@ export class Part {
     return this.kind === 'read';
   }
 
-  /** Nobody waits for it. */
+  /** Whether all of its requests have ended. */
   get isOver(): boolean {
     return this.kind !== 'open' && this.requests.every(({ isOver }) => isOver);
   }
 
-  /** What `write` writes. */
+  /** The number of bytes that `write` produces. */
   get sizeBytes(): number {
     if (this.kind === 'open') return SHARD_HEAD_BYTES + HEAD_BYTES;
     const headBytes = this.isRead ? QUERY_HEAD_BYTES : COMMAND_HEAD_BYTES;
@@ -85,7 +84,7 @@ export class Part {
     return sizeBytes;
   }
 
-  /** The command or the query of the group. */
+  /** Encodes the part as a command or query of the group. */
   write(writer: ByteWriter): void {
     const { kind, session, queue, requests } = this;
     if (kind === 'read') {
@@ -108,25 +107,25 @@ export class Part {
 
 export class ShardQueue {
   readonly shard: Shard;
-  /** The group that it asks. */
+  /** The group to send to. */
   gid: GroupId = NOBODY;
-  /** Nobody there has the shard, as far as one can tell: the controller is asked. */
+  /** The shard's owner is unknown, so the client must ask the controller. */
   isLost = true;
-  /** Until then the shard is expected at the group that it asks. */
+  /** Until this time, the shard is expected to arrive at `gid`, and redirects back are ignored. */
   dueUntil: Micros = 0;
-  /** It was sent away, and waits before it asks again. */
+  /** The queue is backing off after a `misrouted` reply. */
   isResting = false;
-  /** How often in a row it was sent away. */
+  /** The number of consecutive `misrouted` replies. */
   misses = 0;
-  /** A flush will look at it. */
+  /** The queue is scheduled for the next flush. */
   isWanting = false;
   session: ClientSession | undefined;
   #isOpening = false;
-  /** Asked, and never sent. */
+  /** Requests that have not been sent yet. */
   #waiting: Record<RequestKind, ShardRequest[]> = { once: [], plain: [], read: [] };
-  /** Sent in vain. */
+  /** Parts that must be resent. */
   #again: Part[] = [];
-  /** At most so many of all those are over. */
+  /** An upper bound on the abandoned requests that are still queued. */
   #givenUpCount = 0;
 
   constructor(shard: Shard) {
@@ -138,13 +137,13 @@ export class ShardQueue {
     return once.length + plain.length + read.length + this.#again.length > 0;
   }
 
-  /** All that waits, and some that is over. */
+  /** All queued requests, possibly including some that have ended. */
   get requests(): readonly ShardRequest[] {
     const { once, plain, read } = this.#waiting;
     return [...this.#again.flatMap(({ requests }) => requests), ...once, ...plain, ...read];
   }
 
-  /** How much there is to be sent. */
+  /** The approximate number of queries (or commands) waiting to be sent. */
   countOf(isRead: boolean): number {
     const { once, plain, read } = this.#waiting;
     let count = isRead ? read.length : once.length + plain.length;
@@ -156,12 +155,12 @@ export class ShardQueue {
     this.#waiting[request.kind].push(request);
   }
 
-  /** It is to be sent again. */
+  /** Queues a part to be resent. */
   hold(part: Part): void {
     if (!part.isOver) this.#again.push(part);
   }
 
-  /** One of its requests was given up: those are not kept for a group that may never come. */
+  /** Counts an abandoned request. Purges them once they are half of the queue, to bound memory. */
   gaveUp(): void {
     if (2 * ++this.#givenUpCount < this.countOf(true) + this.countOf(false)) return;
     this.#givenUpCount = 0;
@@ -175,13 +174,15 @@ export class ShardQueue {
     this.#again = this.#again.filter(isOpen);
   }
 
-  /** Adds its queries to `parts`, to be sent now. */
+  /** Moves the queued queries into `parts`. */
   takeReads(parts: Part[]): void {
     this.#takeAgain(true, parts);
     this.#gather('read', undefined, parts);
   }
 
-  /** Its commands. They wait for a session, and for room in its window. */
+  /**
+   * Moves the queued commands into `parts`. `once` commands need a session with window capacity.
+   */
   takeWrites(parts: Part[], now: Micros, sessionTtlMicros: number): void {
     this.#takeAgain(false, parts);
     this.#gather('plain', undefined, parts);

@@ -1,7 +1,7 @@
 /**
- * Which group a client asks for which shard. A shard is served where it was until its new owner has
- * it, and there one is told. So the client follows what groups say, and asks the controller only
- * when nobody knows.
+ * A client's routing table from shards to groups. The old owner serves a shard until the new owner
+ * has it, and then redirects clients. The client follows these redirects, and asks the controller
+ * only when it has none to follow.
  */
 import { afterMove } from '../../machines/rsm/route.js';
 import {
@@ -17,13 +17,13 @@ import { ShardQueue } from './shard-queue.js';
 import { StoreMap, type StoreMapHost } from './store-map.js';
 
 export interface ShardRoutesHost extends Pick<StoreMapHost, 'controller' | 'pause'> {
-  /** The shard may be with another group than was asked. */
+  /** Called when the queue's group may have changed. */
   moved(queue: ShardQueue): void;
-  /** No answer is to be expected of it. */
+  /** Called when no reply can be expected from the group. */
   gone(group: Group): void;
 }
 
-/** So long a client waits where a shard is to come before it looks for it elsewhere again. */
+/** How long a client keeps retrying at a shard's new owner before it follows a redirect back. */
 const DUE_MICROS: Micros = 200_000;
 
 export class ShardRoutes {
@@ -63,7 +63,7 @@ export class ShardRoutes {
     return queue;
   }
 
-  /** The queue waits for its group from now on. Undefined: it has none; the controller is asked. */
+  /** Adds the queue to its group's waiting set. If it has no group, asks the controller instead. */
   lineUp(queue: ShardQueue): Group | undefined {
     const group = this.#groups.get(queue.gid);
     if (group === undefined) this.#map.refresh();
@@ -71,7 +71,7 @@ export class ShardRoutes {
     return group;
   }
 
-  /** Those that still wait for it. */
+  /** The queues that are still waiting to send to this group. */
   linedUp({ gid, waiting }: Group): ReadonlySet<ShardQueue> {
     for (const queue of waiting) {
       if (queue.gid !== gid || queue.isResting || !queue.hasWork) waiting.delete(queue);
@@ -79,10 +79,10 @@ export class ShardRoutes {
     return waiting;
   }
 
-  /** The group does not have the shard; `hint` says who may. */
+  /** Handles a `misrouted` reply. `hint` may name the group that has the shard. */
   follow(queue: ShardQueue, hint: string | null, now: Micros): void {
     const { gid, isNew } = elsewhereIn(hint) ?? { gid: NOBODY, isNew: false };
-    // Its old owner has just sent it here: the last of it is on its way.
+    // The old owner just redirected the client here, so the last chunk is about to arrive.
     if (gid !== NOBODY && !isNew && now < queue.dueUntil) return;
     if (this.#groupOf(gid) === undefined) {
       queue.isLost = true;
@@ -94,20 +94,20 @@ export class ShardRoutes {
     }
   }
 
-  /** All its replicas were asked in vain: its members may be others, or its shards elsewhere. */
+  /** Refreshes the configuration after all replicas of a group failed; they may be replaced. */
   doubt(group: Group): void {
     group.isSilent = true;
     this.#map.refresh();
   }
 
-  /** By the newest configuration that is known. */
+  /** Routes the queue by the newest known configuration. */
   #locate(queue: ShardQueue): void {
     const gid = this.#map.ownerOf(queue.shard);
     queue.isLost = this.#groupOf(gid) === undefined;
     queue.gid = queue.isLost ? NOBODY : gid;
   }
 
-  /** Undefined: nobody knows its replicas. */
+  /** Returns undefined if the group's replicas are unknown. */
   #groupOf(gid: GroupId): Group | undefined {
     const known = this.#groups.get(gid);
     const nodes = known === undefined ? this.#map.nodesOf(gid) : undefined;
@@ -117,7 +117,7 @@ export class ShardRoutes {
     return group;
   }
 
-  /** The controller has answered. */
+  /** Updates the routes after a reply from the controller. */
   #relocate(): void {
     const gone = new Set<GroupId>();
     for (const group of this.groups) {

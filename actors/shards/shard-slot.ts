@@ -1,7 +1,6 @@
 /**
- * One shard as a group's replica keeps it: the state of its chart, and its content, which is a
- * replicated state machine of its own (`actors/rsm/replicated.ts`): its time, its sessions and what
- * is stored, all of which move together.
+ * One shard on one replica: its statechart state and its content. The content is a replicated state
+ * machine of its own (`actors/rsm/replicated.ts`), whose clock, sessions and data move together.
  */
 import { ABSENT, type ShardState, serves } from '../../machines/shards/shard.js';
 import type { RestoreSink } from '../raft/paced-service.js';
@@ -16,31 +15,31 @@ import type {
 import type { Chunk, NextChunk, StepResult, WantedChunk } from './group-commands.js';
 import { type CopyLimits, ShardCopy } from './shard-copy.js';
 
-/** Numbers of copies that one entry of the log has: each is given once, whoever leads. */
+/** Copy ids are derived from the log index, this many per entry, so leaders do not reuse ids. */
 const COPIES_PER_ENTRY = 1024;
 
-/** Content on its way here: it becomes what it is a chunk at a time, so no turn does it all. */
+/** Incoming content. It is restored one chunk at a time, so that no turn takes long. */
 interface Arrival {
   readonly content: Replicated;
   readonly sink: RestoreSink;
-  /** All that has come, for the group's snapshots. */
+  /** The chunks received so far, kept for the group's snapshots. */
   readonly chunks: Uint8Array[];
 }
 
 export class ShardSlot {
   #state: ShardState = ABSENT;
   #serves = false;
-  /** There while it serves, while it is frozen, and when nearly all of it has come. */
+  /** Set while the shard is served or frozen, and once an incoming snapshot is installed. */
   content: Replicated | undefined;
   #arrival: Arrival | undefined;
-  /** What it was asked in this life of the replica; no part of the replicated state. */
+  /** Operations on this shard since the replica started. Not replicated. */
   operations = 0;
-  /** For its new owner; no part of the replicated state. */
+  /** The copy being sent to the new owner. Not replicated. */
   #copy: ShardCopy | undefined;
   #lastCopy = 0;
   readonly #copyLimits: CopyLimits | undefined;
 
-  /** `copyLimits`: the simulator has small ones. */
+  /** The simulator passes small `copyLimits` in order to reach them. */
   constructor(copyLimits?: CopyLimits) {
     this.#copyLimits = copyLimits;
   }
@@ -54,18 +53,18 @@ export class ShardSlot {
     this.#serves = serves(state);
   }
 
-  /** What is here, or on its way. */
+  /** The state machines of the installed content and of any incoming content. */
   get machines(): readonly StateMachine[] {
     const here = this.content === undefined ? [] : [this.content.machine];
     return this.#arrival === undefined ? here : [...here, this.#arrival.content.machine];
   }
 
-  /** The content, if operations are executed here. */
+  /** The content, if this group serves the shard. */
   get serving(): Replicated | undefined {
     return this.#serves ? this.content : undefined;
   }
 
-  /** A piece of a copy of the content; `index` is the last entry that has been applied. */
+  /** Returns a chunk of the copy. `index` is the last applied log index. */
   chunk(wanted: WantedChunk, index: number): Chunk | StepResult {
     if (wanted.copy === 0) this.#beginCopy(index);
     const copy = this.#copy;
@@ -73,14 +72,14 @@ export class ShardSlot {
     return copy.chunk(wanted, !this.#serves);
   }
 
-  /** What was executed since; undefined: this replica has not made that copy, or not all of it. */
+  /** The next chunk of entries, or undefined if this replica cannot continue that copy. */
   nextChunk({ copy, at }: NextChunk): Chunk | undefined {
     if (this.#copy?.id !== copy) return undefined;
     const chunk = this.#copy.chunk({ copy, at, isContent: false }, !this.#serves);
     return typeof chunk === 'string' ? undefined : chunk;
   }
 
-  /** One that has just begun will do: the request may have come twice. */
+  /** Starts a copy. One that has only just started is reused, as the request may be a duplicate. */
   #beginCopy(index: number): void {
     if (this.content === undefined || this.#copy?.isFresh === true) return;
     this.dropCopy();
@@ -88,7 +87,7 @@ export class ShardSlot {
     this.#copy = new ShardCopy(this.#lastCopy, this.content, this.#copyLimits);
   }
 
-  /** An entry is being executed, or time passes without one. */
+  /** Records an applied entry, or the passage of time, in the current copy. */
   note(context: ApplyContext, entry?: Uint8Array): void {
     const copy = this.#copy;
     copy?.note(context, entry);
@@ -100,12 +99,12 @@ export class ShardSlot {
     this.#copy = undefined;
   }
 
-  /** Chunks of the content that has come in part. */
+  /** The chunks of a partly received snapshot. */
   get staged(): readonly Uint8Array[] {
     return this.#arrival?.chunks ?? [];
   }
 
-  /** The next chunk of the content; `create` makes an empty one. A view: it is copied. */
+  /** Copies and restores the next snapshot chunk. `create` makes the empty content. */
   stage(chunk: Uint8Array, create: () => Replicated): void {
     this.#arrival ??= beginArrival(create());
     const bytes = chunk.slice();
@@ -113,7 +112,7 @@ export class ShardSlot {
     this.#arrival.sink.take(bytes);
   }
 
-  /** All chunks have come, if any have not been installed. */
+  /** Finishes restoring the staged chunks, if any, and makes them the shard's content. */
   install(): void {
     if (this.#arrival === undefined) return;
     this.#arrival.sink.end();
@@ -128,7 +127,7 @@ export class ShardSlot {
   }
 }
 
-/** What is on its way is there twice: in chunks, too. */
+/** Incoming content counts twice: once restored, and once as staged chunks. */
 export function memoryUseOf(slots: readonly ShardSlot[]): MemoryUse {
   let [keys, heapBytes, bufferBytes] = [0, 0, 0];
   for (const { machines, staged } of slots) {
@@ -143,7 +142,7 @@ export function memoryUseOf(slots: readonly ShardSlot[]): MemoryUse {
   return { keys, heapBytes, bufferBytes };
 }
 
-/** Undefined: not all shards are here to stay, or they have not all the same time. */
+/** All shards' state machines, or undefined unless all are `serving` with one clock offset. */
 export function wholeOf(slots: readonly ShardSlot[]): Whole | undefined {
   const offsetMicros = slots[0]?.content?.offsetMicros;
   const machines = slots.flatMap(({ state, content }) => {
@@ -157,7 +156,7 @@ function beginArrival(content: Replicated): Arrival {
   return { content, sink: content.beginRestore(0), chunks: [] };
 }
 
-/** Undefined: one depends on something that the log's time has not come to. */
+/** Runs queries. Returns undefined if one must wait for the log's clock to advance. */
 export function resultsOf(
   content: Replicated,
   queries: readonly Uint8Array[],

@@ -1,12 +1,12 @@
 /**
- * The client of the sharded store, in whichever thread its user is. A request waits in the queue of
- * its shard, or it is out in a message to one replica of the group that has the shard. It ends by
- * its result or at its deadline. Whatever else becomes of the message, the request goes back into
- * its queue, and leaves with the next one, for wherever the shard and the leader are by then.
+ * The client of the sharded store. It runs in the caller's thread. A request is either in its
+ * shard's queue or in a message to one replica of the owning group. It ends with a result or at its
+ * deadline. If the message fails, the request returns to the queue and is resent to the current
+ * owner and leader.
  *
- * All that waits for a group leaves as one message, is one entry of the group's log, and comes back
- * as one message. A command keeps its number in the session of its shard, and that moves with the
- * shard: every group knows a copy, and executes it once (J15).
+ * All requests waiting for a group are batched into one message, one log entry and one reply. A
+ * command keeps its sequence number in the shard's session, which moves with the shard. Any group
+ * can therefore deduplicate a retry, and the command executes once (J15).
  */
 import {
   afterAnswer,
@@ -42,21 +42,21 @@ import { ShardRoutes } from './shard-routes.js';
 export interface ShardedClientSettings extends Pauses {
   readonly controllers: readonly Address[];
   readonly sessionTtlMicros: number;
-  /** The controller is asked again after this, while somebody waits for a shard. */
+  /** The interval between controller queries while a shard's owner is unknown. */
   readonly refreshMicros: Micros;
 }
 
 export interface ShardedClientHost {
   now(): Micros;
-  /** Puts it on the network, which alone numbers it, and tells it once how it has ended. */
+  /** Sends a call. The host assigns its correlation id and reports its outcome exactly once. */
   send(call: Call): void;
-  /** Calls `over` after that time; replaces what was to be called for the same one before. */
+  /** Calls `over` after the delay. Replaces any earlier timer with the same key `whose`. */
   pause(whose: object, delayMicros: Micros, over: () => void): void;
-  /** Something waits for a `flush()`. */
+  /** Asks the host to call `flush()` soon. */
   wantFlush(): void;
 }
 
-/** A client that is sent away waits twice as long after so many times. */
+/** The backoff doubles after this many `misrouted` replies. */
 const MISSES_PER_DOUBLING = 4;
 
 export class ShardedClient {
@@ -100,12 +100,12 @@ export class ShardedClient {
     });
   }
 
-  /** The newest configuration that it knows. */
+  /** The newest configuration that the client knows. */
   get configuration(): ShardConfiguration | undefined {
     return this.#routes.configuration;
   }
 
-  /** Asks; `done` is called once. Without a limit it waits for as long as it takes. */
+  /** Queues a request and calls `done` exactly once. Without a `limit`, it never times out. */
   ask(shard: Shard, kind: RequestKind, bytes: Uint8Array, done: Done, limit?: TimeLimit) {
     const request = new ShardRequest(shard, kind, bytes, done);
     const isTooLarge = bytes.length > COMMAND_BYTES_MAX;
@@ -120,23 +120,23 @@ export class ShardedClient {
     return request;
   }
 
-  /** Whoever asked waits no longer. What was sent may still be executed. */
+  /** Ends a request with `timeout`. If it was already sent, it may still be executed. */
   giveUp(request: ShardRequest): void {
     if (request.isOver) return;
     const { part, shard } = request;
     const message = part?.message;
     request.end({ ok: false, error: 'timeout', isUnknown: part !== undefined });
     if (message === undefined) this.#routes.queueOf(shard).gaveUp();
-    // The next requests do not wait behind a message that nobody waits for.
+    // Abandon a message with no waiters left, so that it does not delay later requests.
     else if (--message.waiterCount === 0) this.#takeBack(message);
   }
 
-  /** The controller has other replicas. */
+  /** Updates the addresses of the controller's replicas. */
   readdress(controllers: readonly Address[]): void {
     this.#controller.moveTo(controllers);
   }
 
-  /** Asks the controller. */
+  /** Sends a request to the controller. */
   askController(kind: RequestKind, bytes: Uint8Array, done: Done): Request {
     return this.#controller.ask(kind, bytes, done);
   }
@@ -145,7 +145,7 @@ export class ShardedClient {
     this.#controller.giveUp(request);
   }
 
-  /** Sends what was asked since the last time: to each group a message with all of it. */
+  /** Sends the queued requests, batched by group. */
   flush(): void {
     if (this.#isClosed) return;
     const wanting = this.#wanting;
@@ -157,18 +157,18 @@ export class ShardedClient {
       if (group !== undefined && !groups.includes(group)) groups.push(group);
     }
     for (const group of groups) if (!group.isPausing) this.#sendTo(group);
-    // Last: it may have become necessary to ask where a shard is.
+    // Flush the controller last, because routing the queues may have added a query for it.
     this.#controller.flush();
   }
 
-  /** Everybody who waits is told `closed`; nothing is sent any more. */
+  /** Ends all pending requests with `closed` and stops sending. */
   close(): void {
     this.#isClosed = true;
     this.#controller.close();
     for (const request of this.#open()) endClosed(request);
   }
 
-  // ---- there
+  // ---- sending
 
   #want(queue: ShardQueue): void {
     if (queue.isWanting || !queue.hasWork) return;
@@ -191,7 +191,7 @@ export class ShardedClient {
     this.#send(group, writes, now);
   }
 
-  /** As few messages as their size allows. */
+  /** Sends the parts in as few messages as the size limit allows. */
   #send(group: Group, parts: Part[], now: Micros): void {
     while (parts.length > 0) {
       let [count, sizeBytes] = [0, 0];
@@ -207,7 +207,7 @@ export class ShardedClient {
     }
   }
 
-  // ---- back
+  // ---- replies
 
   #answered(message: GroupMessage, from: Address, payload: Uint8Array): void {
     const answer = answerIn(payload);
@@ -233,17 +233,17 @@ export class ShardedClient {
     for (const part of message.parts) this.#hear(part, answer.results[at++], sentAt);
   }
 
-  /** What the group says for one shard. */
+  /** Handles the group's result for one part. */
   #hear(part: Part, result: CommandResult, sentAt: Micros): void {
     const { requests, queue } = part;
     const answer = result === undefined ? undefined : answerIn(result);
     if (answer?.status === 'done') finish(part, answer.results, sentAt);
     else if (answer?.status === 'expired') {
       if (queue.session === part.session) queue.session = undefined;
-      // Another copy may have been executed before the session was forgotten.
+      // A duplicate may have been executed before the session expired.
       for (const it of requests) it.end({ ok: false, error: 'expired', isUnknown: true });
     } else {
-      // The network may double a message, one copy be refused and one be executed.
+      // The network can duplicate a message, so one copy may be rejected and another executed.
       this.#again(part, answer === undefined || part.kind === 'plain');
       if (answer?.status === 'misrouted') {
         this.follow(queue, answer.leader);
@@ -253,14 +253,14 @@ export class ShardedClient {
     this.#want(queue);
   }
 
-  // ---- when no answer comes
+  // ---- failures
 
-  /** The replica refuses, is silent or has died: the next one is asked, after a round a pause. */
+  /** Handles a rejection or timeout: tries the next replica, and backs off after trying all. */
   #missed(message: GroupMessage, miss: Miss): void {
     if (this.#isClosed) return;
     const { group } = message;
     const isRoundOver = !group.isPausing && endsRound(group.route, miss);
-    // Also if nobody waits any more: who has little patience would never find the leader.
+    // Advance even without waiters, or a client with short timeouts would never find the leader.
     group.route = afterMiss(group.route, miss);
     this.#takeBack(message);
     if (!isRoundOver) return;
@@ -272,12 +272,12 @@ export class ShardedClient {
     this.#routes.doubt(group);
   }
 
-  /** Its shards may have left it long ago: what it was asked is asked where they are now. */
+  /** Requeues all messages in flight to a group, since its shards may have moved. */
   #recall({ out }: Group): void {
     for (const message of out) this.#takeBack(message);
   }
 
-  /** Its answer is not waited for, though it may have been executed. */
+  /** Stops waiting for a message and requeues its parts. It may already have been executed. */
   #takeBack(message: GroupMessage): void {
     if (!this.#remove(message)) return;
     const { group, isRead, count, parts } = message;
@@ -292,20 +292,20 @@ export class ShardedClient {
   #again(part: Part, isInDoubt: boolean): void {
     for (const request of part.requests) {
       request.isUnknown ||= isInDoubt;
-      // Whoever has heard an earlier part of this answer may have closed the client.
+      // The callback of an earlier part of this reply may have closed the client.
       if (this.#isClosed) endClosed(request);
     }
     part.queue.hold(part);
   }
 
-  /** The group does not have the shard; `hint` says who may. A seam for the simulator. */
+  /** Follows a redirect. The simulator overrides this to inject bugs. */
   protected follow(queue: ShardQueue, hint: string | null): void {
     this.#routes.follow(queue, hint, this.#host.now());
   }
 
-  /** Nobody there can do it: it asks again after a while that grows. */
+  /** Backs off exponentially after a `misrouted` reply. */
   #rest(queue: ShardQueue): void {
-    // All that was under way comes back at once, and counts as one.
+    // All parts in flight are rejected together, so count them as one miss.
     if (queue.isResting) return;
     queue.isResting = true;
     const { pauseMicrosMin, pauseMicrosMax } = this.#settings;
@@ -316,22 +316,22 @@ export class ShardedClient {
     });
   }
 
-  /** False: it is not out any more. */
+  /** Removes a message from those in flight. Returns false if it was already removed. */
   #remove(message: GroupMessage): boolean {
     const { group } = message;
     if (!group.out.includes(message)) return false;
     group.out = group.out.filter((it) => it !== message);
-    // A session keeps its last requests: they must not keep those of other shards.
+    // A session keeps its last requests. Unlink the message so other shards' parts can be freed.
     for (const part of message.parts) part.message = undefined;
     return true;
   }
 
-  /** What was gathered for it meanwhile may leave. */
+  /** Schedules the queues that are waiting for this group for the next flush. */
   #reopen({ waiting }: Group): void {
     for (const queue of waiting) this.#want(queue);
   }
 
-  /** All that has not ended: out, or in a queue. */
+  /** All pending requests, whether in flight or queued. */
   #open(): readonly ShardRequest[] {
     const { groups, queues } = this.#routes;
     const parts = groups.flatMap(({ out }) => out).flatMap(({ parts }) => parts);

@@ -1,4 +1,4 @@
-/** What others see of a group: its shards, each where it stands in its chart. */
+/** A group's state as reported to observers such as the visualizer. */
 import type { GroupId, Shard } from '../../machines/shards/configuration.js';
 import type { ShardHolder } from '../../machines/shards/overview.js';
 import { encodeGroupStatus } from './group-commands.js';
@@ -7,15 +7,15 @@ import type { GroupMachine } from './group-machine.js';
 export interface ShownGroup {
   readonly type: 'group';
   readonly gid: GroupId;
-  /** The number of the one that it follows. */
+  /** The number of the group's current configuration. */
   readonly configuration: number;
-  /** Those that are here, or on their way. */
+  /** The shards that are not `absent`. */
   readonly shards: readonly ShownShard[];
 }
 
 export interface ShownShard extends Omit<ShardHolder, 'gid'> {
   readonly shard: Shard;
-  /** What this replica was asked of it in this life. */
+  /** Operations on this shard since the replica started. */
   readonly operations: number;
 }
 

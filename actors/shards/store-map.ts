@@ -1,7 +1,7 @@
 /**
- * Where shards and groups are, as far as a client knows: the controller's newest configuration, and
- * the one before, which still names groups that have just left. It is asked for again whenever
- * somebody does not find a shard, one question at a time, and not too often.
+ * A client's cache of the two newest configurations that it has seen. The older one still has the
+ * addresses of groups that have just left. The cache is refreshed when a shard cannot be found,
+ * with one query at a time and a pause between queries.
  */
 import {
   type GroupId,
@@ -16,11 +16,11 @@ import { decodeFound, encodeQuery, NEWEST } from './controller-commands.js';
 
 export interface StoreMapHost {
   readonly controller: Pick<RsmClient, 'ask'>;
-  /** Calls after a while; then the controller may be asked again. */
+  /** Calls `over` when the controller may be queried again. */
   pause(over: () => void): void;
-  /** The controller has answered. */
+  /** Called after the controller has replied. */
   learned(): void;
-  /** Somebody still looks for a shard. */
+  /** Whether a request is still waiting for a shard with an unknown owner. */
   isWanted(): boolean;
 }
 
@@ -36,7 +36,7 @@ export class StoreMap {
     this.#host = host;
   }
 
-  /** The newest configuration that it knows. */
+  /** The newest known configuration. */
   get configuration(): ShardConfiguration | undefined {
     return this.#newest;
   }
@@ -45,7 +45,7 @@ export class StoreMap {
     return this.#newest?.owners[shard] ?? NOBODY;
   }
 
-  /** The group's replicas; undefined: they are not known. */
+  /** The group's replica addresses, or undefined if they are unknown. */
   nodesOf(gid: GroupId): readonly Address[] | undefined {
     for (const configuration of [this.#newest, this.#before]) {
       const group = configuration?.groups.find((it) => it.gid === gid);

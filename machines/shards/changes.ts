@@ -1,6 +1,6 @@
 /**
- * What an operator may ask of the controller: each change makes the next configuration of the
- * newest, or says why not. Pure; the history and its replication are the controller's.
+ * Changes to the shard configuration, as pure functions. Each derives the next configuration from
+ * the newest one, or returns an error. The controller keeps and replicates the history.
  */
 import {
   flawOf,
@@ -15,20 +15,20 @@ import {
 import { rebalance } from './rebalance.js';
 
 export type Change =
-  /** New groups, all at once. */
+  /** Adds groups and rebalances. */
   | { readonly type: 'join'; readonly groups: readonly GroupSpec[] }
-  /** Their shards go to those that stay. */
+  /** Removes groups. Their shards go to the remaining groups. */
   | {
       readonly type: 'leave';
       readonly gids: readonly GroupId[];
-      /** Nobody is left: what the shards hold is given up. */
+      /** Allows removing the last group, which discards all data. */
       readonly isEmptyAllowed: boolean;
     }
-  /** Without rebalancing: an operator may know better, until the next join or leave. */
+  /** Assigns shards to a group without rebalancing. A later join or leave may move them again. */
   | { readonly type: 'move'; readonly shards: readonly Shard[]; readonly gid: GroupId }
-  /** Other servers of a group that is there: its members have changed. */
+  /** Updates the replica addresses of an existing group. */
   | { readonly type: 'readdress'; readonly gid: GroupId; readonly servers: readonly string[] }
-  /** A whole configuration, made by somebody else of the one before. */
+  /** Installs a configuration that the caller derived from the newest one. */
   | { readonly type: 'set'; readonly configuration: ShardConfiguration };
 
 export type ChangeError =
@@ -36,12 +36,12 @@ export type ChangeError =
   | 'unknownGroup'
   | 'lastGroup'
   | 'unknownShard'
-  /** Somebody else was first: the newest configuration has that number, or a larger one. */
+  /** The configuration's number is not the next one, usually because another change came first. */
   | 'superseded'
   | 'invalid';
 
 export type Changed =
-  /** The same configuration when there is nothing to change. */
+  /** `configuration` is the unchanged newest one if the change has no effect. */
   | { readonly ok: true; readonly configuration: ShardConfiguration }
   | { readonly ok: false; readonly error: ChangeError; readonly detail: string };
 
@@ -97,7 +97,7 @@ function move(newest: ShardConfiguration, shards: readonly Shard[], gid: GroupId
   }
   const unknown = shards.find((shard) => owners[shard] === undefined);
   if (unknown !== undefined) return refused('unknownShard', `there is no shard ${unknown}`);
-  // To its owner: nothing moves, and nothing may be deleted (J9).
+  // Moving shards to their current owner is a no-op, and must not delete anything (J9).
   if (shards.every((shard) => owners[shard] === gid)) return { ok: true, configuration: newest };
   const moved = owners.map((owner, shard) => (shards.includes(shard) ? gid : owner));
   return next(newest, moved, groups);
@@ -121,12 +121,12 @@ function set(newest: ShardConfiguration, configuration: ShardConfiguration): Cha
   return flaw === undefined ? { ok: true, configuration } : refused('invalid', flaw);
 }
 
-/** The same groups with other shards: without a change that anybody asked for. */
+/** The next configuration with the same groups and new owners. Used for load balancing. */
 export function redistributed(newest: ShardConfiguration, owners: readonly GroupId[]): Changed {
   return next(newest, owners, newest.groups);
 }
 
-/** A flaw that the change itself did not look for is refused too, with nothing changed. */
+/** Builds the next configuration. Validates it as a whole, in case the caller missed a flaw. */
 function next(
   newest: ShardConfiguration,
   owners: readonly GroupId[],

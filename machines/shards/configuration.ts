@@ -1,38 +1,39 @@
 /**
- * A numbered configuration: which group has which shard. Configurations follow one another without
- * gaps; what stands under a number never changes.
+ * A shard configuration assigns each shard to a group. Configurations are numbered consecutively
+ * and are immutable.
  */
 
-/** The number of a group, from 1 on. */
+/** A group's id, starting at 1. */
 export type GroupId = number;
 export type Shard = number;
 
-/** The owner of a shard that no group has. */
+/** The owner of an unassigned shard. */
 export const NOBODY: GroupId = 0;
 
 export interface GroupSpec {
   readonly gid: GroupId;
   /** The addresses of its replicas. */
   readonly servers: readonly string[];
-  /** Its share of the shards in proportion to the others'; a whole number of 1 … `WEIGHT_MAX`. */
+  /** The group's relative share of the shards: an integer from 1 to `WEIGHT_MAX`. */
   readonly weight: number;
 }
 
+/** A numbered, immutable assignment of shards to replica groups. */
 export interface ShardConfiguration {
   readonly number: number;
   /** The owner of each shard. */
   readonly owners: readonly GroupId[];
-  /** By their numbers, ascending. */
+  /** Sorted by group id. */
   readonly groups: readonly GroupSpec[];
 }
 
 export const WEIGHT_MAX = 1000;
-/** As many as a slot map of Redis Cluster could name one by one. */
+/** Equal to the number of hash slots in Redis Cluster. */
 export const SHARDS_MAX = 16_384;
 export const GROUPS_MAX = 1024;
 export const GROUP_ID_MAX = 0xffff_ffff;
 
-/** Number 0, with which every controller begins: no groups. */
+/** Configuration 0, which has no groups. Every controller starts with it. */
 export function emptyConfiguration(shards: number): ShardConfiguration {
   return { number: 0, owners: Array.from({ length: shards }, () => NOBODY), groups: [] };
 }
@@ -51,7 +52,7 @@ export function shardsOf(
   return owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
 }
 
-/** What is wrong with a configuration, as far as it can be said of one alone; or undefined. */
+/** Returns the reason why a configuration is invalid in itself, or undefined if it is valid. */
 export function flawOf({ owners, groups }: ShardConfiguration): string | undefined {
   for (const [at, { gid, weight, servers }] of groups.entries()) {
     if (!isGroupId(gid)) return `a group has the number ${gid}`;

@@ -1,11 +1,11 @@
-/** The pairs of state and event of a shard's chart that are left unheard on purpose. */
+/** The events that each shard state ignores on purpose, with the reason. */
 import type { Ignored } from '../chart.js';
 
-const copy = 'A copy of what was said before, or what is not asked of a shard in this state.';
-const notItsTurn = 'A configuration begins only when all shards are settled (J4).';
-const stays = 'It stays where it is.';
-const own = 'It is here already: the configurations before this one said so.';
-const elsewhere = 'It is not here: the configurations before this one said so.';
+const copy = 'The event is a duplicate, or does not apply to a shard in this state.';
+const notItsTurn = 'A configuration starts only when all shards are settled (J4).';
+const stays = 'The shard is not moving.';
+const own = 'The group already owns the shard.';
+const elsewhere = 'The group does not own the shard.';
 
 const moving = { gained: notItsTurn, lost: notItsTurn, configurationEnded: notItsTurn };
 
@@ -33,11 +33,11 @@ export const ignoredByShard: Ignored = {
     ...moving,
     chunkCame: copy,
     sourceDeleted: copy,
-    deleteAsked: 'The new owner cannot have it yet.',
+    deleteAsked: 'The new owner cannot have the whole shard before it is frozen.',
   },
   frozen: { ...moving, freezeAsked: copy, chunkCame: copy, sourceDeleted: copy },
   deleting: {
-    gained: 'The end of the configuration comes first.',
+    gained: 'The current configuration must end first.',
     lost: elsewhere,
     freezeAsked: copy,
     chunkCame: copy,

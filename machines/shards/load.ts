@@ -1,20 +1,19 @@
 /**
- * Rebalancing by measured load. A group's load is what its shards are asked in a second, in
- * proportion to its weight. Shards move only when the busiest group has a quarter more than the
- * mean, and then until it has less than a tenth more: what lies between is left alone, so that a
- * load that sways a little moves nothing. Each time the shard goes whose move evens out the busiest
- * and the idlest group the most, and only if that takes something worth while off the busier of the
- * two: one hot shard alone is not sent round in a circle.
+ * Rebalancing by measured load. A group's load is its operations per second divided by its weight.
+ * Rebalancing starts when the busiest group is 25% above the mean and stops when it is within 10%.
+ * This hysteresis keeps small fluctuations from moving shards.
  *
- * With every move one load is replaced by lower ones, and none becomes as high: so this ends.
+ * Each step moves the shard that best evens out the busiest and the idlest group. The move must
+ * lower the higher of their loads by at least 5% of the mean, so a single hot shard is not passed
+ * around. Every move replaces a load with lower ones, so the process terminates.
  */
 import type { GroupId, GroupSpec, Shard } from './configuration.js';
 
-/** Parts of the mean load of all groups. */
+/** Thresholds, as multiples of the mean load. */
 const BEGIN_SHARE = 1.25;
 const ENOUGH_SHARE = 1.1;
 const GAIN_SHARE = 0.05;
-/** In one configuration; what is left over shows in the next measurements. */
+/** The most moves per configuration. Later measurements pick up any remaining imbalance. */
 const MOVES_MAX = 8;
 
 interface GroupLoad {
@@ -25,11 +24,11 @@ interface GroupLoad {
 
 interface Move {
   readonly shard: Shard;
-  /** The load of the busier of the two groups afterwards. */
+  /** The load of the busier of the two groups after the move. */
   readonly busier: number;
 }
 
-/** The owners after shards have moved because of their operations per second; or the same. */
+/** Returns the rebalanced owners, or `owners` itself if no shard should move. */
 export function relieve(
   owners: readonly GroupId[],
   groups: readonly GroupSpec[],
@@ -46,7 +45,7 @@ export function relieve(
   const next = [...owners];
   let isBegun = false;
   for (let moves = 0; moves < MOVES_MAX; moves++) {
-    // Among equals, the one with the lowest number.
+    // Ties go to the lowest group id.
     const busiest = parts.reduce((most, it) => (loadOf(it) > loadOf(most) ? it : most));
     const idlest = parts.reduce((least, it) => (loadOf(it) < loadOf(least) ? it : least));
     const share = isBegun ? ENOUGH_SHARE : BEGIN_SHARE;

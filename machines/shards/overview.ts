@@ -1,12 +1,12 @@
-/** Where all shards of a store are, in whichever groups: what a visualiser shows of them. */
+/** The location of every shard in a store, as the visualizer shows it. */
 import type { GroupId, Shard } from './configuration.js';
 import type { ShardContext, ShardValue } from './shard.js';
 
 export interface ShardsOverview {
-  /** The newest configuration, and the highest that has come true everywhere. */
+  /** The numbers of the newest configuration and of the latest one that all groups completed. */
   readonly newest: number;
   readonly complete: number;
-  /** All that are known, also those that have left or have not joined yet. */
+  /** All known groups, including those that have left or have not joined yet. */
   readonly groups: readonly GroupOverview[];
   readonly shards: readonly ShardOverview[];
 }
@@ -14,19 +14,19 @@ export interface ShardsOverview {
 export interface GroupOverview {
   readonly gid: GroupId;
   readonly servers: readonly string[];
-  /** Whether the newest configuration has it. */
+  /** Whether the group is in the newest configuration. */
   readonly isMember: boolean;
-  /** The configuration that it follows. */
+  /** The number of the group's current configuration. */
   readonly configuration: number;
 }
 
 export interface ShardOverview {
   readonly shard: Shard;
-  /** Who is to have it, by the newest configuration. */
+  /** The owner in the newest configuration. */
   readonly owner: GroupId;
-  /** Every group that has anything of it, or is about to. */
+  /** Every group that holds data of the shard or is about to receive it. */
   readonly holders: readonly ShardHolder[];
-  /** Entries executed for it since the beginning, in whichever group; reads are none. */
+  /** The total number of entries applied to the shard, in any group. Excludes reads. */
   readonly writes: number;
 }
 

@@ -1,25 +1,24 @@
 /**
- * Which group is to have which shard: as even as whole shards allow, by weight, with the fewest
- * moves. Pure, and the same on every replica: nothing depends on the order in which anything came.
+ * Assigns shards to groups in proportion to their weights, with the fewest moves. The result is
+ * deterministic, so every controller replica computes the same assignment.
  */
 import { type GroupId, type GroupSpec, NOBODY, type Shard } from './configuration.js';
 
-/** What a group has, and what it is to have. */
+/** A group's current shards, and the number that it should have (`target`). */
 interface GroupShare {
   readonly gid: GroupId;
   readonly shards: Shard[];
-  /** The whole part of its share. */
+  /** The group's exact share, rounded down. */
   readonly floor: number;
-  /** What is left of its share, in parts of the sum of all weights. */
+  /** The remainder of that division, in units of 1 / (sum of all weights). */
   readonly rest: number;
   target: number;
 }
 
 /**
- * The owners after rebalancing. A group's share is `shards · weight / sum of weights`; it gets the
- * share rounded down or up, so that groups of equal weight differ by at most one. Among all such
- * assignments none moves fewer shards: the places above the rounded-down shares go first to groups
- * that have a shard to keep there.
+ * Returns the rebalanced owners. A group's share is `shards · weight / sum of weights`, rounded
+ * down or up, so groups of equal weight differ by at most one shard. Rounding up goes first to
+ * groups that already hold the extra shard, which minimizes the number of moves.
  */
 export function rebalance(
   owners: readonly GroupId[],
@@ -31,7 +30,7 @@ export function rebalance(
   const unassigned = owners.flatMap((owner, shard) => {
     return parts.some(({ gid }) => gid === owner) ? [] : [shard];
   });
-  // Groups give up their last shards.
+  // A group above its target gives up its highest-numbered shards.
   for (const { shards, target } of parts) unassigned.push(...shards.splice(target));
   unassigned.sort((a, b) => a - b);
   for (const { gid, shards, target } of parts) {
@@ -54,7 +53,9 @@ function partsOf(owners: readonly GroupId[], groups: readonly GroupSpec[]): read
   return parts;
 }
 
-/** Who keeps a shard by it, then who is owed most, then by number. */
+/**
+ * Priority for rounding up: already has the extra shard, then largest remainder, then lowest id.
+ */
 function byClaim(a: GroupShare, b: GroupShare): number {
   const keeps = Number(b.shards.length > b.floor) - Number(a.shards.length > a.floor);
   return keeps || b.rest - a.rest || a.gid - b.gid;

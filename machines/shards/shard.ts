@@ -1,12 +1,13 @@
 /**
- * The life of one shard in one group, from the group's point of view. Every event is an entry of
- * the group's log, so that all replicas agree on it and a new leader goes on from the log alone
- * (J11). The destination drives: it copies the shard's content while the source serves it, then
- * what was executed there since, has the source freeze it for the last of that, serves as soon as
- * it has all, and tells the source to delete what it has.
+ * The statechart of one shard in one group. Every event is an entry in the group's log, so all
+ * replicas agree on the state and a new leader can continue from the log alone (J11).
  *
- * Events carry the number of the configuration that they belong to; what belongs to another is a
- * copy of something old and changes nothing (J5).
+ * The destination group drives a move. It copies the shard while the source keeps serving it, then
+ * copies the entries applied since. It asks the source to freeze the shard, fetches the last
+ * entries and starts serving. Finally it asks the source to delete its copy.
+ *
+ * Events carry their configuration number. An event with another number is a delayed duplicate and
+ * has no effect (J5).
  */
 import { setup } from 'xstate';
 import { type Reduced, reducerFor } from '../reducer.js';
@@ -14,34 +15,34 @@ import { createResolver, createStepper } from '../step.js';
 import { type GroupId, NOBODY } from './configuration.js';
 
 export interface ShardContext {
-  /** The configuration in which it came here or leaves; 0 when it was never here. */
+  /** The configuration in which the shard arrives or leaves; 0 if it was never here. */
   readonly number: number;
-  /** The group that it came from or goes to. */
+  /** The source or destination group of that move. */
   readonly peer: GroupId;
-  /** While it arrives: the copy of it that is being taken, and how many chunks are in the log. */
+  /** For an incoming shard: the id of the copy. `chunks` counts its chunks in the log. */
   readonly copy: number;
   readonly chunks: number;
 }
 
-/** What a chunk of a copy holds, in the order in which they come. */
+/** The kinds of chunk in a copy, in the order in which they are sent. */
 export type ChunkKind =
-  /** A part of the content, as it was when the copy was begun. */
+  /** Part of the shard's snapshot, taken when the copy started. */
   | 'content'
-  /** The last part of it. */
+  /** The last part of that snapshot. */
   | 'contentEnd'
-  /** What the source has executed since the chunk before. */
+  /** The entries that the source has applied since the previous chunk. */
   | 'entries'
-  /** … and it is frozen there: nothing follows. */
+  /** The final entries. The shard is frozen at the source, so no chunk follows. */
   | 'entriesEnd';
 
 export type ShardEvent =
-  /** The group's next configuration gives it to this group. */
+  /** The next configuration assigns the shard to this group. */
   | { readonly type: 'gained'; readonly number: number; readonly from: GroupId }
-  /** … or to another. */
+  /** The next configuration assigns the shard to another group. */
   | { readonly type: 'lost'; readonly number: number; readonly to: GroupId }
-  /** Its new owner has nearly all of it. */
+  /** The new owner has almost caught up, and asks this group to freeze the shard. */
   | { readonly type: 'freezeAsked'; readonly number: number }
-  /** The next chunk of a copy of it; `at` is the chunk's place there. */
+  /** A chunk of a copy. `at` is its sequence number within the copy. */
   | {
       readonly type: 'chunkCame';
       readonly number: number;
@@ -51,21 +52,21 @@ export type ShardEvent =
     }
   /** The source has deleted its copy. */
   | { readonly type: 'sourceDeleted'; readonly number: number }
-  /** The new owner has committed all of it. */
+  /** The new owner has committed the whole shard. */
   | { readonly type: 'deleteAsked'; readonly number: number }
-  /** All shards of the group are settled, and the next configuration begins. */
+  /** All shards of the group are settled, and the next configuration starts. */
   | { readonly type: 'configurationEnded' };
 
 export type ShardEffect =
-  /** It is new: nobody had it. */
+  /** Creates an empty shard, because it had no previous owner. */
   | { readonly type: 'create' }
-  /** From now on its content does not change. */
+  /** The shard's content must not change from now on. */
   | { readonly type: 'freeze' }
-  /** What has come of an earlier copy is worth nothing. */
+  /** Discards the chunks of an earlier, abandoned copy. */
   | { readonly type: 'discard' }
-  /** Keeps the chunk at hand. */
+  /** Stores the event's snapshot chunk. */
   | { readonly type: 'stage' }
-  /** What was kept is the content; executes the entries at hand. */
+  /** Installs any stored snapshot chunks, then applies the event's entries. */
   | { readonly type: 'replay' }
   | { readonly type: 'drop' };
 
@@ -101,7 +102,7 @@ function isCurrent({ context, event }: Guarded): boolean {
   return 'number' in event && event.number === context.number;
 }
 
-/** The chunk that is missing, or the first of a later copy; of this configuration. */
+/** Whether this is the next chunk of the current copy, or the first chunk of a newer copy. */
 function isNextChunk({ context, event }: Guarded): boolean {
   if (event.type !== 'chunkCame' || event.number !== context.number) return false;
   if (event.copy === context.copy) return event.at === context.chunks;
@@ -124,7 +125,7 @@ export const shardMachine = setup({
     context: ShardContext;
     events: ShardEvent;
     emitted: ShardEffect;
-    /** `serves`: operations are executed. `settled`: the configuration is true of it. */
+    /** `serves`: the group executes operations. `settled`: no move is in progress. */
     tags: 'serves' | 'settled';
   },
   guards: {
@@ -143,12 +144,12 @@ export const shardMachine = setup({
   },
 }).createMachine({
   id: 'shard',
-  description: 'A shard in a group, from its arrival to its deletion.',
+  description: 'One shard in one group, from its arrival to its deletion.',
   context: { number: 0, peer: NOBODY, ...NOTHING_CAME },
   initial: 'absent',
   states: {
     absent: {
-      description: 'Another group has it, or nobody.',
+      description: 'This group does not hold the shard.',
       meta: { source: 'docs/inside/shards.md#the-move-of-a-shard' },
       tags: ['settled'],
       on: {
@@ -159,23 +160,23 @@ export const shardMachine = setup({
       },
     },
     pulling: {
-      description: 'It is to come; the source has it, and serves it until it is frozen there.',
+      description: 'The shard is assigned to this group, but the source still serves it.',
       meta: { source: 'docs/inside/shards.md#the-move-of-a-shard' },
       on: arriving,
     },
     installing: {
-      description: 'Some of its content is in the log, a bounded chunk at a time.',
+      description: 'Part of the shard is in the log. It arrives in bounded chunks.',
       meta: { source: 'docs/inside/shards.md#the-move-of-a-shard' },
       on: arriving,
     },
     claiming: {
-      description: 'Serves; the source is told to delete its copy, until it says that it has.',
+      description: 'Serves the shard, and asks the source to delete its copy until confirmed.',
       meta: { source: 'docs/inside/rules.md#known-faults, J6' },
       tags: ['serves'],
       on: { sourceDeleted: { guard: 'isCurrent', target: 'serving' } },
     },
     serving: {
-      description: 'Serves, and nobody else has a copy.',
+      description: 'Serves the shard. No other group has a copy.',
       meta: { source: 'docs/inside/shards.md#the-move-of-a-shard' },
       tags: ['serves', 'settled'],
       on: {
@@ -186,18 +187,18 @@ export const shardMachine = setup({
       },
     },
     offered: {
-      description: 'Another group is to have it; serves until that group has a copy of nearly all.',
+      description: 'Assigned to another group. Keeps serving until that group almost catches up.',
       meta: { source: 'docs/inside/rules.md#known-faults, J14' },
       tags: ['serves'],
       on: { freezeAsked: { guard: 'isCurrent', target: 'frozen', actions: 'freeze' } },
     },
     frozen: {
-      description: 'Refuses operations, and hands over what the new owner does not have yet.',
+      description: 'Rejects operations, and sends the remaining entries to the new owner.',
       meta: { source: 'docs/inside/rules.md#known-faults, J1, J6' },
       on: { deleteAsked: { guard: 'isCurrent', target: 'deleting', actions: 'drop' } },
     },
     deleting: {
-      description: 'Its content is gone; until the configuration is over it says so when asked.',
+      description: 'The data is deleted. Confirms repeated deletes until the configuration ends.',
       meta: { source: 'docs/inside/rules.md#known-faults, J6' },
       tags: ['settled'],
       on: { configurationEnded: 'absent' },
@@ -218,13 +219,13 @@ export const SHARD_VALUES = [
 
 export type ShardValue = (typeof SHARD_VALUES)[number];
 
-/** A shard's chart as plain data: survives a snapshot. */
+/** The state of a shard's statechart as plain data, which can be stored in a snapshot. */
 export interface ShardState {
   readonly value: ShardValue;
   readonly context: ShardContext;
 }
 
-/** Holds nothing between steps: the scope that it reuses is inert (`machines/step.ts`). */
+/** Shared by all shards, which is safe because it keeps no state between steps. */
 const stepper = createStepper(shardMachine);
 const resolve = createResolver(shardMachine);
 
@@ -233,7 +234,7 @@ export const ABSENT: ShardState = {
   context: { number: 0, peer: NOBODY, ...NOTHING_CAME },
 };
 
-/** One entry of the log for one shard. An event that its state does not take changes nothing. */
+/** Applies one event to one shard. An event that the state does not handle has no effect. */
 export function stepShard(
   { value, context }: ShardState,
   event: ShardEvent,
@@ -246,7 +247,7 @@ export function stepShard(
 const SERVES: ReadonlySet<ShardValue> = new Set(['claiming', 'serving', 'offered']);
 const SETTLED: ReadonlySet<ShardValue> = new Set(['absent', 'serving', 'deleting']);
 
-/** As the chart's tags say. */
+/** Whether the state has the statechart's `serves` tag. */
 export function serves({ value }: ShardState): boolean {
   return SERVES.has(value);
 }
