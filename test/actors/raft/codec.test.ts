@@ -236,7 +236,7 @@ test('raft recovery: entries behind a snapshot may stay where they were written'
 
 test('raft recovery: a log without its start, and a snapshot without a piece, are refused', (t) => {
   const late = [headerOf([1, 5, [[1, 1]]]), text('x')];
-  t.throws(() => reopened([concatenate(late)]), /begins behind its last snapshot/);
+  t.throws(() => reopened([concatenate(late)]), /entries are missing/);
   const marker = headerOf([3, 3, 1, [['a'], [], [], []], 10, false, 1, null]);
   t.throws(() => reopened([marker]), /0 bytes instead of 10/);
   t.throws(() => reopened([headerOf([9, 1, 1])]), /kind 9/);
