@@ -66,7 +66,7 @@ test('raft: whoever lags is given a large snapshot in pieces, a turn no more tha
   while (toNode.length > 0) {
     const message = toNode.shift() as Exclude<ToNode, { type: 'snapshot' }>;
     takeBytesRead();
-    feed.hear(message, port);
+    feed.handle(message, port);
     most = Math.max(most, takeBytesRead());
     // A newer one takes its place while it is on its way.
     if (++turns === 2) put(200, 'second');
@@ -88,10 +88,10 @@ test('raft: a snapshot that nobody waits for any more is let go', async (t) => {
   for (const leave of ['end', 'drop'] as const) {
     const { feed, open, put } = laggingBehind();
     const port: FeedPort = { postMessage: () => {} };
-    feed.hear({ type: 'feed', id: 1, from: 1, windowBytes: FEED_WINDOW_BYTES }, port);
+    feed.handle({ type: 'feed', id: 1, from: 1, windowBytes: FEED_WINDOW_BYTES }, port);
     put(200, 'second');
     t.same([...open], ['first', 'second']);
-    if (leave === 'end') feed.hear({ type: 'endFeed', id: 1 }, port);
+    if (leave === 'end') feed.handle({ type: 'endFeed', id: 1 }, port);
     else feed.drop(port);
     t.same([...open], ['second'], leave);
   }
