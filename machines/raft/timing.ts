@@ -8,7 +8,7 @@
  *
  * Elections wait for disk syncs, so timeouts grow when a disk is slow. Leases do not grow
  * (`leaseEnd`): the leader can rely only on the configured minimum, because it does not know which
- * followers wait longer (`isLoyal`).
+ * followers wait longer (`hasLiveLeader`).
  */
 import { type Draft, draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';

@@ -1,6 +1,6 @@
 /**
- * `cluster.json` in the data directory: the cluster that this server belongs to, or has agreed to
- * found, and who else does. Its own file, `server.json`, says which disk it is.
+ * Reads and writes `cluster.json`, which records the cluster that this server belongs to (or has
+ * agreed to create) and its members. The identity of the disk itself is in `server.json`.
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
@@ -19,20 +19,20 @@ export interface Membership {
 }
 
 interface ClusterLayout extends Versioned, Membership {
-  /** False: it has only agreed, and the others may not have. */
+  /** False if this server has only agreed to the bootstrap, and the others may not have yet. */
   readonly isMember: boolean;
 }
 
 const FILE = 'cluster.json';
 const VERSION = 1;
 
-/** The same founders with the same disks found the same cluster. */
+/** The cluster id: a hash of the initial members' names and disk ids. */
 export function clusterOf(founders: readonly Member[]): string {
   const text = JSON.stringify(founders.map(({ name, disk }) => [name, disk]));
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** Undefined: the directory has never been of a cluster. Throws what `readLayoutFile` throws. */
+/** Returns undefined if the file does not exist. Throws the errors of `readLayoutFile`. */
 export function readClusterFile(dataDir: string): ClusterLayout | undefined {
   return readLayoutFile<ClusterLayout>(join(dataDir, FILE), VERSION, (found) => {
     const { cluster, name, members } = found;
@@ -43,7 +43,7 @@ export function readClusterFile(dataDir: string): ClusterLayout | undefined {
   });
 }
 
-/** It is on disk before anybody hears of it. Throws `STORAGE`. */
+/** Writes the file durably. Call this before notifying other servers. Throws `STORAGE`. */
 export function writeClusterFile(
   dataDir: string,
   { cluster, name, members, firstFlags }: Membership,

@@ -1,6 +1,7 @@
 /**
- * How a server comes to its cluster: its data directory knows it, or it asks all that its list
- * names until one has a cluster or all agree to found one.
+ * Cluster bootstrap. A server whose data directory names a cluster simply restarts. Any other
+ * server polls the addresses in `--join`, until one of them has a cluster that it can join or all
+ * of them agree to create one.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -29,24 +30,22 @@ import {
 import { assertNamed } from './join-check.js';
 import { openLobby } from './lobby.js';
 
+/** The options that make a server part of a cluster. */
 export interface JoinOptions {
-  /**
-   * The servers of the cluster that this one founds, or is of, itself included, each as
-   * `HOST[:PORT]`; default: it is alone.
-   */
+  /** All servers of the cluster, including this one, each as `HOST[:PORT]`; default: no cluster. */
   readonly join?: readonly string[];
   /**
-   * The folder with `ca.crt`, `server.crt` and `server.key`; default: none, and only servers of the
-   * same machine can be reached.
+   * The folder with `ca.crt`, `server.crt` and `server.key`; default: none, which allows only
+   * servers on the same machine.
    */
   readonly certs?: string;
-  /** The port at which this server listens for the others; default 6370. */
+  /** The port on which this server listens for other servers; default 6370. */
   readonly peerPort?: number;
-  /** By which the others call this server; default: its host, as the list has it. */
+  /** This server's name in the cluster; default: derived from its address in `join`. */
   readonly name?: string;
   /**
-   * Where the others reach this server, `HOST[:PORT]`; default: as the list has it, or the name of
-   * this machine.
+   * The `HOST[:PORT]` at which other servers reach this one; default: its address in `join`, or the
+   * machine's host name.
    */
   readonly advertise?: string;
 }
@@ -54,23 +53,23 @@ export interface JoinOptions {
 export interface Seeker extends JoinOptions {
   readonly dataDir: string;
   readonly wishes: Wishes;
-  /** Ends the search: it rejects with the signal's reason. */
+  /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
-  /** Hears for whom it waits, whenever that changes. */
+  /** Receives warnings, and the reason for waiting whenever it changes. */
   readonly tell: (message: string) => void;
 }
 
-/** Enough to give up a dead address of a name, and to reach a far one. */
+/** Long enough to skip one dead IP address of a host name and reach a distant server. */
 const ASK_MS = 4_000;
-/** The others have to agree before somebody is let in. */
+/** A join request takes longer, because the cluster must commit it first. */
 const JOIN_MS = 10_000;
 const AGAIN_MS = 250;
 const LOOPBACK = '127.0.0.1';
 const TOLD_AFTER_MS = 750;
-/** To whoever is asked for the first time: who are you? */
+/** Asks a server for its `Introduction`. */
 const WHO = { type: 'who' };
 
-/** Where a server listens for the others. */
+/** The address on which this server listens for other servers. */
 export function listenPlace(options: JoinOptions): Place {
   return { host: isOnOneMachine(options) ? LOOPBACK : '', port: options.peerPort ?? PEER_PORT };
 }
@@ -81,8 +80,8 @@ function isOnOneMachine({ certs, join = [], advertise }: JoinOptions): boolean {
 }
 
 /**
- * Resolves once this server belongs to a cluster, which is on its disk then. Rejects with `USAGE`,
- * `INPUT`, `LISTEN` and what `DataDirectory.open` throws.
+ * Resolves once this server's membership in a cluster is on disk. Rejects with `USAGE`, `INPUT`,
+ * `LISTEN` or the errors of `DataDirectory.open`.
  */
 export async function foundOrJoin(seeker: Seeker): Promise<Membership> {
   const places = placesOf(seeker);
@@ -127,7 +126,7 @@ function addressFlagsOf(options: JoinOptions): AddressFlags {
   };
 }
 
-/** By their names as everybody writes them. Throws `USAGE`. */
+/** The `--join` addresses, keyed and sorted by normalized `HOST:PORT`. Throws `USAGE`. */
 function placesOf({ join = [], certs }: JoinOptions): ReadonlyMap<string, Place> {
   const places = new Map<string, Place>();
   for (const text of join) {
@@ -148,7 +147,7 @@ function textOf({ host, port }: Place): string {
   return `${plain.includes(':') ? `[${plain}]` : plain}:${port}`;
 }
 
-/** The host's, with the port where that is not the usual one. */
+/** The default server name: the host, plus the port unless it is the default port. */
 function nameOf({ host, port }: Place): string {
   const name = port === PEER_PORT ? host : `${host}-${port}`;
   return name
@@ -164,7 +163,7 @@ class Search {
   #self: Introduction;
   #told = '';
   #askedAt = 0;
-  /** What it would tell, and since when. */
+  /** The latest reason for waiting, and when it first appeared. */
   #waiting = { message: '', since: 0 };
 
   constructor(
@@ -177,8 +176,8 @@ class Search {
     this.#places = places;
     this.#transport = transport;
     const own = agreed?.members.find(({ name }) => name === agreed.name);
-    // A store that is there already is the first of its cluster, and asks nobody. A layout with
-    // servers is of others: this one was killed while it joined them.
+    // An existing single-server store becomes a cluster of one without waiting for anyone. A layout
+    // that lists servers is different: it was left by a crash while joining them.
     const found = agreed === undefined ? readStoreLayout(seeker.dataDir) : undefined;
     const hasStore = found !== undefined && found.servers === undefined;
     this.#self = {
@@ -219,13 +218,13 @@ class Search {
     }
   }
 
-  /** All places, at the same time. */
+  /** Queries all addresses in parallel. */
   async #ask(): Promise<ReadonlyMap<string, Heard>> {
     this.#askedAt = performance.now();
     const asked = [...this.#places].map(async ([name, place]): Promise<[string, Heard]> => {
       try {
         const answer = await askPlace(this.#transport, place, WHO, ASK_MS);
-        return [name, introductionIn(answer) ?? { unheard: 'it speaks another version' }];
+        return [name, introductionIn(answer) ?? { unheard: 'it runs an incompatible version' }];
       } catch (error) {
         return [name, { unheard: messageOf(error) }];
       }
@@ -241,7 +240,7 @@ class Search {
     return heard;
   }
 
-  /** With a store of its own it is a member at once, the only one. */
+  /** A server that already has a store becomes the only member of a new cluster immediately. */
   #alone(heard: ReadonlyMap<string, Heard>): Membership | undefined {
     const { cluster, instance } = this.#self;
     if (cluster === null) return undefined;
@@ -254,7 +253,7 @@ class Search {
     return this.#write(cluster, [this.#own()], true);
   }
 
-  /** Who this server is, also where the list does not say it. Throws `USAGE`. */
+  /** This server's identity, even if `--join` does not list it. Throws `USAGE`. */
   #own(): Member {
     const { peerPort = PEER_PORT, certs, advertise, name: given } = this.#seeker;
     if (this.#self.place === null) {
@@ -268,13 +267,13 @@ class Search {
     return { name: name as string, place: place as string, disk };
   }
 
-  /** Which of the list it is, and so how it is called. Throws what `IdentityFile` throws. */
+  /** Records this server's address, name and disk id. Throws the errors of `IdentityFile`. */
   #find(place: string, name: string): void {
     const disk = new IdentityFile(this.#seeker.dataDir, name).identity.id;
     this.#self = { ...this.#self, place, name, disk };
   }
 
-  /** Undefined: it must ask again. */
+  /** Acts on one round of replies. Returns undefined if another round is needed. */
   async #step(heard: ReadonlyMap<string, Heard>): Promise<Membership | undefined> {
     const decision = decide(this.#self, heard, clusterOf);
     switch (decision.type) {
@@ -292,7 +291,7 @@ class Search {
     }
   }
 
-  /** The others may have begun while this one had only agreed. */
+  /** Joins a cluster. It may be one that this server agreed to and the others already started. */
   async #join(cluster: string, place: string): Promise<Membership | undefined> {
     const { dataDir } = this.#seeker;
     const agreed = readClusterFile(dataDir);
@@ -317,7 +316,7 @@ class Search {
     return membership;
   }
 
-  /** Servers that are started together need a moment to find each other. */
+  /** Reports a reason for waiting only if it persists, so that a normal start prints nothing. */
   #tell(message: string): void {
     if (message !== this.#waiting.message) this.#waiting = { message, since: this.#askedAt };
     if (message === this.#told || performance.now() < this.#waiting.since + TOLD_AFTER_MS) return;

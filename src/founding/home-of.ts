@@ -1,4 +1,4 @@
-/** Finds the cluster that a server is started to be of, before anything of it runs. */
+/** Validates the cluster options and finds the server's cluster, before the store starts. */
 import { usage } from '../errors.js';
 import type { LogLine } from '../host/control-protocol.js';
 import { type Home, removalNotice } from '../shards/home.js';
@@ -7,7 +7,7 @@ import { readClusterFile } from './cluster-file.js';
 import { foundOrJoin, type JoinOptions, listenPlace } from './found-or-join.js';
 import { checkJoinOptions } from './join-check.js';
 
-/** What is to be on the server. */
+/** The server options that bootstrap needs. */
 export interface HomeOptions extends JoinOptions {
   readonly dataDir?: string;
   readonly fsync?: boolean;
@@ -18,28 +18,28 @@ export interface HomeOptions extends JoinOptions {
   readonly onEvent?: (event: LogLine) => void;
 }
 
-/** A store over several servers begins so; see `groupsOfNew` for one that is alone. */
+/** The defaults for a new cluster. See `groupsOfNew` for those of a single server. */
 const FIRST = { groups: 1, replicas: 3, shards: 16 };
 
 /**
- * Undefined: the server is alone. Waits for the others, as long as it takes. Rejects with `USAGE`,
- * and with what `foundOrJoin` rejects with.
+ * Returns undefined without `join`. Otherwise waits for the other servers, with no timeout. Rejects
+ * with `USAGE` or the errors of `foundOrJoin`.
  */
 export async function homeOf(options: HomeOptions): Promise<Home | undefined> {
   const { join, certs, peerPort, name, dataDir, signal, fsync, advertise } = options;
   if (join === undefined) {
     const known = dataDir === undefined ? undefined : readClusterFile(dataDir);
     if (known !== undefined) {
-      throw usage(`${dataDir} is of server '${known.name}' among others: give the same --join`);
+      throw usage(`${dataDir} belongs to cluster member '${known.name}': give the same --join`);
     }
     if ([certs, peerPort, name, advertise].every((it) => it === undefined)) return undefined;
-    throw usage('certificates, a port and a name for other servers need --join, the list of them');
+    throw usage('--certs, --peer-port, --name and --advertise need --join, the list of servers');
   }
   if (dataDir === undefined) {
-    throw usage('a server among others needs a data directory: without it, it forgets its votes');
+    throw usage('a cluster member needs a data directory, or a restart would lose its votes');
   }
   if (fsync === false) {
-    throw usage('a server among others waits for its disk: fsync must be on');
+    throw usage('a cluster member must sync its writes to disk: fsync must be on');
   }
   checkJoinOptions(options);
   const { groups, replicas, shards } = options;

@@ -1,20 +1,20 @@
 /**
- * What a server says of itself before it belongs to a cluster, and what follows from what all that
- * are named say. A cluster is founded once, by all that its list names: each has written down that
- * it agrees before anybody serves. So no partition, no list that differs and no emptied disk can
- * make two.
+ * The bootstrap protocol: the introduction that each server sends, and the decision that follows
+ * from all introductions. A cluster is created only when every server in `--join` has durably
+ * recorded its consent. Partitions, differing lists and erased disks therefore cannot create two
+ * clusters.
  */
 
 /** A server of a cluster. */
 export interface Member {
   readonly name: string;
-  /** Where the others reach it: `HOST:PORT`. */
+  /** The `HOST:PORT` at which other servers reach this one. */
   readonly place: string;
   /** The id of its data directory. */
   readonly disk: string;
 }
 
-/** What a store is to be that is founded. */
+/** The requested size of a new store. All initial members must request the same. */
 export interface Wishes {
   readonly groups: number;
   readonly replicas: number;
@@ -22,38 +22,38 @@ export interface Wishes {
 }
 
 export interface Introduction {
-  /** Drawn at each start: a server knows itself by it. */
+  /** Random at each start. A server uses it to recognize its own reply. */
   readonly instance: string;
   readonly disk: string;
-  /** Null: it has not found itself on its list yet. */
+  /** Null until the server has matched its own address in `--join`. */
   readonly name: string | null;
   readonly place: string | null;
-  /** The places that it was started with, sorted. */
+  /** The server's `--join` addresses, sorted. */
   readonly list: readonly string[];
   readonly wishes: Wishes;
-  /** The cluster that it has agreed to found; null: none. */
+  /** The id of the cluster that the server has agreed to create, if any. */
   readonly consent: string | null;
-  /** The cluster that it is a member of; null: none. */
+  /** The id of the cluster that the server is a member of, if any. */
   readonly cluster: string | null;
 }
 
-/** What came of asking a place. */
+/** A server's reply, or the reason why there was none. */
 export type Heard = Introduction | { readonly unheard: string };
 
 export type Decision =
-  /** Somebody has a cluster. */
+  /** Another server already belongs to a cluster. */
   | { readonly type: 'join'; readonly cluster: string; readonly place: string }
-  /** All want the same: this server agrees, if it has not yet. */
+  /** All servers have the same options, so this server records its consent. */
   | { readonly type: 'agree'; readonly cluster: string; readonly founders: readonly Member[] }
-  /** All have agreed. */
+  /** All servers have consented, so the cluster is created. */
   | { readonly type: 'found'; readonly cluster: string; readonly founders: readonly Member[] }
-  /** One line for each reason. */
+  /** No decision is possible yet. Each reason is one line for the operator. */
   | { readonly type: 'wait'; readonly reasons: readonly string[] };
 
-/** The id of the cluster of these: another one with any other name or disk. */
+/** Computes a cluster id, which must change if any member's name or disk changes. */
 export type ClusterNamer = (founders: readonly Member[]) => string;
 
-/** `heard` has an answer, or why there is none, for each place of the list, itself included. */
+/** `heard` has one result for each address in `--join`, including this server's own. */
 export function decide(
   self: Introduction,
   heard: ReadonlyMap<string, Heard>,
@@ -96,7 +96,7 @@ function joining(
 ): Decision {
   const second = others.find((it) => it[1].cluster !== null && it[1].cluster !== cluster);
   if (second === undefined) return { type: 'join', cluster: cluster as string, place };
-  const which = `${place} is of cluster ${cluster}, ${second[0]} of ${second[1].cluster}`;
+  const which = `${place} belongs to cluster ${cluster}, ${second[0]} to ${second[1].cluster}`;
   return wait(`${which}: name servers of one cluster only`);
 }
 
@@ -109,15 +109,18 @@ function agreement(
   const sorted = [...founders].sort((a, b) => (a.name < b.name ? -1 : 1));
   const cluster = clusterOf(sorted);
   if (self.consent !== null && self.consent !== cluster) {
-    // What it has agreed to may have begun: only an operator knows that it has not.
-    const remedy = 'put back the right one, or empty the data directories of all and begin anew';
-    return wait(`a founder has another data directory than when all agreed: ${remedy}`);
+    // The agreed cluster may already be running. Only an operator can know that it is not.
+    const remedy =
+      'restore that directory, or empty the data directories of all servers and start again';
+    return wait(
+      `a server's data directory changed after it agreed to create the cluster: ${remedy}`,
+    );
   }
   const isAgreed = [self, ...others.map(([, it]) => it)].every((it) => it.consent === cluster);
   return { type: isAgreed ? 'found' : 'agree', cluster, founders: sorted };
 }
 
-/** Why two servers do not want the same; undefined: they do. */
+/** Returns the reason why two servers cannot bootstrap together yet, or undefined. */
 function whyApart(self: Introduction, other: Introduction): string | undefined {
   if (other.list.join() !== self.list.join()) {
     return `it was started with another list, ${other.list.join(',')}: give both the same`;
@@ -126,21 +129,21 @@ function whyApart(self: Introduction, other: Introduction): string | undefined {
     const [own, its] = [self.wishes[what], other.wishes[what]];
     if (own !== its) return `it was started with --${what} ${its}, not ${own}: give both the same`;
   }
-  return other.name === null ? 'it has not found itself on its list yet' : undefined;
+  return other.name === null ? 'it has not yet matched its own address in --join' : undefined;
 }
 
 function wait(reason: string): Decision {
   return { type: 'wait', reasons: [reason] };
 }
 
-/** What a member of a cluster says to whoever has none. */
+/** The introduction that a cluster member sends to a bootstrapping server. */
 export function introductionOf(cluster: string, name: string, place: string): Introduction {
   const wishes = { groups: 0, replicas: 0, shards: 0 };
   const nothing = { instance: '', disk: '', list: [], wishes };
   return { ...nothing, name, place, consent: cluster, cluster };
 }
 
-/** Undefined: that is no introduction. */
+/** Validates a reply. Returns undefined if it is not an introduction. */
 export function introductionIn(
   answer: Readonly<Record<string, unknown>>,
 ): Introduction | undefined {

@@ -1,6 +1,6 @@
 /**
- * What a server can find wrong with its own options, told before it writes anything or asks
- * anybody: a cluster that was founded with them would keep them.
+ * Validates a server's cluster options before it writes anything or contacts other servers.
+ * Bootstrap stores these options, so a mistake would be hard to correct later.
  */
 
 import { X509Certificate } from 'node:crypto';
@@ -14,7 +14,7 @@ import type { JoinOptions } from './found-or-join.js';
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
 
-/** Throws `USAGE`, and `INPUT` for certificates. */
+/** Throws `USAGE`, or `INPUT` for an unusable certificate. */
 export function checkJoinOptions({ join: list = [], name, advertise, certs }: JoinOptions): void {
   if (name !== undefined) checkedName(name);
   for (const text of advertise === undefined ? list : [...list, advertise]) {
@@ -27,7 +27,7 @@ export function checkJoinOptions({ join: list = [], name, advertise, certs }: Jo
   throw new ConclaveError('INPUT', `${join(certs, 'server.crt')} ${trouble}`);
 }
 
-/** The others would make it a member, and never believe it. Throws `USAGE`. */
+/** Throws `USAGE` unless the certificate names `host`. Peers would never trust this member. */
 export function assertNamed(folder: string, host: string): void {
   const own = new X509Certificate(new Certificates(folder).credentials.cert);
   if (certificateNames(own, host)) return;
@@ -36,7 +36,7 @@ export function assertNamed(folder: string, host: string): void {
   throw usage(`${what}, where the others would reach this server: ${remedy}`);
 }
 
-/** When the certificate of a folder ends, as ISO 8601; null while its files are being replaced. */
+/** The certificate's expiry as ISO 8601, or null if it is unreadable, as during a rotation. */
 export function certificateEnd(folder: string): string | null {
   try {
     const { validTo } = new X509Certificate(new Certificates(folder).credentials.cert);
@@ -46,7 +46,7 @@ export function certificateEnd(folder: string): string | null {
   }
 }
 
-/** Either file may have several: a chain, or an old authority and the next. */
+/** Each file may hold several certificates: a chain, or the old and new CA during a rotation. */
 function troubleIn(folder: string): string | undefined {
   const { ca, cert } = new Certificates(folder).credentials;
   const all = (pem: Buffer) => (String(pem).match(PEM) ?? []).map((it) => new X509Certificate(it));

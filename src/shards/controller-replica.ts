@@ -9,8 +9,8 @@ export interface ControllerReplicaInput extends RsmSpawnInput {
 }
 
 /**
- * Groups act on what the controller has decided: it is on the disk before anybody hears of it, also
- * in a system that does not wait for its disks.
+ * Syncs the log after every command, even if `fsync` is off. Groups act on the controller's
+ * decisions, so a decision must be durable before any group can see it.
  */
 class SecureController extends ControllerMachine {
   readonly #secure: () => void;
@@ -27,7 +27,7 @@ class SecureController extends ControllerMachine {
   }
 }
 
-/** The `BindingFactory` of such a replica. */
+/** The `BindingFactory` of a controller replica. */
 export function actor(input: unknown): ActorBinding {
   const { shards } = input as ControllerReplicaInput;
   return workingReplicaBinding(input, ({ thread }) => {

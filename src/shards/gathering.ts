@@ -1,22 +1,22 @@
 /**
- * When what the users of one client have asked is sent. A message costs the replicas as much as
- * some twenty small commands do, so it should have all that is there to be had without waiting.
+ * Decides when a client flushes its requests. A message costs the replicas about as much as 20
+ * small commands, so it should carry every request that is available without waiting.
  *
- * Those who have just been answered ask again while the others are still being answered, and their
- * requests lie in sockets. So the event loop goes round for as long as each round brings more.
- * No timer is involved: who is alone waits for nobody.
+ * Callers that were just answered often send again while others are still being answered, and those
+ * requests sit in socket buffers. The flush is therefore delayed for as long as each event loop
+ * iteration brings more requests. No timer is used, so a lone request does not wait.
  */
 import type { EventLoop } from '../event-loop.js';
 
-/** Such a message has paid for itself, and the replicas may work while the next is gathered. */
+/** A batch this large is sent immediately, so that replicas work while the next batch fills. */
 const ENOUGH_REQUESTS = 64;
 const ENOUGH_BYTES = 16 * 1024;
-/** Requests that trickle in do not keep the first one for longer than so many rounds. */
+/** The most event loop iterations that a trickle of requests can delay a flush. */
 const ROUNDS_MAX = 8;
 
 export interface GatheringOptions {
   readonly loop: EventLoop;
-  /** Whether somebody else may be about to ask. */
+  /** Whether other callers are likely to send requests soon. */
   readonly isMoreNear: () => boolean;
   readonly send: () => void;
 }
@@ -25,7 +25,7 @@ export class Gathering {
   readonly #options: GatheringOptions;
   #isWanted = false;
   #rounds = 0;
-  /** What was asked since the last sending, and how much of it before this round. */
+  /** The requests since the last flush, and how many of them came before this iteration. */
   #requests = 0;
   #requestsBefore = 0;
   #bytes = 0;
@@ -39,7 +39,7 @@ export class Gathering {
     this.#bytes += bytes;
   }
 
-  /** `send` is called once, soon. */
+  /** Schedules one call of `send`. */
   want(): void {
     if (this.#isWanted) return;
     this.#isWanted = true;
@@ -49,7 +49,7 @@ export class Gathering {
   }
 
   readonly #roundEnded = (): void => {
-    // The first one may have looked at the sockets before the replies were written.
+    // The first iteration may have polled the sockets before the replies were written.
     const isDry = this.#rounds > 0 && this.#requests === this.#requestsBefore;
     const isEnough = this.#requests >= ENOUGH_REQUESTS || this.#bytes >= ENOUGH_BYTES;
     if (isDry || isEnough || ++this.#rounds >= ROUNDS_MAX) {

@@ -1,4 +1,4 @@
-/** A replica of a group of the sharded store; while it leads it also drives the group's moves. */
+/** A replica of a shard group. While it is the leader, it also drives the group's shard moves. */
 import type { RsmSpawnInput } from '../../actors/rsm/rsm-actor.js';
 import type { ApplyContext, StateMachine } from '../../actors/rsm/state-machine.js';
 import type { GroupCommand, StepContext } from '../../actors/shards/group-commands.js';
@@ -10,15 +10,15 @@ import type { ActorBinding } from '../host/binding.js';
 import { workingReplicaBinding } from '../rsm/replica-node.js';
 import { type Speaker, SpeakingWork } from './speaking-work.js';
 
-/** What the shards of a store hold. */
+/** The kind of data that a store's shards hold. */
 export interface ContentSpec {
-  /** In a word: a data directory is opened with the same one again. */
+  /** One word, recorded in the data directory. It must match when the directory is reopened. */
   readonly name: string;
-  /** Exports `actor`, made by `groupReplica`: the replicas of such a store. */
+  /** The module that the replicas run. It exports `actor`, created by `groupReplica`. */
   readonly module: URL;
 }
 
-/** Plain data. */
+/** The plain data that a group replica is spawned with. */
 export interface GroupReplicaInput extends RsmSpawnInput {
   readonly gid: GroupId;
   readonly shards: number;
@@ -26,8 +26,8 @@ export interface GroupReplicaInput extends RsmSpawnInput {
 }
 
 /**
- * A group deletes what another has told it that it has: every step of a move is on the disk before
- * anybody hears of it, also in a system that does not wait for its disks.
+ * Syncs the log after every step of a move, even if `fsync` is off. The source deletes a shard once
+ * the destination reports that it has it, so that report must survive a power failure.
  */
 class SecureGroup extends GroupMachine {
   readonly #secure: () => void;
@@ -47,7 +47,7 @@ class SecureGroup extends GroupMachine {
 
   protected override perform(shard: Shard, effect: ShardEffect, context: StepContext): void {
     const perform = (): void => super.perform(shard, effect, context);
-    // What came with a shard was told where it was done.
+    // The source group already published the events of the replayed entries.
     if (effect.type === 'replay' && this.#speaker !== undefined) this.#speaker.quietly(perform);
     else perform();
   }
@@ -57,8 +57,8 @@ class SecureGroup extends GroupMachine {
 type CreateSpeaking<S> = (shard: Shard, shards: number, speaker: S) => StateMachine;
 
 /**
- * The `BindingFactory` of such a replica. Each life has a speaker of its own, if there is any,
- * which its state machines know.
+ * Creates the `BindingFactory` of a group replica. If `newSpeaker` is given, each incarnation gets
+ * its own speaker, which is passed to the shards' state machines.
  */
 export function groupReplica<S extends Speaker | undefined = undefined>(
   createOne: CreateSpeaking<S>,

@@ -1,4 +1,4 @@
-/** How the groups stand as seen from this server: which replicas answer, and who of them leads. */
+/** The health of each group as seen from this server: which replicas reply, and which one leads. */
 import type { Status } from '../../actors/raft/clients.js';
 import type { GroupLayout } from '../../machines/topology/layout.js';
 import type { Replicas } from '../rsm/replicas.js';
@@ -13,7 +13,7 @@ export interface AskedStore {
   readonly replicas: Pick<Replicas, 'isDead' | 'status'>;
 }
 
-/** Asks each replica once; rejects never. */
+/** Queries each live replica once. Never rejects. */
 export function standingsOf({ groups, replicas }: AskedStore): Promise<readonly Standing[]> {
   const standings = groups.map(async ({ gid, nodes }) => {
     const alive = nodes.filter((node) => !replicas.isDead(node));
@@ -26,7 +26,7 @@ export function standingsOf({ groups, replicas }: AskedStore): Promise<readonly 
   return Promise.all(standings);
 }
 
-/** Undefined: each group has a leader in reach. One that has lost its majority resigns. */
+/** Names the groups without a reachable leader. Returns undefined if there are none. */
 export async function whyUnserved(store: AskedStore): Promise<string | undefined> {
   const gids = (await standingsOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
   return gids.length === 0 ? undefined : `no leader of group ${gids.join(', ')} is in reach`;

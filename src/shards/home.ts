@@ -1,18 +1,18 @@
-/** The server that a part of a store is on, where the store has several. */
+/** The identity of this server within a multi-server cluster. */
 
 import type { StoreServer } from '../../machines/topology/layout.js';
 import { ConclaveError, hasCode, messageOf } from '../errors.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 
 export interface Home extends Pick<ActorSystemOptions, 'listen' | 'certs'> {
-  /** By which the others call this server. */
+  /** This server's name in the cluster. */
   readonly name: string;
   readonly cluster: string;
   /** All servers, this one included. */
   readonly members: readonly StoreServer[];
 }
 
-/** What the system of actors is told of it. */
+/** The cluster options to pass to the actor system. */
 export function systemOptionsOf(home: Home): ActorSystemOptions {
   const { name: server, cluster, members, listen, certs } = home;
   const others = members.filter(({ name }) => name !== server);
@@ -25,10 +25,10 @@ export function systemOptionsOf(home: Home): ActorSystemOptions {
   };
 }
 
-/** Throws it again. A member cannot just take another port, as a founder can. */
+/** Rethrows, adding advice to a `LISTEN` error: a member cannot simply choose another port. */
 export function withPortAdvice(cause: unknown): never {
   if (!hasCode(cause, 'LISTEN')) throw cause;
-  const remedy = 'the others know this server there, so end the program that has it';
+  const remedy = 'the other servers expect this one on that port, so end the program that has it';
   throw new ConclaveError('LISTEN', `${messageOf(cause)}; ${remedy}`, { cause });
 }
 

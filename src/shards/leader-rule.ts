@@ -1,7 +1,7 @@
 /**
- * Which group a server takes over so that leaders are spread: a leader does most of a group's work,
- * and a server that comes back leads nothing. Each decides for itself alone, so none that is
- * stopping or leaving is given anything. Pure.
+ * A pure rule that spreads group leaders across servers. A leader does most of a group's work, and
+ * a restarted server leads no groups. Each server only takes leaderships for itself, so a server
+ * that is stopping or leaving never receives one.
  */
 import type { Standing } from './group-standing.js';
 
@@ -9,11 +9,11 @@ export interface LeaderView {
   readonly server: string;
   readonly serverOf: (node: string) => string | undefined;
   readonly now: readonly Standing[];
-  /** At the look before. */
+  /** The standings at the previous check. */
   readonly before: readonly Standing[];
 }
 
-/** A leader, and the replica of this server that is to lead in its place. */
+/** A leadership transfer from the current leader to a replica on this server. */
 export interface Takeover {
   readonly from: string;
   readonly to: string;
@@ -23,12 +23,12 @@ export function nextTakeover({ server, serverOf, now, before }: LeaderView): Tak
   const countOn = (name: string | undefined): number =>
     now.filter(({ leader }) => leader !== undefined && serverOf(leader.id) === name).length;
   for (const { gid, nodes, answers, leader } of now) {
-    // A group in trouble is left alone.
+    // Skip a group that has no leader or has an unresponsive replica.
     if (leader === undefined || answers.length < nodes.length) continue;
     if (countOn(serverOf(leader.id)) - countOn(server) < 2) continue;
     const earlier = before.find((it) => it.gid === gid)?.leader;
     if (earlier?.currentTerm !== leader.currentTerm) continue;
-    // Writes wait while a transfer brings its target up to date.
+    // The target must be nearly up to date, because writes wait while it catches up.
     const own = answers.find(({ id, commitIndex }) => {
       const isVoter = leader.configuration.voters.includes(id);
       return isVoter && serverOf(id) === server && commitIndex >= earlier.commitIndex;

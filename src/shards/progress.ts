@@ -1,4 +1,4 @@
-/** Waits until what the controller has decided is true in the groups. */
+/** Queries the controller and the groups, and waits for configurations to complete. */
 
 import {
   type Progress as ControllerProgress,
@@ -26,7 +26,7 @@ export class Progress {
   readonly #makeClient: (nodes: readonly string[]) => RsmEndpoint;
   readonly #groups = new Map<GroupId, RsmEndpoint>();
 
-  /** `makeClient` makes clients of single groups. */
+  /** `makeClient` creates a client for one group. */
   constructor(client: ShardEndpoint, makeClient: (nodes: readonly string[]) => RsmEndpoint) {
     this.#client = client;
     this.#makeClient = makeClient;
@@ -37,7 +37,7 @@ export class Progress {
     return this.#client.controller.result('read', query, decodeProgress, timeoutMs);
   }
 
-  /** That configuration; default: the newest. */
+  /** Fetches a configuration, by default the newest. */
   async configuration(number = NEWEST, timeoutMs?: number): Promise<ShardConfiguration> {
     const query = encodeQuery(number);
     const found = await this.#client.controller.result('read', query, decodeFound, timeoutMs);
@@ -46,8 +46,8 @@ export class Progress {
   }
 
   /**
-   * Every shard is where configuration `number` says, or has been; default: the newest. Rejects
-   * with `TIMEOUT`.
+   * Waits until all shard moves up to configuration `number` (default: the newest) have finished.
+   * Rejects with `TIMEOUT`.
    */
   async complete(number?: number, timeoutMs?: number): Promise<void> {
     const startedMs = performance.now();
@@ -55,8 +55,8 @@ export class Progress {
       const { newest, complete } = await this.now(timeoutMs);
       if (complete >= (number ?? newest)) return;
       if (timeoutMs !== undefined && performance.now() > startedMs + timeoutMs) {
-        const message = `configuration ${number ?? newest} is not true after ${timeoutMs} ms`;
-        throw new ConclaveError('TIMEOUT', `${message}; the groups go on with it`);
+        const message = `configuration ${number ?? newest} is not complete after ${timeoutMs} ms`;
+        throw new ConclaveError('TIMEOUT', `${message}; the shard moves continue`);
       }
       await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
     }
@@ -68,7 +68,7 @@ export class Progress {
     await Promise.all(groups.map(({ gid, servers }) => this.group(gid, servers)));
   }
 
-  /** A client of one group, which asks these replicas from now on. */
+  /** Returns the client for a group, and points it at `nodes`. */
   clientOf(gid: GroupId, nodes: readonly string[]): RsmEndpoint {
     const client = this.#groups.get(gid) ?? this.#makeClient(nodes);
     this.#groups.set(gid, client);
@@ -76,7 +76,7 @@ export class Progress {
     return client;
   }
 
-  /** What a group says of its shards, linearizably. */
+  /** Reads a group's status linearizably. */
   group(gid: GroupId, nodes: readonly string[], timeoutMs?: number): Promise<GroupStatus> {
     const client = this.clientOf(gid, nodes);
     return client.result('read', encodeStatusQuery(), decodeGroupStatus, timeoutMs);

@@ -1,6 +1,6 @@
 /**
- * Notices that a server is cut off: it misses another server, and has reached no leader of some
- * group for longer than elections take. Its clients had better go elsewhere then.
+ * Detects that this server is partitioned: another server is unreachable, and some group has had no
+ * reachable leader for longer than an election takes. Clients should then use another server.
  */
 
 export interface ReachWatchOptions {
@@ -8,21 +8,21 @@ export interface ReachWatchOptions {
   readonly isAnyAway: () => boolean;
   /** See `whyUnserved`. */
   readonly whyUnserved: () => Promise<string | undefined>;
-  /** The longest election time-out. */
+  /** The maximum election timeout. */
   readonly electionMs: number;
-  /** Called with the reason, again and again while it lasts; with undefined when it is over. */
+  /** Called repeatedly with the reason while the server is cut off, then once with undefined. */
   readonly tell: (why: string | undefined) => void;
 }
 
 export const LOOK_MS = 500;
-/** Two rounds, after a split vote, and some time to hear of them. */
+/** The grace period in election timeouts: two rounds for a split vote, plus time for the result. */
 const ELECTIONS = 2.5;
-/** A balancer may have sent clients back before it knew. */
+/** The report is repeated, because a load balancer may have sent clients back in the meantime. */
 const AGAIN_MS = 10_000;
 
 export class ReachWatch {
   readonly #options: ReachWatchOptions;
-  /** Undefined: it is served. */
+  /** The time of the next report. Undefined while the server is not cut off. */
   #dueMs: number | undefined;
   #isTold = false;
 
@@ -30,10 +30,10 @@ export class ReachWatch {
     this.#options = options;
   }
 
-  /** Called every `LOOK_MS`, one call after the other. */
+  /** Call this every `LOOK_MS`. Calls must not overlap. */
   async look(nowMs: number): Promise<void> {
     const { isAnyAway, whyUnserved, electionMs, tell } = this.#options;
-    // Replicas that answer late while all servers are there are busy, and so are the others'.
+    // If all servers are reachable, slow replies mean overload, and other servers are no better.
     const why = isAnyAway() ? await whyUnserved() : undefined;
     if (why === undefined) {
       if (this.#isTold) tell(undefined);

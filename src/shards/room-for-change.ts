@@ -1,12 +1,12 @@
 /**
- * Whether replicas have the memory for what an operator asks. A group that is given more shards
- * than its heaps hold would lose all its replicas, and with them what it had.
+ * Checks that the replicas have enough memory for an admin command. A group that receives more
+ * shards than fit in its heaps would lose all of its replicas, and with them its existing shards.
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { ConclaveError } from '../errors.js';
 import { type MemorySpace, type ReplicaMemory, replicaHeapMax } from '../rsm/memory-space.js';
 
-/** What gives replicas more to hold. */
+/** The commands that increase the data that replicas hold. */
 export type ChangeOfHolders =
   | { readonly verb: 'leave'; readonly gids: readonly GroupId[] }
   | { readonly verb: 'move'; readonly shards: readonly Shard[]; readonly gid: GroupId }
@@ -15,7 +15,7 @@ export type ChangeOfHolders =
 export interface ChangeInMemory {
   readonly request: ChangeOfHolders;
   readonly configuration: Pick<ShardConfiguration, 'owners' | 'groups'>;
-  /** The foremost replica of a group; undefined while nothing is known of it. */
+  /** The memory use of the group's most up-to-date replica; undefined if it is not known yet. */
   readonly memoryOf: (gid: GroupId) => ReplicaMemory | undefined;
   readonly space: MemorySpace | undefined;
 }
@@ -35,7 +35,7 @@ export function assertRoomFor(change: ChangeInMemory): void {
   }
 }
 
-/** What the keys of these shards take of a replica's heap, but for those that `gid` has already. */
+/** Estimates the heap bytes of these shards' keys, excluding the shards that `gid` already owns. */
 function heapOf(change: ChangeInMemory, shards: readonly Shard[], gid?: GroupId): number {
   const { configuration, memoryOf } = change;
   const { owners } = configuration;

@@ -1,4 +1,4 @@
-/** What `admin servers` and `admin status` tell of a server, as the one that is asked sees it. */
+/** A server as `admin servers` and `admin status` show it, seen from the queried server. */
 import type { LaneStats } from '../gateway/outgoing-lane.js';
 import type { PeerStats } from '../gateway/peer.js';
 
@@ -7,14 +7,14 @@ export interface ServerReport {
   readonly place: string;
   readonly isConnected: boolean;
   readonly isLeaving: boolean;
-  /** Some group has no majority without it, though all other servers are there. */
+  /** Some group would lose its majority without this server, even with all others running. */
   readonly isNeeded: boolean;
   readonly replicas: readonly string[];
 }
 
-/** Null where it is not known, and of the server that is asked. */
+/** Statistics of the link to a server. Fields are null if unknown, and for the queried server. */
 export interface LinkReport {
-  /** Why it cannot be reached. */
+  /** Why the server is unreachable. */
   readonly reason: string | null;
   readonly roundTripMs: number | null;
   readonly clockAheadMs: number | null;
@@ -22,7 +22,7 @@ export interface LinkReport {
 }
 
 export interface MeasuredServer extends ServerReport, LinkReport {
-  /** ISO 8601; known of the server that is asked, if it has one. */
+  /** The certificate's expiry as ISO 8601. Set only for the queried server, if it has one. */
   readonly certificateEnd: string | null;
 }
 

@@ -47,34 +47,37 @@ import { assertRoomFor, type ChangeOfHolders } from './room-for-change.js';
 import type { ShardEndpoint } from './shard-endpoint.js';
 import type { ShardedSystem } from './sharded-system.js';
 
-/** A group that is to join: its number, or more. */
+/** A group to add: its id, or its id with options. */
 export type Joining =
   | GroupId
   | {
       readonly gid: GroupId;
-      /** Default: as many as the first groups had. */
+      /** The number of replicas. Default: the same as in the initial groups. */
       readonly replicas?: number;
-      /** Its share of the shards in proportion to the others'; 1 … 1000, default 1. */
+      /** The group's relative share of the shards, from 1 to 1000; default 1. */
       readonly weight?: number;
     };
 
+/** One replica in a `StoreReport`. */
 export interface ReplicaStatus {
   readonly node: string;
-  /** What it says of itself; null when it does not answer. */
+  /** The replica's own report, or null if it does not reply. */
   readonly status: Status | null;
 }
 
+/** One group in a `StoreReport`. */
 export interface GroupReport {
   readonly gid: GroupId;
-  /** The replica that leads in the highest term; null when none says so. */
+  /** The leader with the highest term, or null if no replica claims to lead. */
   readonly leader: string | null;
   readonly replicas: readonly ReplicaStatus[];
-  /** Those that the newest configuration gives it. */
+  /** The group's shards in the newest configuration. */
   readonly shards: readonly Shard[];
 }
 
+/** The result of `ShardAdmin.status`. */
 export interface StoreReport {
-  /** The newest configuration, and up to which one all is true. */
+  /** The newest configuration. All shard moves up to configuration `complete` have finished. */
   readonly configuration: number;
   readonly complete: number;
   readonly shards: number;
@@ -100,6 +103,7 @@ const CODES: Readonly<Record<ControllerError, ErrorCode>> = {
   forgotten: 'INPUT',
 };
 
+/** The options that apply to every command of a `ShardAdmin`. */
 export interface AdminOptions {
   /**
    * A command rejects with `TIMEOUT` after about this long, for example when a group has lost most
@@ -115,6 +119,7 @@ export interface AdminOptions {
   readonly idempotent?: boolean;
 }
 
+/** The options of `ShardAdmin.addReplica`. */
 export interface AddReplicaOptions extends Abortable {
   /** How many replicas the group should have. Default: one more than now. */
   readonly count?: number | undefined;
@@ -376,7 +381,7 @@ export class ShardAdmin {
     throw new ConclaveError('UNKNOWN_GROUP', `there is no group ${gid}`);
   }
 
-  /** By its name, or by its address, which a status shows. Throws `USAGE`. */
+  /** Finds a replica by its name, or by the address that a status shows. Throws `USAGE`. */
   #replica(gid: GroupId, name: string): string {
     const { nodes } = this.#group(gid);
     const { current } = this.#system.placement;
@@ -460,7 +465,7 @@ function timedOut(what: string, timeoutMs: number | undefined): ConclaveError {
   return new ConclaveError('TIMEOUT', message);
 }
 
-/** Why a group's leader refused; only when it was busy is it sure that nothing has changed. */
+/** The error code for a leader's refusal. Only `invalid` and `busy` guarantee no effect. */
 function codeOf(refusal: Refusal): ErrorCode {
   if (refusal === 'invalid') return 'USAGE';
   return refusal === 'busy' ? 'BUSY' : 'TIMEOUT';

@@ -1,7 +1,6 @@
 /**
- * A client of the sharded store in the thread that uses it: the client of the simulator
- * (`actors/shards/sharded-client.ts`) behind an endpoint and promises. It finds out by itself where
- * shards are, and follows them.
+ * Runs a `ShardedClient` (`actors/shards/sharded-client.ts`) in the caller's thread, with a network
+ * endpoint, real timers and promises. The client finds shards and follows them as they move.
  */
 import type { Done, Outcome, Request, RequestKind } from '../../actors/rsm/requests.js';
 import type { ShardRequest, TimeLimit } from '../../actors/shards/shard-queue.js';
@@ -18,11 +17,11 @@ export interface ShardEndpointOptions extends CallOptions {
   readonly controllers: readonly string[];
   /** How long a shard keeps an idle session. */
   readonly sessionTtlMicros: number;
-  /** Whether somebody else may be about to ask; by default nothing waits for that. */
+  /** Whether other callers are likely to send requests soon (see `Gathering`); default false. */
   readonly isMoreNear?: () => boolean;
 }
 
-/** The controller is asked again after that, while somebody waits for a shard. */
+/** The interval between controller queries while a shard's owner is unknown. */
 const REFRESH_MICROS = 20_000;
 
 export class ShardEndpoint {
@@ -33,7 +32,7 @@ export class ShardEndpoint {
   readonly #pauses = new Map<object, Timer>();
   readonly #shards = new Map<Shard, Asker>();
   #isClosed = false;
-  /** The controller, asked like any replicated state machine. */
+  /** Sends requests to the controller. */
   readonly controller: Asker;
 
   /** `now` is the clock of the endpoint's system, in microseconds. */
@@ -59,17 +58,17 @@ export class ShardEndpoint {
     this.controller = new ControllerAsker(this, loop);
   }
 
-  /** The newest configuration that it knows; undefined before it has asked for anything. */
+  /** The newest known configuration; undefined until the first one has been fetched. */
   get configuration(): ShardConfiguration | undefined {
     return this.#client.configuration;
   }
 
-  /** The controller has other replicas. */
+  /** Updates the addresses of the controller's replicas. */
   readdress(controllers: readonly string[]): void {
     this.#client.readdress(controllers);
   }
 
-  /** One shard, asked like any replicated state machine. */
+  /** Returns an `Asker` that sends requests to one shard. */
   shard(shard: Shard): Asker {
     const known = this.#shards.get(shard);
     if (known !== undefined) return known;
@@ -78,7 +77,7 @@ export class ShardEndpoint {
     return asker;
   }
 
-  /** As `ask`, without a promise: `done` is called once, and `giveUp` ends the waiting. */
+  /** The callback form of `ask`. `done` is called once, and `giveUp` abandons the request. */
   request(
     shard: Shard,
     kind: RequestKind,
@@ -118,17 +117,17 @@ export class ShardEndpoint {
     this.#client.giveUpController(request);
   }
 
-  /** A node has died: what it was asked is asked of another, without waiting for the time-out. */
+  /** Retries the requests sent to a dead node immediately, without waiting for their timeout. */
   nodeDied(node: string): void {
     this.#endpoint.nodeDied(node);
   }
 
-  /** How many requests on the network wait for an answer. */
+  /** The number of network requests that are waiting for a reply. */
   get openCount(): number {
     return this.#endpoint.openCount;
   }
 
-  /** What is under way is told `closed`. */
+  /** Ends all pending requests with `closed`. */
   close(): void {
     this.#isClosed = true;
     this.#client.close();
@@ -162,7 +161,7 @@ class ShardAsker extends Asker<ShardRequest> {
     timeoutMs: number | undefined,
     done: Done,
   ): ShardRequest {
-    // As with a timer of Node, what is no time is a millisecond.
+    // Like `setTimeout`, treat an invalid or too small timeout as 1 ms.
     const limit =
       timeoutMs === undefined ? undefined : { micros: 1000 * Math.max(1, timeoutMs || 0) };
     return this.#endpoint.request(this.#shard, kind, bytes, done, limit);

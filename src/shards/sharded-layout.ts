@@ -24,19 +24,19 @@ import {
 /** A new layout has version 1 until the controller adopts it. */
 const FIRST_VERSION = 1;
 
-/** What somebody wants a store to have; what is left out is as it is. */
+/** The requested layout. An omitted field keeps its stored value, or gets the default. */
 export interface AskedLayout {
   readonly content: string;
   readonly groups?: number;
   readonly replicas?: number;
   readonly shards?: number;
-  /** The servers that found it, on which the replicas are; default: it is alone. */
+  /** The initial servers, on which the replicas are placed; default: a single server. */
   readonly servers?: readonly StoreServer[];
 }
 
 const DEFAULTS = { groups: 2, replicas: 3, shards: 16 };
 
-/** How many replicas the groups of such a store have together. Throws as `readStoreLayout`. */
+/** The total number of replicas in the data groups. Throws the errors of `readStoreLayout`. */
 export function replicaCountOf(
   dataDir: string | undefined,
   asked: Partial<Readonly<Record<'groups' | 'replicas', number | undefined>>>,
@@ -46,7 +46,7 @@ export function replicaCountOf(
   return (asked.groups ?? DEFAULTS.groups) * (asked.replicas ?? DEFAULTS.replicas);
 }
 
-/** The layout of a directory; undefined: no sharded store is there. */
+/** Reads a directory's layout. Returns undefined if it holds no sharded store. */
 export function readStoreLayout(dataDir: string): StoreLayout | undefined {
   return readLayoutFile<StoreLayout>(
     join(dataDir, LAYOUT_FILES.shards),
@@ -63,21 +63,21 @@ export function readStoreLayout(dataDir: string): StoreLayout | undefined {
   );
 }
 
-/** The directory must be this process's. Throws `STORAGE`. */
+/** This process must have the directory open. Throws `STORAGE`. */
 export function writeStoreLayout(dataDir: string, layout: StoreLayout): void {
   writeLayoutFile(join(dataDir, LAYOUT_FILES.shards), layout);
 }
 
 export class ShardedLayout {
-  /** Nothing of it has ever run. */
+  /** Whether the layout was just created, so no replica has run yet. */
   readonly isNew: boolean;
   readonly #path: string | undefined;
   #layout: StoreLayout;
 
   /**
-   * Reads the layout of a directory that this process has opened, or writes it there; without one
-   * it is kept in memory. Throws `USAGE` when the directory has another layout than is asked for,
-   * and what `readStoreLayout` throws.
+   * Reads the layout of an open data directory, or creates it. Without a directory, the layout is
+   * kept in memory. Throws `USAGE` if the stored layout contradicts `asked`, and the errors of
+   * `readStoreLayout`.
    */
   constructor(dataDir: string | undefined, asked: AskedLayout) {
     this.#path = dataDir === undefined ? undefined : join(dataDir, LAYOUT_FILES.shards);
@@ -93,12 +93,12 @@ export class ShardedLayout {
     return this.#layout;
   }
 
-  /** Those that run. */
+  /** The data groups, which exclude the controller. */
   get groups(): readonly GroupLayout[] {
     return dataGroups(this.#layout);
   }
 
-  /** It is so from now on. Throws `STORAGE`, and is as it was then. */
+  /** Saves a new layout. Throws `STORAGE` and keeps the old layout if the write fails. */
   replace(layout: StoreLayout): void {
     this.#write(layout);
     this.#layout = layout;
@@ -110,7 +110,7 @@ export class ShardedLayout {
 }
 
 function made({ content, servers, ...asked }: AskedLayout): StoreLayout {
-  // Over several servers all that is asked together is in one group, unless somebody wants more.
+  // A cluster defaults to one group, so that multi-key commands are atomic.
   const defaults = servers === undefined ? DEFAULTS : { ...DEFAULTS, groups: 1 };
   const { groups, replicas, shards } = { ...defaults, ...asked };
   const names = servers?.map(({ name }) => name) ?? [];
@@ -133,7 +133,7 @@ function made({ content, servers, ...asked }: AskedLayout): StoreLayout {
   };
 }
 
-/** A store that has changed since may be asked for as it was first, or as it is. */
+/** Accepts options that match either the store's initial layout or its current one. */
 function assertIs(dataDir: string, found: StoreLayout, asked: AskedLayout): void {
   if (asked.content !== found.content) {
     const message = `${dataDir} was made for '${found.content}', not for '${asked.content}'`;

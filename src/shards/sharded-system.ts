@@ -1,6 +1,6 @@
 /**
- * A sharded store on worker threads: the controller and groups of replicas in one system, on one
- * network with their clients. What the shards hold is a module's (`ContentSpec`).
+ * A sharded store on worker threads. The controller, the replica groups and their clients share one
+ * actor system and one network. `ContentSpec` defines what the shards hold.
  */
 
 import type { Status } from '../../actors/raft/clients.js';
@@ -45,25 +45,25 @@ import { ShardedLayout } from './sharded-layout.js';
 import { assertCounts } from './store-sizes.js';
 import { timedOptions } from './store-times.js';
 
-/** An election time-out is 300 to 600 ms here, unless something else is said. */
+/** The election timeout defaults to 300 to 600 ms, or 600 to 1,200 ms in a cluster. */
 export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
   readonly content: ContentSpec;
-  /** How many groups of replicas share the shards; default 2, or as in the data directory. */
+  /** The number of replica groups; default 2, or as in the data directory. */
   readonly groups?: number;
-  /** The replicas of each group; default 3, or as in the data directory. */
+  /** The number of replicas per group; default 3, or as in the data directory. */
   readonly replicas?: number;
-  /** Parts of the keys, each of which moves as a whole; default 16. It never changes. */
+  /** The number of shards, the units in which keys move; default 16. It can never change. */
   readonly shards?: number;
   /**
-   * Groups report their load this often, and the busiest shards move by themselves; default:
-   * shards move only by an order, or because groups join or leave.
+   * The interval of load reports, which move busy shards automatically; default: shards move only
+   * on command, or when groups join or leave.
    */
   readonly balanceMs?: number;
-  /** How fast shards move, and how often their state is looked at. */
+  /** The rate limit and timing of shard moves. */
   readonly mover?: Partial<Omit<MoverOptions, 'controllers'>>;
-  /** Ends the start: it rejects with the signal's reason once nothing runs any more. */
+  /** Aborts the start, which rejects with the signal's reason after everything has stopped. */
   readonly signal?: AbortSignal;
-  /** The server among others that this part of the store is on; default: it is alone. */
+  /** This server's identity in a cluster; default: a single server. */
   readonly home?: Home;
 }
 
@@ -76,7 +76,7 @@ export class ShardedSystem {
   readonly replicas: Replicas;
   readonly progress: Progress;
   readonly admin: ShardAdmin;
-  /** Given by whoever watches it; without it replicas are given whatever is asked. */
+  /** Set by the memory monitor. Without it, admin commands skip their memory checks. */
   memory: Pick<MemoryWatch, 'space' | 'memoryOf'> | undefined;
   /** Keeps this server's replicas in line with the controller's layout. */
   readonly placement: Reconciler;
@@ -85,23 +85,23 @@ export class ShardedSystem {
   readonly removed = new Promise<void>((resolve) => {
     this.#resolveRemoved = resolve;
   });
-  /** Undefined: the store is on this server alone. */
+  /** The other servers of the cluster. Undefined on a single server. */
   readonly fleet: Fleet | undefined;
   readonly #given: ShardedOptions;
   readonly #rsm: RsmOptions;
   readonly #layout: ShardedLayout;
   readonly #client: ShardEndpoint;
   readonly #clients = new Set<ShardEndpoint>();
-  /** Empty: all know them since they began. */
+  /** The controller addresses last announced to clients and replicas; empty until then. */
   #toldControllers = '';
   #clientCount = 0;
   #hasSaveFailed = false;
 
   /**
    * Starts the controller and the groups, and resolves when every shard accepts writes. A replica
-   * whose disk is damaged stays dead, and its group goes on if it has a majority. Rejects
-   * with `USAGE`, also when the data directory has another layout, and with what
-   * `ActorSystem.start` and `ActorSystem.spawn` reject with.
+   * with a corrupt disk stays down, and its group continues if it has a majority. Rejects with
+   * `USAGE` (also if the stored layout differs), or with the errors of `ActorSystem.start` and
+   * `ActorSystem.spawn`.
    */
   static async start(given: ShardedOptions): Promise<ShardedSystem> {
     const made = await ShardedSystem.open(given);
@@ -109,7 +109,7 @@ export class ShardedSystem {
     return made;
   }
 
-  /** The same without its replicas, which `begin` starts, so that others may start beside them. */
+  /** The first half of `start`. Other actors can then start in parallel with `begin`. */
   static async open(given: ShardedOptions): Promise<ShardedSystem> {
     const { dataDir, memory, fsync = true, network } = given;
     const { content, groups, replicas, shards, balanceMs, home } = given;
@@ -120,7 +120,7 @@ export class ShardedSystem {
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
     const options = timedOptions(given, home !== undefined);
     let made: ShardedSystem | undefined;
-    // The gateway lives, and tells of its certificate and of other servers, before the store does.
+    // The gateway can report events before the store exists, so buffer them.
     const early: ((store: ShardedSystem) => void)[] = [];
     const pass = (tell: (store: ShardedSystem) => void) => (made ? tell(made) : early.push(tell));
     const system = await ActorSystem.start({
@@ -149,7 +149,7 @@ export class ShardedSystem {
     }
   }
 
-  /** Called once. Resolves, and rejects, as `start` does; then nothing runs any more. */
+  /** Starts the replicas; call it once. Settles like `start`, and closes the store on failure. */
   async begin(): Promise<void> {
     try {
       await Promise.race([this.#begin(), this.replicas.lost, aborted(this.#given.signal)]);
@@ -188,22 +188,22 @@ export class ShardedSystem {
     this.fleet = given.home && new Fleet(this, given.home, options.electionMaxMicros / 1000);
   }
 
-  /** An operator who does not wait for ever. */
+  /** Returns an admin with its own options, such as a timeout. */
   adminWith(options: AdminOptions): ShardAdmin {
     return new ShardAdmin(this, this.#client, options);
   }
 
-  /** All links, of replicas and clients: cuts, partitions, presets, counters. */
+  /** The network between all replicas and clients. Use it to inject faults and read counters. */
   get network(): Network {
     return this.system.network;
   }
 
-  /** Whether a replica of that name is one of this server. */
+  /** Whether the named replica belongs to this server. */
   get isHere(): (node: string) => boolean {
     return this.local.isHere;
   }
 
-  /** How many shards there are. */
+  /** The number of shards. */
   get shards(): number {
     return this.#layout.current.shards;
   }
@@ -213,12 +213,12 @@ export class ShardedSystem {
     return this.#layout.current.controllers;
   }
 
-  /** The groups that run, whether or not they have joined. */
+  /** The running groups, including those that have not joined yet. */
   get groups(): readonly GroupLayout[] {
     return this.#layout.groups;
   }
 
-  /** All replicas, the controller's too. */
+  /** All replicas, including the controller's. */
   get nodes(): readonly string[] {
     return [...this.controllers, ...this.groups.flatMap(({ nodes }) => nodes)];
   }
@@ -228,7 +228,7 @@ export class ShardedSystem {
     return this.#rsm.sessionTtlMicros;
   }
 
-  /** A client with an endpoint of its own, in this thread. */
+  /** Creates a client with its own endpoint in this thread. */
   client(name = `client-${++this.#clientCount}`): ShardEndpoint {
     const { sessionTtlMicros } = this;
     const { controllers } = this.local;
@@ -241,10 +241,10 @@ export class ShardedSystem {
     return client;
   }
 
-  /** Called with the controller's replicas when they are others. */
+  /** Called with the controller's new addresses whenever they change. */
   onControllers: (controllers: readonly string[]) => void = () => {};
 
-  /** There are other replicas, or servers. */
+  /** Passes a layout change on to the fleet, the clients and the replicas. */
   #changed(): void {
     this.fleet?.changed(this.#layout.current);
     const { controllers } = this.local;
@@ -255,50 +255,50 @@ export class ShardedSystem {
     this.onControllers(controllers);
   }
 
-  /** Tells a replica of this server whom the controller consists of. */
+  /** Sends the controller's current addresses to a local replica. */
   #readdress(node: string): void {
     if (this.#toldControllers === '' || !this.local.isRunning(node)) return;
     try {
       const channel = this.system.channel(node);
       channel.unref();
-      // The other end closes it: what is said before this end closes may be lost.
+      // The receiver closes the channel. Closing it here could drop the message.
       channel.postMessage(this.local.controllers);
     } catch (error) {
-      // It is between two lives.
+      // The replica is restarting, and gets the addresses once it has been spawned.
       if (!hasCode(error, 'NO_SUCH_ACTOR')) throw error;
     }
   }
 
-  /** What the system tells of its threads. */
+  /** Handles an event from the actor system. */
   hear(event: SystemEvent): void {
     this.replicas.hear(event);
     this.#given.onEvent?.(event);
-    // A life begins with whom there was when its first began.
+    // A restarted replica has the addresses from its original spawn, which may be out of date.
     if (event.type === 'spawned') setImmediate(() => this.#readdress(event.actor));
     if (event.type === 'exited' && hasCode(event.death.error, 'DATA_CORRUPT')) {
       this.#given.onEvent?.(this.#adviceFor(event.actor));
     }
   }
 
-  /** What to do about a replica whose disk is damaged. */
+  /** The advice to log for a replica with a corrupt disk. */
   #adviceFor(actor: string): LogLine {
     const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
     const remedy = `conclave admin remove-replica ${gid} ${actor}, then add-replica ${gid}`;
     return this.warning(actor, `replace it: ${remedy}`);
   }
 
-  /** A line for the operator. */
+  /** Builds a log line for the operator. */
   warning(actor: string, message: string, level: LogLine['level'] = 'warn'): LogLine {
     return { type: 'log', actor, at: this.system.now(), level, message, fields: undefined };
   }
 
-  /** What a replica says about itself. Rejects with `TIMEOUT` when it is dead or cut off. */
+  /** A replica's own status. Rejects with `TIMEOUT` if the replica is dead or partitioned. */
   status(node: string): Promise<Status> {
     return this.replicas.status(node);
   }
 
   /**
-   * Who leads a group, by default the first; 0: the controller. Rejects with `TIMEOUT`, and with
+   * The leader of a group (default: the first; 0 is the controller). Rejects with `TIMEOUT` or
    * `UNKNOWN_GROUP`.
    */
   leader(gid: GroupId = this.groups[0]?.gid ?? 1, timeoutMs?: number): Promise<string> {
@@ -309,17 +309,17 @@ export class ShardedSystem {
     return this.replicas.leader(nodes, timeoutMs);
   }
 
-  /** Ends the replica's thread where it stands; nothing is flushed. Resolves when it is dead. */
+  /** Terminates a replica's thread without flushing anything. Resolves when it has exited. */
   kill(node: string | PromiseLike<string>): Promise<void> {
     return this.replicas.kill(node);
   }
 
-  /** Kills it if it is alive, and gives it a new life with the disk of the last. */
+  /** Restarts a replica from its disk, killing it first if it is running. */
   restart(node: string | PromiseLike<string>): Promise<void> {
     return this.replicas.restart(node);
   }
 
-  /** The group of that number, if it runs; 0: the controller. */
+  /** The running group with this id, if any. Id 0 is the controller. */
   groupOf(gid: GroupId): GroupLayout | undefined {
     return groupOf(this.#layout.current, gid);
   }
@@ -334,13 +334,13 @@ export class ShardedSystem {
     await this.system.close();
   }
 
-  /** After a power failure the replicas of a group may not have the same. */
+  /** Reconciles each group's logs if a power failure may have lost unsynced writes. */
   #agree(fsync: boolean): void {
     const { dataDir } = this.#given;
     if (dataDir === undefined) return;
     const tell = (actor: string, message: string) => this.hear(this.warning(actor, message));
     for (const { nodes } of allGroups(this.#layout.current)) {
-      // Those of others have what they have acknowledged.
+      // A group that spans servers always runs with fsync, so it needs no recovery.
       if (!nodes.every(this.isHere)) continue;
       agreeAfterPowerFailure({ dataDir, nodes, fsync, tell });
     }

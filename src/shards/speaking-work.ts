@@ -1,17 +1,17 @@
-/** What a leader does besides serving, and beside that, who tells others of what is executed. */
+/** Adds a `Speaker`, which publishes events about applied commands, to a leader's other work. */
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../../actors/ports.js';
 import type { LeaderWork } from '../../actors/rsm/leader-work.js';
 
 export interface Speaker {
   begin(router: RouterPort): void;
-  /** The replica leads, and has executed all that earlier leaders had committed. */
+  /** Starts publishing. The replica leads and has applied all entries of earlier terms. */
   speak(): void;
   fallSilent(): void;
-  /** What is executed meanwhile has been told elsewhere. */
+  /** Runs `run` without publishing, because another group already published its events. */
   quietly(run: () => void): void;
-  /** True: it was for it. */
+  /** Returns true if it consumed the input. */
   take(input: Input, now: Micros): boolean;
-  /** All that was executed has been answered. */
+  /** Publishes the pending events. Called after the applied commands have been answered. */
   flush(): void;
 }
 

@@ -1,4 +1,4 @@
-/** How large a sharded store can be asked to be. */
+/** Upper limits on the size of a sharded store. */
 import { usage } from '../errors.js';
 
 const LIMITS = { groups: 64, replicas: 31, shards: 16_384 } as const;

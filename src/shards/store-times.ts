@@ -1,15 +1,15 @@
-/** The times of a store's replicas, where its user gives none. */
+/** The default Raft timings of a sharded store. */
 import type { RaftOptions } from '../../machines/raft/state.js';
 import { raftOptions } from '../raft/cluster-options.js';
 
-/** Where many threads share few cores some wait long; a leader is to survive that. */
+/** Long enough for a leader to survive scheduling delays when many threads share few cores. */
 export const ELECTION_MS = [300, 600] as const;
-/** A network has worse moments than a machine; yet two rounds, after a split vote, fit into 3 s. */
+/** For clusters, where latency varies more. Two rounds after a split vote still fit in 3 s. */
 export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
 const HEARTBEAT_BETWEEN_MS = 100;
 /**
- * Under load an entry takes some milliseconds to commit. A reserve that waits no longer than that
- * is sent each entry by itself after all.
+ * The delay for deferred followers. Under load a commit takes several milliseconds, and a shorter
+ * delay would send them each entry separately instead of in batches.
  */
 const RESERVE_MICROS = 20_000;
 const RESERVES_PER_HEARTBEAT = 5;

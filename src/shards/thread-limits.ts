@@ -1,7 +1,7 @@
-/** The memory of the threads of a sharded store. */
+/** Memory limits for the threads of a sharded store. */
 
 /**
- * What a thread makes is garbage soon, and the keys of the Redis port are not on the heap: a young
- * generation of the usual 48 MB costs every thread that memory, and saves little.
+ * Most allocations are short-lived, and the Redis server's keys are off the heap. The default young
+ * generation of 48 MB would cost every thread that memory for little gain.
  */
 export const LIMITS_OF_THREADS = { maxYoungGenerationSizeMb: 12 } as const;

@@ -69,7 +69,7 @@ test('founding: an emptied disk founds nothing anew', (t) => {
   const consent = agreed.type === 'agree' ? agreed.cluster : null;
   const emptied = { ...b, disk: 'another' };
   const decision = decided([{ ...a, consent }, emptied, { ...c, consent }]);
-  t.match(reasonsOf(decision), /another data directory than when all agreed/);
+  t.match(reasonsOf(decision), /data directory changed after it agreed/);
   const member = { ...a, consent, cluster: consent };
   t.same(decided([member, emptied, c], emptied), { type: 'join', cluster: consent, place: 'a:1' });
   t.end();
@@ -81,6 +81,6 @@ test('founding: servers of two clusters are never joined', (t) => {
     { ...b, cluster: 'red' },
     { ...c, cluster: 'blue' },
   ];
-  t.match(reasonsOf(decided([a, red, blue])), /b:1 is of cluster red, c:1 of blue/);
+  t.match(reasonsOf(decided([a, red, blue])), /b:1 belongs to cluster red, c:1 to blue/);
   t.end();
 });

@@ -96,7 +96,10 @@ test('raft codec: what no version has sent is refused, field by field', (t) => {
     t.throws(() => decoded(type, new Uint8Array()), MalformedMessage, `${type}, empty`);
   }
   const learns = encode([['a'], [], ['a'], []]);
-  t.throws(() => readEntries(packEntries([concatenate([Uint8Array.of(2), learns])]), 1), /votes/);
+  t.throws(
+    () => readEntries(packEntries([concatenate([Uint8Array.of(2), learns])]), 1),
+    /both a voter and a learner/,
+  );
   t.end();
 });
 
@@ -230,7 +233,7 @@ test('raft recovery: entries behind a snapshot may stay where they were written'
     t.same(commands(found.cache), ['4d', '5f', '6g'], `without the first ${forgotten}`);
     t.match(found.log, { firstIndex: 4, lastIndex: 6, baseTerm: 3, snapshot: { index: 3 } });
   }
-  t.throws(() => reopened(records.slice(2, -3)), /behind its last snapshot/, 'the older one alone');
+  t.throws(() => reopened(records.slice(2, -3)), /entries are missing/, 'the older one alone');
   t.end();
 });
 
