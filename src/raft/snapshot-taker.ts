@@ -29,8 +29,8 @@ const WANTED_SHARE = 0.5;
 const LOOK_MS = 50;
 /**
  * A busy node pauses for this multiple of the last slice's duration, including its write, because
- * all replicas of a group take snapshots at about the same time. After `LATE_AFTER_MS` the pauses get
- * shorter, so that the snapshot finishes before the log grows too large.
+ * all replicas of a group take snapshots at about the same time. After `LATE_AFTER_MS` the pauses
+ * get shorter, so that the snapshot finishes before the log grows too large.
  */
 const PAUSES_PER_SLICE = 9;
 const LATE_AFTER_MS = 15_000;
