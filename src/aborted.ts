@@ -1,8 +1,8 @@
-/** How calls that wait honour an `AbortSignal`. */
+/** `AbortSignal` support for asynchronous calls. */
 import { ConclaveError } from './errors.js';
 import { warnOfUnknownOptions } from './misspelt.js';
 
-/** The option of every call that waits. */
+/** The option that every asynchronous call accepts. */
 export interface Abortable {
   /** Aborting it ends the wait: the call rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal | undefined;
@@ -110,7 +110,7 @@ export async function abortableStart<T extends { close(): Promise<void> }>(
   throw interrupted(`${what} was aborted`, signal);
 }
 
-/** To race against: rejects with the signal's reason when it comes, and never without one. */
+/** For `Promise.race`: rejects with the signal's reason on abort, and otherwise never settles. */
 export function aborted(signal: AbortSignal | undefined): Promise<never> {
   return new Promise((_, reject) => {
     const abort = (): void => reject(signal?.reason);

@@ -1,6 +1,6 @@
 /**
- * The event loop of a thread, its clocks and its chance, as code beside the actors uses them: what
- * takes them from here runs in the simulator too.
+ * An interface to a thread's event loop, clocks and random numbers, for code outside the actors.
+ * Code that uses only this interface can also run in the simulator.
  */
 import {
   clearTimeout,
@@ -12,28 +12,28 @@ import {
   unixMs,
 } from './timers.js';
 
-/** Something that is to happen; for `cancel`. */
+/** An opaque handle to a scheduled callback, for `cancel`. */
 export type Timer = object;
 
 export interface EventLoop {
-  /** Unix time. */
+  /** Unix time in milliseconds. */
   unixMs(): number;
-  /** Since some instant; it never goes back, and has fractions. */
+  /** Monotonic time in fractional milliseconds, from an arbitrary origin. */
   elapsedMs(): number;
-  /** Below 2^32. */
+  /** A random integer from 0 to 2^32 - 1. */
   random(): number;
-  /** Runs once after that time. */
+  /** Calls `run` once after the delay. */
   after(delayMs: number, run: () => void): Timer;
-  /** Runs again and again. */
+  /** Calls `run` repeatedly until it is cancelled. */
   every(periodMs: number, run: () => void): Timer;
   cancel(timer: Timer | undefined): void;
-  /** Runs when what has come by now has been read. */
+  /** Calls `run` after pending I/O has been handled, like `setImmediate`. */
   soon(run: () => void): void;
   /**
-   * Runs when the work in hand is over, before anything else happens. Clients send what they have
-   * gathered then: all of a thread do it in one go, so that what they send leaves together too, and
-   * a thousand of them cost one buffer, not a thousand. Those who were answered together ask again
-   * in microtasks that are queued already, before this one.
+   * Calls `run` in a microtask that it shares with all other pending `gather` callbacks. Clients
+   * flush their batches this way, so the messages of all clients in a thread leave together and
+   * share one buffer. Callers whose replies arrived together issue their next requests in
+   * microtasks that are already queued, so those requests join the same batch.
    */
   gather(run: () => void): void;
 }
@@ -46,7 +46,7 @@ function runGathered(): void {
   for (const run of runs) run();
 }
 
-/** The one of this thread. */
+/** The real event loop of the current thread. */
 export const THREAD_LOOP: EventLoop = {
   unixMs,
   elapsedMs: () => performance.now(),

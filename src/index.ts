@@ -1,6 +1,6 @@
 /**
- * `conclave`: the library. Parts that stand alone have subpaths (`conclave/machines`,
- * `conclave/actors`, …); this module has what an application starts with.
+ * `conclave`: the main entry point, with the APIs that most applications need. Self-contained parts
+ * also have subpaths, such as `conclave/machines` and `conclave/actors`.
  */
 export { ConclaveError, ERROR_CODES, type ErrorCode } from './errors.js';
 export type { GatewayStats } from './gateway/gateway.js';

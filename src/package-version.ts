@@ -1,4 +1,4 @@
-/** Which release this is. */
+/** Reads the version of this package. */
 import { readFileSync } from 'node:fs';
 
 /** The version in package.json, two levels up from dist/src. */

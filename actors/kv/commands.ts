@@ -1,20 +1,20 @@
 /**
- * The commands and queries of the key/value store as bytes, and their results. Keys and values are
- * any bytes; a key that is a text is its UTF-8.
+ * The binary encoding of the key/value store's commands, queries and results. Keys and values are
+ * arbitrary bytes. A string key is encoded as UTF-8.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 
 export const PUT = 1;
 export const APPEND = 2;
-/** As APPEND; the result holds the value before. */
+/** Like APPEND, but the result contains the previous value. */
 export const FETCH_APPEND = 3;
 export const PUT_IF = 4;
 export const DELETE = 5;
 export const ACQUIRE = 6;
 export const RELEASE = 7;
 export const RENEW = 8;
-/** As ACQUIRE, but the caller takes a place in the lock's queue, or renews the place it has. */
+/** Like ACQUIRE, but the caller takes a place in the lock's queue, or renews its place. */
 export const WAIT = 9;
 /** Gives up a place in a lock's queue. */
 export const LEAVE = 10;
@@ -22,14 +22,14 @@ export const GET = 16;
 export const HOLDER = 17;
 
 export const OK = 0;
-/** The version is not the one that was expected. */
+/** The key's version differs from the expected version. */
 export const WRONG_VERSION = 1;
 export const NO_KEY = 2;
-/** Somebody else has the lock. */
+/** Another client holds the lock. */
 export const HELD = 3;
-/** The token's holder has the lock no more. */
+/** The token no longer holds the lock. */
 export const NOT_HELD = 4;
-/** No version of this program knows such a command. */
+/** The command is unknown or malformed. */
 export const NOT_A_COMMAND = 5;
 /** It is not the waiter's turn yet. */
 export const QUEUED = 6;
@@ -48,7 +48,7 @@ export function encodeAppend(key: string, value: Bytes, isFetching: boolean): By
     .finish();
 }
 
-/** Puts if the key's version is that one; 0: if there is no such key. */
+/** A conditional put: it succeeds if the key has `version`. Version 0 requires a missing key. */
 export function encodePutIf(key: string, value: Bytes, version: number): Bytes {
   return keyed(PUT_IF, key, 8 + value.byteLength)
     .number(version)
@@ -64,7 +64,7 @@ export function encodeGet(key: string): Bytes {
   return keyed(GET, key, 0).finish();
 }
 
-/** `owner` is whatever tells one who would have the lock from another. */
+/** `owner` is a label that other clients see as the lock's holder. */
 export function encodeAcquire(name: string, owner: string, ttlMicros: number): Bytes {
   return keyed(ACQUIRE, name, 8 + 3 * owner.length)
     .number(ttlMicros)
@@ -117,7 +117,7 @@ function keyed(operation: number, key: string, restBytes: number): ByteWriter {
   return new ByteWriter(briefBytes(5 + key.length + restBytes)).u8(operation).text(key);
 }
 
-/** The result of a command that writes: the key's version after it. */
+/** The result of a write. On success it contains the key's new version. */
 export type WriteResult =
   | { readonly ok: true; readonly version: number }
   | { readonly ok: false; readonly error: 'version' | 'nokey' };
@@ -128,10 +128,10 @@ export function decodeWrite(result: Bytes): WriteResult {
   if (status === OK) return { ok: true, version: reader.count() };
   if (status === WRONG_VERSION) return { ok: false, error: 'version' };
   if (status === NO_KEY) return { ok: false, error: 'nokey' };
-  throw new MalformedMessage(`a result of status ${status}`);
+  throw new MalformedMessage(`unexpected result status ${status}`);
 }
 
-/** The result of FETCH_APPEND: the value before, a view; empty when there was none. */
+/** Decodes the result of FETCH_APPEND: a view of the previous value, empty for a new key. */
 export function decodeFetched(result: Bytes): Bytes {
   const reader = new ByteReader(result);
   expectOk(reader);
@@ -139,36 +139,39 @@ export function decodeFetched(result: Bytes): Bytes {
   return reader.rest();
 }
 
-/** The result of DELETE: whether there was such a key. */
+/** Decodes the result of DELETE: whether the key existed. */
 export function decodeDeleted(result: Bytes): boolean {
   const reader = new ByteReader(result);
   expectOk(reader);
   return reader.u8() === 1;
 }
 
-/** The result of GET; the value is a view. Null: there is no such key. */
+/** Decodes the result of GET. The value is a view of `result`. Returns null for a missing key. */
 export function decodeGot(result: Bytes): { value: Bytes; version: number } | null {
   const reader = new ByteReader(result);
   const status = reader.u8();
   if (status === NO_KEY) return null;
-  if (status !== OK) throw new MalformedMessage(`a result of status ${status}`);
+  if (status !== OK) throw new MalformedMessage(`unexpected result status ${status}`);
   const version = reader.count();
   return { value: reader.rest(), version };
 }
 
+/** The current holder of a lock. */
 export interface Holder {
-  /** Grows with every acquisition in this store: whoever has the larger one came later. */
+  /** The fencing token. It increases with each grant, so a later holder has a larger token. */
   readonly token: number;
-  /** Unix time by the log. */
+  /** When the lock expires, in microseconds of log time. */
   readonly untilMicros: number;
+  /** The `owner` option that the holder passed to `acquire`. */
   readonly owner: string;
 }
 
-/** The result of ACQUIRE: what the caller holds now, or who holds it instead. */
+/** Decodes the result of ACQUIRE. `holder` is the caller if `isHeld`, or else the other holder. */
 export function decodeAcquired(result: Bytes): { isHeld: boolean; holder: Holder } {
   const reader = new ByteReader(result);
   const status = reader.u8();
-  if (status !== OK && status !== HELD) throw new MalformedMessage(`a result of status ${status}`);
+  if (status !== OK && status !== HELD)
+    throw new MalformedMessage(`unexpected result status ${status}`);
   return { isHeld: status === OK, holder: readHolder(reader) };
 }
 
@@ -183,14 +186,14 @@ export function decodeWaited(result: Bytes): WaitOutcome {
   const status = reader.u8();
   if (status === OK) return { isHeld: true, holder: readHolder(reader) };
   if (status === QUEUED) return { isHeld: false, expiresInMicros: reader.count() };
-  throw new MalformedMessage(`a result of status ${status}`);
+  throw new MalformedMessage(`unexpected result status ${status}`);
 }
 
-/** The result of RELEASE and RENEW: whether the token's holder had the lock. */
+/** Decodes the result of RELEASE or RENEW: whether the token held the lock. */
 export function decodeWasHeld(result: Bytes): boolean {
   const status = new ByteReader(result).u8();
   if (status !== OK && status !== NOT_HELD) {
-    throw new MalformedMessage(`a result of status ${status}`);
+    throw new MalformedMessage(`unexpected result status ${status}`);
   }
   return status === OK;
 }
@@ -207,5 +210,5 @@ function readHolder(reader: ByteReader): Holder {
 
 function expectOk(reader: ByteReader): void {
   const status = reader.u8();
-  if (status !== OK) throw new MalformedMessage(`a result of status ${status}`);
+  if (status !== OK) throw new MalformedMessage(`unexpected result status ${status}`);
 }

@@ -1,7 +1,7 @@
 /**
- * The key/value store as a state machine: what both generations of the labs ask for (put, append,
- * get; put by version), deletion, and locks. Sessions are not its concern: whether a command is
- * executed once is decided before it comes here.
+ * The key/value store as a state machine. It has the operations of both generations of the labs
+ * (put, append, get and versioned put), plus delete and locks. It does not deduplicate commands:
+ * the session layer does that before a command arrives here.
  */
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
@@ -35,18 +35,18 @@ import {
 } from './commands.js';
 import { type Claim, Locks, type Waiter } from './locks.js';
 
-/** A value may stand in a larger buffer: an append then costs what is appended. */
+/** A stored value. The buffer may have spare capacity, so an append copies only the new bytes. */
 interface Item {
   readonly buffer: Uint8Array;
   readonly length: number;
-  /** How many writes the key has had since it was created. */
+  /** The number of writes to the key since it was created. */
   readonly version: number;
 }
 
 export interface KvMachineOptions {
-  /** A larger state is written in chunks, while it goes on changing; default 512 KiB. */
+  /** The largest state that is snapshotted in one piece, rather than in chunks; default 512 KiB. */
   readonly wholeBytesMax?: number;
-  /** How large a chunk is, about; default 64 KiB. */
+  /** The approximate size of a snapshot chunk; default 64 KiB. */
   readonly chunkBytes?: number;
   /** Called when the waiter of a lock should ask again. It must not change the state. */
   readonly notify?: (waiter: Waiter) => void;
@@ -54,7 +54,7 @@ export interface KvMachineOptions {
 
 const WHOLE_BYTES_MAX = 512 * 1024;
 const CHUNK_BYTES = 64 * 1024;
-/** What an item takes in a snapshot beside its key and value. */
+/** The overhead of an item in a snapshot, in addition to its key and value. */
 const ITEM_BYTES = 16;
 
 const DONE = Uint8Array.of(OK);
@@ -82,7 +82,7 @@ export class KvMachine implements StateMachine {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** How many keys there are. */
+  /** The number of keys. */
   get size(): number {
     return this.#items.size;
   }
@@ -93,7 +93,7 @@ export class KvMachine implements StateMachine {
       const reader = new ByteReader(command);
       return this.#execute(reader.u8(), reader, context);
     } catch (error) {
-      // Whoever sent it has another version; all replicas agree that it means nothing.
+      // The sender may run another version. Every replica rejects the command in the same way.
       if (error instanceof MalformedMessage) return UNKNOWN;
       throw error;
     }
@@ -175,7 +175,7 @@ export class KvMachine implements StateMachine {
         if (left !== 0) units.take(bytes, read);
       },
       end: () => {
-        if (left !== 0) throw new MalformedMessage('a snapshot is cut off');
+        if (left !== 0) throw new MalformedMessage('the snapshot is truncated');
       },
     };
   }
@@ -184,7 +184,7 @@ export class KvMachine implements StateMachine {
   #readHead(reader: ByteReader): number {
     const version = reader.u8();
     if (version !== SNAPSHOT_VERSION && version !== SNAPSHOT_VERSION_WAITERS) {
-      throw new MalformedMessage(`a snapshot of version ${version}`);
+      throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
     this.#locks.read(reader, version === SNAPSHOT_VERSION_WAITERS);
     return reader.u32();
@@ -197,13 +197,13 @@ export class KvMachine implements StateMachine {
     this.#set(key, { buffer, length: buffer.byteLength, version });
   }
 
-  /** A snapshot replaces everything (F6). */
+  /** Drops all items, because a snapshot replaces the whole state (F6). */
   protected clear(): void {
     this.#items.clear();
     this.#sizeBytes = 0;
   }
 
-  /** Whether a put may take place. Judged when it is executed, never before (I15). */
+  /** Whether a conditional put succeeds. This is checked at execution, never earlier (I15). */
   protected accepts(version: number, expected: number): boolean {
     return version === expected;
   }
@@ -239,7 +239,7 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** A session may keep the answer to a command; the answer to a query is soon gone. */
+  /** A session may retain a command's result. A query's result can use a short-lived buffer. */
   #get(key: string, isQuery = false): Uint8Array {
     const item = this.#items.get(key);
     if (item === undefined) return MISSING;
@@ -266,12 +266,12 @@ export class KvMachine implements StateMachine {
     const item = this.#items.get(key);
     const length = value.byteLength;
     const version = (item?.version ?? 0) + 1;
-    // A new buffer costs 25 times what it costs to copy some hundred bytes.
+    // Reuse the buffer: allocating costs about 25 times as much as copying a few hundred bytes.
     if (item !== undefined && this.#isRoomy(item, length) && this.#items.isOpen(key)) {
       item.buffer.set(value);
       return this.#set(key, { buffer: item.buffer, length, version });
     }
-    // A copy: the command is a view of the log.
+    // Copy the value, because the command is a view of the log.
     return this.#set(key, { buffer: value.slice(), length, version });
   }
 
@@ -279,7 +279,7 @@ export class KvMachine implements StateMachine {
     return length <= buffer.byteLength && buffer.byteLength <= 2 * length;
   }
 
-  /** Writes behind the present bytes, which a snapshot that is being written may still read. */
+  /** Leaves the existing bytes unchanged, because a snapshot in progress may still read them. */
   #append(key: string, value: Uint8Array): Item {
     const item = this.#items.get(key);
     if (item === undefined) return this.#put(key, value);
@@ -297,7 +297,7 @@ export class KvMachine implements StateMachine {
     const item = this.#items.get(key);
     const before = item === undefined ? EMPTY : contentOf(item);
     const { version } = this.#append(key, value);
-    // What was there is not overwritten by an append.
+    // `before` is still valid, because an append does not overwrite existing bytes.
     return new ByteWriter(9 + before.byteLength).u8(OK).number(version).raw(before).finish();
   }
 
@@ -335,7 +335,7 @@ export class KvMachine implements StateMachine {
   #holder(name: string, { timeMicros, nowMicros }: ReadContext): Uint8Array | undefined {
     const holder = this.#locks.holder(name, timeMicros);
     if (holder === undefined) return MISSING;
-    // By this replica's clock the lock may be over: the log must say so before a client hears it.
+    // If the lock has expired by this replica's clock, wait until the log records that time.
     return holder.untilMicros <= nowMicros ? undefined : holderResult(OK, holder);
   }
 }
@@ -361,14 +361,14 @@ function readClaim(reader: ByteReader, timeMicros: number): Claim {
   return { owner: ownerOf(reader.rest()), untilMicros, timeMicros };
 }
 
-/** A lock for ever ends at the last time that a snapshot can hold. */
+/** The expiry time, capped at the largest value that a snapshot can store. */
 function endOf(timeMicros: number, ttlMicros: number): number {
   return Math.min(timeMicros + ttlMicros, Number.MAX_SAFE_INTEGER);
 }
 
 /**
- * Bytes that are no text are replaced, the same way everywhere, and nothing is left out: an owner
- * is the same on a replica that was given the command and on one that was given the snapshot.
+ * Decodes an owner, replacing invalid UTF-8 deterministically and keeping a byte order mark. The
+ * owner must be the same on a replica that applied the command and on one that restored a snapshot.
  */
 function ownerOf(bytes: Uint8Array): string {
   return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);

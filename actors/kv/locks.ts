@@ -12,7 +12,7 @@ import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 import type { Holder, WaitOutcome } from './commands.js';
 
-/** A further waiter gets no place, and asks for one again with its next heartbeat. */
+/** When the queue is full, a new waiter gets no place and retries with its next heartbeat. */
 export const LOCK_WAITERS_MAX = 10_000;
 
 export interface Waiter {

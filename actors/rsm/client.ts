@@ -1,11 +1,10 @@
 /**
- * A client of a replicated state machine, in whichever thread its user is: gathers what was asked
- * into batches, finds the leader (`machines/rsm/client.ts`), and asks again until there is an
- * answer. It never makes a definite outcome of an unknown one: what was sent and not answered may
- * have been executed, and says so.
+ * The client of a replicated state machine. It runs in the caller's thread, batches requests, finds
+ * the leader (`machines/rsm/client.ts`) and retries until it gets a reply. A request that was sent
+ * but not answered may have been executed, so its outcome is reported as unknown.
  *
- * Many requests may be under way at once; their order among each other is not defined. The host
- * calls `flush()` when it has gathered enough, and reports how each request on the network ended.
+ * Many requests may be in flight, in no defined order. The host calls `flush()` to send the queued
+ * requests, and reports the result of each network request.
  */
 
 import type { SnapshotFrom } from 'xstate';
@@ -43,21 +42,21 @@ import {
 } from './wire.js';
 
 export interface RsmClientSettings extends RsmClientOptions {
-  /** How long the replicas keep an idle session; a client renews its own after half of that. */
+  /** How long the replicas keep an idle session. The client replaces its own after half of that. */
   readonly sessionTtlMicros: number;
 }
 
 export interface RsmClientHost {
   now(): Micros;
-  /** Sends a request, which ends by `answered(request, …)` or `noReply(request)`, once. */
+  /** Sends a request. The host must later call either `answered` or `noReply` for it, once. */
   request(to: Address, kind: 'rsmSubmit' | 'rsmRead', request: number, payload: Uint8Array): void;
-  /** Calls `pauseOver()` after that time; replaces the one before. */
+  /** Calls `pauseOver()` after the delay. Replaces any earlier pause. */
   pause(delayMicros: Micros): void;
-  /** Something waits for a `flush()`. */
+  /** Asks the host to call `flush()` soon. */
   wantFlush(): void;
 }
 
-/** One for all clients: what it has worked out about the chart holds for every one. */
+/** Shared by all clients, so that they share its cache of statechart transitions. */
 const STEPPER = createStepper(rsmClientMachine);
 
 export class RsmClient {
@@ -71,7 +70,7 @@ export class RsmClient {
   readonly #batches = new NumberTable<Batch>();
   readonly #attempts = new NumberTable<Attempt>();
   #session: ClientSession | undefined;
-  /** Waiting requests that were given up since the last sifting. */
+  /** The number of queued requests that were cancelled since the queue was last pruned. */
   #givenUpCount = 0;
   #batchCount = 0;
   #attemptCount = 0;
@@ -83,12 +82,12 @@ export class RsmClient {
     [this.#state] = STEPPER.initial(settings);
   }
 
-  /** The node that is asked; for reports. */
+  /** The node that currently receives the requests. */
   get target(): Address {
     return this.#state.context.target;
   }
 
-  /** Batches that have not been answered. */
+  /** The number of unanswered batches. */
   get openCount(): number {
     return this.#batches.size;
   }
@@ -98,7 +97,7 @@ export class RsmClient {
     return this.#state;
   }
 
-  /** Asks; `done` is called once: later, or at once when it cannot be asked. */
+  /** Queues a request. `done` is called once; immediately if the request is refused. */
   ask(kind: RequestKind, bytes: Uint8Array, done: Done): Request {
     const request = new Request(kind, bytes, done);
     const isTooLarge = bytes.length > COMMAND_BYTES_MAX;
@@ -112,21 +111,21 @@ export class RsmClient {
     return request;
   }
 
-  /** Whoever asked waits no longer. What is on its way may still be executed. */
+  /** Cancels the wait for a request. If it was already sent, it may still be executed. */
   giveUp(request: Request): void {
     if (request.isOver) return;
     const { batch } = request;
     const wasSent = batch !== undefined;
     request.end({ ok: false, error: 'timeout', isUnknown: wasSent });
     if (!wasSent) this.#sift(request.kind);
-    // Those that were waiting for room in the window.
+    // The session window now has space for queued commands.
     if (wasSent && this.#waiting.once.length > 0) this.#wantFlush();
     if (batch === undefined || this.#batches.get(batch)?.requests.some((it) => !it.isOver)) return;
     this.#batches.delete(batch);
     this.#dispatch({ type: 'givenUp', batch });
   }
 
-  /** Sends what was gathered, one batch for each kind. */
+  /** Sends the queued requests, in separate batches for each kind. */
   flush(): void {
     this.#isFlushWanted = false;
     this.#submit('read', undefined);
@@ -159,7 +158,7 @@ export class RsmClient {
     } else {
       const { status } = answer;
       const leader = asHeardFrom(from, answer.leader);
-      // The network may double a message, one copy be refused and one be taken.
+      // If the network duplicated the message, another copy may have been accepted.
       const wasTaken = status === 'lost' || status === 'shutDown';
       if (wasTaken || of.kind === 'plain') markUnknown(sent);
       this.#dispatch({ type: 'refused', batch, from, leader });
@@ -180,12 +179,12 @@ export class RsmClient {
     this.#dispatch({ type: 'pauseTimer' });
   }
 
-  /** Others are asked from now on; what was not answered is asked of them too. */
+  /** Sends requests to these nodes from now on, including the unanswered ones. */
   moveTo(nodes: readonly Address[]): void {
     this.#dispatch({ type: 'moved', nodes });
   }
 
-  /** Everybody who waits is told; nothing is sent any more. */
+  /** Fails all pending requests with `closed`, and sends nothing more. */
   close(): void {
     this.#isClosed = true;
     const { once, plain, read } = this.#waiting;
@@ -200,7 +199,7 @@ export class RsmClient {
 
   // ---- batches
 
-  /** One that waited was given up: those are not kept for a session that may never come. */
+  /** Prunes cancelled requests, so that the queue stays bounded while no session can be opened. */
   #sift(kind: RequestKind): void {
     if (2 * ++this.#givenUpCount < this.#waiting[kind].length) return;
     this.#givenUpCount = 0;
@@ -221,7 +220,7 @@ export class RsmClient {
     }
   }
 
-  /** As many as fit into a batch, and into the session's window. */
+  /** Dequeues as many requests as fit in a batch and in the session window. */
   #takeBatch(kind: RequestKind, session: ClientSession | undefined): readonly Request[] {
     const [batch, rest] = takeBatch(this.#waiting[kind], session);
     this.#waiting[kind] = rest;
@@ -244,11 +243,11 @@ export class RsmClient {
         request.end({ ok: true, result, isRepeated: request.isUnknown });
       } else request.end({ ok: false, error: 'expired', isUnknown: true });
     }
-    // Those that were waiting for room in the window.
+    // The session window now has space for queued commands.
     if (this.#waiting.once.length > 0) this.#wantFlush();
   }
 
-  /** Another copy may have been executed before the session was forgotten. */
+  /** The outcome is unknown: an earlier copy may have been executed before the session expired. */
   #expire(id: number, batch: Batch, sent: Attempt): void {
     this.#batches.delete(id);
     for (const request of sent.requests) {
@@ -257,7 +256,7 @@ export class RsmClient {
     if (batch.session === this.#session) this.#loseSession();
   }
 
-  /** One that might be forgotten before its next command arrives is not used any more. */
+  /** Abandons a session that could expire before its next command arrives. */
   #renewSession(): void {
     const session = this.#session;
     if (session === undefined) return;
@@ -327,7 +326,7 @@ export class RsmClient {
     return answerIn(payload);
   }
 
-  /** A seam for the simulator. */
+  /** The simulator overrides this to inject bugs. */
   protected encode(
     kind: RequestKind | 'open',
     session: { readonly id: number; readonly first: number } | undefined,
@@ -343,7 +342,7 @@ export class RsmClient {
   }
 }
 
-/** What the client asks of its host, for a host that serves several. */
+/** Wraps a client's request as a `Call`, for a host that serves several clients. */
 export function callOf(
   client: Pick<RsmClient, 'answered' | 'noReply'>,
   ...[to, kind, request, payload]: Parameters<RsmClientHost['request']>

@@ -1,11 +1,13 @@
-/** Walks that hold something for as long as they may go on. */
+/** Iterators with a cleanup callback. */
 
 export interface ClosingIterator<T, Next = undefined> extends IterableIterator<T, unknown, Next> {
-  /** It is given up; also before its first step, which a generator would not notice. */
+  /**
+   * Ends the iteration. Unlike a generator's `finally`, cleanup also runs before the first step.
+   */
   return(): IteratorResult<T, unknown>;
 }
 
-/** The same iterator; `end` is called once, when it is over or given up. */
+/** Wraps an iterator. `end` is called once, when the iterator finishes or is abandoned. */
 export function closing<T, Next = undefined>(
   iterator: Iterator<T, unknown, Next>,
   end: () => void,

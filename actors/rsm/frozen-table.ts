@@ -1,47 +1,45 @@
 /**
- * A map that can be walked as it was at one moment while it goes on changing: how a snapshot of a
- * large state is written a piece at a time. What a walk still needs is kept aside when it changes,
- * so freezing costs nothing, and what changes meanwhile costs one entry each.
+ * A map with point-in-time iteration, used to snapshot a large state in chunks while writes
+ * continue. It is copy-on-write: `freeze` copies nothing, and a write saves the old entry only if
+ * an iterator still needs it.
  *
- * Entries are walked in the order in which their keys came to be there. That is the same on every
- * replica, and in a table that was filled from a walk.
- *
- * However large it is, no call takes long: nothing in it is moved as a whole.
+ * Entries are iterated in insertion order. That order is the same on every replica, including one
+ * that restored a snapshot. No operation rehashes or copies the whole table, so no call is slow.
  */
 import { type ClosingIterator, closing } from './closing.js';
 import { StepwiseMap } from './stepwise-map.js';
 
 interface Walk<V> {
-  /** Slots from here to `end` are still needed as they were. */
+  /** The iterator has yet to visit the slots from `next` up to, but excluding, `end`. */
   next: number;
   readonly end: number;
-  /** What changed in those slots meanwhile, as it was. */
+  /** The original entries of those slots that have changed since the freeze. */
   readonly kept: Map<number, Entry<V>>;
 }
 
 type Entry<V> = readonly [key: string, value: V];
 
-/** The entries of `BLOCK_SLOTS` slots; a deleted one leaves a hole. */
+/** The entries of `BLOCK_SLOTS` consecutive slots. A deleted entry leaves a hole. */
 interface Block<V> {
   /** The slot of its first entry. */
   readonly first: number;
   entries: (Entry<V> | undefined)[];
-  /** How many entries are there. */
+  /** The number of entries, excluding holes. */
   count: number;
 }
 
 const BLOCK_SLOTS = 1024;
-/** A block closes its holes when there are so many times more slots than entries. */
+/** A block is compacted when it has this many slots for each remaining entry. */
 const SLOTS_PER_ENTRY_MAX = 4;
 
 export class FrozenTable<V> {
   readonly #blockSlots: number;
   readonly #slots = new StepwiseMap<number>();
-  /** By the number of the block, in that order. */
+  /** The blocks by number, in ascending order. */
   #blocks = new Map<number, Block<V>>();
-  /** The one that new entries go to. */
+  /** The block that receives new entries. */
   #last: Block<V> = { first: 0, entries: [], count: 0 };
-  /** Those that are under way on these entries. */
+  /** The active iterators over the current blocks. */
   #walks: Walk<V>[] = [];
 
   constructor(blockSlots = BLOCK_SLOTS) {
@@ -53,7 +51,7 @@ export class FrozenTable<V> {
     return this.#slots.size;
   }
 
-  /** What the keys take of the heap, about. */
+  /** The approximate heap size of the keys and their entries. */
   get heapBytes(): number {
     return this.#slots.heapBytes;
   }
@@ -63,7 +61,7 @@ export class FrozenTable<V> {
     return [...this.#blocks.values()].map(({ count, entries }) => [count, entries.length]);
   }
 
-  /** Entries that are kept aside for walks; for the simulator. */
+  /** The number of old entries saved for iterators; for the simulator. */
   get keptCount(): number {
     return this.#walks.reduce((sum, { kept }) => sum + kept.size, 0);
   }
@@ -73,11 +71,11 @@ export class FrozenTable<V> {
     return slot === undefined ? undefined : this.#entryAt(slot)?.[1];
   }
 
-  /** Whether the value may be changed where it is; otherwise it must be replaced by another. */
+  /** Whether the key's value may be mutated in place. If not, it must be replaced. */
   isOpen(key: string): boolean {
     const slot = this.#slots.get(key);
     if (slot === undefined) return false;
-    // Also one that was kept aside may share something with what stands here now.
+    // Even a saved entry may share a buffer with the current value.
     return this.#walks.every(({ next, end }) => slot < next || slot >= end);
   }
 
@@ -104,7 +102,7 @@ export class FrozenTable<V> {
     return true;
   }
 
-  /** Walks that are under way go on with what was there. */
+  /** Removes all entries. Active iterators continue over the old ones. */
   clear(): void {
     this.#slots.clear();
     this.#last = { first: 0, entries: [], count: 0 };
@@ -113,8 +111,8 @@ export class FrozenTable<V> {
   }
 
   /**
-   * All entries as they are now, whenever they are asked for. Must be walked to its end, or given
-   * up by `return()`.
+   * Returns an iterator over the entries as they are now, unaffected by later writes. The caller
+   * must exhaust it or call `return()`.
    */
   freeze(): ClosingIterator<Entry<V>> {
     const end = this.#last.first + this.#last.entries.length;
@@ -150,7 +148,7 @@ export class FrozenTable<V> {
     return entries[slot - first];
   }
 
-  /** Returns its slot. */
+  /** Appends an entry and returns its slot. */
   #add(entry: Entry<V>): number {
     if (this.#last.entries.length === this.#blockSlots) {
       this.#last = { first: this.#last.first + this.#blockSlots, entries: [], count: 0 };
@@ -168,7 +166,7 @@ export class FrozenTable<V> {
     }
   }
 
-  /** If there are many, and no walk still needs to know what stood where. */
+  /** Compacts a sparse block, unless an iterator still depends on its slot positions. */
   #closeHoles(block: Block<V>): void {
     const { first, entries, count } = block;
     if (count * SLOTS_PER_ENTRY_MAX > entries.length) return;

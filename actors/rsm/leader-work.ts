@@ -1,25 +1,25 @@
 /**
- * What a leader does besides serving: it looks at the state, asks others, and proposes entries of
- * its own. It ends with the office, at any instant, and the next leader begins it anew: whatever it
- * needs to know is in the state.
+ * Background work of a leader, which can inspect the state, send requests and propose entries. The
+ * work can stop at any moment when the leader steps down, and the next leader starts it again. All
+ * progress that matters must therefore be in the replicated state.
  */
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
 
 export interface LeaderWork {
-  /** Called once, when the life of that number begins. `wake` has `drive` called before long. */
+  /** Called once when an incarnation starts. Calling `wake` schedules a call of `drive`. */
   begin(incarnation: number, router: RouterPort, wake: () => void): void;
-  /** Whoever it asks beside its own group is there from now on. */
+  /** Updates the addresses of the nodes outside this group that the work contacts. */
   readdress?(nodes: readonly Address[]): void;
   elected(): void;
-  /** What earlier leaders had committed has been executed. */
+  /** Called when the new leader has applied all entries from earlier terms. */
   arrived?(): void;
   resigned(): void;
-  /** True: the input was for it, and for nobody else. */
+  /** Offers an input to the work. Returns true if the work consumed it. */
   take(input: Input, now: Micros): boolean;
-  /** While it leads, in each turn: entries to propose. */
+  /** Called in each turn of an up-to-date leader. Returns the entries to propose. */
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[];
-  /** Whether what was applied gives it something to do. */
+  /** Whether the entries just applied require another call of `drive`. */
   isPressing(): boolean;
-  /** All that was committed at once has been executed and answered. */
+  /** Called after a batch of committed entries has been applied and answered. */
   settled?(): void;
 }

@@ -9,13 +9,13 @@ export const SET_MICROS = 1_000_000;
 /** A longer downtime is not counted: it more likely means that the clock's year is wrong. */
 export const AWAY_MICROS_MAX = 300 * 86_400_000_000;
 
-/** What entries have before a log has a time: 0 would mean that nobody has stamped them. */
+/** The timestamp of entries before the log has a time. 0 would mean that they are unstamped. */
 export const NO_TIME_YET = 1;
 
 export interface LogTime {
-  /** Microseconds; up to `NO_TIME_YET`: the log has had none. */
+  /** Log time in microseconds. A value up to `NO_TIME_YET` means that the log has no time yet. */
   readonly timeMicros: number;
-  /** Unix time less the log's. Whole milliseconds, so that those of one are those of the other. */
+  /** Unix time minus log time. It is a whole number of milliseconds, so conversions are exact. */
   readonly offsetMicros: number;
 }
 

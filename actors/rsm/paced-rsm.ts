@@ -1,7 +1,7 @@
 /**
- * A replica's service that never keeps its node for long: a large snapshot is restored, and many
- * entries are executed, a slice a turn (`actors/raft/paced-service.ts`). While it is behind what is
- * committed its state answers no reads, and nothing is decided by it.
+ * A replica service that keeps its turns short. It restores a large snapshot or applies a long log
+ * in slices, one per turn (`actors/raft/paced-service.ts`). Until it has caught up with the commit
+ * index, it answers no reads and does no leader work.
  */
 import type { RaftEvent } from '../../machines/raft/messages.js';
 import type { ActorPorts, Input, Micros, TimersPort, Turn } from '../ports.js';
@@ -11,21 +11,21 @@ import type { Replicated } from './replicated.js';
 import { Rsm, type RsmHost, type RsmOptions } from './rsm.js';
 import type { Waiters } from './waiters.js';
 
-/** How much a turn restores or executes, in bytes of a snapshot or of entries. */
+/** Limits the work of one turn. Sizes are in bytes of snapshot data or log entries. */
 export interface Pace {
   readonly sliceBytes: number;
   /** A snapshot up to this size is restored at once. */
   readonly wholeBytesMax: number;
-  /** All replicas begin at once: one that does not lead is in no hurry. */
+  /** Set when all replicas start together: non-leaders then pause between slices of the replay. */
   readonly isPatient?: boolean;
   /**
-   * A follower executes in a turn of its own, behind the one that writes and acknowledges the next
-   * entries: its leader waits for that answer, and nobody for its state.
+   * A follower first writes and acknowledges new entries, and applies committed entries in a later
+   * turn. The leader waits for the acknowledgement, but no client waits for a follower's state.
    */
   readonly isAnswerFirst?: boolean;
 }
 
-/** Some milliseconds, if all of it is small commands. */
+/** A slice of small commands takes a few milliseconds. */
 export const DEFAULT_PACE: Pace = {
   sliceBytes: 128 * 1024,
   wholeBytesMax: 512 * 1024,
@@ -33,9 +33,9 @@ export const DEFAULT_PACE: Pace = {
 };
 
 /**
- * When all replicas of a machine begin at once, clients wait for those that lead. The others let
- * them have the processors: they rest after each slice of what they had at their beginning, for so
- * long at most.
+ * When all replicas on a machine start together, clients wait only for the leaders. The other
+ * replicas yield the CPU by pausing for `REST_MICROS` after each slice of their initial replay.
+ * They stop pausing after `RESTS_FOR_MICROS`.
  */
 const REST_MICROS = 30_000;
 const RESTS_FOR_MICROS = 20_000_000;
@@ -50,14 +50,14 @@ const isNoSlice = (input: Input): boolean => !isSlice(input);
 export class PacedRsm extends Rsm {
   readonly #paced: PacedService;
   readonly #slices: CountedSlices;
-  /** What the next turn does first. */
+  /** The slice that the next turn runs first. */
   #slice: (() => void) | undefined;
-  /** That turn comes by a timer. */
+  /** The next slice is started by a timer instead of immediately. */
   #isResting = false;
   #isPatient: boolean;
   readonly #isAnswerFirst: boolean;
   readonly #log: RsmHost['log'];
-  /** Known from its first turn on. */
+  /** The time and log index at which pausing ends. Set in the first turn. */
   #patience: { readonly until: Micros; readonly upTo: number } | undefined;
   readonly #wake: () => void;
   /** Reads that wait until the state has caught up. */
@@ -164,7 +164,7 @@ export class PacedRsm extends Rsm {
     if (this.isCurrent) super.takeSnapshot();
   }
 
-  /** The state is that of a snapshot. */
+  /** A hook that is called after a snapshot has been restored. */
   protected restored(_index: number): void {}
 
   #runSlice(work: () => void, { now }: Turn, timers: TimersPort): void {

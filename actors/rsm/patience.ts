@@ -1,8 +1,7 @@
 /**
- * How long a client waits for an answer before it asks again. A command is answered when disks have
- * it, and to ask again too early gives a slow disk the same to write once more: who has waited in
- * vain waits twice as long the next time. Answers bring that down again, little by little, because
- * those who refuse at once say nothing about the disk of who would do it.
+ * An adaptive retry timeout. A command is acknowledged only once it is durable, and retrying too
+ * early makes a slow disk write it again. The timeout therefore doubles when it expires. Replies
+ * reduce it only gradually, because a quick refusal says nothing about the leader's disk latency.
  */
 import type { Micros } from '../ports.js';
 
@@ -22,7 +21,7 @@ export class Patience {
     return this.#micros;
   }
 
-  /** No answer came within that time. */
+  /** Records that no reply arrived within `waitedMicros`. */
   missed(waitedMicros: Micros): void {
     const doubled = Math.min(2 * waitedMicros, LONGEST_MICROS);
     this.#micros = Math.max(this.#micros, doubled);

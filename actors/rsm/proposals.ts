@@ -1,4 +1,4 @@
-/** What a turn proposes, as events of the Raft machine: packed entries and those who wait. */
+/** Packs the proposals of a turn, and their callers, into `propose` events for the Raft machine. */
 import type { RaftEvent } from '../../machines/raft/messages.js';
 import type { Micros } from '../ports.js';
 import type { Caller } from '../raft/clients.js';
@@ -9,12 +9,12 @@ export interface Proposal extends Caller {
   readonly entry: Uint8Array;
 }
 
-/** One event, and so one record, carries at most this many bytes, or one batch. */
+/** The size limit of one event, and so of one log record. A single larger batch is not split. */
 const PROPOSE_BYTES_MAX = 4 * 1024 * 1024;
-/** In a packed entry before the batch: its length, and Raft's kind of entry. */
+/** The header of a packed entry: its length and its Raft entry kind. */
 export const PACKED_HEAD_BYTES = 5;
 
-/** All entries are given the same time. */
+/** Stamps all entries with the same time. */
 export function proposeEvents(
   proposals: readonly Proposal[],
   timeMicros: number,

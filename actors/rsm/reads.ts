@@ -1,14 +1,13 @@
 /**
- * Queries on their way: first the Raft node makes sure that it leads (a batch is a waiter of its
- * round), then the state answers. A query that depends on something that is due waits further, for
- * the log's time.
+ * Tracks pending reads. The Raft node first confirms its leadership (ReadIndex), and then the state
+ * machine answers. A query that depends on a pending expiry also waits for log time to advance.
  */
 import type { Outgoing } from '../ports.js';
 import type { Caller } from '../raft/clients.js';
 import type { Replicated } from './replicated.js';
 import { payloadOfResults } from './wire.js';
 
-/** What the Raft node keeps of a batch of queries. */
+/** The handle by which the Raft node refers to a batch of queries. */
 export interface ReadWaiter extends Caller {
   readonly read: number;
 }
@@ -23,7 +22,7 @@ type Reply = (caller: Caller, answer: Outgoing['payload']) => void;
 export class Reads {
   readonly #replicated: Replicated;
   readonly #open = new Map<number, Batch>();
-  /** Confirmed; they wait for the log's time. */
+  /** Confirmed batches that wait for log time to advance. */
   readonly #overdue: Batch[] = [];
   #count = 0;
 
@@ -39,19 +38,19 @@ export class Reads {
     return this.#overdue.length > 0;
   }
 
-  /** The queries are kept as they are. */
+  /** Registers a batch. The queries are retained without being copied. */
   add(caller: Caller, queries: readonly Uint8Array[]): ReadWaiter {
     const read = ++this.#count;
     this.#open.set(read, { caller, queries });
     return { client: caller.client, correlation: caller.correlation, read };
   }
 
-  /** They are not answered. Returns those of them that still waited. */
+  /** Removes batches without answering them. Returns those that were still pending. */
   drop(waiters: readonly ReadWaiter[]): readonly ReadWaiter[] {
     return waiters.filter(({ read }) => this.#open.delete(read));
   }
 
-  /** They may be answered now; those that cannot become overdue. */
+  /** Answers confirmed batches. A batch that must wait for log time becomes overdue. */
   confirm(waiters: readonly ReadWaiter[], nowMicros: number, reply: Reply): void {
     for (const { read } of waiters) {
       const batch = this.#open.get(read);
@@ -60,7 +59,7 @@ export class Reads {
     }
   }
 
-  /** Entries have been applied: the log's time has gone on, perhaps. */
+  /** Retries the overdue batches after entries have been applied. */
   retry(nowMicros: number, reply: Reply): void {
     for (const batch of this.#overdue.splice(0)) this.#answer(batch, nowMicros, reply);
   }
@@ -69,7 +68,7 @@ export class Reads {
     return this.#overdue.splice(0).map(({ caller }) => caller);
   }
 
-  /** Everybody who still waits; nobody does afterwards. */
+  /** Removes all pending batches and returns their callers. */
   takeAll(): readonly Caller[] {
     const all = [...this.#open.values()].map(({ caller }) => caller);
     this.#open.clear();

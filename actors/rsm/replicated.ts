@@ -1,7 +1,6 @@
 /**
- * The replicated part of a replicated state machine: the log's time, the sessions, and the state
- * machine itself. It changes by entries of the log alone, in their order, and its snapshot is all
- * of it at one index.
+ * The replicated state: log time, the session table and the state machine. It changes only by
+ * applying log entries in order. A snapshot contains all three at one index.
  */
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -21,7 +20,7 @@ import {
   readEntry,
 } from './wire.js';
 
-/** A client has at most so many commands of one session under way. */
+/** The maximum number of commands in flight in one session. */
 export const SESSION_WINDOW = 65_536;
 
 /** Version 1 has the log's time, version 2 adds the offset, and version 3 adds the lag. */
@@ -36,7 +35,7 @@ export class Replicated implements LogTime {
   #offsetMicros = 0;
   #lagMicros: number | undefined;
   #lastApplied = 0;
-  /** Commands of this life; no part of the state. */
+  /** The number of commands that this incarnation has seen. It is not replicated state. */
   #commandCount = 0;
   readonly #batch: BatchExecutor;
 
@@ -46,7 +45,7 @@ export class Replicated implements LogTime {
     this.#batch = new BatchExecutor(this, sessions);
   }
 
-  /** Time by the log; see `ApplyContext.timeMicros`. */
+  /** Log time; see `ApplyContext.timeMicros`. */
   get timeMicros(): number {
     return this.#timeMicros;
   }
@@ -73,9 +72,9 @@ export class Replicated implements LogTime {
   }
 
   /**
-   * Executes an entry; null is one of the log's own. Returns the answer to the batch, or undefined
-   * when nobody `isAsking`. `timeMicros` stands for the entry's own time, where the log that the
-   * entry is in is another one, and `whole` is for the state machine.
+   * Applies an entry. A null entry is internal to Raft. Returns the encoded reply to the batch, or
+   * undefined unless `isAsking`. A shard passes `timeMicros` to override the timestamp of an entry
+   * that is nested in its group's log. `whole` is passed on to the state machine.
    */
   apply(
     index: number,
@@ -90,12 +89,12 @@ export class Replicated implements LogTime {
     return this.#batch.run(index, entry, isAsking, timeMicros);
   }
 
-  /** A command has come; it may be a copy. */
+  /** Counts a command, which may be a duplicate. */
   counted(): void {
     this.#commandCount++;
   }
 
-  /** The log's time never goes back, whoever stamped the entry. */
+  /** Advances log time and expires sessions. An earlier timestamp leaves the time unchanged. */
   advanceTo(timeMicros: number): number {
     if (timeMicros > this.#timeMicros) this.#timeMicros = timeMicros;
     this.#sessions.expire(this.#timeMicros);
@@ -114,14 +113,14 @@ export class Replicated implements LogTime {
     this.shift(offsetMicros - this.#offsetMicros);
   }
 
-  /** Unix time has jumped; the log's has not. */
+  /** Changes the offset after a step in Unix time. Log time is not affected. */
   shift(byMicros: number): void {
     if (byMicros === 0) return;
     this.#offsetMicros += byMicros;
     this.machine.clockSet?.(byMicros);
   }
 
-  /** All of it as it is now; in chunks when the state machine has it so. */
+  /** Snapshots the current state. The result is in chunks if the state machine's snapshot is. */
   snapshot(): Uint8Array | Iterable<Uint8Array> {
     const head = new ByteWriter();
     if (this.#lagMicros !== undefined) {
@@ -144,7 +143,7 @@ export class Replicated implements LogTime {
     this.#lastApplied = index;
   }
 
-  /** The same, piece by piece. Until the end the state is neither the old one nor the new one. */
+  /** Restores a snapshot in pieces. The state is inconsistent until `end` is called. */
   beginRestore(index: number): RestoreSink {
     const state = this.machine.beginRestore?.() ?? wholly(this.machine);
     const head = new UnitReader();
@@ -162,7 +161,7 @@ export class Replicated implements LogTime {
       if (isHeadRead) state.take(head.rest);
     };
     const end = (): void => {
-      if (!isHeadRead) throw new MalformedMessage('a snapshot is cut off');
+      if (!isHeadRead) throw new MalformedMessage('the snapshot is truncated');
       state.end();
       this.#lastApplied = index;
     };
@@ -172,7 +171,7 @@ export class Replicated implements LogTime {
   #readHead(reader: ByteReader): void {
     const version = reader.u8();
     if (version < SNAPSHOT_VERSION || version > SNAPSHOT_VERSION_LAG) {
-      throw new MalformedMessage(`a snapshot of version ${version}`);
+      throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
     this.#timeMicros = reader.count();
     this.#offsetMicros = version === SNAPSHOT_VERSION ? 0 : reader.number();
@@ -181,7 +180,7 @@ export class Replicated implements LogTime {
   }
 }
 
-/** For a machine that can only be restored at once. */
+/** Buffers the pieces for a state machine that cannot restore incrementally. */
 function wholly(machine: StateMachine): RestoreSink {
   const pieces: Uint8Array[] = [];
   return {
@@ -198,11 +197,11 @@ function* chunks(
   yield* { [Symbol.iterator]: () => state };
 }
 
-/** Executes the parts of one entry after the other. */
+/** Executes the parts of an entry in order. One instance is reused for all entries. */
 class BatchExecutor implements EntryVisitor {
   readonly #replicated: Replicated;
   readonly #sessions: Sessions;
-  /** For the next entry. */
+  /** `ApplyContext.whole` for the next entry. */
   whole: Whole | undefined;
   #context: { -readonly [K in keyof ApplyContext]: ApplyContext[K] } = { index: 0, timeMicros: 0 };
   #session: Session | undefined;
@@ -246,14 +245,16 @@ class BatchExecutor implements EntryVisitor {
   }
 
   clock(unixMicros: number, awayMicrosMax: number): void {
-    if (this.#outerMicros !== undefined) throw new MalformedMessage('a clock in another log');
+    if (this.#outerMicros !== undefined)
+      throw new MalformedMessage('a clock entry is not allowed in a nested log');
     this.#replicated.readClock(unixMicros, awayMicrosMax);
     this.#context.timeMicros = this.#replicated.timeMicros;
     this.#context.offsetMicros = this.#replicated.offsetMicros;
   }
 
   wallRelation(relation: WallRelation): void {
-    if (this.#outerMicros !== undefined) throw new MalformedMessage('a clock in another log');
+    if (this.#outerMicros !== undefined)
+      throw new MalformedMessage('a clock entry is not allowed in a nested log');
     this.#replicated.relate(relation);
     this.#context.offsetMicros = relation.offsetMicros;
     this.#context.isNeverEarly = true;
@@ -282,7 +283,7 @@ class BatchExecutor implements EntryVisitor {
     const session = this.#session;
     const { machine } = this.#replicated;
     if (session === undefined) return machine.apply(command, this.#context);
-    // Its reply is gone, so it is not known any more whether it was executed: never again.
+    // Outside the window no reply is kept, so a duplicate cannot be detected. Do not execute it.
     if (sequence < session.first || sequence >= session.first + SESSION_WINDOW) return undefined;
     const known = this.#sessions.find(session, sequence);
     if (known !== undefined) return known;

@@ -1,27 +1,26 @@
-/** What a client keeps of what was asked: requests, their session, batches, and what was sent. */
+/** A client's bookkeeping: requests, their session, batches and send attempts. */
 import type { Address, Micros } from '../ports.js';
 
 export type Outcome =
-  /** `result` may be a view. `isRepeated`: an earlier copy of it may have been executed before. */
+  /** `result` may be a view. `isRepeated`: an earlier copy may also have been executed. */
   | { readonly ok: true; readonly result: Uint8Array; readonly isRepeated: boolean }
   | {
       readonly ok: false;
       /**
-       * `timeout`: its host gave it up. `expired`: its session is gone. `closed`: the client is.
-       * `tooLarge`: it has more than `COMMAND_BYTES_MAX`.
+       * `timeout`: the caller stopped waiting. `expired`: the session expired. `closed`: the client
+       * was closed. `tooLarge`: the request exceeds `COMMAND_BYTES_MAX`.
        */
       readonly error: 'timeout' | 'expired' | 'closed' | 'tooLarge';
-      /** It may have been executed, or may still be. False: it never was and will not be. */
+      /** True: the request may have been executed, or may still be. False: it never will be. */
       readonly isUnknown: boolean;
     };
 
 export type Done = (outcome: Outcome) => void;
 
 /**
- * How a request is treated when it is sent again. `once`: a session tells copies apart. `plain`:
- * nobody does; the command itself must make it harmless, and where the network may double a
- * message, a result that says that nothing happened may be that of the second copy. `read`: changes
- * nothing.
+ * How retries of a request are handled. `once`: a session deduplicates them. `plain`: there is no
+ * deduplication, so the command must be idempotent; if the network duplicates messages, the result
+ * may be that of the second copy. `read`: the request changes nothing.
  */
 export type RequestKind = 'once' | 'plain' | 'read';
 
@@ -29,7 +28,7 @@ export class Request {
   readonly kind: RequestKind;
   readonly bytes: Uint8Array;
   readonly done: Done;
-  /** Its number in its session. */
+  /** The request's sequence number in its session. */
   sequence = 0;
   batch: number | undefined;
   /** A copy that was sent may have been executed. */
@@ -42,7 +41,7 @@ export class Request {
     this.done = done;
   }
 
-  /** Tells whoever asked, once. */
+  /** Completes the request. Later calls are ignored. */
   end(outcome: Outcome): void {
     if (this.isOver) return;
     this.isOver = true;
@@ -52,10 +51,10 @@ export class Request {
 
 const BATCH_REQUESTS_MAX = 4096;
 export const BATCH_BYTES_MAX = 1024 * 1024;
-/** Commands under way; more wait. Below what the replicas keep replies for. */
+/** The limit on commands in flight; further ones are queued. It is below `SESSION_WINDOW`. */
 const WINDOW = 32_768;
 
-/** Without those that are over. */
+/** Filters out completed requests. */
 export function openAmong<R extends Request>(requests: readonly R[]): readonly R[] {
   return requests.some(isOver) ? requests.filter((it) => !it.isOver) : requests;
 }
@@ -64,7 +63,7 @@ function isOver(request: Request): boolean {
   return request.isOver;
 }
 
-/** As many as fit into a batch, and into the session's window; and the rest. */
+/** Splits off as many requests as fit in a batch and in the session window. */
 export function takeBatch<R extends Request>(
   asked: readonly R[],
   session: ClientSession | undefined,
@@ -83,13 +82,13 @@ export function takeBatch<R extends Request>(
   return [waiting.slice(0, count), waiting.slice(count)];
 }
 
-/** A session as its client sees it. */
+/** The client side of a session. */
 export class ClientSession {
   readonly id: number;
   next = 1;
-  /** When a command left that was answered. */
+  /** When the most recent answered command was sent. */
   usedAt: Micros;
-  /** Those that are not over, ascending, and some that are; what stands before `#head` is over. */
+  /** Requests by ascending sequence number. All before `#head` are complete; later ones may be. */
   #requests: Request[] = [];
   #head = 0;
 
@@ -98,18 +97,18 @@ export class ClientSession {
     this.usedAt = usedAt;
   }
 
-  /** It might be forgotten before its next command arrives. */
+  /** Whether the session could expire before its next command arrives. */
   isOld(now: Micros, ttlMicros: number): boolean {
     return now - this.usedAt > ttlMicros / 2;
   }
 
-  /** Gives the request the next number. */
+  /** Assigns the next sequence number to the request. */
   number(request: Request): void {
     request.sequence = this.next++;
     this.#requests.push(request);
   }
 
-  /** The first number that is not over. */
+  /** The lowest sequence number that has not completed. */
   get first(): number {
     const requests = this.#requests;
     while (requests[this.#head]?.isOver === true) this.#head++;
@@ -121,14 +120,14 @@ export class ClientSession {
   }
 }
 
-/** One message of a client on the network. One of `answered` and `noReply` is called, once. */
+/** One network request of a client. Exactly one of `answered` and `noReply` is called, once. */
 export interface Call {
   readonly to: Address;
   readonly kind: 'rsmSubmit' | 'rsmRead';
-  /** Its payload; to be asked for when it is handed over. */
+  /** Returns the payload. Call it at the moment of sending. */
   encode(): Uint8Array;
   answered(from: Address, payload: Uint8Array): void;
-  /** It was lost, or its node is gone, or takes long. */
+  /** Reports that the request was lost or timed out, or that its node has died. */
   noReply(): void;
 }
 
@@ -139,15 +138,15 @@ export interface Batch {
 }
 
 export interface Attempt {
-  /** The node that was asked. */
+  /** The node that the batch was sent to. */
   readonly to: Address;
   readonly batch: number;
   readonly at: Micros;
-  /** In the order of their results. */
+  /** The requests that were sent, in the order of their results. */
   readonly requests: readonly Request[];
 }
 
-/** No answer has come, or one that tells nothing: it may have been executed. */
+/** Marks an attempt's requests as possibly executed, after a missing or inconclusive reply. */
 export function markUnknown({ requests }: Attempt): void {
   for (const request of requests) request.isUnknown = true;
 }

@@ -1,6 +1,6 @@
 /**
- * A replica of a replicated state machine: a Raft node whose service executes what is committed.
- * One actor, one thread: what is committed is applied in the same turn, and answered with it.
+ * A replica of a replicated state machine: a Raft node and the service that applies its committed
+ * entries. Both are in one actor, so a leader can commit, apply and answer in a single turn.
  */
 import { raftMachine } from '../../machines/raft/machine.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
@@ -18,7 +18,7 @@ export interface RsmPorts extends RaftPorts {
   readonly service: Rsm;
 }
 
-/** What is given at spawn. */
+/** The spawn input of a replica. */
 export interface RsmSpawnInput extends RaftSpawnInput {
   readonly rsm: RsmOptions;
 }
@@ -35,7 +35,7 @@ export function rsmPorts(
   return { log, snapshots: new SnapshotStore(), service };
 }
 
-/** A state that is gathered at once, for a host without files. */
+/** Takes snapshots synchronously and in memory, for a host without files. */
 export function wholly(
   complete: (port: string, event: unknown) => void,
 ): (index: number, take: () => Uint8Array | Iterable<Uint8Array>) => boolean {
@@ -49,7 +49,7 @@ export function wholly(
 
 type Definition = ActorDefinition<typeof raftMachine, RsmPorts, RsmSpawnInput>;
 
-/** The replica around a machine: `raftMachine`, or one that the simulator has broken on purpose. */
+/** Defines a replica around `raftMachine`, or around a variant with an injected bug. */
 export function defineRsmActor(machine: typeof raftMachine): Definition {
   const raft = defineRaftActor(machine);
   return defineActor<typeof raftMachine, RsmPorts, RsmSpawnInput>(machine, {

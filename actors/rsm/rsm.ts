@@ -1,9 +1,8 @@
 /**
- * A replica's service: it stands between the Raft node and the state machine, in the same thread.
- * It stamps what clients propose with the time, executes what is committed, answers those who wait
- * for it, reads when the leader has made sure that it leads, and takes snapshots.
- *
- * Everything that it promised to somebody ends with the node's office, or with its life.
+ * The service of a replica, which connects the Raft node to the state machine in the same thread.
+ * It timestamps proposals, applies committed entries, replies to clients, serves reads once
+ * leadership is confirmed, and takes snapshots. Pending requests fail when the node steps down or
+ * shuts down.
  */
 import type { RaftEffect } from '../../machines/raft/effects.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
@@ -33,13 +32,13 @@ import { Waiters } from './waiters.js';
 import { type BatchStatus, checkEntry, decodeQueries, encodeRefused, encodeTime } from './wire.js';
 
 export interface RsmOptions {
-  /** A snapshot is taken at the latest when the log has more bytes than that; -1: never. */
+  /** The log size in bytes that forces a snapshot. -1 disables snapshots. */
   readonly maxRaftState: number;
-  /** A session that is not used for so long, by the log's time, is forgotten. */
+  /** A session expires after being idle for this long, in log time. */
   readonly sessionTtlMicros: number;
   /** Unix time in microseconds when the actor's clock was 0. `RsmHost.readClock` replaces it. */
   readonly epochMicros: number;
-  /** Time in which nobody served counts up to that; default `AWAY_MICROS_MAX`. */
+  /** The longest downtime that counts toward log time; default `AWAY_MICROS_MAX`. */
   readonly awayMicrosMax?: number;
 }
 
@@ -49,26 +48,26 @@ export const DEFAULT_RSM_OPTIONS: RsmOptions = {
   epochMicros: 0,
 };
 
-/** The name of the timer that looks for what is due, and how often at most. */
+/** The timer that checks for expiries, and its minimum interval. */
 export const DUE_TIMER = 'due';
 const DUE_CHECK_MICROS = 100_000;
-/** While something is due some time, the log has the time that often at least. */
+/** While an expiry is scheduled, the leader writes the time to the log at least this often. */
 const SILENT_MICROS = 60_000_000;
 
 /** A new leader holds this many bytes of proposals until it can stamp them, then answers `busy`. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
-/** What the host of a replica gives to its service. */
+/** The facilities that a replica's host provides to the service. */
 export interface RsmHost {
   readonly log: LogCache;
   /** `complete(port, event)` of the actor's host. */
   complete(port: string, event: unknown): void;
   /**
-   * Has the state after entry `index` written, and says so by `complete('service', …)` when that
-   * is done. False: one is still being written, and `take` was not called.
+   * Starts writing a snapshot of the state after entry `index`, and reports completion with
+   * `complete('service', …)`. Returns false, without calling `take`, if a snapshot is in progress.
    */
   snapshot(index: number, take: () => Uint8Array | Iterable<Uint8Array>): boolean;
-  /** What the last snapshot takes. See `SnapshotRule`. */
+  /** The size of the last snapshot. See `SnapshotRule`. */
   readonly snapshotBytes?: () => number;
   /** Reads the wall clock, once per turn. `complete('clock', …)` wakes an idle replica for it. */
   readonly readClock?: (now: Micros) => ClockReading;
@@ -76,14 +75,14 @@ export interface RsmHost {
   readonly work?: LeaderWork;
 }
 
-/** What a turn's inputs hold for this service. */
+/** A turn's inputs, sorted into proposals, reads and inputs for the Raft node. */
 interface Taken {
   readonly rest: Input[];
   readonly proposals: Proposal[];
   readonly reads: ReadWaiter[];
 }
 
-/** The callers of the service's own entries: those that say the time, and those of its work. */
+/** Placeholder callers for the service's own entries: time entries and leader work. */
 const NOBODY: Caller = { client: '', correlation: 0 };
 const WORK: Caller = { client: '', correlation: 1 };
 
@@ -121,22 +120,22 @@ export class Rsm implements RaftService {
     this.#time = this.createTimeKeeper(replicated, options);
   }
 
-  /** Whether the state is that of all that was committed, as far as this node knows. */
+  /** Whether all entries that this node knows to be committed have been applied. */
   get isCurrent(): boolean {
     return true;
   }
 
-  /** From `elected` to `resigned`. */
+  /** True between the calls of `elected` and `resigned`. */
   get leads(): boolean {
     return this.#leads;
   }
 
-  /** How many requests wait for something. */
+  /** The number of pending requests. */
   get waiterCount(): number {
     return this.#waiters.size + this.#reads.size + this.#held.length;
   }
 
-  /** Called once, when the life begins: which one it is (1: the first), and where answers go. */
+  /** Called once at startup, with the incarnation number (from 1) and the router for replies. */
   begin(incarnation: number, router: RouterPort): void {
     this.#router = router;
     this.#host.work?.begin(incarnation, router, () => this.#wakeWork());
@@ -148,8 +147,8 @@ export class Rsm implements RaftService {
   }
 
   /**
-   * Takes what is for this service out of a turn's inputs: adds the machine's events to `events`
-   * and returns the inputs that are left.
+   * Consumes the inputs that are meant for this service, and appends the resulting Raft events to
+   * `events`. Returns the remaining inputs.
    */
   receive(
     inputs: readonly Input[],
@@ -179,9 +178,9 @@ export class Rsm implements RaftService {
     return taken.rest;
   }
 
-  // ---- what the machine decides
+  // ---- effects of the Raft machine
 
-  /** Entries are in the log: `first + i` is that of waiter i. */
+  /** Records that proposals were appended to the log. Waiter `i` has the index `first + i`. */
   admitted({ first, term, waiters }: Extract<RaftEffect, { type: 'admit' }>): void {
     for (const [offset, waiter] of (waiters as readonly Caller[]).entries()) {
       const index = first + offset;
@@ -196,7 +195,7 @@ export class Rsm implements RaftService {
   refused(effect: Extract<RaftEffect, { type: 'refuse' }>): void {
     const { waiters, error, leader, request } = effect;
     const status = error === 'busy' ? 'busy' : 'notLeader';
-    // What was read in the turn in which the office ended has been refused already.
+    // Reads from the turn in which the leader stepped down have already been refused.
     const isRead = request === 'read';
     const reads = isRead ? this.#reads.drop(waiters as readonly ReadWaiter[]) : undefined;
     const callers = reads ?? (waiters as readonly Caller[]);
@@ -207,7 +206,7 @@ export class Rsm implements RaftService {
     }
   }
 
-  /** The state may be read: it is that of the commit index, or later. */
+  /** Answers confirmed reads. The state has reached at least their read index. */
   readsConfirmed(waiters: readonly unknown[]): void {
     this.#reads.confirm(waiters as readonly ReadWaiter[], this.#time.now(), this.#answer);
     this.#wantTimeIfOverdue();
@@ -221,7 +220,7 @@ export class Rsm implements RaftService {
     if (this.#host.work !== undefined) this.#wakeWork();
   }
 
-  /** Tells all who wait that the office is lost (I2). Commands in the log may still be executed. */
+  /** Fails all pending requests (I2). Commands that are in the log may still be executed. */
   resigned(): void {
     this.#leads = false;
     this.#host.work?.resigned();
@@ -231,7 +230,7 @@ export class Rsm implements RaftService {
     this.#refuse(this.#reads.takeAll(), 'notLeader');
   }
 
-  /** This life ends cleanly: whoever waits is told. */
+  /** Fails all pending requests before a clean shutdown. */
   shutDown(): void {
     this.#refuse(this.#takeHeld(), 'busy');
     this.#refuse([...this.#waiters.takeAll(), ...this.#reads.takeAll()], 'shutDown');
@@ -274,7 +273,7 @@ export class Rsm implements RaftService {
     return { take: (bytes) => sink.take(bytes), end };
   }
 
-  /** All that was committed at once has been applied. */
+  /** Called after a batch of committed entries has been applied. */
   settle(timers: TimersPort): void {
     this.#time.settle();
     this.#reads.retry(this.#time.now(), this.#answer);
@@ -286,7 +285,7 @@ export class Rsm implements RaftService {
     if (this.#host.work?.isPressing() === true) this.#wakeWork();
   }
 
-  // ---- within
+  // ---- internals
 
   #wakeWork(): void {
     if (this.#isWorkWoken) return;
@@ -294,7 +293,7 @@ export class Rsm implements RaftService {
     this.#host.complete('work', 'wake');
   }
 
-  /** A seam for the simulator. */
+  /** The simulator overrides this to inject bugs. */
   protected createTimeKeeper(replicated: Replicated, options: TimeKeeperOptions): TimeKeeper {
     return new TimeKeeper(replicated, options);
   }
@@ -334,7 +333,7 @@ export class Rsm implements RaftService {
     }
   }
 
-  /** While a key or a lock has a time to end, the leader looks from time to time. */
+  /** While a key or a lock has a TTL, the leader sets a timer for the next expiry. */
   #armDueTimer(timers: TimersPort): void {
     const due = this.#dueMicros();
     if (due === undefined) return;
@@ -363,7 +362,7 @@ export class Rsm implements RaftService {
     proposals.push({ ...NOBODY, entry: encodeTime() });
   }
 
-  /** What a leader proposes in this turn: nothing until it knows the log's time. */
+  /** Returns the proposals for this turn. They are held until the leader knows the log time. */
   #stampable(fresh: Proposal[], logger: LoggerPort): readonly Proposal[] {
     const time = this.#time;
     if (!time.canStamp) {
@@ -377,7 +376,7 @@ export class Rsm implements RaftService {
     return proposals;
   }
 
-  /** Whether an idle leader must write down a change of the wall clock. */
+  /** Whether an idle leader must record a change of the wall clock. */
   #isClockNews(): boolean {
     if (this.#time.wasSet) return true;
     return this.#time.hasStaleLag && this.isCurrent && this.#dueMicros() !== undefined;
@@ -398,7 +397,7 @@ export class Rsm implements RaftService {
     return this.#held.splice(0);
   }
 
-  /** Also when what is gone must go from the disk. */
+  /** Takes a snapshot if the log is large enough, or to free disk space after the state shrank. */
   #snapshotIfDue(): void {
     if (this.#options.maxRaftState < 0) return;
     const { log, snapshotBytes } = this.#host;

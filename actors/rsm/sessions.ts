@@ -1,36 +1,36 @@
 /**
- * Sessions: how a command takes effect once however often it is sent (thesis §6.3). A session is a
- * client's; its commands are numbered, and the replies to those that the client may ask for again
- * are kept. The table is part of the replicated state and of its snapshots: which commands were
- * executed must be known wherever their effects are (F7). It changes by the log alone, and forgets
- * by the log's time (I7).
+ * Client sessions, which deduplicate retried commands (Raft thesis §6.3). A client numbers its
+ * commands, and the session caches each reply until the client acknowledges it.
  *
- * A client opens a session by a command, so that one that has been forgotten is never taken for a
- * new one, whose commands would be executed again.
+ * The table is part of the replicated state and its snapshots, so every replica that has a
+ * command's effect also knows that it was executed (F7). It changes only through the log, and
+ * sessions expire by log time (I7). A client opens a session with an explicit command. An expired
+ * session is therefore never mistaken for a new one, which would execute its commands again.
  */
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 
 export interface Session {
+  /** The log time of the session's last use. */
   usedMicros: number;
-  /** Replies below this number were received: they are gone. */
+  /** The client has acknowledged all replies below this sequence number, and they were dropped. */
   first: number;
-  /** One reply: all that a client needs which sends one command at a time. */
+  /** One reply and its sequence number. This suffices for a client with one command in flight. */
   sequence: number;
   reply: Reply | undefined;
-  /** Further replies, by number; undefined while one is enough. */
+  /** Further replies by sequence number, or undefined if there are none. */
   more: Map<number, Reply> | undefined;
 }
 
 /**
- * A small one is a string with a character for each byte: an array of bytes takes 200 bytes more,
- * and there is a reply for every client.
+ * A cached reply. A small one is stored as a string with one character per byte, because a
+ * `Uint8Array` has about 200 bytes of overhead and every client has a cached reply.
  */
 type Reply = Uint8Array | string;
 
 const STRING_BYTES_MAX = 64;
 
-/** Most replies are like the one before, which is quicker compared than made. */
+/** Reuses the previous reply if it is equal, which is common and avoids an allocation. */
 function replyOf(bytes: Uint8Array, before: Reply | undefined): Reply {
   if (bytes.length > STRING_BYTES_MAX) return bytes;
   if (typeof before !== 'string' || before.length !== bytes.length) return stringOf(bytes);
@@ -44,7 +44,7 @@ function bytesIn(reply: Reply): Uint8Array {
   return typeof reply === 'string' ? bytesOf(reply) : reply;
 }
 
-/** How often the table is looked through, as a share of how long an idle session is kept. */
+/** How many times per TTL the table is scanned for expired sessions. */
 const SWEEPS_PER_TTL = 16;
 
 export class Sessions {
@@ -52,9 +52,9 @@ export class Sessions {
   readonly #byId = new Map<number, Session>();
   readonly #ttlMicros: number;
   #next = 1;
-  /** The session that stands last already, and so need not be moved there. */
+  /** The most recently used session, which is already last in `#byId`. */
   #latest = 0;
-  /** Nothing expires before that. */
+  /** The log time of the next scan for expired sessions. */
   #sweepMicros = 0;
 
   constructor(ttlMicros: number) {
@@ -73,7 +73,7 @@ export class Sessions {
     return id;
   }
 
-  /** The session, which has been used now; undefined when there is none any more. */
+  /** Marks a session as used and drops its replies below `first`. Undefined: it has expired. */
   use(id: number, first: number, timeMicros: number): Session | undefined {
     const session = this.#byId.get(id);
     if (session === undefined) return undefined;
@@ -87,7 +87,7 @@ export class Sessions {
     return session;
   }
 
-  /** The reply that the command was given when it was executed; undefined when it was not. */
+  /** The cached reply to a command, or undefined if the command has not been executed. */
   find(session: Session, sequence: number): Uint8Array | undefined {
     const reply = session.sequence === sequence ? session.reply : session.more?.get(sequence);
     return reply === undefined ? undefined : bytesIn(reply);
@@ -104,7 +104,7 @@ export class Sessions {
     }
   }
 
-  /** Drops sessions that were idle for the whole time; called for every entry of the log. */
+  /** Drops sessions that have been idle for their TTL. Called for every log entry. */
   expire(timeMicros: number): void {
     if (timeMicros < this.#sweepMicros) return;
     this.#sweepMicros = timeMicros + Math.ceil(this.#ttlMicros / SWEEPS_PER_TTL);
@@ -159,7 +159,7 @@ export class Sessions {
   }
 }
 
-/** In the order of their numbers, so that equal tables are equal bytes. */
+/** Sorted by sequence number, so that equal tables produce identical snapshots. */
 function repliesOf(session: Session): (readonly [number, Reply])[] {
   const replies: (readonly [number, Reply])[] = [...(session.more ?? [])];
   if (session.reply !== undefined) replies.push([session.sequence, session.reply]);

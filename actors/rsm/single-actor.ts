@@ -1,6 +1,6 @@
 /**
- * A state machine without replicas, behind the same clients: the server of the labs' second lab. It
- * keeps everything in memory, and forgets it with its life. Its own clock is the only one.
+ * An unreplicated state machine that serves the same clients as a replica, as in lab 2. Its state
+ * is in memory only and is lost when the actor ends. It takes the time from its own clock.
  */
 import { type Asked, singleMachine } from '../../machines/rsm/single.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -73,7 +73,7 @@ export const singleActor: ActorDefinition<typeof singleMachine, SinglePorts, unk
       reply(router, caller, state.apply(index, entry, true) as Uint8Array);
     },
     read: ({ timeMicros, caller, bytes }, { state, router }) => {
-      // There is one clock: what is due by it is due by the state's time.
+      // With a single clock, a read can advance the state's time directly.
       const time = state.advanceTo(timeMicros);
       const context = { index: 0, timeMicros: time, nowMicros: time };
       const results = decodeQueries(bytes).map((query) => state.machine.read(query, context));

@@ -1,15 +1,16 @@
 /**
- * When a replica's next snapshot is due. One that starts executes again what the last snapshot does
- * not have, which takes some three times as long as to read as many bytes of a snapshot. So one is
- * due when that is as much as the last one has: the cost of snapshots grows as the log does.
+ * Decides when a replica takes a snapshot. A restart replays the entries after the last snapshot,
+ * which takes about three times as long as reading a snapshot of the same size. A snapshot is due
+ * when those entries are larger than the last snapshot. The total cost of snapshots is then
+ * proportional to the bytes written to the log.
  */
 
-/** Less than this is not worth a snapshot. */
+/** The minimum size of entries to replay that justifies a snapshot. */
 const REPLAYED_BYTES_MIN = 4 * 1024 * 1024;
 
 export interface Sizes {
   readonly logBytes: number;
-  /** Undefined: the log's own size decides. */
+  /** The size of the last snapshot. If undefined, only the log size triggers snapshots. */
   readonly snapshotBytes: number | undefined;
 }
 
@@ -18,12 +19,12 @@ export class SnapshotRule {
   /** Bytes of entries applied since the last snapshot. */
   #appliedBytes = 0;
 
-  /** `logBytesMax`: a snapshot is due at the latest when the log has more; -1: never. */
+  /** `logBytesMax` is the log size that forces a snapshot. -1 disables snapshots. */
   constructor(logBytesMax: number) {
     this.#logBytesMax = logBytesMax;
   }
 
-  /** The last snapshot has all that was executed. */
+  /** Whether the last snapshot covers all applied entries. */
   get isIdle(): boolean {
     return this.#appliedBytes === 0;
   }
@@ -32,12 +33,12 @@ export class SnapshotRule {
     this.#appliedBytes += bytes;
   }
 
-  /** There is a snapshot of the present state, or soon. */
+  /** Records that a snapshot of the current state exists or is being written. */
   taken(): void {
     this.#appliedBytes = 0;
   }
 
-  /** Never before half of a long log, or so, would go with it. */
+  /** An oversized log triggers a snapshot only if that would compact at least half of it. */
   isDue(sizes: () => Sizes): boolean {
     if (this.#logBytesMax < 0) return false;
     const { logBytes, snapshotBytes = Number.POSITIVE_INFINITY } = sizes();

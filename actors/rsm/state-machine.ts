@@ -1,87 +1,90 @@
 /**
- * What is replicated: any deterministic state machine. Every replica is given the same commands in
- * the same order and must come to the same state and the same results: no clock, no chance, no
- * order that depends on the history of a `Map`. What it throws is fatal to the replica, and so to
- * all of them: a command that makes no sense is answered by a result that says so.
+ * The interface of a replicated state machine. Every replica applies the same commands in the same
+ * order, and must reach the same state and results. An implementation must not use a clock, random
+ * numbers, or a `Map` order that differs after a restore. An exception crashes every replica, so an
+ * invalid command must return an error result instead.
  */
 
 import type { RestoreSink } from '../raft/paced-service.js';
 
 /**
- * Where the state machine is that of a shard: those of all shards, this one among them, if they are
- * in the same log and none of them is about to leave it. Then one command may change them all.
+ * The state machines of all shards, including the current one. It is available only if all shards
+ * are in one log and none is about to move. A command may then change any of them.
  */
 export type Whole = readonly StateMachine[];
 
+/** The context in which a state machine applies a command. */
 export interface ApplyContext {
-  /** Where the command stands in the log. Commands that came in one batch share it. */
+  /** The log index of the command. Commands from the same batch share one index. */
   readonly index: number;
   /**
-   * The log's time in microseconds when the command came, never less than for the command before.
-   * The only time that may decide anything. Add `offsetMicros` to get Unix time.
+   * The command's log time in microseconds, which never decreases. It is the only time that a state
+   * machine may use. Add `offsetMicros` to get Unix time.
    */
   readonly timeMicros: number;
   readonly whole?: Whole | undefined;
-  /** Unix time less `timeMicros`; 0 where it is left out. */
+  /** Unix time minus `timeMicros`. Treat it as 0 if absent. */
   readonly offsetMicros?: number;
   /** Internal. Absent for entries of data format 1, which replay by that format's time rules. */
   readonly isNeverEarly?: true;
 }
 
+/** The context in which a state machine answers a query. */
 export interface ReadContext {
-  /** The last entry that has been applied. */
+  /** The index of the last applied entry. */
   readonly index: number;
-  /** Time by the log, as in `ApplyContext`, of the last command that was applied. */
+  /** The log time of the last applied entry; see `ApplyContext`. */
   readonly timeMicros: number;
-  /** What the log's time is now, by this replica's reckoning; not before `timeMicros`. */
+  /** This replica's estimate of the current log time. It is at least `timeMicros`. */
   readonly nowMicros: number;
   readonly whole?: Whole | undefined;
   /** As in `ApplyContext`. */
   readonly offsetMicros?: number;
 }
 
-/** What a state takes in memory, about. */
+/** The approximate memory use of a state. */
 export interface MemoryUse {
-  /** How many keys there are. */
+  /** The number of keys. */
   readonly keys: number;
-  /** What is on the heap: keys, and the objects that hold them. */
+  /** Bytes on the heap: the keys, and the objects that hold them. */
   readonly heapBytes: number;
-  /** Beside it: values. */
+  /** Bytes outside the heap: the values. */
   readonly bufferBytes: number;
 }
 
 export interface StateMachine {
-  /** `command` is a view: copy what is kept. The result must not be changed afterwards. */
+  /** Applies a command. `command` is a view, so copy what you keep. Never mutate the result. */
   apply(command: Uint8Array, context: ApplyContext): Uint8Array;
   /**
-   * Answers a query without changing anything. Undefined: the answer depends on something that is
-   * due by `nowMicros` and not yet by `timeMicros`; it is asked again once the log's time has come.
+   * Answers a query without changing the state. Returns undefined if the answer depends on an
+   * expiry between `timeMicros` and `nowMicros`. The query is then retried after log time has
+   * advanced.
    */
   read(query: Uint8Array, context: ReadContext): Uint8Array | undefined;
   /**
-   * The earliest time at which something changes by itself (a key expires), or undefined. When it
-   * has come the leader puts the time into the log. `offsetMicros` is that of the log.
+   * The log time of the next scheduled change, such as a key expiry, or undefined. At that time the
+   * leader writes a time entry to the log. `offsetMicros` is the log's offset to Unix time.
    */
   dueMicros?(offsetMicros: number): number | undefined;
-  /** Unix time has jumped so far, and the log's time has not: for whoever has times of its own. */
+  /** Called when Unix time has stepped relative to log time, to adjust stored Unix times. */
   clockSet?(byMicros: number): void;
-  /** The log's time has gone on without a command. */
+  /** Called when an entry without commands advances log time. */
   advance?(context: ApplyContext): void;
   /**
-   * All of the state, as bytes or as chunks of bytes; equal states give equal bytes. The chunks are
-   * of the state as it is now, whatever is applied before they are taken. Whoever needs a chunk no
-   * more may give it back by `next(chunk)`, for another to be written there: memory that is new for
-   * each has the garbage collector stop the replica again and again.
+   * Returns the whole state, as bytes or as chunks. Equal states must produce equal bytes. Chunks
+   * reflect the state at the time of this call, even if commands are applied before they are read.
+   * The consumer may pass a used chunk to `next(chunk)` for reuse, which avoids garbage collection
+   * pauses.
    */
   snapshot(): Uint8Array | Iterable<Uint8Array>;
-  /** What an observer sees of it: plain data, and not much of it. */
+  /** A small summary of the state for observers, as plain data. */
   show?(): unknown;
-  /** For whoever keeps the memory of replicas within bounds; asked often. */
+  /** The memory use of the state. It is called often, so it must be cheap. */
   memoryUse?(): MemoryUse;
-  /** Whether much has gone from the state that the last snapshot still holds. */
+  /** Whether the state is now much smaller than the last snapshot. */
   hasShrunk?(): boolean;
-  /** The state is the one in `bytes`, and nothing else. A view: copy what is kept. */
+  /** Replaces the whole state. `bytes` is a view, so copy what you keep. */
   restore(bytes: Uint8Array): void;
-  /** The same in pieces, cut anywhere, over many turns. It may be begun anew before its end. */
+  /** Restores from arbitrarily split pieces over many turns. A new restore may interrupt it. */
   beginRestore?(): RestoreSink;
 }

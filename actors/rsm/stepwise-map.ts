@@ -1,23 +1,25 @@
 /**
- * A map of strings that grows in small steps. V8 moves all entries of a `Map` when it is full, and
- * half a second for a million of them would cost a leader its office. Here many maps hold a part
- * each, and one after the other is split in two (linear hashing).
+ * A string-keyed map that grows incrementally. V8 rehashes a whole `Map` when it is full, which
+ * takes about 0.5 s for a million entries and would trigger an election. This map spreads its
+ * entries over many small maps and splits one at a time (linear hashing).
  */
 
-/** What an entry takes of the heap, with a value of some fields, beside its key's characters. */
+/**
+ * The heap overhead of an entry with a small object as its value, excluding the key's characters.
+ */
 const ENTRY_HEAP_BYTES = 400;
 
-/** Entries in a part, on average, before the next one is split: that takes about a millisecond. */
+/** The mean number of entries per part that triggers a split. A split takes about 1 ms. */
 const PART_SIZE = 4096;
 
 export class StepwiseMap<V> {
   readonly #partSize: number;
   #parts: Map<string, V>[] = [new Map()];
-  /** The lowest bits of a hash that number all parts, and maybe some that are not there yet. */
+  /** The hash bits that select a part. They may select a part that does not exist yet. */
   #mask = 0;
   #size = 0;
   #keyBytes = 0;
-  /** The key that was asked for last, which is often the next one too, and its part. */
+  /** Caches the part of the last key, because the same key is often used again. */
   #lastKey: string | undefined;
   #lastPart: Map<string, V> | undefined;
 
@@ -29,7 +31,7 @@ export class StepwiseMap<V> {
     return this.#size;
   }
 
-  /** What the entries take of the heap, about. */
+  /** The approximate heap size of the entries. */
   get heapBytes(): number {
     return this.#keyBytes + ENTRY_HEAP_BYTES * this.#size;
   }
@@ -72,7 +74,7 @@ export class StepwiseMap<V> {
   }
 
   #partOf(key: string): Map<string, V> {
-    // A small map costs what a `Map` does.
+    // Skip hashing while there is only one part.
     if (this.#parts.length === 1) return this.#parts[0] as Map<string, V>;
     if (key === this.#lastKey) return this.#lastPart as Map<string, V>;
     const part = this.#parts[this.#numberOf(key)] as Map<string, V>;
@@ -81,7 +83,7 @@ export class StepwiseMap<V> {
     return part;
   }
 
-  /** What belongs to a part that is not there yet is in the one that will be split for it. */
+  /** The key's part. If that part does not exist yet, the key is in the part it will split from. */
   #numberOf(key: string): number {
     const number = hashOf(key) & this.#mask;
     return number < this.#parts.length ? number : number & (this.#mask >>> 1);
@@ -102,7 +104,7 @@ export class StepwiseMap<V> {
   }
 }
 
-/** FNV-1a; its lowest bits are mixed with the others, for they number the parts. */
+/** FNV-1a with a final mix, because only the lowest bits select the part. */
 function hashOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) {

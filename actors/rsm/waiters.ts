@@ -1,6 +1,6 @@
 /**
- * Who waits for which entry of the log. An entry is known by index *and* term: what a later leader
- * puts at that index is somebody else's (I1).
+ * Maps log entries to the callers that wait for them. An entry is identified by index and term,
+ * because a later leader may put a different entry at the same index (I1).
  */
 import type { Caller } from '../raft/clients.js';
 
@@ -15,7 +15,9 @@ export class Waiters {
     return this.#byIndex.size;
   }
 
-  /** Entry `index` of `term` is the caller's. Returns who waited there for an older entry. */
+  /**
+   * Registers the caller of an entry. Returns the caller of an older entry at that index, if any.
+   */
   add(index: number, term: number, { client, correlation }: Caller): Caller | undefined {
     const before = this.#byIndex.get(index);
     this.#byIndex.set(index, { client, correlation, term });
@@ -23,8 +25,8 @@ export class Waiters {
   }
 
   /**
-   * An entry is committed: returns who waits for it, and whether it is the one that the caller
-   * proposed. Nobody waits for it afterwards.
+   * Removes and returns the caller that waits at a committed index. `isOwn` says whether the
+   * committed entry is the one that this caller proposed.
    */
   take(index: number, term: number): { readonly caller: Caller; readonly isOwn: boolean } | null {
     const waiter = this.#byIndex.get(index);
@@ -33,7 +35,7 @@ export class Waiters {
     return { caller: waiter, isOwn: waiter.term === term };
   }
 
-  /** Returns all who still wait, and forgets them. */
+  /** Removes and returns all waiting callers. */
   takeAll(): readonly Caller[] {
     const all = [...this.#byIndex.values()];
     this.#byIndex.clear();

@@ -1,7 +1,7 @@
 /**
- * What clients of a replicated state machine send and are sent. A client's requests travel as one
- * envelope for all that it asked within a turn, and so do the answers. A batch of commands is the
- * entry of the log as it stands: the leader only fills in the time.
+ * The wire format between clients and replicas. A client batches the requests of one turn in one
+ * message, and the replica batches the replies. A batch of commands already has the format of a log
+ * entry, so the leader only fills in the timestamp.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -19,26 +19,28 @@ export const HEAD_BYTES = 9;
 export const BATCH_HEAD_BYTES = HEAD_BYTES + 16;
 export const COMMAND_HEAD_BYTES = 8;
 export const QUERY_HEAD_BYTES = 4;
-/** A shard's batch is a command of its group's: it has two of each head, and says which shard. */
+/** A shard's batch is nested in a group's command, so it has both headers twice and a shard id. */
 const HEADS_BYTES_MAX = 2 * (BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES) + 8;
 
-/** A larger command is refused: a record of a log has at most 16 MiB. */
+/** The maximum size of a command. It must fit in a log record, which is limited to 16 MiB. */
 export const COMMAND_BYTES_MAX = 15 * 1024 * 1024;
 
-/** A batch of a shard with one such command, as a command of its group. */
+/** The maximum size of a group command that wraps a shard's batch with one maximal command. */
 export const SHARD_COMMAND_BYTES_MAX =
   COMMAND_BYTES_MAX + BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES + 8;
 
-/** Commands of one session, or of none (0). */
+/** A batch of commands from one session. Session 0 means no session, and no deduplication. */
 export interface CommandBatch {
   readonly session: number;
-  /** The client waits for no answer below this number: what was kept for them may go. */
+  /** The client needs no reply below this sequence number, so replicas may drop those replies. */
   readonly first: number;
-  /** Each with its number in the session, from `first` on; of no session, 0. */
+  /**
+   * The commands with their sequence numbers, which are at least `first`, or 0 without a session.
+   */
   readonly commands: readonly (readonly [sequence: number, command: Uint8Array])[];
 }
 
-/** The entry without its time. */
+/** Encodes a batch as a log entry with a timestamp of 0. */
 export function encodeCommands({ session, first, commands }: CommandBatch): Uint8Array {
   let sizeBytes = BATCH_HEAD_BYTES;
   for (const [, command] of commands) sizeBytes += COMMAND_HEAD_BYTES + command.length;
@@ -54,12 +56,12 @@ export function writeBatchHead(writer: ByteWriter, session: number, first: numbe
   return writer.u8(COMMANDS).number(0).number(session).number(first);
 }
 
-/** `offset`: of its number from the batch's `first`. */
+/** `offset` is the command's sequence number minus the batch's `first`. */
 export function writeCommandHead(writer: ByteWriter, offset: number, sizeBytes: number) {
   return writer.u32(offset).u32(sizeBytes);
 }
 
-/** The entry with one command of no session, which comes in parts: a large one is copied once. */
+/** Encodes an entry with one sessionless command, given in parts so that it is copied only once. */
 export function encodeCommand(parts: readonly Uint8Array[]): Uint8Array {
   const sizeBytes = parts.reduce((sum, { length }) => sum + length, 0);
   const writer = new ByteWriter(BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES + sizeBytes);
@@ -72,7 +74,7 @@ export function encodeOpenSession(): Uint8Array {
   return new ByteWriter(HEAD_BYTES).u8(OPEN).number(0).finish();
 }
 
-/** An entry that says nothing but the time. */
+/** Encodes an entry that only advances log time. */
 export function encodeTime(): Uint8Array {
   return new ByteWriter(HEAD_BYTES).u8(TIME).number(0).finish();
 }
@@ -95,21 +97,21 @@ export function stamp(bytes: Uint8Array, offset: number, timeMicros: number): vo
   view.setFloat64(offset + STAMP_OFFSET, timeMicros, true);
 }
 
-/** What an entry's parts are given to. Commands are views. */
+/** Receives the parts of an entry. Commands are views of the entry. */
 export interface EntryVisitor {
   begin(timeMicros: number): void;
-  /** Without it such an entry makes no sense: only a leader writes one. */
+  /** If absent, clock entries are malformed. Only a leader may write one. */
   clock?(unixMicros: number, awayMicrosMax: number): void;
-  /** As `clock`: only a leader writes such an entry. */
+  /** If absent, these entries are malformed. Only a leader may write one. */
   wallRelation?(relation: WallRelation): void;
   open(): void;
-  /** False: the rest of the batch is passed over. */
+  /** Return false to skip the rest of the batch. */
   batch(session: number, first: number): boolean;
-  /** Without it commands are only checked. */
+  /** If absent, commands are only validated. */
   command?(sequence: number, command: Uint8Array): void;
 }
 
-/** Walks an entry; throws `MalformedMessage` on what no client of this version has sent. */
+/** Passes an entry's parts to the visitor. Throws `MalformedMessage` for an invalid entry. */
 export function readEntry(entry: Uint8Array, visitor: EntryVisitor): void {
   const reader = new ByteReader(entry);
   const kind = reader.u8();
@@ -128,19 +130,19 @@ export function readEntry(entry: Uint8Array, visitor: EntryVisitor): void {
     visitor.clock(reader.count(), reader.count());
   } else if (kind === WALL_RELATION && visitor.wallRelation !== undefined) {
     visitor.wallRelation({ offsetMicros: reader.number(), lagMicros: reader.number() });
-  } else if (kind !== TIME) throw new MalformedMessage(`an entry of kind ${kind}`);
+  } else if (kind !== TIME) throw new MalformedMessage(`unknown entry kind ${kind}`);
 }
 
-/** A number that a snapshot could not hold must not come into the log. */
+/** Keeps sequence numbers that a snapshot could not store out of the log. */
 function numberOf(sequence: number): number {
   if (Number.isSafeInteger(sequence)) return sequence;
-  throw new MalformedMessage(`a command with the number ${sequence}`);
+  throw new MalformedMessage(`invalid sequence number ${sequence}`);
 }
 
-/** Throws `MalformedMessage` unless it can be put into the log. */
+/** Throws `MalformedMessage` unless the entry is safe to append to the log. */
 export function checkEntry(entry: Uint8Array): void {
   if (entry.length > COMMAND_BYTES_MAX + HEADS_BYTES_MAX) {
-    throw new MalformedMessage(`a batch of ${entry.length} bytes`);
+    throw new MalformedMessage(`a batch of ${entry.length} bytes is too large`);
   }
   readEntry(entry, CHECKER);
 }
@@ -151,20 +153,20 @@ const CHECKER: EntryVisitor = {
   batch: () => true,
 };
 
-/** How a batch ended. */
+/** The outcome of a batch. */
 export type BatchStatus =
   | 'done'
-  /** Not taken: this node does not lead. It has had no effect. */
+  /** Refused without effect, because this node is not the leader. */
   | 'notLeader'
-  /** Not taken: too much is under way. It has had no effect. */
+  /** Refused without effect, because too many requests are pending (backpressure). */
   | 'busy'
-  /** Taken; then the node lost its office: it may come true or not. */
+  /** Accepted, but the leader then stepped down. The batch may or may not be executed. */
   | 'lost'
-  /** Taken; then the node was shut down: it may come true or not. */
+  /** Accepted, but the node then shut down. The batch may or may not be executed. */
   | 'shutDown'
-  /** The session is not known any more; an earlier copy may have been executed before. */
+  /** The session has expired. An earlier copy of the batch may have been executed. */
   | 'expired'
-  /** Not executed: what it is about is somewhere else. In the place of a leader, where perhaps. */
+  /** Not executed, because the data is elsewhere. The `leader` field may hint at its location. */
   | 'misrouted';
 
 const STATUSES: readonly BatchStatus[] = [
@@ -177,7 +179,7 @@ const STATUSES: readonly BatchStatus[] = [
   'misrouted',
 ];
 
-/** The result of one command; undefined: its number is below the session's `first`. */
+/** The result of one command, or undefined if its sequence number is outside the session window. */
 export type CommandResult = Uint8Array | undefined;
 
 const NO_RESULT = 0xffff_ffff;
@@ -194,10 +196,10 @@ export function encodeResults(results: readonly CommandResult[]): Uint8Array {
   return writer.finish();
 }
 
-/** From this size on a single result is not copied for its head. */
+/** A single result of at least this size is sent after its header without being copied. */
 const LARGE_RESULT_BYTES = 16 * 1024;
 
-/** The same as a message's payload, which may have parts. */
+/** Like `encodeResults`, but returns a message payload, which may have several parts. */
 export function payloadOfResults(results: readonly Uint8Array[]): Outgoing['payload'] {
   const [result] = results;
   const isLarge = results.length === 1 && (result?.length ?? 0) >= LARGE_RESULT_BYTES;
@@ -205,7 +207,7 @@ export function payloadOfResults(results: readonly Uint8Array[]): Outgoing['payl
   return [new ByteWriter(5).u8(0).u32(result.length).finish(), result];
 }
 
-/** The answer to a batch that was not executed, as far as this node knows. */
+/** Encodes the reply to a batch that this node has not executed. */
 export function encodeRefused(
   status: Exclude<BatchStatus, 'done'>,
   leader: string | null,
@@ -220,18 +222,18 @@ export type BatchAnswer =
   | { readonly status: 'done'; readonly results: readonly CommandResult[] }
   | { readonly status: Exclude<BatchStatus, 'done'>; readonly leader: string | null };
 
-/** Results are views. */
+/** Decodes a reply. The results are views of `bytes`. */
 export function decodeAnswer(bytes: Uint8Array): BatchAnswer {
   const reader = new ByteReader(bytes);
   const status = STATUSES[reader.u8()];
-  if (status === undefined) throw new MalformedMessage('an answer of no known kind');
+  if (status === undefined) throw new MalformedMessage('unknown reply status');
   if (status !== 'done') return { status, leader: reader.text() || null };
   const results: CommandResult[] = [];
   while (!reader.isAtEnd) results.push(readResult(reader));
   return { status, results };
 }
 
-/** Undefined: no replica of this version has sent it. */
+/** Like `decodeAnswer`, but returns undefined for a malformed reply. */
 export function answerIn(bytes: Uint8Array): BatchAnswer | undefined {
   try {
     return decodeAnswer(bytes);
@@ -242,8 +244,8 @@ export function answerIn(bytes: Uint8Array): BatchAnswer | undefined {
 }
 
 /**
- * A name without a server is one of the speaker's, who may be on another server than the one who
- * hears it.
+ * Qualifies a name in a reply with the sender's server. A name without `@server` is local to the
+ * sender, which may be on a different server than the receiver.
  */
 export function asHeardFrom(from: Address, name: Address | null): Address | null {
   const at = from.lastIndexOf('@');
@@ -261,7 +263,7 @@ export function encodeSession(session: number): Uint8Array {
 }
 
 export function decodeSession(result: CommandResult): number {
-  if (result === undefined) throw new MalformedMessage('a session without a number');
+  if (result === undefined) throw new MalformedMessage('the reply has no session id');
   return new ByteReader(result).count();
 }
 

@@ -1,7 +1,7 @@
 /**
- * A system of actors on worker threads: the handle that spawns, kills and restarts them, and the
- * network between them. All of it runs in the thread that started the system, which is itself part
- * of the network: its endpoints talk to the actors.
+ * The handle that spawns, kills and restarts actors on worker threads, and controls the network
+ * between them. This code runs in the thread that started the system. That thread is also on the
+ * network, and talks to the actors through endpoints.
  */
 
 import { stat } from 'node:fs';
@@ -50,13 +50,26 @@ import { ThreadHost } from './thread-host.js';
 /** The thread that started the system. */
 const MAIN_THREAD = 0;
 
+/**
+ * Runs actors on worker threads, supervises them, and connects them by a network with fault
+ * injection.
+ *
+ * @example
+ * const system = await ActorSystem.start({ dataDir: './counter-data' });
+ * await system.spawn({ name: 'counter', module: './counter.js' });
+ * await system.restart('counter'); // recovers from its log
+ * await system.close();
+ */
 export class ActorSystem {
+  /** The network between the actors and endpoints, for fault injection and counters. */
   readonly network: Network;
   readonly #options: ActorSystemOptions;
   readonly #directory: Registrar;
   readonly #links: SharedArrayBuffer;
   readonly #pool = new ActorThreadPool();
-  /** When its time began, by `processMicros()`: for clocks of other threads and systems. */
+  /**
+   * The origin of this system's clock, as a `processMicros()` value. Other systems can share it.
+   */
   readonly epochMicros: Micros;
   readonly #clock: SystemClock;
   readonly #data: DataDirectory | undefined;
@@ -72,7 +85,7 @@ export class ActorSystem {
     forget: (cell) => this.#forget(cell),
   };
   readonly #endpoints = new Map<Address, Endpoint>();
-  /** What each actor died of, from its crash until it is started again or stopped. */
+  /** The error of each crashed actor, until it is restarted or stopped. */
   readonly #crashes = new Map<Address, Error>();
   readonly #threads = new Map<number, ActorThread>();
   readonly #servers: Servers | undefined;
@@ -80,15 +93,15 @@ export class ActorSystem {
   #closing: Promise<void> | undefined;
   #stopTicking: (() => void) | undefined;
 
-  /** Starts an empty system. Rejects with what `DataDirectory.open` and `Servers.open` throw. */
+  /** Starts a system without actors. Rejects if the data directory or the port cannot be opened. */
   static async start(options: ActorSystemOptions = {}): Promise<ActorSystem> {
     assertSpelt(options);
     return abortableStart('ActorSystem.start', signalOf(options), () => ActorSystem.#open(options));
   }
 
   static async #open(options: ActorSystemOptions): Promise<ActorSystem> {
-    // Node.js makes the threads that write files when it first needs them, and aborts when it gets
-    // none: they come before the actors'.
+    // Node.js creates its file I/O thread pool lazily, and aborts the process if that fails. Create
+    // the pool now, before actors can exhaust the thread limit.
     stat('/', () => {});
     const { dataDir } = options;
     const data = dataDir === undefined ? undefined : await DataDirectory.open(dataDir);
@@ -123,7 +136,7 @@ export class ActorSystem {
       find: (name: Address) => this.#directory.idOf(name),
       names: () => this.#directory.names(),
     };
-    // Nobody observes before the system has started: a wrong preset must leave nothing open.
+    // Nothing is open yet, so an invalid preset can throw here without leaking resources.
     this.network = new Network(table, known, (...fault) => this.#observation?.faulted(...fault));
     if (options.network?.preset !== undefined) this.network.preset(options.network.preset);
     this.#data = data;
@@ -155,10 +168,10 @@ export class ActorSystem {
     this.#servers = Servers.of(options, this.#directory);
   }
 
-  /** The other servers. Throws `USAGE` in a system that was started without a name of its own. */
+  /** The connections to other servers. Throws `USAGE` if the `server` option was not set. */
   get servers(): Servers {
     if (this.#servers !== undefined) return this.#servers;
-    throw new ConclaveError('USAGE', `the system is alone: start it with 'server', its name`);
+    throw new ConclaveError('USAGE', "this system has no peers: start it with the 'server' option");
   }
 
   /**
@@ -177,16 +190,16 @@ export class ActorSystem {
   }
 
   /**
-   * Starts an actor in a thread of its own and resolves when it has booted. Rejects with
-   * `NAME_IN_USE` when the name is taken, `ACTOR_FAILED` when the actor cannot be made; the name
-   * is free again then.
+   * Starts an actor in its own thread and resolves when it has booted. Rejects with `NAME_IN_USE`
+   * if the name is taken. Rejects with `ACTOR_FAILED` if the actor cannot boot, which frees the
+   * name.
    */
   spawn(spec: ActorSpec & ThreadOptions): Promise<void> {
     warnOfUnknownOptions('spawn', spec, { ...SPEC_OPTIONS, ...THREAD_OPTIONS });
     return this.#spawn([spec], spec);
   }
 
-  /** Starts several actors in one thread: they live, die, pause and restart together. */
+  /** Starts several actors in one thread. They crash, pause and restart together. */
   async spawnTogether(specs: readonly ActorSpec[], options: ThreadOptions = {}): Promise<void> {
     for (const spec of specs) warnOfUnknownOptions('an actor of spawnTogether', spec, SPEC_OPTIONS);
     warnOfUnknownOptions('spawnTogether', options, THREAD_OPTIONS);
@@ -220,21 +233,22 @@ export class ActorSystem {
   }
 
   /**
-   * Ends the actor's thread at any instant: nothing is flushed. Resolves when it is dead. It stays
-   * dead, and its name taken, until `restart` or `stop`.
+   * Terminates the actor's thread at once, without flushing. Resolves when the thread has exited.
+   * The actor stays dead, and keeps its name, until `restart` or `stop`.
    */
   async kill(name: Address, options?: Abortable): Promise<void> {
     await abortableCall('kill', options, () => this.#cell(name).kill());
   }
 
-  /** Ends the actor after its current turn, its log closed, and frees its name. */
+  /** Stops the actor after its current turn, closes its log and frees its name. */
   async stop(name: Address, options?: Abortable): Promise<void> {
     await abortableCall('stop', options, () => this.#cell(name).stop());
   }
 
   /**
-   * Kills it if it is alive, and gives it a new life with the storage of the last. Rejects with
-   * `ACTOR_FAILED` when it does not boot, or when a later order of the same kind came between.
+   * Kills the actor if it is running, and starts a new incarnation from its storage. Rejects with
+   * `ACTOR_FAILED` if it does not boot, or if a later `kill`, `stop` or `restart` supersedes this
+   * call.
    */
   async restart(name: Address, options?: Abortable): Promise<void> {
     const cell = this.#cell(name);
@@ -242,47 +256,48 @@ export class ActorSystem {
     await abortableCall('restart', options, () => cell.restart());
   }
 
-  /** Stands still at the next turn boundary, timers included; messages wait. */
+  /** Pauses the actor's thread, including its timers, before its next turn. Messages are queued. */
   pause(name: Address): void {
     this.#cell(name).thread.pause();
     this.#observation.paused(name, true);
   }
 
-  /** Goes on; timers that came due meanwhile fire late. */
+  /** Resumes a paused actor. Timers that became due during the pause fire now. */
   resume(name: Address): void {
     this.#cell(name).thread.resume();
     this.#observation.paused(name, false);
   }
 
-  /** The actor's life, counted from 1. */
+  /** The actor's incarnation number: 1 at first, and higher after each restart. */
   incarnationOf(name: Address): number {
     return this.#cell(name).incarnation;
   }
 
-  /** Resolves with the reason when the actor's present life ends. */
+  /** Resolves with the reason when the actor's current incarnation ends. */
   exited(name: Address, options?: Abortable): Promise<ThreadDeath> {
     const { dead } = this.#cell(name).thread;
     return abortableCall('exited', options, () => dead);
   }
 
   /**
-   * A port to the own ports of the actor's present life (`ThreadContext.onChannel`), beside the
-   * network: it loses nothing, and closes when that life ends.
+   * Opens a direct `MessagePort` to the actor's current incarnation (`ThreadContext.onChannel`). It
+   * bypasses the network, loses no messages, and closes when that incarnation ends.
    */
   channel(name: Address): MessagePort {
     return this.#cell(name).thread.channel(name);
   }
 
-  /** How the actor's thread fares. */
+  /** Statistics of the actor's thread: utilization, heap, turns and storage. */
   stats(name: Address, options?: Abortable): Promise<ThreadStats> {
     const { thread } = this.#cell(name);
     return abortableCall('stats', options, () => thread.stats());
   }
 
   /**
-   * Calls the listener with all that happens (`trace/record.ts`), in batches and one order, some
-   * 0.3 s later. A thread that cannot ship as fast lets events go and says how many (`gap`); no
-   * message waits. Returns how to stop, which resolves when the listener has all until then.
+   * Calls the listener with batches of trace events (`trace/record.ts`) in time order, about 0.3 s
+   * after they happen. Observing never blocks messages: an overloaded thread drops events and
+   * reports their number in a `gap` event. Returns a function that stops observing, and resolves
+   * once the listener has received the remaining events.
    */
   observe(listener: EventListener): () => Promise<void> {
     this.#assertOpen();
@@ -290,8 +305,8 @@ export class ActorSystem {
   }
 
   /**
-   * The same as threads ship it, for who has time to open it and to bring it into an order
-   * (`EventHub`) elsewhere, and wants only so much of a flood.
+   * Like `observe`, but passes on the threads' raw batches, so that they can be decoded and sorted
+   * elsewhere (`EventHub`). `interest` limits the event rate and the payload size.
    */
   tap(listener: BatchListener, interest: Interest): () => Promise<void> {
     this.#assertOpen();
@@ -303,7 +318,7 @@ export class ActorSystem {
     return this.#seed;
   }
 
-  /** The inputs of the actor's present life (`recording` must be on), for `replay()`. */
+  /** The recorded inputs of the current incarnation, for `replay()`. Requires `recording`. */
   async recordingOf(name: Address, options?: Abortable): Promise<Uint8Array> {
     const { thread } = this.#cell(name);
     const recordings = await abortableCall('recordingOf', options, () => thread.recordings());
@@ -314,7 +329,7 @@ export class ActorSystem {
     return found[1];
   }
 
-  /** Opens a mailbox of this thread on the network. */
+  /** Opens an endpoint, through which the calling thread sends and receives messages. */
   endpoint(name: Address): Endpoint {
     this.#assertOpen();
     this.#assertFree(name);
@@ -337,7 +352,7 @@ export class ActorSystem {
     return endpoint;
   }
 
-  /** Stops every actor cleanly, then ends all threads. A paused one goes on to stop. */
+  /** Stops every actor cleanly, including paused ones, and then ends all threads. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -351,7 +366,7 @@ export class ActorSystem {
     for (const endpoint of this.#endpoints.values()) endpoint.close();
     const cells = new Set(this.#cells.values());
     for (const cell of cells) cell.hold();
-    // The last messages to other servers leave before their gateway does.
+    // Stop the gateway last, so that it can forward the other actors' final messages.
     const gateway = this.#cells.get(this.#servers?.address ?? '');
     await Promise.all([...cells].map((cell) => (cell === gateway ? undefined : cell.stop())));
     await gateway?.stop();
@@ -364,7 +379,7 @@ export class ActorSystem {
     this.#data?.close();
   }
 
-  /** Starts the next life of a cell. When it throws, names that this has claimed are free. */
+  /** Starts a cell's next incarnation. On failure, releases the names that it newly claimed. */
   #live(cell: Cell): ActorThread {
     this.#assertOpen();
     const ids = this.#directory.claimAll(cell.specs.map(({ name }) => name));
@@ -453,7 +468,7 @@ export class ActorSystem {
     try {
       this.#options.onEvent?.(event);
     } catch (error) {
-      // The listener's mistake must not leave an actor half started.
+      // Rethrow later, so that an exception in the listener cannot leave an actor half started.
       setImmediate(() => {
         throw error;
       });
@@ -476,7 +491,7 @@ export class ActorSystem {
 
   #assertFree(name: Address): void {
     if (this.#cells.has(name) || this.#endpoints.has(name)) {
-      const message = `'${name}' is taken by a living or killed actor, or by an endpoint`;
+      const message = `'${name}' is taken by a running or killed actor, or by an endpoint`;
       throw new ConclaveError('NAME_IN_USE', message);
     }
   }

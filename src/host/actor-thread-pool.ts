@@ -1,14 +1,14 @@
 /**
- * Threads for actors: never-ending tasks, each in a Piscina pool of its own. In a pool that threads
- * share, the task of one that could not be started would wait for the next thread to take it, and
- * then two threads would be the same actor.
+ * Starts the actors' threads. Each is a never-ending task in its own Piscina pool. In a shared
+ * pool, a task whose thread failed to start would stay queued for the next thread, and two threads
+ * could end up running the same actor.
  */
 import { bundleOfActors } from '../bundle.js';
 import { messageOf } from '../errors.js';
 import type { ThreadBoot } from './control-protocol.js';
 import { NoThreadError, TaskPool } from './task-pool.js';
 
-/** Limits of one thread, enforced by V8: an actor that exceeds them dies, not the process. */
+/** A thread's memory limits in MiB, enforced by V8. Exceeding them crashes only that thread. */
 export interface ResourceLimits {
   readonly maxOldGenerationSizeMb?: number;
   readonly maxYoungGenerationSizeMb?: number;
@@ -16,12 +16,12 @@ export interface ResourceLimits {
 }
 
 const ENTRY = new URL('./thread-entry.cjs', import.meta.url).href;
-/** Memory that a thread of another class does not give back soon is a leak in a long test run. */
+/** Idle threads exit quickly. Otherwise their memory would accumulate in long runs. */
 const IDLE_TIMEOUT_MS = 100;
 
-/** A thread that runs, or did. */
+/** A handle to a started thread. */
 export interface RunningThread {
-  /** Ends the thread where it stands; nothing is flushed. */
+  /** Terminates the thread at once, without flushing. */
   abort(): void;
   /** Resolves with the reason when the task has ended. The thread may still be running then. */
   readonly ended: Promise<Error>;
@@ -31,20 +31,20 @@ type Pool = TaskPool<ThreadBoot, never>;
 
 export class ActorThreadPool {
   readonly #pools = new Set<Pool>();
-  /** Flags of this process that no thread may have. */
+  /** This process's flags that Node.js refuses for worker threads. */
   readonly #refused = new Set<string>();
-  /** Threads whose task is over count for the system until they have gone. */
+  /** Threads that are still exiting. They count against the operating system's thread limit. */
   readonly #leaving = new Set<Promise<void>>();
 
   /**
-   * Starts a thread. It is dead when its control port has closed, not before. When it cannot be
-   * started, `ended` says why, and nothing is left of it.
+   * Starts a thread. It counts as dead only once its control port has closed. If it cannot be
+   * started, `ended` resolves with the reason and its resources are released.
    */
   run(boot: ThreadBoot, limits: ResourceLimits): RunningThread {
     const abort = new AbortController();
     const ended = this.#live(boot, limits, abort.signal).finally(() => {
-      // A thread that was aborted before it was up has never been given its port, and nobody else
-      // closes it. One that was transferred is an empty shell here.
+      // A thread that was aborted during startup never received its port, so close it here. Closing
+      // a port that has been transferred does nothing.
       boot.control.close();
     });
     return { abort: () => abort.abort(), ended };
@@ -100,10 +100,10 @@ function makePool(filename: string, limits: ResourceLimits, execArgv: string[] |
 const LOADER_FLAG = /^(--import|--require|--loader|--experimental-loader|-r)(=|$)/;
 
 /**
- * The flags that actor threads are given; undefined: those of this process, as Node.js hands them
- * on. Only loaders are left out, which may come from the environment too. Actors are compiled
- * modules; a loader (a test runner's TypeScript compiler, say) costs each thread a third of a
- * second and more memory than a limited one may have. `refused` are flags of a whole process.
+ * The Node.js flags for actor threads, or undefined to inherit this process's flags. Loader flags
+ * are removed: actors are compiled modules, and a loader such as a TypeScript compiler costs each
+ * thread about 0.3 s and can exceed its memory limit. If there are loader flags, the process-wide
+ * flags in `refused` are removed too.
  */
 export function flagsOfThreads(
   flags: readonly string[],
@@ -118,7 +118,7 @@ export function flagsOfThreads(
   });
 }
 
-/** The flags that Node.js names as refused for a thread; else all that it was to have. */
+/** The flags that a worker startup error rejects. If it names none of them, returns all. */
 export function refusedFlags(flags: readonly string[], error: unknown): readonly string[] {
   const [, list] = /invalid execArgv flags: (.*)/s.exec(messageOf(error)) ?? [];
   if (list === undefined) return [];

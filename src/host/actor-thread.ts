@@ -1,8 +1,10 @@
 /**
- * One life of one actor thread, seen from the main thread: its control port, its pause flag, and
- * when it is dead. It is dead when its control port has closed, not when its Piscina task has
- * rejected: a killed thread was measured to go on writing its file for 88 ms after the rejection
- * and never after the close. Only then may its storage be opened again.
+ * The main thread's view of one incarnation of an actor thread: its control port, its pause flag
+ * and its exit.
+ *
+ * A thread counts as dead when its control port closes, and only then may its storage be reopened.
+ * The rejection of its Piscina task comes too early: a killed thread was seen writing to its file
+ * 88 ms after the rejection, but never after the port had closed.
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
@@ -27,9 +29,9 @@ import { failureError } from './failure.js';
 
 /** Why a thread died. */
 export interface ThreadDeath {
-  /** `killed` and `stopped` were asked for; `finished`: its machines are final; `failed`: else. */
+  /** `killed`, `stopped`: on request. `finished`: all its machines are final. `failed`: a crash. */
   readonly cause: 'killed' | 'stopped' | 'finished' | 'failed';
-  /** The actor that threw, when one did. */
+  /** The actor that threw the exception, if any. */
   readonly actor?: Address;
   readonly error?: Error;
 }
@@ -38,14 +40,14 @@ export interface ActorThreadOptions {
   readonly pool: Pick<ActorThreadPool, 'run'>;
   readonly limits: ResourceLimits;
   readonly seats: readonly ActorSeat[];
-  /** What all threads of the system share. */
+  /** The settings and memory that all threads of the system share. */
   readonly shared: Pick<
     ThreadBoot,
     'directory' | 'links' | 'epochMicros' | 'seed' | 'fsync' | 'recording' | 'observed'
   >;
   readonly thread: number;
   readonly onLog: (line: LogLine) => void;
-  /** The thread has sent what it observed. */
+  /** Called with each batch of trace events from the thread. */
   readonly onEvents: (batch: EventBatch) => void;
 }
 
@@ -54,7 +56,7 @@ interface Question {
   readonly reject: (error: ConclaveError) => void;
 }
 
-/** An actor whose turn or clean-up never ends is killed after this long. */
+/** A thread that has not stopped after this long is killed. */
 const STOP_TIMEOUT_MS = 5_000;
 
 export class ActorThread {
@@ -62,12 +64,12 @@ export class ActorThread {
   readonly seats: readonly ActorSeat[];
   /** Resolves when all its actors have booted; rejects with `ACTOR_FAILED` when one could not. */
   readonly ready: Promise<void>;
-  /** Resolves when nothing of this thread runs any more. */
+  /** Resolves when the thread has stopped executing. */
   readonly dead: Promise<ThreadDeath>;
   readonly #control: MessagePort;
   readonly #flags = new Int32Array(new SharedArrayBuffer(FLAG_WORDS * 4));
   readonly #running: RunningThread;
-  /** Questions to the thread, in the order asked, which is the order of the answers. */
+  /** Pending requests to the thread, which answers them in order. */
   readonly #questions: Question[] = [];
   #death: ThreadDeath | undefined;
   #isDead = false;
@@ -85,43 +87,45 @@ export class ActorThread {
     this.dead = Promise.all([this.#running.ended, closed]).then(([reason]) => this.#buried(reason));
     this.ready = new Promise((resolve, reject) => {
       this.#listen(options, resolve);
-      // Not before the reason is known.
+      // Wait for `dead`, so that the error includes the reason.
       void this.dead.then(() => reject(this.#deathError()));
     });
-    // Whoever spawns waits for it; a restart by the supervisor does not.
+    // `spawn` awaits this promise, but a restart by the supervisor does not.
     this.ready.catch(() => {});
   }
 
   /**
-   * Lets this thread talk to another. The port waits in the control channel, not in the task: a
-   * port whose other end dies before the thread is up could not be transferred any more.
+   * Connects this thread to another. The port is sent over the control channel, not with the task,
+   * because it could no longer be transferred if its other end died while this thread starts.
    */
   connect(peer: Peer): void {
     this.#tell({ type: 'connect', peer }, [peer.port]);
   }
 
-  /** The other end of a new channel, for that thread: for all that live, in their order. */
+  /** Creates a channel between this thread and `thread`, and returns the port for `thread`. */
   open(thread: number): MessagePort {
     const { port1, port2 } = new MessageChannel();
     this.connect({ thread, port: port2 });
     return port1;
   }
 
-  /** A port to an actor's own ports (`ThreadContext.onChannel`); it waits until they are made. */
+  /**
+   * Opens a channel to an actor (`ThreadContext.onChannel`). It is queued until the actor boots.
+   */
   channel(actor: Address): MessagePort {
     const { port1, port2 } = new MessageChannel();
     this.#tell({ type: 'channel', actor, port: port2 }, [port2]);
     return port1;
   }
 
-  /** Ends the thread where it stands, at any instant; nothing is flushed. */
+  /** Terminates the thread at once, without flushing. */
   async kill(): Promise<void> {
     this.#death ??= { cause: 'killed' };
     this.#running.abort();
     await this.dead;
   }
 
-  /** Lets its actors finish their turn and close their logs, then ends it; kills it if need be. */
+  /** Lets the actors finish their turn and close their logs. Kills the thread after the timeout. */
   async stop(timeoutMs = STOP_TIMEOUT_MS): Promise<void> {
     this.resume();
     this.#tell({ type: 'stop' });
@@ -130,7 +134,7 @@ export class ActorThread {
     clearTimeout(timer);
   }
 
-  /** Stands still at its next turn boundary, timers included, until `resume`. */
+  /** Pauses the thread, including its timers, before its next turn and until `resume`. */
   pause(): void {
     Atomics.store(this.#flags, PAUSE_FLAG, 1);
   }
@@ -144,17 +148,17 @@ export class ActorThread {
     return Atomics.load(this.#flags, PAUSE_FLAG) === 1;
   }
 
-  /** From now on its events come. */
+  /** Makes the thread start sending trace events. */
   observe(interest: Interest): void {
     this.#tell({ type: 'observe', interest });
   }
 
-  /** No more events, please; resolves when the last have come, or will not. */
+  /** Stops the trace events. Resolves when the last ones have arrived or the thread has died. */
   unobserve(): Promise<void> {
     return this.#lastEvents({ type: 'observe', interest: undefined });
   }
 
-  /** Its events so far, please; resolves when they have come, or will not. */
+  /** Flushes the trace events. Resolves when they have arrived or the thread has died. */
   shipEvents(): Promise<void> {
     return this.#lastEvents({ type: 'shipEvents' });
   }
@@ -171,7 +175,7 @@ export class ActorThread {
     return this.#ask({ type: 'takeStats' }, 'stats').then(({ stats }) => stats);
   }
 
-  /** What each actor of the thread was given since it booted, encoded; the recording goes on. */
+  /** The encoded inputs of each actor since it booted. Recording continues. */
   recordings(): Promise<readonly (readonly [Address, Uint8Array])[]> {
     return this.#ask({ type: 'takeRecordings' }, 'recordings').then((answer) => answer.recordings);
   }
@@ -211,7 +215,7 @@ export class ActorThread {
     this.#running.abort();
   }
 
-  /** The thread ends itself after this message; the abort only makes sure. */
+  /** The thread exits by itself after this message. The abort is a safeguard. */
   #failed(message: Extract<FromThread, { type: 'failed' }>): void {
     const { actor, error } = message;
     this.#death ??= { cause: 'failed', actor, error: failureError(error) };

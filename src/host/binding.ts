@@ -1,107 +1,120 @@
 /**
- * How a host finds an actor: a module exports a binding, which names the definition and builds the
- * ports that only this actor has. Worker threads import the module by URL; the simulator is given
- * the binding itself.
+ * How a host loads an actor. A module exports a binding, which holds the actor's definition and
+ * creates its custom ports. Worker threads import the module by URL. The simulator receives the
+ * binding directly.
  */
 
 import type { MessagePort } from 'node:worker_threads';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
 import type { Address, Envelope, Micros, RecordArchive } from '../../actors/ports.js';
 import type { SnapshotFiles } from '../../actors/raft/snapshot-store.js';
-/** What an actor's own ports may use of their host. */
+/** The host facilities that an actor's custom ports can use. */
 import type { ClusterClock } from './directory.js';
 import type { Endpoint } from './endpoint.js';
 export interface PortContext {
   readonly name: Address;
   readonly incarnation: number;
-  /** The plain data given at spawn. */
+  /** The plain data passed to `spawn`. */
   readonly input: unknown;
-  /** Puts `{ type: 'completed', port, event }` into the actor's mailbox; a turn follows. */
+  /** Puts `{ type: 'completed', port, event }` in the actor's mailbox and schedules a turn. */
   complete(port: string, event: unknown): void;
-  /** Runs when the actor stops cleanly (not when it is killed). */
+  /** Registers a cleanup that runs when the actor stops cleanly, but not when it is killed. */
   onStop(cleanup: () => void | Promise<void>): void;
-  /** What only worker threads have. */
+  /** Present on worker threads, and absent in the simulator. */
   readonly thread?: ThreadContext;
 }
 
-/** What an actor's own ports may use of their thread, also while they are made. */
+/** The thread facilities that an actor's custom ports can use, also during their construction. */
 export interface ThreadContext {
-  /** Calls it after each turn with the machine's snapshot. What it throws is fatal to the actor. */
+  /** Calls the listener with the machine's snapshot after each turn. An exception is a crash. */
   onTurn(listener: (state: unknown, now: Micros) => void): void;
   /**
-   * Calls it with each port that `ActorSystem.channel` opens: for whoever watches the actor or
-   * serves its ports from another thread, beside the network. The port is the listener's to close.
+   * Calls the listener with each port that `ActorSystem.channel` opens. Such a port lets another
+   * thread reach the actor without the network. The listener must close the port.
    */
   onChannel(listener: (port: MessagePort) => void): void;
-  /** What observers see of the ports beside the machine's state: plain data, and not much of it. */
+  /** Registers a function that gives observers a small summary of the ports, as plain data. */
   onShow(show: () => unknown): void;
   /**
-   * Runs what a port does between the actor's turns, at once: what it throws is fatal to the actor,
-   * as in a turn. Nothing runs any more once the actor is over.
+   * Runs a port's work immediately, between turns. As in a turn, an exception crashes the actor.
+   * Does nothing once the actor has ended.
    */
   guard(work: () => void): void;
   /**
-   * Has everything that earlier turns wrote on the disk, also in a system that does not wait for it
-   * (`fsync: false`): for what others rely on after a power failure. Throws `STORAGE`.
+   * Makes the writes of all earlier turns durable, even with `fsync: false`. Use it for data that
+   * other nodes rely on after a power failure. Throws `STORAGE`.
    */
   secureLog(): void;
-  /** What a sync takes here, the longest of the latest; 0: none was needed. */
+  /** The highest recent fsync latency, or 0 if there has been no fsync. */
   syncMicros(): Micros;
   /** The actor's clock. */
   now(): Micros;
   /** The time on which a majority of servers agree. */
   clusterClock(): ClusterClock;
-  /** What the actor has written; undefined when nobody can read it again. */
+  /** Reads back the actor's records. Undefined if the log does not support that. */
   readonly archive: RecordArchive | undefined;
-  /** The actor's large snapshots; undefined: all are in its log. Throws `STORAGE`. */
+  /** Opens the store for large snapshots. Undefined: they go in the log. Throws `STORAGE`. */
   openSnapshots(): SnapshotFiles | undefined;
 }
 
-/** The name of a module's `ActorBinding`, unless another is given. */
+/** The default export name of a module's `ActorBinding`. */
 export const ACTOR = 'actor';
 
+/**
+ * The export of an actor's module: the actor's definition and its custom ports.
+ *
+ * @example
+ * export const actor: ActorBinding = { definition: defineActor(machine, behaviour) };
+ */
 export interface ActorBinding {
   readonly definition: AnyActorDefinition;
-  /** Ports beyond `ActorPorts`, by name. */
+  /** Creates the ports that the actor needs in addition to `ActorPorts`, by name. */
   readonly ports?: (context: PortContext) => Readonly<Record<string, unknown>>;
 }
 
 /**
- * A module on worker threads may export, in the place of a binding, how one is made: when that
- * takes a while, as an import does. It is given the plain data of the spawn.
+ * On worker threads, a module may export this function instead of a binding, for asynchronous setup
+ * such as an import. It receives the `input` passed to `spawn`.
  */
 export type BindingFactory = (
   input: unknown,
 ) => ActorBinding | EndpointBinding | Promise<ActorBinding | EndpointBinding>;
 
 /**
- * A thread of its own for code that is not an actor: a server, a clerk, the load of a benchmark. It
- * has an endpoint on the network in the place of a machine.
+ * Runs code that is not an actor, such as a server or a load generator, in its own thread. The code
+ * gets a network endpoint instead of a state machine.
+ *
+ * @example
+ * export const actor: EndpointBinding = {
+ *   serve: (endpoint) => {
+ *     endpoint.onMessage = (request) => endpoint.reply(request, request); // echo
+ *   },
+ * };
  */
 export interface EndpointBinding {
-  /** Called once; the endpoint's handler must be set before it returns. */
+  /** Called once. It must set `endpoint.onMessage` before it returns. */
   readonly serve: (endpoint: Endpoint, context: EndpointContext) => void;
 }
 
-/** What the code behind an endpoint may use of its thread. */
+/** The thread facilities that an `EndpointBinding` can use. */
 export interface EndpointContext extends PortContext {
-  /** As `ThreadContext.onChannel`. */
+  /** See `ThreadContext.onChannel`. */
   onChannel(listener: (port: MessagePort) => void): void;
   /** Microseconds since the start of the system. */
   now(): Micros;
-  /** The other servers, each as `@b`: who is `counter` there is `counter@b`. */
+  /** The other servers, each written as `@b`. The actor `counter` on that server is `counter@b`. */
   servers(): readonly Address[];
-  /** For a gateway: it takes what is for other servers, and puts in what comes from them. */
+  /** For a gateway: `deliver` receives outbound messages, and the relay injects inbound ones. */
   openRelay(deliver: (envelope: Envelope) => void): Relay;
 }
 
 /** How a gateway reaches the actors and endpoints of its server. */
 export interface Relay {
   /**
-   * Sends what somebody of another server wrote, whose name in the directory is `server`. `from`
-   * and `to` are names as their own servers know them.
+   * Delivers a message from the server whose directory name is `server`. The message's `from` and
+   * `to` are local names on their respective servers.
    */
   forward(server: Address, message: Envelope): void;
-  /** Lets what was forwarded leave. */
+  /** Sends the forwarded messages. */
   flush(): void;
 }

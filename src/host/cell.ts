@@ -1,7 +1,7 @@
 /**
- * Actors that share a thread, over all its lives: one failure domain. Here is decided when the
- * next life begins, and that it never does while anything of the last one runs, whoever asks:
- * the operator, the supervisor, or both at once. The last order of the operator wins.
+ * A cell is the set of actors that share a thread, across all its restarts. It is one failure
+ * domain. The cell serializes restarts by the operator and by the supervisor, so that an
+ * incarnation never starts while the previous one is running. The operator's latest command wins.
  */
 
 import { ConclaveError } from '../errors.js';
@@ -11,35 +11,35 @@ import type { ActorThread, ThreadDeath } from './actor-thread.js';
 import { Supervisor } from './supervision.js';
 import type { ActorSpec, ThreadOptions } from './system-options.js';
 
-/** What a cell asks of its system. */
+/** The operations that a cell needs from its system. */
 export interface CellOwner {
-  /** Starts a thread for the cell's next life. Throws when it cannot. */
+  /** Starts a thread for the cell's next incarnation. Throws on failure. */
   live(cell: Cell): ActorThread;
-  /** Messages to the cell's actors have nowhere to go from here on. */
+  /** Stops routing messages to the cell's actors. */
   leave(cell: Cell): void;
-  /** A life has ended; the next one begins after this pause, if at all. */
+  /** Reports that an incarnation has ended, with the delay before the restart, if there is one. */
   ended(cell: Cell, death: ThreadDeath, restartInMs: number | undefined): void;
-  /** There will be no other life: the names are free. */
+  /** Frees the actors' names, because the cell will not restart. */
   forget(cell: Cell): void;
 }
 
 export class Cell {
   readonly specs: readonly ActorSpec[];
   readonly options: ThreadOptions;
-  /** The present or last life, counted from 1. */
+  /** The number of the current or last incarnation, from 1. */
   incarnation = 0;
   readonly #owner: CellOwner;
   #supervisor: Supervisor;
   #thread!: ActorThread;
-  /** A pause before the supervisor's restart. */
+  /** The backoff timer of the supervisor's restart. */
   #restartTimer: NodeJS.Timeout | undefined;
-  /** Counts the orders of the operator: a life that saw one is not the supervisor's to replace. */
+  /** Counts operator commands. The supervisor does not restart a thread that received one. */
   #order = 0;
   #hasBooted = false;
 
   constructor(owner: CellOwner, specs: readonly ActorSpec[], options: ThreadOptions) {
     this.#owner = owner;
-    // The current folder may be another one in a later life.
+    // Resolve the module paths now, because the working directory may change before a restart.
     this.specs = specs.map((spec) => ({ ...spec, module: moduleUrl(spec.module) }));
     this.options = options;
     this.#supervisor = new Supervisor(options.supervision);
@@ -49,39 +49,44 @@ export class Cell {
     return this.#thread;
   }
 
-  /** The first life. When it cannot boot, there is no other, and the names are free again. */
+  /**
+   * Starts the first incarnation. If it fails to boot, the names are freed and there is no retry.
+   */
   async spawn(): Promise<void> {
     await this.#boot();
   }
 
-  /** Ends the present life where it stands; nothing is flushed. Resolves when it is dead. */
+  /** Terminates the thread at once, without flushing. Resolves when it has exited. */
   async kill(): Promise<void> {
     this.hold();
     this.#owner.leave(this);
     await this.#thread.kill();
   }
 
-  /** Ends it after its current turn, and frees the names. */
+  /** Stops the thread after its current turn, and frees the names. */
   async stop(): Promise<void> {
     const order = this.hold();
     await this.#thread.stop(this.options.stopTimeoutMs);
     if (order === this.#order) this.#owner.forget(this);
   }
 
-  /** Kills it, and gives it a new life with the storage of the last. */
+  /** Kills the thread and starts a new incarnation with the same storage. */
   async restart(): Promise<void> {
     const killed = this.kill();
     const order = this.#order;
     await killed;
     if (order !== this.#order) {
       const names = this.specs.map(({ name }) => `'${name}'`).join(', ');
-      throw new ConclaveError('ACTOR_FAILED', `actor ${names}: a later order ended its restart`);
+      throw new ConclaveError(
+        'ACTOR_FAILED',
+        `actor ${names}: a later command cancelled its restart`,
+      );
     }
     this.#supervisor = new Supervisor(this.options.supervision);
     await this.#boot();
   }
 
-  /** The supervisor starts no other life of its own. Returns the number of this order. */
+  /** Cancels any restart by the supervisor. Returns the number of this operator command. */
   hold(): number {
     clearTimeout(this.#restartTimer);
     return ++this.#order;
@@ -110,7 +115,7 @@ export class Cell {
     return thread;
   }
 
-  /** Waits for a life's end and decides about the next. */
+  /** Waits for an incarnation to end, and decides whether to restart. */
   async #watch(thread: ActorThread, order: number): Promise<void> {
     const death = await thread.dead;
     this.#owner.leave(this);

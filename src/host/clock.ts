@@ -1,13 +1,13 @@
 /**
- * The one clock of a system: microseconds since its start, the same in every thread. Node's
- * `hrtime` has one origin for the whole process; `performance.now()`, which is cheaper, has one for
- * each thread, so the difference is taken once.
+ * The monotonic clock of a system: microseconds since its start, consistent across threads.
+ * `hrtime` has one origin for the whole process. `performance.now()` is cheaper but has a separate
+ * origin in each thread, so each thread measures the offset once.
  */
 
 import type { ClockPort, Micros } from '../../actors/ports.js';
 import { hrtimeNanos, performance } from '../timers.js';
 
-/** A moment that all threads of this process agree on, in µs. */
+/** Monotonic time in microseconds, with the same origin in all threads of the process. */
 export function processMicros(): Micros {
   return Number(hrtimeNanos() / 1000n);
 }
@@ -15,7 +15,7 @@ export function processMicros(): Micros {
 export class SystemClock implements ClockPort {
   readonly #offset: number;
 
-  /** `epochMicros` is the system's start, as `processMicros()` told it there. */
+  /** `epochMicros` is the value of `processMicros()` when the system started. */
   constructor(epochMicros: Micros) {
     this.#offset = offsetMicros() - epochMicros;
   }
@@ -26,8 +26,8 @@ export class SystemClock implements ClockPort {
 }
 
 /**
- * What to add to `performance.now()`. Of several readings the one that was interrupted least: a
- * thread that loses its core between the two clocks would be ahead of the others for life.
+ * The offset from `performance.now()` to `processMicros()`. It uses the fastest of several samples,
+ * because preemption between the two readings would skew this thread's clock permanently.
  */
 function offsetMicros(): Micros {
   let best = { uncertainty: Number.POSITIVE_INFINITY, offset: 0 };

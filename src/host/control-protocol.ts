@@ -1,6 +1,6 @@
 /**
- * What the main thread and an actor thread say to each other beside the network: over one control
- * port per thread. When that port has closed, the thread is dead.
+ * The messages between the main thread and an actor thread. They bypass the network and use one
+ * control port per thread. The thread is dead once that port has closed.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, LogLevel, Micros } from '../../actors/ports.js';
@@ -8,7 +8,7 @@ import type { LogStats } from '../storage/actor-log.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { Failure } from './failure.js';
 
-/** How an actor is to be made in a thread. Plain data. */
+/** The plain data that a thread needs to create one actor. */
 export interface ActorSeat {
   readonly name: Address;
   readonly id: number;
@@ -17,11 +17,11 @@ export interface ActorSeat {
   readonly module: string;
   readonly exportName: string;
   readonly input: unknown;
-  /** Where its log is; undefined keeps it in memory, for this life only. */
+  /** The directory of the actor's log. If undefined, the log is in memory and lost on restart. */
   readonly storageDir: string | undefined;
 }
 
-/** What a thread is started with: the argument of its Piscina task. */
+/** The startup parameters of a thread, passed as the argument of its Piscina task. */
 export interface ThreadBoot {
   readonly thread: number;
   readonly control: MessagePort;
@@ -33,30 +33,30 @@ export interface ThreadBoot {
   /** False: writes are not synced; a power failure may lose them. */
   readonly fsync: boolean;
   readonly recording: boolean;
-  /** What those want who observe the system; undefined: nobody does. */
+  /** The events that observers want, or undefined if there are no observers. */
   readonly observed: Interest | undefined;
   readonly seats: readonly ActorSeat[];
 }
 
-/** The port to another thread, which is the receiver's to own. */
+/** A port to another thread. The receiver takes ownership of it. */
 export interface Peer {
   readonly thread: number;
   readonly port: MessagePort;
 }
 
-/** How a thread fares. */
+/** The statistics of an actor thread. */
 export interface ThreadStats {
   /** Share of the time since the thread's start in which its event loop was busy, 0 … 1. */
   readonly utilization: number;
   readonly heapUsedBytes: number;
-  /** Messages that its actors sent to names that nobody ever had. */
+  /** The number of messages that its actors sent to unknown names. */
   readonly unknownCount: number;
   readonly actors: readonly ActorStats[];
 }
 
 export interface ActorStats {
   readonly name: Address;
-  /** Turns taken, and inputs that came in them. */
+  /** The number of turns, and the total number of inputs in them. */
   readonly turnCount: number;
   readonly inputCount: number;
   /** Messages dropped because the mailbox was full. */
@@ -68,9 +68,9 @@ export type ToThread =
   | { readonly type: 'connect'; readonly peer: Peer }
   | { readonly type: 'channel'; readonly actor: Address; readonly port: MessagePort }
   | { readonly type: 'stop' }
-  /** Somebody observes the system, or nobody any more; then `observed` is the answer. */
+  /** Starts observing, or stops if `interest` is undefined. A stop is answered with `observed`. */
   | { readonly type: 'observe'; readonly interest: Interest | undefined }
-  /** The events so far, please, at once; `observed` is the answer. */
+  /** Asks for the buffered trace events immediately. It is answered with `observed`. */
   | { readonly type: 'shipEvents' }
   | { readonly type: 'takeStats' }
   | { readonly type: 'takeRecordings' };
@@ -78,9 +78,9 @@ export type ToThread =
 export type FromThread =
   /** All actors of the thread have booted. */
   | { readonly type: 'ready' }
-  /** An actor threw, or could not be made; the thread ends itself. */
+  /** An actor threw an exception or failed to boot. The thread then exits. */
   | { readonly type: 'failed'; readonly actor: Address; readonly error: Failure }
-  /** All actors have stopped cleanly, when told to or because their machines are final. */
+  /** All actors have stopped cleanly, on request or because their machines are final. */
   | { readonly type: 'stopped'; readonly reason: 'stopped' | 'finished' }
   | { readonly type: 'stats'; readonly stats: ThreadStats }
   | {
@@ -88,7 +88,7 @@ export type FromThread =
       readonly recordings: readonly (readonly [Address, Uint8Array])[];
     }
   | { readonly type: 'events'; readonly batch: EventBatch }
-  /** All events until `observe` was turned off, or until they were asked for, have been sent. */
+  /** All buffered trace events have been sent. */
   | { readonly type: 'observed' }
   | LogLine;
 
@@ -102,11 +102,11 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>> | undefined;
 }
 
-/** Word of `flags` that holds 1 while the thread is to stand still at its next turn boundary. */
+/** The index of the word in `flags` that is 1 while the thread should pause between turns. */
 export const PAUSE_FLAG = 0;
 /**
- * Word that is 1 from when the thread ships events until the main thread has taken them. A message
- * back would wake each thread of a busy system ten times a second.
+ * The index of the word that is 1 while the main thread has not yet received a batch of events. An
+ * acknowledgement message would wake every thread of a busy system ten times a second.
  */
 export const UNTAKEN_FLAG = 1;
 export const FLAG_WORDS = 4;

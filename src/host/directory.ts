@@ -1,36 +1,35 @@
 /**
- * Who is where: the names of all actors and endpoints of a system, the thread that each lives in
- * and its incarnation. One shared table that only the main thread writes (`registrar.ts`) and every
- * thread reads, so that a new actor needs no announcement: whoever meets an unknown id or name
- * looks it up.
+ * The name table of a system. It maps each actor and endpoint to its id, thread and incarnation.
+ * The table is in shared memory: only the main thread writes it (`registrar.ts`), and any thread
+ * looks up an unknown id or name, so new actors need not be announced.
  *
- * A slot may change hands while a thread reads it. Its id says whose it is, and is written last: a
- * reader that finds the same id before and after has read what belongs to it.
+ * A slot may be reassigned during a read. The writer invalidates the slot's id first and sets the
+ * new id last. A reader that sees the same id before and after its read has consistent data.
  */
 import type { Address } from '../../actors/ports.js';
 import { SLOTS_MAX, slotOf } from '../router/address-id.js';
 import { isServerAddress } from '../router/server-address.js';
 
-/** As many names as a system can have at once, unless it is started with another limit. */
+/** The default of the `namesMax` option. */
 export const NAMES_MAX_DEFAULT = 1024;
 export const NAME_BYTES_MAX = 112;
-/** The thread of a name that nobody bears at present. */
+/** The thread number of a name that no running actor or endpoint has. */
 export const NOWHERE = -1;
 
 const VERSION = 0;
 const USED = 1;
 const CAPACITY = 2;
-/** One more than the id of this server's own name; 0: the system is alone. */
+/** The id of this server's own name plus 1, or 0 if the system has no server name. */
 const HOME = 3;
 /** Two words, read as one: the `ClusterClock` as `epochMs << 16 | errorMs`, or a constant below. */
 const CLOCK = 4;
 const HEADER_WORDS = 6;
 const CLOCK_ALONE = 0n;
 const CLOCK_UNKNOWN = 0xffffn;
-/** By slot: the id, the thread and the incarnation, each in a row of its own, then the names. */
+/** After the header come three arrays by slot (id, thread, incarnation), and then the names. */
 const ROWS = 3;
 const NAME_WORDS = 1 + NAME_BYTES_MAX / 4;
-/** The id of a slot that is changing hands. */
+/** The id of a slot while it is being reassigned. */
 const NOBODY = -1;
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -45,7 +44,7 @@ export type ClusterClock =
   | 'alone'
   | undefined;
 
-/** A thread's view. */
+/** One thread's view of the table, with a local cache. */
 export class Directory {
   readonly buffer: SharedArrayBuffer;
   readonly capacity: number;
@@ -56,15 +55,15 @@ export class Directory {
   readonly #threads: Int32Array;
   readonly #incarnations: Int32Array;
   readonly #idsByName = new Map<Address, number>();
-  /** By slot, what was read there last. */
+  /** The cached name and id of each slot. */
   readonly #names: (Address | undefined)[] = [];
   readonly #readIds: number[] = [];
-  /** The version of the table that was read through. */
+  /** The table version at the last full scan. */
   #readVersion = 0;
   #servers: readonly Address[] = [];
   #serversVersion = 0;
 
-  /** The size of the buffer for that many names. */
+  /** The buffer size for `capacity` names. */
   static bytes(capacity: number): number {
     return 4 * (HEADER_WORDS + capacity * (ROWS + NAME_WORDS));
   }
@@ -81,12 +80,12 @@ export class Directory {
     this.#incarnations = row(2);
   }
 
-  /** How many slots have had a name. */
+  /** The number of slots that have ever been used. */
   get size(): number {
     return Atomics.load(this.words, USED);
   }
 
-  /** The id of a name; undefined when nobody has it, or it was gone and its slot has another. */
+  /** The id of a name. Undefined if the name is unknown or its slot has been reassigned. */
   idOf(name: Address): number | undefined {
     const known = this.#idsByName.get(name);
     if (known !== undefined) {
@@ -112,19 +111,19 @@ export class Directory {
     return this.#clock.value;
   }
 
-  /** The id of this server's name among others; undefined when it has none. */
+  /** The id of this server's own name, or undefined if it has none. */
   get home(): number | undefined {
     const home = Atomics.load(this.words, HOME);
     return home === 0 ? undefined : home - 1;
   }
 
-  /** The id of who lives on this server, by the name or by the whole address, `counter@b`. */
+  /** The id of a name on this server, whether it is registered as `counter` or as `counter@b`. */
   idAtHome(name: Address): number | undefined {
     const { home } = this;
     return this.idOf(name) ?? (home === undefined ? home : this.idOf(name + this.nameOf(home)));
   }
 
-  /** The name of an id; undefined when its slot has another name by now. */
+  /** The name of an id, or undefined if its slot has been reassigned. */
   nameOf(id: number): Address | undefined {
     const slot = slotOf(id);
     if (this.#ids[slot] !== id) return undefined;
@@ -132,12 +131,12 @@ export class Directory {
     return this.#readIds[slot] === id ? this.#names[slot] : undefined;
   }
 
-  /** Whether the name that this id was given for still has it. */
+  /** Whether the id is still valid, that is, its slot has not been reassigned. */
   isCurrent(id: number): boolean {
     return this.#ids[slotOf(id)] === id;
   }
 
-  /** All names that have an id, gone ones included, in the order of their slots. */
+  /** All names that have an id, including released ones, in slot order. */
   names(): Address[] {
     const names: Address[] = [];
     for (let slot = 0; slot < this.size; slot++) {
@@ -147,7 +146,7 @@ export class Directory {
     return names;
   }
 
-  /** The names of all other servers that there have been (`src/router/server-address.ts`). */
+  /** The names of all other servers that have been registered (`src/router/server-address.ts`). */
   servers(): readonly Address[] {
     const version = Atomics.load(this.words, VERSION);
     if (version !== this.#serversVersion) {
@@ -159,7 +158,7 @@ export class Directory {
     return this.#servers;
   }
 
-  /** The thread that a name lives in, or `NOWHERE`. */
+  /** The thread that hosts an id, or `NOWHERE`. */
   threadOf(id: number): number {
     const slot = slotOf(id);
     const thread = this.#threads[slot] as number;
@@ -182,18 +181,18 @@ export class Directory {
     Atomics.store(this.#clockWord, 0, word);
   }
 
-  /** Main thread only: says where a name lives now, and in which life. */
+  /** Main thread only: sets a slot's thread and incarnation. */
   protected write(slot: number, thread: number, incarnation: number): void {
     Atomics.store(this.#incarnations, slot, incarnation);
     Atomics.store(this.#threads, slot, thread);
   }
 
-  /** Main thread only: the name of that id is this server's own. */
+  /** Main thread only: marks an id as this server's own name. */
   protected settle(id: number): void {
     Atomics.store(this.words, HOME, id + 1);
   }
 
-  /** Main thread only: gives a slot to a name. It is nowhere at first. */
+  /** Main thread only: assigns a slot to a name. Its thread is `NOWHERE` at first. */
   protected rename(slot: number, id: number, name: Uint8Array, incarnation: number): void {
     Atomics.store(this.#ids, slot, NOBODY);
     const at = this.#nameAt(slot);
@@ -210,7 +209,7 @@ export class Directory {
     Atomics.add(this.words, VERSION, 1);
   }
 
-  /** Takes in whose a slot is. */
+  /** Refreshes the cached name of a slot. */
   #read(slot: number): void {
     const id = Atomics.load(this.#ids, slot);
     if (id === NOBODY || this.#readIds[slot] === id) return;
@@ -220,7 +219,7 @@ export class Directory {
     for (let word = 0; word < copy.length; word++) {
       copy[word] = Atomics.load(this.words, at + 1 + word);
     }
-    // It has changed hands meanwhile: that raised the version, so whoever seeks it comes again.
+    // The slot was reassigned during the read. That changes the version, so a lookup rescans.
     if (Atomics.load(this.#ids, slot) !== id) return;
     const before = this.#names[slot];
     if (before !== undefined && this.#idsByName.get(before) === this.#readIds[slot]) {
@@ -237,17 +236,17 @@ export class Directory {
   }
 }
 
-/** The memory of a directory of that many names, all slots free. */
+/** Allocates an empty directory for `capacity` names. */
 export function directoryBuffer(capacity: number): SharedArrayBuffer {
   if (!Number.isInteger(capacity) || capacity < 1 || capacity > SLOTS_MAX) {
-    throw new RangeError(`a system has 1 … ${SLOTS_MAX} names, not ${capacity}`);
+    throw new RangeError(`namesMax must be an integer from 1 to ${SLOTS_MAX}, not ${capacity}`);
   }
   const buffer = new SharedArrayBuffer(Directory.bytes(capacity));
   new Int32Array(buffer)[CAPACITY] = capacity;
   return buffer;
 }
 
-/** A name as bytes. Throws a `RangeError` when it is empty or too long. */
+/** Encodes a name as UTF-8. Throws a `RangeError` if it is empty or too long. */
 export function encodeName(name: Address): Uint8Array {
   const bytes = encoder.encode(name);
   if (bytes.byteLength === 0 || bytes.byteLength > NAME_BYTES_MAX) {

@@ -1,9 +1,10 @@
 /**
- * How the writes of an actor get to its disk. While syncs are quick its turn waits for them: the
- * thread pool would add 0.06–0.08 ms to each. Once one was slow, the next are made behind its back:
- * turns go on meanwhile, heartbeats are heard and answered, and what they write is one batch, which
- * is written when the one before is durable. Not at once: those who have waited for that one ask
- * again, and would find a sync under way each time.
+ * Makes an actor's writes durable. While fsync is fast, the turn blocks on it, because the thread
+ * pool would add 0.06–0.08 ms. After a slow fsync, the following ones run in the background, so
+ * that the actor can keep answering heartbeats.
+ *
+ * Writes made during a background fsync form the next batch (group commit). That batch starts after
+ * a short pause, so that clients that have just been answered can add their next writes to it.
  */
 
 import type { Micros } from '../../actors/ports.js';
@@ -13,36 +14,38 @@ import { SyncMeter } from '../storage/sync-meter.js';
 import { setTimeout } from '../timers.js';
 import type { LivenessTicks } from './liveness-ticks.js';
 
-/** A fifth of the usual heartbeat: longer than this no turn is to wait, if it can be known. */
+/**
+ * An fsync slower than this, a fifth of the default heartbeat interval, should not block a turn.
+ */
 const SLOW_MICROS = 10_000;
-/** After a slow sync the thread pool has the disk for so many times as long as that took. */
+/** After a slow fsync, background mode lasts for this multiple of its duration. */
 const SLOW_FOR = 10;
-/** Between two syncs, if others than one wait for them, as a share of the last. */
+/** The pause after an fsync that covered several turns, as a fraction of its duration. */
 const PAUSE_SHARE = 1 / 8;
 
 export interface DiskCommitsOptions {
   readonly log: ActorLog;
   readonly now: () => Micros;
-  /** Tells a slow sync from a pause of the process. */
+  /** Distinguishes a slow fsync from a pause of the process. */
   readonly ticks: LivenessTicks;
-  /** A sync has ended: `takeDurable` is to be called, soon. */
+  /** Schedules a call of `takeDurable`, after an fsync or a pause has ended. */
   readonly wake: () => void;
 }
 
 export class DiskCommits {
   readonly #options: DiskCommitsOptions;
-  /** Undefined: a log that has no disk to wait for. */
+  /** Undefined if the log is in memory. */
   readonly #disk: SegmentedLog | undefined;
   readonly #meter = new SyncMeter();
   #written = 0;
   #slowUntil: Micros = 0;
-  /** The thread pool has a batch. */
+  /** A background fsync is in progress, or its result has not been collected yet. */
   #isAway = false;
   #hasEnded = false;
-  /** The next batch is not written before. */
+  /** The next batch does not start before this time. */
   #pauseUntil: Micros = 0;
   #pause: NodeJS.Timeout | undefined;
-  /** Turns that have written something since the last batch began. */
+  /** The number of turns that have written since the last batch began. */
   #turnCount = 0;
   #idle: (() => void) | undefined;
 
@@ -51,12 +54,12 @@ export class DiskCommits {
     this.#disk = options.log instanceof SegmentedLog ? options.log : undefined;
   }
 
-  /** What a sync takes here. */
+  /** The recent fsync latency. */
   get syncMicros(): Micros {
     return this.#meter.micros;
   }
 
-  /** As `ActorHost.commit`, of what the log was given. */
+  /** Implements `ActorHost.commit` for the records appended to the log. */
   commit(upTo: number): boolean {
     if (upTo === this.#written) return true;
     this.#written = upTo;
@@ -75,7 +78,7 @@ export class DiskCommits {
     return true;
   }
 
-  /** Up to where all is durable since a sync has ended, if one has. Throws `STORAGE`. */
+  /** The highest durable token, if a background fsync has just finished. Throws `STORAGE`. */
   takeDurable(): number | undefined {
     if (this.#disk === undefined) return undefined;
     if (!this.#hasEnded) {
@@ -89,7 +92,7 @@ export class DiskCommits {
     return upTo;
   }
 
-  /** Resolves when the thread pool has nothing of this log any more: then it may be closed. */
+  /** Resolves when no background fsync is in progress, so that the log can be closed. */
   async idle(): Promise<void> {
     if (!this.#isAway || this.#hasEnded) return;
     await new Promise<void>((resolve) => {
@@ -116,7 +119,7 @@ export class DiskCommits {
     });
   }
 
-  /** Then a turn comes when the pause is over. */
+  /** Whether the pause between batches is still running. If so, schedules a turn for its end. */
   #isPausing(): boolean {
     const leftMicros = this.#pauseUntil - this.#options.now();
     if (leftMicros <= 0) this.#pauseUntil = 0;

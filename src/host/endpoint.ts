@@ -1,7 +1,6 @@
 /**
- * An endpoint is a mailbox without an actor, in the thread of whoever uses it: how code outside the
- * actors talks to them (a library's user, a server, a benchmark). Its messages pass the same
- * network as everybody's.
+ * An endpoint is a mailbox without an actor. Code outside the actors, such as a client, a server or
+ * a benchmark, uses one to talk to them. Its messages use the same network as the actors' messages.
  */
 
 import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
@@ -15,26 +14,27 @@ import { queueMicrotask } from '../timers.js';
 import type { DropReason } from '../trace/record.js';
 import type { Resident } from './thread-host.js';
 
+/** The constructor arguments of an `Endpoint`. `ActorSystem.endpoint` provides them. */
 export interface EndpointOptions {
   readonly name: Address;
   readonly id: number;
   readonly incarnation: number;
   readonly router: ThreadRouter;
   readonly now: () => Micros;
-  /** Something is due then: the loop must look, not later. */
+  /** Asks the thread's loop to run a turn no later than `deadline`. */
   readonly alarm: (deadline: Micros) => void;
   readonly onClose: (endpoint: Endpoint) => void;
   /** The error of an actor that has crashed and has not been started again. */
   readonly crashOf?: (actor: Address) => Error | undefined;
 }
 
-/** A request without its own bookkeeping. */
+/** The argument of `Endpoint.request`. */
 export interface EndpointRequest extends Pick<Outgoing, 'to' | 'kind' | 'payload'>, Abortable {
-  /** Without an answer for this long the promise rejects with `TIMEOUT`; default 5 000. */
+  /** Rejects with `TIMEOUT` if no reply arrives within this many milliseconds; default 5,000. */
   readonly timeoutMs?: number;
 }
 
-/** Whom a request is answered to: one of both is called, once. */
+/** The callbacks of a request. Exactly one of them is called, once. */
 export interface Waiter {
   resolve(reply: Envelope): void;
   reject(error: ConclaveError): void;
@@ -42,7 +42,7 @@ export interface Waiter {
 
 interface Call extends Pending {
   readonly waiter: Waiter;
-  /** What the actor died of while this request was pending. */
+  /** The actor's error, if it crashed while this request was pending. */
   readonly crash?: Error;
 }
 
@@ -51,10 +51,19 @@ const DEFAULT_TIMEOUT_MS = 5_000;
 const LAST_REPLY_MICROS = 250_000;
 const REQUEST_OPTIONS = { to: 0, kind: 0, payload: 0, timeoutMs: 0, signal: 0 };
 
+/**
+ * A named mailbox through which ordinary code exchanges messages with actors.
+ *
+ * @example
+ * const me = system.endpoint('me');
+ * const payload = new TextEncoder().encode('1');
+ * const reply = await me.request({ to: 'counter', kind: 'custom', payload });
+ * me.close();
+ */
 export class Endpoint implements Mailbox, Resident {
   /**
-   * Called for every message that is not the reply to a `request()`; so too for replies to what
-   * `send` gave a correlation below 2^32. Assign it before sending.
+   * Called for every message except replies to `request()`. That includes replies to messages
+   * passed to `send` with a correlation below 2^32. Assign it before sending.
    */
   onMessage: (envelope: Envelope) => void = () => {};
   readonly #options: EndpointOptions;
@@ -80,7 +89,7 @@ export class Endpoint implements Mailbox, Resident {
     return this.#isClosed;
   }
 
-  /** Sends a message; what one tick sends leaves together. Throws `CLOSED` after `close()`. */
+  /** Sends a message, batched with others from the same tick. Throws `CLOSED` after `close()`. */
   send(message: Outgoing): void {
     if (this.#isClosed) throw this.#closedError();
     const { router, id, incarnation } = this.#options;
@@ -109,7 +118,7 @@ export class Endpoint implements Mailbox, Resident {
     });
   }
 
-  /** As `request`, without a promise: for who makes many. */
+  /** Like `request`, but with callbacks, which avoids allocating a promise. */
   call(request: Omit<EndpointRequest, 'signal'>, waiter: Waiter): void {
     const { to, kind, payload, timeoutMs = DEFAULT_TIMEOUT_MS } = request;
     if (this.#isClosed) {
@@ -124,14 +133,14 @@ export class Endpoint implements Mailbox, Resident {
     this.#options.alarm(deadline);
   }
 
-  /** How many requests wait for a reply. */
+  /** The number of requests that are waiting for a reply. */
   get openCount(): number {
     return this.#calls.size;
   }
 
-  /** Nobody answers there any more: who waits for a reply is told now, not after its time. */
+  /** Fails the pending requests to a dead node now, without waiting for their timeouts. */
   nodeDied(node: Address): void {
-    for (const call of this.#calls.closeAll(node)) this.#fail(call, 'can come');
+    for (const call of this.#calls.closeAll(node)) this.#fail(call, ': it is down');
   }
 
   /** Pending requests to the actor fail shortly, with its error as their `cause`. */
@@ -144,7 +153,7 @@ export class Endpoint implements Mailbox, Resident {
     }
   }
 
-  /** Ends it: its name is free again, and what waits for a reply is told. */
+  /** Closes the endpoint and frees its name. Pending requests reject with `CLOSED`. */
   close(): void {
     if (this.#isClosed) return;
     this.#options.router.flush();
@@ -158,7 +167,7 @@ export class Endpoint implements Mailbox, Resident {
   }
 
   deliver(envelope: Envelope): DropReason | undefined {
-    // Numbers of earlier lives too are `request`'s: nobody waits for those replies any more.
+    // This range includes the requests of earlier incarnations, whose replies are dropped.
     const isRequested = envelope.correlation > firstCorrelation(1);
     if (envelope.rpc !== 'reply' || !isRequested) {
       this.onMessage(envelope);
@@ -172,7 +181,7 @@ export class Endpoint implements Mailbox, Resident {
 
   lost(correlation: number): void {
     const call = this.#calls.close(correlation);
-    if (call !== undefined) this.#fail(call, 'survived the network');
+    if (call !== undefined) this.#fail(call, ': the network lost a message');
   }
 
   nextDeadline(): Micros | undefined {
@@ -180,14 +189,14 @@ export class Endpoint implements Mailbox, Resident {
   }
 
   turn(now: Micros): boolean {
-    for (const call of this.#calls.closeDue(now)) this.#fail(call, 'came in time');
+    for (const call of this.#calls.closeDue(now)) this.#fail(call, ' in time');
     return false;
   }
 
   #fail({ waiter, kind, to, crash }: Call, what: string): void {
     const cause = crash ?? this.#options.crashOf?.(to);
     if (cause === undefined) {
-      waiter.reject(new ConclaveError('TIMEOUT', `no reply to '${kind}' ${what} from '${to}'`));
+      waiter.reject(new ConclaveError('TIMEOUT', `no reply to '${kind}' from '${to}'${what}`));
       return;
     }
     const message = `no reply to '${kind}' from '${to}', which crashed: ${cause.message}`;

@@ -1,8 +1,7 @@
 /**
- * Brings the events of all threads into one order for who observes. Each thread ships its own in
- * batches, so they are held for a moment and then given out by their time. What comes later than
- * that (its thread stood still) is given out when it comes, with the time of what was last: a trace
- * never goes back.
+ * Merges the trace events of all threads in time order. Threads send their events in batches, so
+ * the hub buffers them briefly and then sorts them. An event that arrives too late, because its
+ * thread stalled, gets the timestamp of the last released event. Time in a trace never decreases.
  */
 
 import type { Micros } from '../../actors/ports.js';
@@ -10,10 +9,10 @@ import { clearInterval, setInterval } from '../timers.js';
 import { type EventBatch, type UnplacedEvent, unpackEvents } from '../trace/event-ring.js';
 import type { TraceEvent } from '../trace/record.js';
 
-/** Called with events in the order of the trace. What it throws is uncaught. */
+/** Receives trace events in order. An exception in the listener is uncaught. */
 export type EventListener = (events: readonly TraceEvent[]) => void;
 
-/** Longer than a thread that is busy keeps a batch. */
+/** How long events are buffered. It exceeds the time for which a busy thread holds a batch. */
 const HOLD_MICROS = 200_000;
 const RELEASE_INTERVAL_MS = 50;
 
@@ -26,7 +25,9 @@ export class EventHub {
   #seq: number;
   #lastAt: Micros = 0;
 
-  /** `firstSeq`: where the trace begins; `lateMicros`: what batches take to come here. */
+  /**
+   * `firstSeq` is the first event's number. `lateMicros` is the extra delivery delay of batches.
+   */
   constructor(now: () => Micros, listener: EventListener, firstSeq = 0, lateMicros = 0) {
     this.#now = now;
     this.#listener = listener;
@@ -36,7 +37,7 @@ export class EventHub {
     this.#timer.unref();
   }
 
-  /** Gives out all that is held; nothing more comes. */
+  /** Releases all buffered events and ignores later ones. */
   close(): void {
     clearInterval(this.#timer);
     this.#release(Number.POSITIVE_INFINITY);
@@ -48,7 +49,7 @@ export class EventHub {
   }
 
   #release(upTo: Micros): void {
-    // Stable: events of one thread keep their order within a microsecond.
+    // The sort is stable, so a thread's events with equal timestamps keep their order.
     this.#held.sort((a, b) => a.at - b.at);
     const end = this.#held.findIndex(({ at }) => at > upTo);
     const ripe = end < 0 ? this.#held : this.#held.slice(0, end);
@@ -57,7 +58,7 @@ export class EventHub {
     this.#listener(ripe.map((event) => this.#place(event)));
   }
 
-  /** In the order of fields that trace files have. */
+  /** Numbers an event, and puts its fields in the order that trace files use. */
   #place({ at, actor, ...body }: UnplacedEvent): TraceEvent {
     this.#lastAt = Math.max(this.#lastAt, at);
     return { at: this.#lastAt, seq: this.#seq++, actor, ...body } as TraceEvent;

@@ -1,6 +1,6 @@
 /**
- * What an actor died of, as plain data that crosses threads: structured cloning keeps neither the
- * class nor the code of an error, and refuses what is no plain data.
+ * Converts an actor's error to plain data that can be sent between threads. Structured cloning
+ * would lose the error's class and code, and throws on values that it cannot clone.
  */
 import { ConclaveError, codeOf, ERROR_CODES, type ErrorCode, messageOf } from '../errors.js';
 
@@ -8,12 +8,12 @@ export interface Failure {
   readonly name: string;
   readonly message: string;
   readonly stack?: string;
-  /** From a `ConclaveError`, or the operating system's (`ENOSPC`). */
+  /** The code of a `ConclaveError` or of a system error, such as `ENOSPC`. */
   readonly code?: string;
   readonly cause?: Failure;
 }
 
-/** Anything that was thrown, as plain data. Causes are kept up to `depth`. */
+/** Converts any thrown value to plain data. Keeps up to `depth` nested causes. */
 export function describeFailure(thrown: unknown, depth = 4): Failure {
   if (!(thrown instanceof Error)) return { name: 'Error', message: messageOf(thrown) };
   const { name, stack, cause } = thrown;
@@ -28,7 +28,7 @@ export function describeFailure(thrown: unknown, depth = 4): Failure {
   };
 }
 
-/** The error again: a `ConclaveError` if it was one, else an `Error` of that name. */
+/** Rebuilds the error: a `ConclaveError` if it was one, or else an `Error` with the same name. */
 export function failureError(failure: Failure): Error {
   const { name, message, stack, code } = failure;
   const options = failure.cause === undefined ? {} : { cause: failureError(failure.cause) };

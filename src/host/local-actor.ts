@@ -1,6 +1,6 @@
 /**
- * An actor in its thread: a bounded mailbox in front of `Actor`, its log behind it, and the ports
- * between. The thread's loop (`thread-host.ts`) says when a turn runs.
+ * Hosts one `Actor` in a worker thread, with a bounded mailbox, a log and ports. The thread's loop
+ * (`thread-host.ts`) decides when its turns run.
  */
 
 import type { MessagePort } from 'node:worker_threads';
@@ -28,9 +28,9 @@ import { StateSampler } from './state-sampler.js';
 import type { Resident, ThreadHost } from './thread-host.js';
 import type { ThreadObserver } from './thread-observer.js';
 
-/** Messages beyond this many waiting inputs are dropped and counted (Raft resends). */
+/** The mailbox limit. Further messages are dropped and counted, and senders must retry. */
 export const MAILBOX_INPUTS_MAX = 65_536;
-/** A turn takes at most this many, so that a flood cannot keep a thread from its timers. */
+/** The maximum number of inputs per turn, so that a flood of messages cannot starve timers. */
 export const TURN_INPUTS_MAX = 4_096;
 
 export interface LocalActorOptions {
@@ -38,7 +38,7 @@ export interface LocalActorOptions {
   readonly binding: ActorBinding;
   readonly router: ThreadRouter;
   readonly log: ActorLog;
-  /** It waits for its disk. */
+  /** Whether writes are fsynced. */
   readonly fsync: boolean;
   readonly seed: string;
   readonly now: () => Micros;
@@ -48,7 +48,7 @@ export interface LocalActorOptions {
   readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard'>;
   readonly observer: ThreadObserver;
   readonly onLog: (line: LogLine) => void;
-  /** Called after a turn in (or into) a final state. */
+  /** Called after each turn that ends in a final state. */
   readonly onFinished: () => void;
   /** Keep the actor's inputs, for `recording()`. */
   readonly isRecorded: boolean;
@@ -67,7 +67,7 @@ export class LocalActor implements Mailbox, Resident {
   #show: (() => unknown) | undefined;
   #inbox: Input[] = [];
   #alarm: Micros | undefined;
-  /** Records below this number are being let go of; 0: none. */
+  /** Records below this number are being deleted. 0: no deletion is in progress. */
   #obsoleteBefore = 0;
   #hasStarted = false;
   #isStopped = false;
@@ -100,7 +100,7 @@ export class LocalActor implements Mailbox, Resident {
         syncMicros: () => this.#commits.syncMicros,
         now: options.now,
         clusterClock: options.clusterClock,
-        // A recording keeps the records, and gives them to the actor all at once.
+        // A recording reads all records up front, so it cannot use the archive's positions.
         archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
         openSnapshots: () => {
           if (seat.storageDir === undefined) {
@@ -121,7 +121,7 @@ export class LocalActor implements Mailbox, Resident {
         storage: {
           write: (record, token) => tokens.note(token, log.append(record, token)),
           forget: (before) => {
-            // What replaces those records must outlive a power failure that they do not.
+            // The records that replace the deleted ones must be durable first.
             log.secure?.();
             const sequence = tokens.takeFrom(before);
             if (sequence !== undefined) this.#letGo(sequence);
@@ -167,7 +167,7 @@ export class LocalActor implements Mailbox, Resident {
     return this.#options.seat.name;
   }
 
-  /** The machine has reached a final state: this life has nothing more to do. */
+  /** Whether the machine has reached a final state. */
   get isFinished(): boolean {
     return (this.#actor.state as { status?: string } | undefined)?.status === 'done';
   }
@@ -182,20 +182,20 @@ export class LocalActor implements Mailbox, Resident {
     };
   }
 
-  /** This life as its inputs so far, encoded; undefined when it is not recorded. */
+  /** The encoded inputs of this incarnation so far, or undefined if recording is off. */
   recording(): Uint8Array | undefined {
     const recording = this.#recorder?.finish(this.#actor.state);
     return recording && encodeRecording(recording);
   }
 
-  /** When this actor wants a turn if nothing arrives. */
+  /** When this actor needs its next turn if no message arrives. */
   nextDeadline(): Micros | undefined {
     const request = this.#requests.nextDeadline();
     if (request === undefined) return this.#alarm;
     return this.#alarm === undefined ? request : Math.min(this.#alarm, request);
   }
 
-  /** Boots the machine from what the log has. Throws what the actor throws. */
+  /** Boots the machine from its log. The actor's exceptions propagate. */
   start(): void {
     const { seat, log } = this.#options;
     const { name, incarnation, input } = seat;
@@ -207,14 +207,14 @@ export class LocalActor implements Mailbox, Resident {
     this.#tellTurn();
   }
 
-  /** Somebody wants to talk to this actor's own ports. */
+  /** Passes a new channel to the actor's ports, or closes it if they have no listener. */
   channel(port: MessagePort): void {
     if (this.#channelListener === undefined) port.close();
     else this.#channelListener(port);
   }
 
   deliver(envelope: Envelope): DropReason | undefined {
-    // First, so that a request whose reply is dropped still times out.
+    // Check this first, so that a request whose reply is dropped still times out.
     if (this.#inbox.length >= MAILBOX_INPUTS_MAX) {
       this.#droppedCount++;
       return 'overflow';
@@ -229,7 +229,7 @@ export class LocalActor implements Mailbox, Resident {
     if (noReply !== undefined) this.#put(noReply);
   }
 
-  /** Runs one turn on what has gathered. Returns true when more is waiting. */
+  /** Runs one turn with the queued inputs. Returns true if more inputs are queued. */
   turn(now: Micros): boolean {
     this.#tellDurable();
     for (const noReply of this.#requests.expire(now)) this.#put(noReply);
@@ -245,7 +245,7 @@ export class LocalActor implements Mailbox, Resident {
     return this.#inbox.length > 0;
   }
 
-  /** Ends this life cleanly: its ports' cleanups run and its log closes. */
+  /** Stops cleanly: runs the ports' cleanups and closes the log. */
   async stop(): Promise<void> {
     for (const cleanup of this.#cleanups) await cleanup();
     this.#isStopped = true;
@@ -255,7 +255,7 @@ export class LocalActor implements Mailbox, Resident {
     this.#options.log.close();
   }
 
-  /** The thread pool has synced a batch. */
+  /** Notifies the actor if a background fsync has finished. */
   #tellDurable(): void {
     const upTo = this.#commits.takeDurable();
     if (upTo === undefined) return;
@@ -270,7 +270,7 @@ export class LocalActor implements Mailbox, Resident {
     if (!isUnderWay) this.#removeSegment();
   }
 
-  /** One between two turns: behind a large snapshot there are many, and each waits for the disk. */
+  /** Deletes one segment at a time between turns, because each deletion blocks on the disk. */
   #removeSegment(): void {
     const { log, host } = this.#options;
     if (this.#isStopped) return;
@@ -292,7 +292,7 @@ export class LocalActor implements Mailbox, Resident {
     router.send(seat.id, seat.incarnation, message);
   }
 
-  /** Only messages are bounded: what this actor asked for itself is never lost. */
+  /** Queues an input. The mailbox limit applies only to messages, so completions are never lost. */
   #put(input: Input): void {
     this.#inbox.push(input);
     this.#options.host.ready(this);

@@ -1,6 +1,7 @@
 /**
- * Who observes a system, seen from the main thread: turns the observers of all threads on and off,
- * adds what only the main thread knows (lives and deaths), and hands on what threads ship.
+ * The main thread's side of observing a system. It turns observation on and off in all threads,
+ * adds the events that only the main thread knows (starts and exits), and forwards the threads'
+ * batches.
  */
 
 import type { Address, Micros } from '../../actors/ports.js';
@@ -12,7 +13,7 @@ import type { ActorThread, ThreadDeath } from './actor-thread.js';
 import { EventHub, type EventListener } from './event-hub.js';
 import { ThreadObserver } from './thread-observer.js';
 
-/** How long the last events of a thread are waited for. */
+/** How long to wait for a thread's last events. */
 const LAST_EVENTS_MS = 500;
 
 export interface ObservationOptions {
@@ -21,22 +22,22 @@ export interface ObservationOptions {
   readonly now: () => Micros;
   readonly router: ThreadRouter;
   readonly nameOf: (id: number) => Address | undefined;
-  /** The threads that live. */
+  /** The running threads. */
   readonly threads: () => Iterable<ActorThread>;
 }
 
-/** Takes what a thread has shipped. */
+/** Receives a batch of events from one thread. */
 export type BatchListener = (batch: EventBatch) => void;
 
 export class Observation {
   readonly #options: ObservationOptions;
-  /** Sees what the main thread's own endpoints send and receive. */
+  /** Records the messages of the main thread's own endpoints. */
   readonly #own: ThreadObserver;
-  /** Who observes, and what each wants. */
+  /** The observers, and the events that each one wants. */
   readonly #observers = new Map<BatchListener, Interest>();
-  /** For those who want events in one order. */
+  /** One hub for each observer that wants sorted events. */
   readonly #hubs = new Set<EventHub>();
-  /** Actors that are not simply up: whoever begins to observe is told. */
+  /** The last event of each paused or dead actor. It is replayed to each new observer. */
   readonly #absent = new Map<Address, TraceBody>();
 
   constructor(options: ObservationOptions) {
@@ -52,7 +53,7 @@ export class Observation {
     return this.#observers.size > 0;
   }
 
-  /** What the most curious observer wants; undefined: nobody observes. */
+  /** The union of all observers' interests, or undefined if there are no observers. */
   get interest(): Interest | undefined {
     if (!this.isOn) return undefined;
     const all = [...this.#observers.values()];
@@ -62,12 +63,12 @@ export class Observation {
     };
   }
 
-  /** A thread has shipped. */
+  /** Forwards a thread's batch to all observers. */
   readonly take: BatchListener = (batch) => {
     for (const listener of this.#observers.keys()) listener(batch);
   };
 
-  /** Returns how to stop: it resolves when the listener has been given everything until then. */
+  /** Returns a function that stops observing, and resolves once all events are delivered. */
   observe(listener: EventListener): () => Promise<void> {
     const hub = new EventHub(this.#options.now, listener);
     this.#hubs.add(hub);
@@ -82,9 +83,9 @@ export class Observation {
     };
   }
 
-  /** The same, as threads ship it. */
+  /** Like `observe`, but with the threads' raw batches. */
   tap(listener: BatchListener, interest: Interest): () => Promise<void> {
-    // A listener of its own, so that the same function may observe twice.
+    // Wrap the listener, so that the same function can be registered twice.
     const own: BatchListener = (batch) => listener(batch);
     this.#observers.set(own, interest);
     this.#start();
@@ -96,7 +97,7 @@ export class Observation {
     };
   }
 
-  /** All that has come is given out: the system closes. */
+  /** Delivers all buffered events when the system closes. */
   close(): void {
     this.#own.flush();
     for (const hub of this.#hubs) hub.close();
@@ -111,7 +112,7 @@ export class Observation {
     const reason = cause === 'finished' ? 'stopped' : cause;
     const why = error === undefined ? {} : { error: error.message };
     const exit: TraceBody = { type: 'exit', incarnation, reason, ...why };
-    // Who has stopped is gone for good; its name is free.
+    // A stopped actor has released its name, so new observers need not know about it.
     if (reason !== 'stopped') this.#absent.set(actor, exit);
     this.#note(actor, exit);
   }
@@ -122,12 +123,12 @@ export class Observation {
     this.#note(actor, { type: isPaused ? 'pause' : 'resume' });
   }
 
-  /** The operator has done something to the network. */
+  /** Records an injected network fault. */
   faulted(fault: string, actor: Address, detail?: unknown): void {
     this.#note(actor, { type: 'fault', fault, ...(detail !== undefined && { detail }) });
   }
 
-  /** Threads ship what is wanted most; they tell anew what their actors are. */
+  /** Sends the combined interest to all threads, which then resend their actors' states. */
   #start(): void {
     const interest = this.interest ?? ALL_EVENTS;
     this.#own.start(interest);
@@ -148,12 +149,12 @@ export class Observation {
     const all = Promise.all(
       threads.map((thread) => (isLast ? thread.unobserve() : thread.shipEvents())),
     );
-    // One that stands still does not answer.
+    // A paused thread does not answer.
     await Promise.race([all, sleep(LAST_EVENTS_MS, { ref: false })]);
     if (!isLast) {
       this.#own.flush();
     } else if (this.#observers.size > 1) {
-      // Somebody else has begun to observe meanwhile.
+      // Another observer has started in the meantime.
       this.#start();
     } else {
       this.#own.stop();

@@ -1,6 +1,6 @@
 /**
- * An actor's host that tells an observer of steps, timers, writes and log lines. While nobody
- * observes it answers `undefined` for what an actor would have to call at every step.
+ * Wraps an actor's host to report steps, timers, writes and log lines to an observer. While there
+ * is no observer, the per-step hooks are undefined, so that the actor skips them.
  */
 import type { ActorHost, Observation } from '../../actors/actor.js';
 import type { ActorPorts, Address, Input, Micros } from '../../actors/ports.js';
@@ -19,7 +19,7 @@ export function observedHost(
     const from = before === undefined ? null : stateValue(before);
     const to = stateValue(after);
     observer.record(now(), name, { type: 'transition', event: event.type, from, to });
-    // A steady step keeps the very value.
+    // A step that does not change the state keeps the same value object.
     if (from !== to) observer.moved(name, after);
   };
   const record = (at: Micros, inputs: readonly Input[]): void => {

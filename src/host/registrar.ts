@@ -1,33 +1,32 @@
 /**
- * The main thread's side of the directory: gives names their ids. A name keeps its id while it is
- * borne, while its actor is dead and may be restarted, and for as long as there is room: only a
- * full table gives the slot of the name that is gone for longest (endpoint closed, actor stopped)
- * to a new one, under a new id.
+ * The main thread's side of the directory, which assigns ids to names. A name keeps its id while it
+ * is in use, including while its actor is dead but can be restarted. After that it keeps the id
+ * until the table is full. The slot that was released longest ago is then reused under a new id.
  */
 import type { Address } from '../../actors/ports.js';
 import { ConclaveError } from '../errors.js';
 import { GENERATIONS, generationOf, idOfSlot, slotOf } from '../router/address-id.js';
 import { Directory, directoryBuffer, encodeName, NAMES_MAX_DEFAULT, NOWHERE } from './directory.js';
 
-/** So many forgotten names have their lives known exactly; see `Registrar.#livesOf`. */
+/** How many evicted names keep their exact incarnation number; see `Registrar.#livesOf`. */
 const FORGOTTEN_MAX = 16_384;
 
 export interface RegistrarOptions {
   /** Default `NAMES_MAX_DEFAULT`. */
   readonly capacity?: number;
-  /** A name has got an id. */
+  /** Called when a name has received an id. */
   readonly onAdded?: (name: Address) => void;
-  /** A name is about to lose its id: all that was known of it is void. */
+  /** Called before a name loses its id. All state about that name must be discarded. */
   readonly onForgotten?: (name: Address) => void;
 }
 
 export class Registrar extends Directory {
   readonly #options: RegistrarOptions;
-  /** Ids of names that are gone for good, longest first. */
+  /** The ids of released names, oldest first. */
   readonly #gone = new Set<number>();
-  /** The lives that forgotten names had, longest forgotten first. */
+  /** The last incarnation number of each evicted name, oldest first. */
   readonly #forgottenLives = new Map<Address, number>();
-  /** No name that is in neither table had more lives. */
+  /** An upper bound on the incarnation number of any name that is in neither table. */
   #livesOfOthers = 0;
 
   constructor(options: RegistrarOptions) {
@@ -36,8 +35,8 @@ export class Registrar extends Directory {
   }
 
   /**
-   * The id of a name, which gets one if it has none: for whoever speaks of a name. Throws
-   * `NAMES_EXHAUSTED` when the table is full.
+   * Returns the id of a name, assigning one if necessary. Throws `NAMES_EXHAUSTED` if the table is
+   * full.
    */
   register(name: Address): number {
     const known = this.idOf(name);
@@ -51,14 +50,14 @@ export class Registrar extends Directory {
     return id;
   }
 
-  /** `register` for whoever will bear the name: it keeps its id until `release`. */
+  /** Like `register`, for the owner of the name. The name keeps its id until `release`. */
   claim(name: Address): number {
     const id = this.register(name);
     this.#gone.delete(id);
     return id;
   }
 
-  /** Claims all of them or, when the table is full, none. */
+  /** Claims all the names, or none of them if the table is full. */
   claimAll(names: readonly Address[]): number[] {
     const ids: number[] = [];
     try {
@@ -70,19 +69,19 @@ export class Registrar extends Directory {
     }
   }
 
-  /** Names this server among others: who lives at it, lives here. */
+  /** Registers this server's own name, so that addresses that end in it resolve locally. */
   claimHome(server: Address): number {
     const id = this.claim(server);
     this.settle(id);
     return id;
   }
 
-  /** Says where a name lives now, and in which life. */
+  /** Sets the thread and incarnation of a name. */
   place(id: number, thread: number, incarnation: number): void {
     this.write(slotOf(id), thread, incarnation);
   }
 
-  /** Nobody bears the name any more: its slot may go to another. */
+  /** Marks a name as unused, so that its slot can be reused. */
   release(id: number): void {
     this.write(slotOf(id), NOWHERE, this.incarnationOf(id));
     this.#gone.add(id);
@@ -99,7 +98,7 @@ export class Registrar extends Directory {
     throw new ConclaveError('NAMES_EXHAUSTED', message);
   }
 
-  /** Lets go of the name that has the slot; returns the slot's generation. */
+  /** Evicts the name in a slot, and returns the slot's generation. */
   #leave(slot: number): number {
     const [id] = this.#gone as Set<number>;
     if (id === undefined || slotOf(id) !== slot) throw new Error(`slot ${slot} is in use`);
@@ -118,9 +117,9 @@ export class Registrar extends Directory {
   }
 
   /**
-   * How many lives a name has had. It never counts down, because a late reply to an earlier life
-   * must not match a request of a later one; of names that are forgotten for very long all that is
-   * known is that they had no more than so many.
+   * A name's last incarnation number. It never decreases, because a late reply to an earlier
+   * incarnation must not match a later one's request. For names evicted long ago it is an upper
+   * bound.
    */
   #livesOf(name: Address): number {
     const lives = this.#forgottenLives.get(name) ?? this.#livesOfOthers;

@@ -1,26 +1,26 @@
 /**
- * Why a thread or a process could not be started, and what to do about it. Node.js says no more
- * than the name of the system's error, and often not who it was for.
+ * Explains why a thread or process could not be started, and what to do about it. Node.js reports
+ * only the system error's name, often without saying what it was starting.
  */
 import { messageOf } from '../errors.js';
 
-/** What the system has run out of, by what its errors are called. */
+/** Advice for each known error, matched against the error's code and message. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [
     /\bEAGAIN\b/,
-    'this user or container has as many processes and threads as it may: stop some, or allow ' +
-      'more (ulimit -u, or the pids limit of the container)',
+    'this user or container has reached its limit on processes and threads: stop some, or ' +
+      'raise the limit (ulimit -u, or the pids limit of the container)',
   ],
-  [/\bE[MN]FILE\b/, 'too many files are open: allow more (ulimit -n)'],
+  [/\bE[MN]FILE\b/, 'too many files are open: raise the limit (ulimit -n)'],
   [
     /Cannot find (module|package)|does not provide an export/,
-    'files of Conclave have been replaced or removed under the running program (start it again), ' +
+    "Conclave's files were replaced or removed while the program was running (restart it), " +
       "or a bundler has left them out (keep 'conclave' external)",
   ],
-  [/\bENOMEM\b/, 'the system has no memory left for it'],
+  [/\bENOMEM\b/, 'the system is out of memory'],
 ];
 
-/** `what` could not be started: a sentence with the reason and, where one is known, the remedy. */
+/** The message that `what` could not be started, with the reason and any known remedy. */
 export function startFailure(what: string, error: unknown): string {
   const message = messageOf(error);
   const code = String((error as { code?: unknown } | undefined)?.code ?? '');

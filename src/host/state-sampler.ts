@@ -1,8 +1,7 @@
 /**
- * What an actor is, for those who observe it: its machine's state and what its ports have to show,
- * as plain data. It is sampled when events are shipped, if anything has changed, and when its
- * statechart has moved; a large state less often, so that observing takes a small share of the
- * actor's time whatever it holds.
+ * Samples an actor's state for observers: the machine's snapshot and the ports' summary, as plain
+ * data. A sample is taken after a state transition, and when events are sent if anything has
+ * changed. A large state is sampled less often, which bounds the share of time spent on sampling.
  */
 
 import type { Address, Micros } from '../../actors/ports.js';
@@ -10,11 +9,11 @@ import { performance } from '../timers.js';
 import { plainCopy } from '../trace/plain-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
 
-/** The time between two samples is at least this many times what the last one took. */
+/** The interval between samples is at least this multiple of the last sample's duration. */
 const PATIENCE = 50;
-/** What changes all the time is sampled so often; the first change after a rest, at once. */
+/** The sampling interval of a state that keeps changing. A change after idling is not delayed. */
 const PAUSE_MICROS = 250_000;
-/** Moves of the statechart that are sampled at once, between two shipments. */
+/** The maximum number of transitions per batch that trigger an immediate sample. */
 const MOVES_MAX = 8;
 
 export interface SampledActor {
@@ -22,7 +21,7 @@ export interface SampledActor {
   readonly incarnation: number;
   /** The machine's snapshot; undefined before it has booted. */
   readonly state: () => unknown;
-  /** What its ports show besides; see `ThreadContext.onShow`. */
+  /** The ports' summary; see `ThreadContext.onShow`. */
   readonly shown: () => unknown;
 }
 
@@ -35,7 +34,7 @@ interface Snapshot {
 export class StateSampler {
   readonly #actor: SampledActor;
   #sampled: unknown;
-  /** When the last sample has been paid for. */
+  /** The earliest time for the next sample, given the cost of the last one. */
   #readyAt: Micros = 0;
   #sampledAt: Micros = Number.NEGATIVE_INFINITY;
   #moves = 0;
@@ -48,24 +47,24 @@ export class StateSampler {
     return this.#actor.name;
   }
 
-  /** The actor is no longer what was sampled last. */
+  /** Whether the state has changed since the last sample. */
   get isBehind(): boolean {
     return this.#actor.state() !== this.#sampled;
   }
 
-  /** Somebody new looks: the next sample is taken whether or not anything has changed. */
+  /** Forces the next sample even if nothing has changed, for a new observer. */
   forget(): void {
     this.#sampled = undefined;
     this.#readyAt = 0;
     this.#sampledAt = Number.NEGATIVE_INFINITY;
   }
 
-  /** The statechart has moved. */
+  /** Samples after a state transition. */
   moved(state: unknown, now: Micros): TraceBody | undefined {
     return this.#moves++ < MOVES_MAX ? this.#sample(state, now) : undefined;
   }
 
-  /** Events are about to be shipped. */
+  /** Samples before a batch of events is sent. */
   latest(now: Micros): TraceBody | undefined {
     this.#moves = 0;
     const state = this.#actor.state();
@@ -73,7 +72,7 @@ export class StateSampler {
     return this.#sample(state, now);
   }
 
-  /** There may be no later chance: it is taken however short ago the one before was. */
+  /** Takes a final sample, ignoring the rate limits. */
   last(now: Micros): TraceBody | undefined {
     this.#readyAt = 0;
     const state = this.#actor.state();

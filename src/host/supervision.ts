@@ -1,29 +1,29 @@
 /**
- * What happens when an actor dies by itself: it threw, ran out of memory, its disk failed, or its
- * code ended the thread. A kill by the operator is not a death of this kind: a killed actor stays
- * dead until it is restarted.
+ * Decides whether to restart an actor after a crash: an exception, running out of memory, a disk
+ * failure, or its code ending the thread. A killed actor is not restarted automatically.
  *
- * Two deaths are not like the others. An actor whose disk is full, or for which the system has no
- * thread, is given new lives for as long as it takes, so that it comes back by itself when there is
- * room again. One whose data is damaged is given none: the next life would read the same.
+ * Two kinds of crash are special. After a full disk or a failure to create a thread, the actor is
+ * restarted indefinitely, so that it recovers once the resource is available. After data corruption
+ * it is never restarted, because it would read the same data again.
  */
 import { hasCode, isDiskFull } from '../errors.js';
 
+/** When and how quickly a crashed actor is restarted. */
 export interface SupervisionPolicy {
-  /** `onFailure`: a new life begins from the actor's storage. `never`: it stays dead. */
+  /** `onFailure` restarts the actor from its storage. `never` leaves it dead. */
   readonly restart: 'onFailure' | 'never';
-  /** More deaths than this within `windowMs` and it stays dead. */
+  /** After more crashes than this within `windowMs`, the actor stays dead. */
   readonly restartsMax: number;
-  /** In which deaths are counted. */
+  /** The sliding window in which crashes are counted. */
   readonly windowMs: number;
-  /** The pause before the first restart; it doubles with each death, up to `windowMs`. */
+  /** The delay before the first restart. It doubles with each crash, up to `windowMs`. */
   readonly backoffMs: number;
 }
 
-/** Room may be made at any time: nobody is to wait much longer for what it is made for. */
+/** The backoff limit while a resource is exhausted. It is short, so that recovery is quick. */
 const NO_ROOM_PAUSE_MS_MAX = 5_000;
 
-/** A full disk, and a thread that Node.js could not make: what else is running may end. */
+/** Whether the error is a full disk or a failure to create a thread. Both can be temporary. */
 function isNoRoom(error: unknown): boolean {
   return isDiskFull(error) || hasCode(error, 'ERR_WORKER_INIT_FAILED');
 }
@@ -35,7 +35,7 @@ export const DEFAULT_SUPERVISION: SupervisionPolicy = {
   backoffMs: 50,
 };
 
-/** Counts the deaths of one actor and decides on each. */
+/** Counts the crashes of one thread and applies the policy. */
 export class Supervisor {
   readonly #policy: SupervisionPolicy;
   #deathsMs: readonly number[] = [];
@@ -46,8 +46,7 @@ export class Supervisor {
   }
 
   /**
-   * After a death at `nowMs` of that error: how long to wait before the restart, or undefined to
-   * give up.
+   * Records a crash. Returns the delay before the restart in milliseconds, or undefined to give up.
    */
   onDeath(nowMs: number, error?: unknown): number | undefined {
     const { restart, restartsMax, windowMs, backoffMs } = this.#policy;

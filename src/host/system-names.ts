@@ -1,4 +1,4 @@
-/** The names of the options of a system of actors, to find those that are misspelt. */
+/** The option names of an actor system, used to detect misspellings. */
 import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { ResourceLimits } from './actor-thread-pool.js';
 import { DEFAULT_SUPERVISION } from './supervision.js';
@@ -35,7 +35,7 @@ export const THREAD_OPTIONS: NamesOf<ThreadOptions> = {
   signal: 0,
 };
 
-/** The limits go to Node's `Worker` as they are, which knows one more. */
+/** The limits are passed to Node's `Worker` unchanged, so its `codeRangeSizeMb` is allowed too. */
 const LIMITS: NamesOf<ResourceLimits> & { codeRangeSizeMb: 0 } = {
   maxOldGenerationSizeMb: 0,
   maxYoungGenerationSizeMb: 0,
@@ -49,7 +49,7 @@ export function checkThreadOptions({ limits, supervision }: ThreadOptions): void
   warnOfUnknownOptions('supervision', supervision, DEFAULT_SUPERVISION);
 }
 
-/** Throws `USAGE` with the name that was meant. */
+/** Throws `USAGE` for a misspelt option, and suggests the correct name. */
 export function assertSpelt(options: ActorSystemOptions): void {
   refuseMisspelt('ActorSystem.start', options, SYSTEM_OPTIONS);
   refuseMisspelt('network', options.network, NETWORK_OPTIONS);

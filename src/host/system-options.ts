@@ -1,4 +1,4 @@
-/** What a system of actors on threads is started with, and what it tells its owner. */
+/** The options of an actor system, and the events that it reports. */
 import type { Address, Micros } from '../../actors/ports.js';
 import { ConclaveError, messageOf } from '../errors.js';
 import type { PresetName } from '../router/presets.js';
@@ -7,55 +7,56 @@ import type { ResourceLimits } from './actor-thread-pool.js';
 import type { ActorSeat, LogLine } from './control-protocol.js';
 import type { SupervisionPolicy } from './supervision.js';
 
+/** The options of `ActorSystem.start`. */
 export interface ActorSystemOptions {
   readonly network?: {
-    /** Decides what happens to the n-th message of each link; default: drawn. */
+    /** Seeds the loss, delay and duplication of messages on each link; default: random. */
     readonly seed?: number | bigint | string;
-    /** The network by name (`PRESETS`); default `reliable`. */
+    /** The name of a network preset (`PRESETS`); default `reliable`. */
     readonly preset?: PresetName;
   };
   /**
-   * How many names (actors and endpoints, living or dead, and what the network is told of) there
-   * can be at once; 1 … 4096, default 1024. A link takes 196 bytes of address space, and memory
-   * once something passes it: 1024 names are 206 MB, 4096 are 3.3 GB of address space.
+   * The maximum number of names (actors, endpoints and names in network settings), from 1 to 4096;
+   * default 1024. Each link reserves 196 bytes of address space, which uses memory only once the
+   * link is used. In total that is 206 MB for 1024 names and 3.3 GB for 4096.
    */
   readonly namesMax?: number;
-  /** Where actors keep their logs; default: in memory, for one life only. */
+  /** The directory for the actors' logs; default: in memory, lost when an actor restarts. */
   readonly dataDir?: string;
-  /** Whether writes wait for the disk; default true. False: a power failure may lose them. */
+  /** Whether to fsync writes; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
-  /** Keeps every actor's inputs, for a replay in the simulator; default false. */
+  /** Records every actor's inputs for replay in the simulator; default false. */
   readonly recording?: boolean;
-  /** The `epochMicros` of another system, whose time this one shares; default: time begins at 0. */
+  /** The `epochMicros` of another system, to share its clock; default: the clock starts at 0. */
   readonly epochMicros?: Micros;
   /**
-   * This server's name among others, whose actors it then reaches as `NAME@SERVER`; default: the
-   * system is alone.
+   * This server's name in a cluster, where remote actors are addressed as `NAME@SERVER`; default:
+   * no cluster.
    */
   readonly server?: string;
-  /** The other servers: where each listens, `HOST:PORT`, by its name; more can be added later. */
+  /** The `HOST:PORT` of each other server, by name. More can be added later. */
   readonly peers?: Readonly<Record<string, string>>;
   /**
-   * Where this server listens for them, `HOST:PORT` or `:PORT`; default port 6370, of all addresses
-   * if it has `certs`.
+   * The address on which to listen for peers, `HOST:PORT` or `:PORT`; default port 6370, on all
+   * interfaces if `certs` is set.
    */
   readonly listen?: string;
   /**
-   * The folder with `ca.crt`, `server.crt` and `server.key`, all PEM, for TLS both ways; default:
-   * none, and only servers of the same machine can be reached.
+   * The folder with the PEM files `ca.crt`, `server.crt` and `server.key` for mutual TLS; default:
+   * none, which allows only peers on the same machine.
    */
   readonly certs?: string;
-  /** The name that all servers of one cluster share; others are refused. Default `conclave`. */
+  /** The cluster's name. Peers with a different one are refused. Default `conclave`. */
   readonly cluster?: string;
-  /** Called when another server can be reached, when it cannot, and when the reason changes. */
+  /** Called when a peer connects or disconnects, and when the reason for a failure changes. */
   readonly onServer?: (event: ServerEvent) => void;
-  /** Called with each life and death of an actor, and with each line that an actor logs. */
+  /** Called when an actor starts, exits or logs a line. */
   readonly onEvent?: (event: SystemEvent) => void;
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
   readonly signal?: AbortSignal;
 }
 
-/** What a system tells its owner. What the listener throws is uncaught. */
+/** An event passed to `onEvent`. An exception in that listener is uncaught. */
 export type SystemEvent =
   | { readonly type: 'spawned'; readonly actor: Address; readonly incarnation: number }
   | {
@@ -63,42 +64,43 @@ export type SystemEvent =
       readonly actor: Address;
       readonly incarnation: number;
       readonly death: ThreadDeath;
-      /** The supervisor starts a new life after this pause; undefined: it stays dead. */
+      /** The delay before the supervisor restarts the actor, or undefined if it will not. */
       readonly restartInMs: number | undefined;
     }
   | LogLine;
 
-/** Messages pass to another server and back, or do not. */
+/** A change in the connection to another server. */
 export interface ServerEvent {
   readonly server: string;
   readonly isConnected: boolean;
-  /** Why not, in a line for the operator. */
+  /** Why the server is not connected, as a message for the operator. */
   readonly reason: string | undefined;
 }
 
+/** Describes an actor to spawn. */
 export interface ActorSpec {
   readonly name: Address;
   /** The module that exports the actor's `ActorBinding`: a URL, or a path. */
   readonly module: URL | string;
   /** The name of that export; default `actor`. */
   readonly exportName?: string;
-  /** Plain data for the actor's `boot`; the same in every life. */
+  /** Plain data for the actor's `boot`. It is the same after every restart. */
   readonly input?: unknown;
 }
 
-/** For a thread, and so for all actors in it: they are one failure domain. */
+/** The options of a thread. They apply to all actors in it, which form one failure domain. */
 export interface ThreadOptions {
-  /** The thread's memory: `maxOldGenerationSizeMb`, `maxYoungGenerationSizeMb`, `stackSizeMb`. */
+  /** Memory limits: `maxOldGenerationSizeMb`, `maxYoungGenerationSizeMb`, `stackSizeMb`. */
   readonly limits?: ResourceLimits;
-  /** What happens when the thread dies by itself (`SupervisionPolicy`). */
+  /** The restart policy after a crash (`SupervisionPolicy`). */
   readonly supervision?: Partial<SupervisionPolicy>;
-  /** An actor that has not stopped after this long is killed; default 5 000. */
+  /** An actor that has not stopped after this long is killed; default 5,000. */
   readonly stopTimeoutMs?: number;
   /** Aborts the spawn: the thread ends, and the call rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal;
 }
 
-/** What a thread is told of an actor. */
+/** Builds the description of an actor that is sent to its thread. */
 export function seatOf(
   { name, module, exportName = 'actor', input }: ActorSpec,
   life: Pick<ActorSeat, 'id' | 'incarnation' | 'storageDir'>,
@@ -106,12 +108,12 @@ export function seatOf(
   return { name, module: String(module), exportName, input, ...life };
 }
 
-/** What is no plain data would be refused on the way to the thread, where nobody hears of it. */
+/** Checks early that `input` can be cloned. A failure during thread startup would go unreported. */
 export function assertPlain(name: Address, input: unknown): void {
   try {
     structuredClone(input);
   } catch (cause) {
-    const message = `actor '${name}': its input is no plain data: ${messageOf(cause)}`;
+    const message = `actor '${name}': its input is not plain data: ${messageOf(cause)}`;
     throw new ConclaveError('ACTOR_FAILED', message, { cause });
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Tasks on threads, by Piscina, for which there may be no thread: the system has as many as it
- * allows, or a thread dies before it takes its first task. Piscina keeps such a task for a thread
- * that comes later, or never; here it rejects, and nobody runs it.
+ * A Piscina pool that handles threads that fail to start, either because of the thread limit or
+ * because a thread dies before its first task. Piscina would keep the task queued, possibly
+ * forever. This pool rejects the task and never runs it.
  */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -13,17 +13,17 @@ import { startFailure } from './start-failure.js';
 type PiscinaOptions = NonNullable<ConstructorParameters<typeof Piscina>[0]>;
 
 export interface TaskPoolOptions extends Omit<PiscinaOptions, 'atomics' | 'minThreads'> {
-  /** What its threads are for: `a thread for the app`. */
+  /** Describes the threads in error messages, for example `a thread for the app`. */
   readonly what: string;
-  /** The URL of the file that they run. */
+  /** The URL of the file that the threads run. */
   readonly filename: string;
-  /** A thread has died of an error, perhaps between two tasks. */
+  /** Called when a started thread dies of an error, possibly between two tasks. */
   readonly onStray?: () => void;
 }
 
 export interface RunOptions {
   readonly transferList?: readonly MessagePort[];
-  /** Ends the task with its thread. */
+  /** Aborts the task by terminating its thread. */
   readonly signal?: AbortSignal;
 }
 
@@ -40,7 +40,7 @@ export class TaskPool<Task, Result> {
   readonly #onStray: () => void;
   readonly #pool: Piscina<Task, Result>;
   readonly #threads = new Set<Worker>();
-  /** How to reject the tasks under way. */
+  /** The reject functions of the pending tasks. */
   readonly #rejects = new Set<(error: Error) => void>();
   #failure: NoThreadError | undefined;
   #isClosed = false;
@@ -50,13 +50,13 @@ export class TaskPool<Task, Result> {
     this.#filename = options.filename;
     this.#onStray = onStray;
     this.#pool = new Piscina({ ...options, atomics: 'disabled', minThreads: 0 });
-    // Each thread tells of its own.
+    // Errors are handled per thread, in `#watch`.
     this.#pool.on('error', () => {});
   }
 
   /**
-   * Rejects with what the task throws or its thread dies of, and with a `NoThreadError`. After one
-   * of these all tasks of this pool do.
+   * Runs a task. Rejects with the error of the task or its thread, or with a `NoThreadError`. Once
+   * a thread has failed to start, all tasks of this pool reject.
    */
   run(task: Task, { transferList = [], signal }: RunOptions = {}): Promise<Result> {
     return new Promise((resolve, reject) => {
@@ -64,8 +64,8 @@ export class TaskPool<Task, Result> {
       if (!existsSync(fileURLToPath(this.#filename))) {
         throw this.#fail(new Error(`Cannot find module '${this.#filename}'`));
       }
-      // Piscina keeps a task that it has failed to start: it must not hear of a later abort, which
-      // would reject a promise that nobody has.
+      // Piscina keeps a task that it failed to start. Aborting that task later would cause an
+      // unhandled rejection, so the caller's signal is forwarded only after a successful start.
       const abort = new AbortController();
       const pass = (): void => abort.abort(signal?.reason);
       const over = (): void => {
@@ -84,7 +84,7 @@ export class TaskPool<Task, Result> {
       this.#rejects.add(reject);
       for (const thread of this.#pool.threads) this.#watch(thread);
       const failed = (error: unknown): void => {
-        // The file is there, and others that it needs are not; users' modules fail in another way.
+        // A dependency of the entry file is missing. A user's module fails with another error.
         const isIncomplete = /^Cannot find (module|package)/.test(messageOf(error));
         reject(isIncomplete ? new NoThreadError(this.#what, error) : error);
       };
@@ -92,20 +92,20 @@ export class TaskPool<Task, Result> {
     });
   }
 
-  /** Ends all threads, and with them the tasks that they run. Resolves when they have gone. */
+  /** Terminates all threads and their tasks. Resolves when the threads have exited. */
   async destroy(): Promise<void> {
     this.#isClosed = true;
-    // Not by Piscina, which would reject the promise of a task that it could not start.
+    // Avoid Piscina's `destroy`: it causes an unhandled rejection for a task it failed to start.
     await Promise.all([...this.#threads].map((thread) => thread.terminate()));
-    for (const reject of this.#rejects) reject(new Error('its threads were ended'));
+    for (const reject of this.#rejects) reject(new Error("the pool's threads were terminated"));
   }
 
-  /** Threads that have not ended yet, whether they work or not. */
+  /** The number of threads that have not exited, busy or idle. */
   get size(): number {
     return this.#threads.size;
   }
 
-  /** Resolves when the threads that it has now have ended. */
+  /** Resolves when all current threads have exited. */
   async gone(): Promise<void> {
     const ends = [...this.#threads].map(
       (thread) => new Promise((resolve) => thread.once('exit', resolve)),
@@ -113,12 +113,12 @@ export class TaskPool<Task, Result> {
     await Promise.all(ends);
   }
 
-  /** Once for each thread. */
+  /** Tracks a thread's startup and exit. Repeated calls are ignored. */
   #watch(thread: Worker): void {
     if (this.#threads.has(thread)) return;
     this.#threads.add(thread);
     let hasBegun = false;
-    let failure: unknown = new Error('it ended before it began');
+    let failure: unknown = new Error('it exited during startup');
     thread.once('message', () => {
       hasBegun = true;
     });
@@ -134,7 +134,7 @@ export class TaskPool<Task, Result> {
 
   #fail(cause: unknown): NoThreadError {
     this.#failure ??= new NoThreadError(this.#what, cause);
-    // It would try again whenever a thread has finished a task, and throw where nobody catches.
+    // Otherwise Piscina would retry after each finished task, and throw an uncaught exception.
     this.#pool.options.maxThreads = 0;
     for (const reject of this.#rejects) reject(this.#failure);
     return this.#failure;

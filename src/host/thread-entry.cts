@@ -1,8 +1,8 @@
 /**
- * What Piscina loads in an actor's thread. It is CommonJS so that the ES modules behind it come by
- * `import()`: Piscina would `require` them, and a thread that is killed inside the `require` of an
- * ES module takes the whole process down (Node 20: "IsGraphAsync must be used on an instantiated
- * module").
+ * The entry point that Piscina loads in an actor's thread. It is CommonJS so that it can load the
+ * ES modules with `import()`. Piscina would `require` them, and killing a thread inside the
+ * `require` of an ES module crashes the process (Node 20: "IsGraphAsync must be used on an
+ * instantiated module").
  */
 module.exports = async (boot: unknown): Promise<never> => {
   const { default: runThread } = await import('./worker-entry.js');

@@ -1,6 +1,7 @@
 /**
- * The loop of one thread: messages arrive at mailboxes, then every actor that has something takes
- * a turn. One timer per thread, at the earliest deadline of all its actors and delayed messages.
+ * The loop of one thread. Messages are delivered to mailboxes, and then every actor with pending
+ * input takes a turn. The thread has one timer, set for the earliest deadline of its actors and
+ * delayed messages.
  */
 
 import type { Address, Micros } from '../../actors/ports.js';
@@ -8,23 +9,23 @@ import type { ThreadRouter } from '../router/thread-router.js';
 import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import { PAUSE_FLAG } from './control-protocol.js';
 
-/** What lives in a thread and takes turns: an actor, or an endpoint. */
+/** An actor or an endpoint that takes turns in a thread. */
 export interface Resident {
   readonly name: Address;
-  /** When it wants a turn although nothing arrives. */
+  /** When it needs its next turn if no message arrives. */
   nextDeadline(): Micros | undefined;
-  /** Handles what has gathered. Returns true when more is waiting. What it throws is fatal. */
+  /** Handles queued inputs. Returns true if more are queued. An exception ends the thread. */
   turn(now: Micros): boolean;
 }
 
-/** Node's longest timer; what is due later is armed again when it fires. */
+/** The longest delay that a Node.js timer supports. Later deadlines re-arm the timer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 export interface ThreadHostOptions {
   readonly now: () => Micros;
-  /** Word `PAUSE_FLAG` stops the loop at its next turn boundary while it is 1. */
+  /** The loop pauses before its next turn while the word `PAUSE_FLAG` is 1. */
   readonly flags: Int32Array;
-  /** A resident threw; nothing in this thread runs after this call. */
+  /** Called when a resident throws. No further turns run in this thread. */
   readonly onFailure: (resident: Resident, error: unknown) => void;
 }
 
@@ -42,12 +43,12 @@ export class ThreadHost {
     this.#options = options;
   }
 
-  /** The router needs `wake`, and the host the router. */
+  /** Sets the router after construction, because the router and the host refer to each other. */
   use(router: ThreadRouter): void {
     this.#router = router;
   }
 
-  /** Takes a resident in; `start` runs as its first turn. */
+  /** Adds a resident, and runs `start` as its first turn. */
   add(resident: Resident, start: () => void): void {
     this.#residents.add(resident);
     this.guard(resident, start);
@@ -59,35 +60,35 @@ export class ThreadHost {
     this.#ready.delete(resident);
   }
 
-  /** The router has put something into a resident's mailbox; `arrived` or the loop follows. */
+  /** Marks a resident as having input. Its turn runs in `arrived` or in the next loop iteration. */
   ready(resident: Resident): void {
     this.#ready.add(resident);
   }
 
-  /** A resident wants a turn that no message brings: after what has arrived had its chance. */
+  /** Schedules a turn for a resident, after pending I/O has been handled. */
   soon(resident: Resident): void {
     this.#ready.add(resident);
     this.wake();
   }
 
-  /** What has arrived is all in the mailboxes: the turns run now, not after another poll. */
+  /** Called when all received messages are in mailboxes. Runs the turns without another poll. */
   arrived(): void {
     if (this.#ready.size > 0) this.#run();
   }
 
-  /** The loop has something to do that no message brought. */
+  /** Schedules a loop iteration. */
   wake(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     setImmediate(this.#run);
   }
 
-  /** Something of a resident is due then. */
+  /** Ensures that the loop runs no later than `deadline`. */
   alarm(deadline: Micros): void {
     if (this.#timerDeadline === undefined || deadline < this.#timerDeadline) this.wake();
   }
 
-  /** No turn runs any more. */
+  /** Stops the loop permanently. */
   halt(): void {
     this.#isDead = true;
     clearTimeout(this.#timer);
@@ -114,7 +115,7 @@ export class ThreadHost {
     this.#arm();
   };
 
-  /** Runs some work of a resident; what it throws is the resident's failure. */
+  /** Runs work on behalf of a resident. An exception counts as that resident's failure. */
   guard(resident: Resident, work: () => void): void {
     if (this.#isDead) return;
     try {
@@ -125,7 +126,7 @@ export class ThreadHost {
     }
   }
 
-  /** Stands still while the pause flag is up: the whole thread, timers included. */
+  /** Blocks the whole thread, including its timers, while the pause flag is set. */
   #pausePoint(): void {
     const { flags } = this.#options;
     while (Atomics.load(flags, PAUSE_FLAG) === 1) Atomics.wait(flags, PAUSE_FLAG, 1);
@@ -137,7 +138,7 @@ export class ThreadHost {
       const deadline = resident.nextDeadline();
       if (deadline !== undefined && (next === undefined || deadline < next)) next = deadline;
     }
-    // A timer that fires early finds nothing due and re-arms: only a nearer deadline costs a timer.
+    // Reset the timer only for an earlier deadline. If it fires too early, it is simply re-armed.
     if (next === undefined || next === Number.POSITIVE_INFINITY) return;
     if (this.#timerDeadline !== undefined && this.#timerDeadline <= next) return;
     clearTimeout(this.#timer);

@@ -1,7 +1,7 @@
 /**
- * What a thread does for those who observe the system: its events gather in a ring, which goes to
- * the main thread when that has taken the one before, and not more often than every so many
- * milliseconds. So observing never blocks a message, and its cost has a bound.
+ * Collects a thread's trace events in a fixed-size ring buffer. The buffer is sent to the main
+ * thread at most once per `SHIP_INTERVAL_MS`, and only after the previous batch was received.
+ * Observing therefore never blocks a message, and its cost is bounded.
  */
 
 import type { Address, Micros, Outgoing } from '../../actors/ports.js';
@@ -12,10 +12,10 @@ import { ALL_EVENTS, type EventBatch, EventRing, type Interest } from '../trace/
 import type { DropReason, Recorder, StateValue, TraceBody } from '../trace/record.js';
 import type { StateSampler } from './state-sampler.js';
 
-/** Events between two shipments; those beyond are counted (`gap`). */
+/** The maximum number of events per batch. Further events are only counted (`gap`). */
 const RING_EVENTS = 4_096;
 const SHIP_INTERVAL_MS = 100;
-/** Message numbers: the thread's number, and below it how many it has sent. */
+/** A message number is the thread's number times 2^32, plus the thread's message count. */
 const TWO_32 = 2 ** 32;
 
 export interface ThreadObserverOptions {
@@ -24,7 +24,7 @@ export interface ThreadObserverOptions {
   readonly router: ThreadRouter;
   readonly nameOf: (id: number) => Address | undefined;
   readonly ship: (batch: EventBatch) => void;
-  /** Whether the main thread has what was shipped last. */
+  /** Whether the main thread has received the last batch. */
   readonly isTaken: () => boolean;
 }
 
@@ -45,12 +45,12 @@ export class ThreadObserver implements Recorder {
     return this.#ring !== undefined;
   }
 
-  /** What an actor is belongs to what happens. */
+  /** Adds an actor whose state is sampled into the trace. */
   sample(sampler: StateSampler): void {
     this.#samplers.set(sampler.name, sampler);
   }
 
-  /** Whoever is new is told what the actors are. */
+  /** Starts recording. All actors' states are sampled again, for the new observer. */
   start(interest: Interest = ALL_EVENTS): void {
     const { perSlot, payloadBytes } = this.#interest;
     const isSame = perSlot === interest.perSlot && payloadBytes === interest.payloadBytes;
@@ -64,14 +64,14 @@ export class ThreadObserver implements Recorder {
     if (this.#samplers.size > 0) this.#arm();
   }
 
-  /** An actor's statechart has moved. */
+  /** Samples an actor's state after a transition. */
   moved(actor: Address, state: unknown): void {
     const now = this.#options.now();
     const body = this.#samplers.get(actor)?.moved(state, now);
     if (body !== undefined) this.record(now, actor, body);
   }
 
-  /** Ships what is left. */
+  /** Sends the remaining events and stops recording. */
   stop(): void {
     this.flush();
     clearTimeout(this.#timer);
@@ -80,7 +80,7 @@ export class ThreadObserver implements Recorder {
     this.#options.router.observer = undefined;
   }
 
-  /** Ships at once what there is: the last chance of a thread that ends. */
+  /** Sends the buffered events immediately, for example before the thread exits. */
   flush(): void {
     this.#takeSamples((sampler, now) => sampler.last(now));
     if (this.#ring?.isEmpty === false) this.#options.ship(this.#ring.take(this.#options.nameOf));
@@ -91,7 +91,7 @@ export class ThreadObserver implements Recorder {
     this.#arm();
   }
 
-  /** A number for a message that leaves. */
+  /** Allocates the number of an outgoing message. */
   numberOfNext(): number {
     return this.#options.thread * TWO_32 + ++this.#messageCount;
   }

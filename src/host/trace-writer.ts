@@ -1,7 +1,7 @@
 /**
- * Writes what happens in a system on threads as a trace file, while it happens. Such a trace can be
- * read and drawn; it cannot be run again, because no seed fixes the schedule of threads (each
- * actor's recording replays, see `ActorSystemOptions.recording`).
+ * Streams the events of a running system to a trace file. Such a trace can be inspected and
+ * visualized but not re-executed, because thread scheduling is not deterministic. To replay a
+ * single actor, see `ActorSystemOptions.recording`.
  */
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
@@ -12,8 +12,13 @@ import { formatTrace } from '../trace/trace-file.js';
 import type { ActorSystem } from './actor-system.js';
 
 /**
- * Starts to write; call what it returns to end the file. That rejects with `OUTPUT` when the file
- * could not be written.
+ * Starts writing a trace file. Returns a function that finishes the file, and rejects with `OUTPUT`
+ * if the file could not be written.
+ *
+ * @example
+ * const finish = writeTrace(system, 'run.jsonl');
+ * await system.spawn({ name: 'counter', module: './counter.js' });
+ * await finish(); // then: conclave viz --replay run.jsonl
  */
 export function writeTrace(system: ActorSystem, path: string): () => Promise<void> {
   const stream = createWriteStream(path, { mode: PRIVATE_FILE });
@@ -21,7 +26,7 @@ export function writeTrace(system: ActorSystem, path: string): () => Promise<voi
     const message = `the trace '${path}' cannot be written: ${messageOf(cause)}`;
     throw new ConclaveError('OUTPUT', message, { cause });
   });
-  // Whoever ends the file hears of a failure.
+  // The returned function reports the failure.
   written.catch(() => {});
   const [first] = formatTrace(threadsHeader(system), []);
   stream.write(first);
@@ -35,7 +40,7 @@ export function writeTrace(system: ActorSystem, path: string): () => Promise<voi
   };
 }
 
-/** The head of a trace of a system's threads: no seed fixes their schedule. */
+/** The header of a trace that was recorded on real threads. */
 export function threadsHeader({ seed }: ActorSystem): TraceHeader {
   return {
     trace: 'conclave',

@@ -1,30 +1,30 @@
 /**
- * What is asked of the store is looked at where it is asked: the replicas' answer to nonsense, some
- * milliseconds later, would be about bytes.
+ * Validates a clerk's arguments in the calling thread. An error from the replicas would arrive
+ * later, and could only describe the encoded bytes.
  */
 import { ConclaveError } from '../errors.js';
 
-/** Bytes, or a text that stands for its UTF-8 bytes. */
+/** A value to store: bytes, or a string, which is stored as UTF-8. */
 export type Value = Uint8Array | string;
 
-/** A key, or the name of a lock or an election. */
+/** Validates a key, or the name of a lock or an election. */
 export function checkedName(name: string): string {
   if (typeof name === 'string') return wellFormed(name);
   throw new ConclaveError('USAGE', `a key or name must be a string, not ${typeof name}`);
 }
 
-/** Half a character has no bytes of its own: two keys would be one, and a value another one. */
+/** UTF-8 cannot encode a lone surrogate: distinct keys would collide and values would change. */
 function wellFormed(text: string): string {
   if (text.isWellFormed()) return text;
-  throw new ConclaveError('USAGE', 'a text with half a character (a lone surrogate) has no bytes');
+  throw new ConclaveError('USAGE', 'a string with a lone surrogate cannot be encoded as UTF-8');
 }
 
 export function checkedVersion(version: number): number {
   if (Number.isSafeInteger(version) && version >= 0) return version;
-  throw new ConclaveError('USAGE', `a version must be a whole number from 0, not ${version}`);
+  throw new ConclaveError('USAGE', `a version must be a non-negative integer, not ${version}`);
 }
 
-/** In whole microseconds. */
+/** Validates a TTL and converts it to whole microseconds. */
 export function ttlMicrosOf(ttlMs: number): number {
   const micros = Math.round(ttlMs * 1000);
   if (Number.isSafeInteger(micros) && micros > 0) return micros;

@@ -1,7 +1,7 @@
 /**
- * A clerk: the store as its users see it. It finds and remembers the leader, and asks until it is
- * answered; each write takes effect once, however often it was sent. What it cannot know it says:
- * a time-out is never a failure.
+ * The clerk, which is the client of the key/value store. It finds and caches the leader, and
+ * retries each request until it gets a reply. A write takes effect once, however often it is sent.
+ * A timeout does not mean that the write failed: its outcome may be unknown.
  */
 import {
   decodeDeleted,
@@ -24,43 +24,54 @@ import { Lock, type LockContext } from './lock.js';
 import { LockHub, LockSession } from './lock-session.js';
 import { SharedRouter } from './shared-router.js';
 
+/** The options of a clerk. */
 export interface ClerkOptions {
-  /** An operation rejects with `TIMEOUT` after this long; default: it waits as long as it takes. */
+  /** An operation rejects with `TIMEOUT` after this many milliseconds; default: no timeout. */
   readonly timeoutMs?: number;
   /**
-   * How reads are made linearizable; default `index`: the leader makes sure that it leads, by a
-   * round of heartbeats or by its lease. With `log` each read is an entry of the log, and costs
-   * what a write costs; for comparison.
+   * How reads are made linearizable; default `index`. With `index` the leader confirms its
+   * leadership by a heartbeat round or its lease. With `log` each read is a log entry and costs as
+   * much as a write, which is useful in benchmarks.
    */
   readonly reads?: 'index' | 'log';
 }
 
+/** The result of `putIf`. On success, `version` is the key's new version. */
 export type PutIfResult =
   | { readonly ok: true; readonly version: number }
   /**
-   * `version`: the key has another one. `nokey`: there is no such key. `maybe`: it is not known
-   * whether the value was put.
+   * `version`: the key has a different version. `nokey`: the key does not exist. `maybe`: the
+   * outcome is unknown, and the value may have been written.
    */
   | { readonly ok: false; readonly error: 'version' | 'nokey' | 'maybe' };
 
-/** Whom a clerk asks. */
+/** Selects the client that a clerk uses for each key. */
 export interface KeyRouter {
-  /** Who has the key, or the lock of that name. */
+  /** The client of the group or shard that owns this key or lock name. */
   of(key: string): Asker;
   close(): void;
 }
 
-/** What a clerk uses of its store. */
+/** The services that a store provides to its clerks. */
 export interface ClerkHost {
   /** Throws while the store refuses writes that add data. */
   readonly assertCapacity?: () => void;
   readonly locks?: LockHub;
 }
 
+/**
+ * A client of the key/value store. Reads are linearizable, and each write takes effect once, also
+ * across a failover. After a `TIMEOUT`, a write may or may not have taken effect.
+ *
+ * @example
+ * const clerk = store.clerk({ timeoutMs: 5000 });
+ * const version = await clerk.put('k', 'v');
+ * await clerk.putIf('k', 'w', version); // { ok: true, version: version + 1 }
+ */
 export class Clerk {
   /** The clerk closes this router after it has released its locks. */
   readonly #storeRouter: KeyRouter;
-  /** The clerk's view of it, which closes first. */
+  /** This clerk's view of `#storeRouter`. It is closed first. */
   readonly #router: KeyRouter;
   readonly #options: ClerkOptions;
   readonly #assertCapacity: () => void;
@@ -76,7 +87,7 @@ export class Clerk {
     this.#locks = new LockSession(host.locks ?? new LockHub(), () => this.#router.close());
   }
 
-  /** The value as a text, or null. */
+  /** Reads a value as a string. Resolves with null if the key does not exist. */
   get(key: string, options?: RequestOptions): Promise<string | null> {
     return this.#read('get', key, options, (result) => {
       const got = decodeGot(result);
@@ -84,11 +95,12 @@ export class Clerk {
     });
   }
 
+  /** Reads a value as bytes. Resolves with null if the key does not exist. */
   getBytes(key: string, options?: RequestOptions): Promise<Uint8Array | null> {
     return this.#read('getBytes', key, options, (result) => decodeGot(result)?.value ?? null);
   }
 
-  /** The value with its version: how often the key was written since there is one. */
+  /** Reads a value and its version, which is the number of writes since the key was created. */
   getVersioned(
     key: string,
     options?: RequestOptions,
@@ -99,25 +111,25 @@ export class Clerk {
     });
   }
 
-  /** Resolves with the key's new version. */
+  /** Sets a value. Resolves with the key's new version. */
   put(key: string, value: Value, options?: RequestOptions): Promise<number> {
     const command = () => encodePut(checkedName(key), bytesOf(value));
     return this.#grow('put', key, options, command, versionIn);
   }
 
-  /** A missing key is created. Resolves with the key's new version. */
+  /** Appends to a value, creating the key if necessary. Resolves with the key's new version. */
   append(key: string, value: Value, options?: RequestOptions): Promise<number> {
     const command = () => encodeAppend(checkedName(key), bytesOf(value), false);
     return this.#grow('append', key, options, command, versionIn);
   }
 
-  /** Appends, and resolves with the value before, as a text; empty when there was none. */
+  /** Appends to a value. Resolves with the previous value, which is empty for a new key. */
   fetchAppend(key: string, value: Value, options?: RequestOptions): Promise<string> {
     const command = () => encodeAppend(checkedName(key), bytesOf(value), true);
     return this.#grow('fetchAppend', key, options, command, (it) => textOf(decodeFetched(it)));
   }
 
-  /** Puts if the key's version is that one; 0: if there is no such key. */
+  /** Sets a value if the key has `version`. Version 0 requires that the key does not exist. */
   async putIf(
     key: string,
     value: Value,
@@ -133,20 +145,20 @@ export class Clerk {
     throw failure(outcome, 'once');
   }
 
-  /** Whether there was such a key. */
+  /** Deletes a key. Resolves with whether it existed. */
   delete(key: string, options?: RequestOptions): Promise<boolean> {
     const command = () => encodeDelete(checkedName(key));
     return this.#ask('delete', key, options, 'once', command, decodeDeleted);
   }
 
-  /** A lock of that name, with fencing tokens and an end. */
+  /** Returns a handle to the named lock, without acquiring it. */
   lock(name: string): Lock;
   lock(name: string, misplaced?: object): Lock {
     warnOfUnknownOptions('lock', misplaced, {});
     return new Lock(checkedName(name), this.#lockContext(name));
   }
 
-  /** Who leads, among those who campaign under that name. */
+  /** Returns a handle to the named election, without campaigning. */
   election(name: string): Election;
   election(name: string, misplaced?: object): Election {
     warnOfUnknownOptions('election', misplaced, {});
@@ -179,7 +191,7 @@ export class Clerk {
     };
   }
 
-  /** A write that adds data. */
+  /** Sends a write that adds data. It is refused while the disk or memory is nearly full. */
   #grow<T>(
     method: string,
     key: string,
@@ -200,7 +212,7 @@ export class Clerk {
     options: RequestOptions | undefined,
     decode: (result: Uint8Array) => T,
   ): Promise<T> {
-    // A second copy of it in the log changes nothing, so it needs no session.
+    // A read in the log needs no session, because a duplicate changes nothing.
     const kind = this.#options.reads === 'log' ? 'plain' : 'read';
     return this.#ask(method, key, options, kind, () => encodeGet(checkedName(key)), decode);
   }
@@ -224,13 +236,13 @@ export class Clerk {
   }
 }
 
-/** All of it: a mark of the byte order that was put is got, too. */
+/** Decodes UTF-8 and keeps a leading byte order mark, so that `get` returns what was put. */
 function textOf(bytes: Uint8Array): string {
   return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
 }
 
 function versionIn(result: Uint8Array): number {
   const written = decodeWrite(result);
-  if (!written.ok) throw new Error(`a write was answered '${written.error}'`);
+  if (!written.ok) throw new Error(`unexpected result of a write: '${written.error}'`);
   return written.version;
 }

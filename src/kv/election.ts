@@ -1,6 +1,7 @@
 /**
- * Leader election for applications: whoever has the lock leads, and keeps it by renewing it. A
- * leader that cannot renew in time stops leading before anybody else can begin, by its own clock.
+ * Leader election for applications. The candidate that holds the lock is the leader, and renews the
+ * lock in the background. A leader that cannot renew in time steps down by its own clock, before
+ * another candidate can be elected.
  */
 
 import { refuseMisspelt } from '../misspelt.js';
@@ -8,38 +9,54 @@ import type { Asker, RequestOptions } from '../rsm/asker.js';
 import { clearInterval, performance, setInterval, sleep } from '../timers.js';
 import { type HeldLock, Lock, type LockContext } from './lock.js';
 
+/** The options of `Election.campaign`. */
 export interface CampaignOptions {
-  /** What the others are told of the leader, such as its address. */
+  /** The value that other clients see for this leader, such as its address. */
   readonly value: string;
-  /** A leader that is gone is replaced after about so long; default 5 000. */
+  /** A failed leader is replaced after about this many milliseconds; default 5,000. */
   readonly ttlMs?: number;
-  /** Ends the waiting. */
+  /** Aborts the campaign, which then rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal;
 }
 
+/** The leader of an election. */
 export interface Leader {
+  /** The `value` that the leader passed to `campaign`. */
   readonly value: string;
-  /** Larger than that of every leader before: a fencing token. */
+  /** The fencing token, which is larger than that of every earlier leader. */
   readonly token: number;
 }
 
 const TTL_MS = 5_000;
-/** It renews after this share of its time, and stops leading this much before its end. */
+/**
+ * A leader renews after `RENEW_SHARE` of its TTL. It checks its deadline every `MARGIN_SHARE` of
+ * the TTL, and steps down when less than two such intervals remain.
+ */
 const RENEW_SHARE = 1 / 3;
 const MARGIN_SHARE = 1 / 10;
 
-/** A leader renews for as long as its time lasts, whatever its clerk's time-out is. */
+/**
+ * A leader's lock. Its renewals ignore the clerk's timeout, because the TTL already limits them.
+ */
 class LeaderLock extends Lock {
   protected override renewalMs(): undefined {
     return undefined;
   }
 
-  /** Its time counts from the request: after a late answer little of it is certain. */
+  /** The TTL counts from the request, so a grant that arrives late is renewed before it is used. */
   protected override async granted(held: HeldLock, ttlMs: number): Promise<HeldLock | undefined> {
     return msToRenewal(held, ttlMs) > 0 || (await held.renew()) ? held : undefined;
   }
 }
 
+/**
+ * A named leader election. Candidates become leader in the order in which they campaign.
+ *
+ * @example
+ * const election = clerk.election('scheduler');
+ * const leadership = await election.campaign({ value: 'host-1' });
+ * await election.leader(); // { value: 'host-1', token: leadership.token }
+ */
 export class Election {
   readonly #lock: Lock;
   readonly #client: Asker;
@@ -49,7 +66,7 @@ export class Election {
     this.#client = context.client;
   }
 
-  /** Waits until it leads. */
+  /** Waits until this candidate becomes the leader. */
   async campaign(options: CampaignOptions): Promise<Leadership> {
     refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
     const { value, ttlMs = TTL_MS, signal } = options;
@@ -57,13 +74,21 @@ export class Election {
     return new Leadership(held, value, ttlMs, this.#client);
   }
 
-  /** Who leads now; null when nobody does. */
+  /** The current leader, or null if there is none. */
   async leader(options?: RequestOptions): Promise<Leader | null> {
     const holder = await this.#lock.holder(options);
     return holder && { value: holder.owner, token: holder.token };
   }
 }
 
+/**
+ * A candidate's period as leader. It is renewed in the background until it is resigned or lost.
+ *
+ * @example
+ * const leadership = await clerk.election('scheduler').campaign({ value: 'host-1' });
+ * leadership.signal.addEventListener('abort', () => console.log('no longer the leader'));
+ * await leadership.resign();
+ */
 export class Leadership implements Leader {
   readonly value: string;
   readonly token: number;
@@ -71,7 +96,7 @@ export class Leadership implements Leader {
   readonly #ttlMs: number;
   readonly #end = new AbortController();
 
-  /** It ends when `client` closes. */
+  /** The leadership ends when `client` closes. */
   constructor(held: HeldLock, value: string, ttlMs: number, client?: Pick<Asker, 'onClose'>) {
     this.value = value;
     this.token = held.token;
@@ -82,13 +107,13 @@ export class Leadership implements Leader {
     void this.#keep();
   }
 
-  /** By the clock, not by the last timer: the thread may have stood still since. */
+  /** Whether this candidate still leads. Reads the clock, since a stalled thread misses timers. */
   get isLeading(): boolean {
     this.#check();
     return !this.#end.signal.aborted;
   }
 
-  /** Aborted when it leads no more, for whatever reason. */
+  /** Aborted when the leadership ends. `signal.reason` says why. */
   get signal(): AbortSignal {
     return this.#end.signal;
   }
@@ -107,21 +132,24 @@ export class Leadership implements Leader {
       if (!this.isLeading) return;
       const isHeld = await this.#held.renew(this.#ttlMs).catch(() => false);
       if (!isHeld) this.#stop('its lock was lost');
-      // A renewal that came too late would keep the office for nobody.
+      // The renewal succeeded after this leader stepped down. Free the lock for the next one.
       else if (!this.isLeading) await this.#held.release().catch(() => false);
     }
   }
 
-  /** No answer to a renewal: the time that is certain is nearly over. */
+  /** Steps down if the lock is about to expire without a confirmed renewal. */
   #check(): void {
     const marginMs = 2 * this.#ttlMs * MARGIN_SHARE;
-    if (performance.now() + marginMs > this.#held.untilMs) this.#stop('no renewal came in time');
+    if (performance.now() + marginMs > this.#held.untilMs)
+      this.#stop('its lock was not renewed in time');
   }
 
-  /** The reason is an `AbortError`, as that of any signal. */
+  /** Ends the leadership. The signal's reason is an `AbortError`, as is conventional. */
   #stop(why: string): void {
     if (this.#end.signal.aborted) return;
-    this.#end.abort(new DOMException(`'${this.value}' leads no more: ${why}`, 'AbortError'));
+    this.#end.abort(
+      new DOMException(`'${this.value}' is no longer the leader: ${why}`, 'AbortError'),
+    );
   }
 }
 

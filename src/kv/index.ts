@@ -1,10 +1,11 @@
 /**
- * `conclave/kv`: the key/value store, and state machines of your own, replicated.
+ * `conclave/kv`: the replicated key/value store, and replication of your own state machines.
  *
- *     const store = await startStore({ replicas: 3, dataDir: 'store-data' });
- *     const clerk = store.clerk();
- *     await clerk.append('k', 'v');
- *     const { token } = await clerk.lock('job').acquire({ ttlMs: 5000 });
+ * @example
+ * const store = await startStore({ replicas: 3, dataDir: 'store-data' });
+ * const clerk = store.clerk();
+ * await clerk.append('k', 'v');
+ * const { token } = await clerk.lock('job').acquire({ ttlMs: 5000 });
  */
 export type { Holder } from '../../actors/kv/commands.js';
 export type { ApplyContext, ReadContext } from '../../actors/rsm/state-machine.js';

@@ -1,17 +1,17 @@
-/** Which client of a store a key is asked of. */
+/** Routes each key to the client of the group or shard that owns it. */
 import { shardOf, slotOf } from '../../actors/redis/slots.js';
 import type { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import type { ShardEndpoint } from '../shards/shard-endpoint.js';
 import type { KeyRouter } from './clerk.js';
 
-/** One group has all keys. */
+/** The router of an unsharded store, where one group has all keys. */
 export function groupRouter(client: RsmEndpoint): KeyRouter {
   return { of: () => client, close: () => client.close() };
 }
 
 /**
- * A key's shard is that of its slot in Redis Cluster: what stands between braces in keys keeps them
- * together.
+ * The router of a sharded store. A key's shard follows from its Redis Cluster hash slot, so keys
+ * with the same hash tag (`{tag}`) are in the same shard.
  */
 export function shardRouter(client: ShardEndpoint, shards: number): KeyRouter {
   return {

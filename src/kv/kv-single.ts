@@ -1,4 +1,4 @@
-/** The single key/value server: the same state machine, without replicas. */
+/** The unreplicated key/value server. It runs the same state machine without Raft. */
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import { LockNotifier } from '../../actors/kv/lock-notifier.js';
 import { singleActor, singlePorts } from '../../actors/rsm/single-actor.js';

@@ -15,14 +15,14 @@ const OF_CLIENTS = new WeakMap<Asker, LateTries>();
 export class LateTries {
   readonly #byName = new Map<string, Late>();
 
-  /** Those of all locks that ask this client. */
+  /** The abandoned attempts of all locks that use this client. */
   static of(client: Asker): LateTries {
     const tries = OF_CLIENTS.get(client) ?? new LateTries();
     OF_CLIENTS.set(client, tries);
     return tries;
   }
 
-  /** One is under way until `givenBack` settles. If that fails, the lock ends with its time. */
+  /** Tracks an attempt until `givenBack` settles. If that fails, the lock expires by its TTL. */
   add(name: string, givenBack: Promise<unknown>): void {
     const late = this.#byName.get(name) ?? { count: 0, waiters: new Set() };
     this.#byName.set(name, late);
@@ -35,7 +35,7 @@ export class LateTries {
     givenBack.then(over, over);
   }
 
-  /** Calls `then` as soon as none is under way, perhaps at once. Returns what ends the waiting. */
+  /** Calls `then` once no attempt is pending, possibly at once. Returns a function that cancels. */
   whenNone(name: string, then: () => void): () => void {
     const waiters = this.#byName.get(name)?.waiters;
     if (waiters === undefined) then();

@@ -38,7 +38,7 @@ export interface AttemptOptions<Held> {
   /** For the whole attempt. One that does not wait has exactly this long for its answer. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** The client below the clerk. It stays open while the clerk closes. */
+  /** The store's client, which stays open while the clerk closes. */
   readonly client: Asker;
   readonly session: LockSession;
   /** Makes the caller's handle of a grant. Undefined: the lock has been lost again. */
@@ -164,7 +164,7 @@ export class LockAttempt<Held> implements LockClaim {
     clearTimeout(this.#timer);
     if (leftMs > TIMEOUT_MS_MAX) return;
     this.#timer = setTimeout(() => {
-      this.#cancel(new ConclaveError('TIMEOUT', `no answer came in time; '${name}' is not held`));
+      this.#cancel(new ConclaveError('TIMEOUT', `the request timed out; '${name}' is not held`));
     }, leftMs);
   }
 

@@ -8,19 +8,19 @@ import { performance, sleep } from '../timers.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
 const RELEASE_MS_MAX = 2_000;
-/** Expired locks are not looked for among fewer entries than this. */
+/** The set of claims is not pruned of expired locks while it is smaller than this. */
 const PRUNE_SIZE_MIN = 64;
 const ENDPOINT = 'lock-waiters';
 
 /** A held lock, or a pending attempt to get one. */
 export interface LockClaim {
-  /** After this time, by `performance.now()`, there is nothing left to give up. */
+  /** When the claim expires, by `performance.now()`. After that it needs no release. */
   readonly untilMs: number;
-  /** Gives it up. Resolves when the store has confirmed that, or the request has failed. */
+  /** Releases the claim. Resolves when the store has confirmed that, or the request has failed. */
   abandon(): Promise<unknown>;
 }
 
-/** What the clerks of one store share. */
+/** The lock state that all clerks of one store share. */
 export class LockHub {
   /** The sessions that have claims. */
   readonly sessions = new Set<LockSession>();

@@ -20,39 +20,40 @@ import { ttlMicrosOf } from './arguments.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
+/** The options of `Lock.acquire` and `Lock.tryAcquire`. */
 export interface AcquireOptions {
-  /** It ends by itself after that, unless it is renewed; default 10 000. */
+  /** The lock expires after this many milliseconds unless it is renewed; default 10,000. */
   readonly ttlMs?: number;
-  /** Rejects with `TIMEOUT` when it is not free, or nobody answers, for so long; default: waits. */
+  /** Rejects with `TIMEOUT` if the lock is not granted in time; by default `acquire` waits. */
   readonly timeoutMs?: number;
-  /** Rejects with `INTERRUPTED` when it is aborted. */
+  /** Aborts the attempt, which then rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** What others are told of the holder; default: a name drawn for this lock. */
+  /** The name that other clients see as the holder; default: a random UUID for each `Lock`. */
   readonly owner?: string;
   /** False: the lock outlives its clerk and store, until its TTL ends; default true. */
   readonly releaseOnClose?: boolean;
 }
 
-/** A lock that is held, as far as its holder knows. */
+/** A granted lock. It can expire without notice, so check `untilMs` or use the fencing token. */
 export interface HeldLock {
-  /** Larger than that of every holder before: the fencing token. */
+  /** The fencing token, which is larger than that of every earlier holder. */
   readonly token: number;
-  /** By the holder's own clock (`performance.now()`); by the log's time it is a little later. */
+  /** The lock is held at least until this time, by the holder's `performance.now()`. */
   readonly untilMs: number;
-  /** Has it for so long from now on. False: it has been lost. */
+  /** Extends the lock to at least `ttlMs` from now. Resolves with false if it has been lost. */
   renew(ttlMs?: number, options?: RequestOptions): Promise<boolean>;
-  /** False: it had been lost. */
+  /** Releases the lock. Resolves with false if it had already been lost. */
   release(options?: RequestOptions): Promise<boolean>;
 }
 
-/** What a lock uses of its clerk. */
+/** The services that a clerk provides to its locks. */
 export interface LockContext {
   /** The clerk's client for this lock. Its requests reject once the clerk closes. */
   readonly client: Asker;
-  /** The client below it, which releases locks while the clerk closes. */
+  /** The store's client, which stays open to release locks while the clerk closes. */
   readonly storeClient: Asker;
   readonly session: LockSession;
-  /** For calls that do not wait for the lock. */
+  /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -61,6 +62,14 @@ const TTL_MS = 10_000;
 const GUARANTEED_SHARE = 0.999;
 const OPTIONS = { ttlMs: 0, timeoutMs: 0, signal: 0, owner: 0, releaseOnClose: 0 };
 
+/**
+ * A named lock with a TTL, fencing tokens and a first-come, first-served queue.
+ *
+ * @example
+ * const held = await clerk.lock('job').acquire({ ttlMs: 5000 });
+ * console.log(held.token); // pass it to the resource that the lock protects
+ * await held.release();
+ */
 export class Lock {
   readonly name: string;
   readonly #context: LockContext;
@@ -90,12 +99,12 @@ export class Lock {
     return await client.result('read', encodeHolder(this.name), decodeHolder, ...limits);
   }
 
-  /** How long a renewal waits for its answer. Undefined: as long as it takes. */
+  /** The timeout of a renewal, or undefined for none. */
   protected renewalMs(): number | undefined {
     return this.#context.timeoutMs;
   }
 
-  /** What an attempt returns when the store has granted the lock. Undefined: it is lost again. */
+  /** Called with each grant. Returns the caller's result, or undefined if the lock is lost. */
   protected granted(held: HeldLock, _ttlMs: number): Promise<HeldLock | undefined> | HeldLock {
     return held;
   }

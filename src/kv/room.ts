@@ -1,6 +1,6 @@
 /**
- * What a store does before its memory, or the disk of its data, is full: its clerks are refused
- * what adds data, and go on reading and deleting.
+ * Protects a store from filling its memory or its data disk. Near either limit, clerks' writes that
+ * add data are refused. Reads and deletes continue.
  */
 import { ConclaveError } from '../errors.js';
 import { adviceOn, type DiskSpace, isShort } from '../rsm/disk-space.js';
@@ -9,19 +9,19 @@ import { MemoryWatch, type MemoryWatchOptions } from '../rsm/memory-watch.js';
 import { SpaceWatch } from '../rsm/space-watch.js';
 
 export interface RoomOptions {
-  /** Undefined: the data is on no disk. */
+  /** Reads the free disk space. Undefined if the store has no data directory. */
   readonly read: (() => Promise<DiskSpace>) | undefined;
-  /** Has the replicas let go of what was deleted. */
+  /** Makes the replicas write snapshots, which frees the disk space of deleted data. */
   readonly compact: () => Promise<void>;
   readonly memory: Pick<MemoryWatchOptions, 'maxBytes' | 'groups' | 'channel'>;
-  /** Hears when the room begins to be short, and when there is enough again. */
+  /** Called with a message when space runs low, and when there is enough again. */
   readonly tell: (message: string) => void;
 }
 
 export class Room {
   readonly #disk: SpaceWatch | undefined;
   readonly #memory: MemoryWatch;
-  /** While there is too little of it. */
+  /** The error messages for refused writes. Each is undefined while there is enough space. */
   #diskAdvice: string | undefined;
   #memoryAdvice: string | undefined;
 
@@ -42,7 +42,7 @@ export class Room {
     this.#disk = new SpaceWatch({ read, tell: () => {}, turned, compact });
   }
 
-  /** Throws `MEMORY_FULL` or `DISK_FULL` while nothing may be added. */
+  /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
   readonly assert = (): void => {
     if (this.#memoryAdvice !== undefined) {
       throw new ConclaveError('MEMORY_FULL', this.#memoryAdvice);
@@ -50,7 +50,7 @@ export class Room {
     if (this.#diskAdvice !== undefined) throw new ConclaveError('DISK_FULL', this.#diskAdvice);
   };
 
-  /** What is known of the replicas' memory. */
+  /** The monitor of the replicas' memory use. */
   get memory(): MemoryWatch {
     return this.#memory;
   }

@@ -1,12 +1,12 @@
 /**
- * What the clerks of a store have in common: one client, so that what they ask at the same moment
- * travels as one batch, and is one entry of the log. Each clerk ends for itself.
+ * Lets the clerks of a store share one client, so that their concurrent requests form one batch and
+ * one log entry. Each clerk can still be closed separately.
  */
 import type { Done, Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { Asker, type Pending } from '../rsm/asker.js';
 import type { KeyRouter } from './clerk.js';
 
-/** One clerk's part of what it shares. */
+/** One clerk's view of the shared router. */
 export class SharedRouter implements KeyRouter {
   readonly #router: KeyRouter;
   readonly #askers = new Map<Asker, OwnAsker>();
@@ -27,7 +27,7 @@ export class SharedRouter implements KeyRouter {
     return own;
   }
 
-  /** What this clerk has under way is told `closed`; others do not notice. */
+  /** Fails this clerk's pending requests with `closed`. Other clerks are not affected. */
   close(): void {
     this.#isClosed = true;
     for (const asker of this.#askers.values()) asker.close();
@@ -74,7 +74,7 @@ class OwnAsker extends Asker {
     if (!request.isOver) this.#shared.giveUp(request);
   }
 
-  /** When this clerk closes, or the store. */
+  /** Calls the listener when this clerk or the store closes. */
   override onClose(listener: () => void): () => void {
     const ends = [super.onClose(listener), this.#shared.onClose(listener)];
     return () => {

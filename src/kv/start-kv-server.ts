@@ -1,6 +1,6 @@
 /**
- * `startKvServer()`: the key/value server on one machine, in memory, behind the same clerks as the
- * replicated store: the server of the labs' second lab.
+ * `startKvServer()`: an unreplicated, in-memory key/value server, as in lab 2. It has the same
+ * clerks as the replicated store.
  */
 
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
@@ -19,13 +19,22 @@ import { LockHub } from './lock-session.js';
 const SERVER = 'kv-server';
 const MODULE = new URL('./kv-single.js', import.meta.url);
 
+/** The options of `startKvServer`. */
 export interface KvServerOptions {
-  /** Between the server and its clerks. */
+  /** The simulated network between the server and its clerks. */
   readonly network?: ActorSystemOptions['network'];
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
   readonly signal?: AbortSignal;
 }
 
+/**
+ * Starts an unreplicated key/value server on a worker thread. Its data is in memory only.
+ *
+ * @example
+ * const server = await startKvServer();
+ * await server.clerk().put('k', 'v');
+ * await server.close();
+ */
 export async function startKvServer(options: KvServerOptions = {}): Promise<KvServer> {
   warnOfUnknownOptions('startKvServer', options, { network: 0, signal: 0 });
   return abortableStart('startKvServer', signalOf(options), () => start(options));
@@ -40,6 +49,15 @@ async function start({ network }: KvServerOptions): Promise<KvServer> {
   return new KvServer(system, sessionTtlMicros);
 }
 
+/**
+ * A running unreplicated key/value server.
+ *
+ * @example
+ * const server = await startKvServer();
+ * server.network.preset('lossy'); // clerks retry, and each write still takes effect once
+ * await server.clerk().append('k', 'v');
+ * await server.close();
+ */
 export class KvServer {
   readonly #system: ActorSystem;
   readonly #sessionTtlMicros: number;
@@ -57,7 +75,7 @@ export class KvServer {
     return this.#system.network;
   }
 
-  /** A clerk with an endpoint of its own, in this thread. */
+  /** Creates a clerk in this thread, with its own network endpoint. */
   clerk(options: ClerkOptions = {}): Clerk {
     warnOfUnknownOptions('clerk', options, { timeoutMs: 0, reads: 0 });
     const endpoint = this.#system.endpoint(`clerk-${this.#clerks.length + 1}`);
@@ -69,6 +87,7 @@ export class KvServer {
     return clerk;
   }
 
+  /** Closes the clerks and stops the server. Its data is lost. */
   async close(): Promise<void> {
     await Promise.all(this.#clerks.map((clerk) => clerk.close()));
     await this.#system.close();

@@ -33,26 +33,27 @@ import { Room } from './room.js';
 const REPLICA = { module: new URL('./kv-replica.js', import.meta.url), content: 'kv' };
 const CONTENT = { name: 'kv', module: new URL('./kv-group.js', import.meta.url) };
 
+/** The options of `startStore`. */
 export interface StoreOptions
   extends Omit<ReplicaGroupOptions, 'replicas'>,
     MemoryOptions,
     JoinOptions {
   /**
-   * How many groups of replicas share the shards; more can join later. Without `groups` and
-   * `shards` one group has everything, which is the fastest while one is enough.
+   * The initial number of replica groups; more can join later. Without `groups` and `shards` the
+   * store is one unsharded group, which is fastest as long as one group can handle the load.
    */
   readonly groups?: number;
-  /** The replicas of each group; default 3. Without shards it may be their names. */
+  /** The number of replicas in each group; default 3. An unsharded store also accepts names. */
   readonly replicas?: number | readonly string[];
-  /** Parts of the keys, each of which moves as a whole; default 16. It never changes. */
+  /** The number of shards; default 16. It cannot be changed after the store is created. */
   readonly shards?: number;
   /**
-   * Groups report their load this often, and the busiest shards move by themselves; default:
-   * shards move only by an order, or because groups join or leave.
+   * The interval at which groups report their load, so that busy shards move automatically;
+   * default: no load balancing.
    */
   readonly balanceMs?: number;
   /**
-   * Tells the free space, about once a second: while there is too little, writes that add data
+   * Reads the free disk space, about once a second. While there is too little, writes that add data
    * reject with `DISK_FULL`. Default: the file system of `dataDir`.
    */
   readonly diskSpace?: () => Promise<DiskSpace>;
@@ -75,9 +76,15 @@ const OPTIONS: NamesOf<StoreOptions> = {
 const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0 };
 
 /**
- * Starts the store and resolves when it accepts writes; a single group, when all its replicas have
- * booted. A data directory is opened as it was made. Rejects with `USAGE`, also when the directory
- * has another layout, and with what `RaftCluster.start` rejects with.
+ * Starts a replicated key/value store. Resolves when it accepts writes or, for an unsharded store,
+ * when its replicas have booted. An existing data directory keeps its layout. Rejects with `USAGE`
+ * for invalid options or options that contradict that layout, and with the errors of
+ * `RaftCluster.start`.
+ *
+ * @example
+ * const store = await startStore({ replicas: 3, dataDir: './store-data' });
+ * await store.clerk().put('k', 'v');
+ * await store.close();
  */
 export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
   refuseMisspelt('startStore', options, OPTIONS);
@@ -98,7 +105,7 @@ async function start(options: StoreOptions): Promise<KvStore> {
     return new KvStore(oneGroup(group), bounded);
   }
   if (replicas !== undefined && typeof replicas !== 'number') {
-    throw usage('replicas of groups are not named; say how many');
+    throw usage('in a sharded store, replicas must be a number, not a list of names');
   }
   const sizes = {
     ...(shards !== undefined && { shards }),
@@ -120,19 +127,20 @@ async function start(options: StoreOptions): Promise<KvStore> {
   return store;
 }
 
+/** The options of `KvStore.clerk`. */
 export interface StoreClerkOptions extends ClerkOptions {
   /**
-   * The clerk is alone at its end of the network (`client-1`, `client-2`, …), where
-   * `store.network` can cut off it and nobody else. Its operations travel by themselves, so many
-   * such clerks are slower. Default false.
+   * Gives the clerk its own network endpoint (`client-1`, `client-2`, …), so that `store.network`
+   * can disconnect it alone. Its requests are not batched with those of other clerks, so many such
+   * clerks are slower. Default false.
    */
   readonly ownEndpoint?: boolean;
 }
 
-/** What a store runs on. */
+/** The replicas behind a store: one group, or a sharded system. */
 interface StoreSystem {
   readonly nodes: readonly string[];
-  /** The replicas that have the data. */
+  /** The names of this server's data replicas, by group. */
   readonly groups: readonly (readonly string[])[];
   readonly system: ActorSystem;
   readonly network: Network;
@@ -142,9 +150,9 @@ interface StoreSystem {
   leader(gid?: number): Promise<string>;
   kill(node: string | PromiseLike<string>): Promise<void>;
   restart(node: string | PromiseLike<string>): Promise<void>;
-  /** It is looked after from now on. */
+  /** Receives the store's memory monitor, once that exists. */
   watched?(memory: MemoryWatch): void;
-  /** Snapshots of all replicas, one after the other. */
+  /** Makes all replicas write snapshots, one after the other. */
   compact(): Promise<void>;
   close(): Promise<void>;
 }
@@ -157,7 +165,7 @@ function oneGroup(group: ReplicaGroup): StoreSystem {
     network: group.network,
     isOutOfRoom: group.isOutOfRoom,
     admin: () => {
-      throw usage('this store is one group without shards: start it with groups: 1, or more');
+      throw usage('admin() needs a sharded store: start the store with groups: 1 or more');
     },
     router: () => groupRouter(group.client()),
     leader: (gid = 1) => {
@@ -202,11 +210,20 @@ function sharded(system: ShardedSystem): StoreSystem {
   };
 }
 
+/**
+ * A running replicated key/value store. It creates clerks and controls its replicas.
+ *
+ * @example
+ * const store = await startStore({ replicas: 3 });
+ * await store.kill(store.leader()); // the other two replicas elect a new leader
+ * await store.clerk().put('k', 'v');
+ * await store.close();
+ */
 export class KvStore {
   readonly #system: StoreSystem;
   /** One for each clerk that has an endpoint of its own. */
   readonly #routers: KeyRouter[] = [];
-  /** The router of all others. */
+  /** The router that all other clerks share. */
   #shared: KeyRouter | undefined;
   readonly #room: Room;
   readonly #locks: LockHub;
@@ -235,17 +252,17 @@ export class KvStore {
     system.watched?.(this.#room.memory);
   }
 
-  /** The names of the replicas; with shards, the controller's too. */
+  /** The names of the replicas. In a sharded store they include the controller's replicas. */
   get nodes(): readonly string[] {
     return this.#system.nodes;
   }
 
-  /** All links, of replicas and clerks. */
+  /** The network between the replicas and clerks, for fault injection and counters. */
   get network(): Network {
     return this.#system.network;
   }
 
-  /** A clerk in this thread; they cost little, and share one endpoint on the network. */
+  /** Creates a clerk in this thread. Clerks are cheap, and by default share one endpoint. */
   clerk(options: StoreClerkOptions = {}): Clerk {
     refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
     const { ownEndpoint = false, ...rest } = options;
@@ -261,15 +278,15 @@ export class KvStore {
   }
 
   /**
-   * Groups that join and leave, shards that move, replicas that come and go, while the store
-   * serves. Throws `USAGE` when the store was started without `groups` and `shards`.
+   * Returns the API that changes groups, shards, replicas and servers while the store is serving.
+   * Throws `USAGE` if the store is not sharded.
    */
   admin(options: AdminOptions = {}): ShardAdmin {
     warnOfUnknownOptions('admin', options, ADMIN_OPTIONS);
     return this.#system.admin(options);
   }
 
-  /** Who leads a group; default: the first. 0: the controller of the shards. */
+  /** The name of a group's leader, by default the first group's. Group 0 is the controller. */
   leader(options?: Abortable): Promise<string>;
   leader(gid: number | undefined, options?: Abortable): Promise<string>;
   leader(first?: number | Abortable, second?: Abortable): Promise<string> {
@@ -277,12 +294,12 @@ export class KvStore {
     return abortableCall('leader', options, () => this.#system.leader(gid));
   }
 
-  /** Ends a replica's thread at any instant. `kill(leader())` will do. */
+  /** Terminates a replica's thread at once. Accepts a promise, as in `kill(leader())`. */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return abortableOn('kill', node, options, (name) => this.#system.kill(name));
   }
 
-  /** A new life with the disk of the last. */
+  /** Restarts a replica from its data on disk. Requires `dataDir`. */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return abortableOn('restart', node, options, (name) => this.#system.restart(name));
   }

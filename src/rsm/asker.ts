@@ -1,4 +1,4 @@
-/** Promises, time-outs and errors around whoever asks a replicated state machine. */
+/** The base class of replicated state machine clients. It adds promises, timeouts and errors. */
 
 import type { Done, Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { COMMAND_BYTES_MAX } from '../../actors/rsm/wire.js';
@@ -8,7 +8,7 @@ import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
 import { warnOfUnknownOptions } from '../misspelt.js';
 import { queueMicrotask } from '../timers.js';
 
-/** Node's longest timer. */
+/** The longest delay that a Node.js timer supports. */
 export const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /** The options of one request. */
@@ -30,9 +30,9 @@ export function limitsOf(
   return [options?.timeoutMs ?? timeoutMs, signalOf(options)];
 }
 
-/** A request that was made, as its asker sees it. */
+/** A handle to a submitted request. */
 export interface Pending {
-  /** It has had its outcome. */
+  /** The request has completed, successfully or not. */
   readonly isOver: boolean;
 }
 
@@ -45,13 +45,14 @@ export abstract class Asker<P extends Pending = Pending> {
     this.#loop = loop;
   }
 
-  /** As `ask`, without a promise: `done` is called once, and `giveUp` ends the waiting. */
+  /** The callback form of `ask`. `done` is called exactly once. `giveUp` cancels the wait. */
   abstract request(kind: RequestKind, bytes: Uint8Array, done: Done): P;
   abstract giveUp(request: P): void;
 
   /**
-   * Resolves when it is answered, or with a `timeout` after that long; without one it waits for as
-   * long as it takes. Rejects with `INTERRUPTED` when the signal is aborted.
+   * Resolves with the request's outcome, which is `timeout` if no reply arrives within `timeoutMs`.
+   * Without `timeoutMs` it waits indefinitely. Rejects with `INTERRUPTED` when the signal is
+   * aborted.
    */
   ask(
     kind: RequestKind,
@@ -77,8 +78,8 @@ export abstract class Asker<P extends Pending = Pending> {
   }
 
   /**
-   * Resolves with what `decode` makes of the result. Rejects with what it throws, or with
-   * `TIMEOUT`, `INTERRUPTED` or `CLOSED`, and says whether it may have taken effect.
+   * Resolves with the decoded result. Rejects with the error of `decode`, or with `TIMEOUT`,
+   * `INTERRUPTED` or `CLOSED`. The message says whether a write may have taken effect.
    */
   result<T>(
     kind: RequestKind,
@@ -108,28 +109,28 @@ export abstract class Asker<P extends Pending = Pending> {
     });
   }
 
-  /** For who has timers of its own between its requests. Returns what ends the listening. */
+  /** Calls the listener when the client closes. Returns a function that unsubscribes. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener);
     if (this.#hasTold) queueMicrotask(() => this.tellClosed());
     return () => this.#closeListeners.delete(listener);
   }
 
-  /** By whoever closes its client. */
+  /** Notifies the close listeners. A subclass calls this when it closes. */
   tellClosed(): void {
     this.#hasTold = true;
     for (const listener of this.#closeListeners) listener();
     this.#closeListeners.clear();
   }
 
-  /** As `request`, with a time-out: by a timer of its own, for a client without deadlines. */
+  /** Like `request`, with a timeout. This default implementation sets one timer per request. */
   requestWithin(
     kind: RequestKind,
     bytes: Uint8Array,
     timeoutMs: number | undefined,
     done: Done,
   ): P {
-    // A longer timer of Node fires at once.
+    // Node.js would fire a longer timer immediately.
     if (timeoutMs === undefined || timeoutMs > TIMEOUT_MS_MAX) {
       return this.request(kind, bytes, done);
     }
@@ -147,9 +148,9 @@ type Failure = Extract<Outcome, { ok: false }>;
 
 const REASONS: Readonly<Record<Failure['error'], string>> = {
   timeout: 'no answer came in time',
-  expired: 'its session was forgotten before it was answered',
+  expired: 'the session expired before the request was answered',
   closed: 'the client was closed',
-  tooLarge: `it has more than ${COMMAND_BYTES_MAX} bytes`,
+  tooLarge: `the request is larger than ${COMMAND_BYTES_MAX} bytes`,
 };
 
 const CODES: Readonly<Record<Failure['error'], ErrorCode>> = {
@@ -159,7 +160,7 @@ const CODES: Readonly<Record<Failure['error'], ErrorCode>> = {
   tooLarge: 'INPUT',
 };
 
-/** The error of an outcome that is none. */
+/** Converts a failed outcome to an error. */
 export function failure(outcome: Failure, kind: RequestKind): ConclaveError {
   return new ConclaveError(CODES[outcome.error], withEffect(REASONS[outcome.error], outcome, kind));
 }

@@ -1,6 +1,6 @@
 /**
- * How the clients of a thread ask on the network: each request ends once, by its reply or by what
- * says that none will come, and is waited for as long as answers take there.
+ * Sends the network requests of a thread's clients. Each request completes exactly once, with a
+ * reply or with `noReply`. The timeout adapts to the observed latency.
  */
 import { Patience } from '../../actors/rsm/patience.js';
 import type { Call } from '../../actors/rsm/requests.js';
@@ -9,17 +9,17 @@ import type { Endpoint } from '../host/endpoint.js';
 
 export interface CallOptions {
   /**
-   * A request on the network is given up after that, and made again; default 2 000. Where answers
-   * take longer it is waited for longer.
+   * The initial timeout after which a request is retried; default 2,000. It grows when replies take
+   * longer.
    */
   readonly requestTimeoutMs?: number;
-  /** Nobody answers there: it is not waited for. */
+  /** Whether a node is known to be down. Requests to such a node fail without waiting. */
   readonly isDead?: (node: string) => boolean;
-  /** Default: this thread's. */
+  /** Default: the event loop of this thread. */
   readonly loop?: EventLoop;
 }
 
-/** What a client uses of its endpoint, which knows what is under way. */
+/** The part of an endpoint that a client uses. The endpoint tracks the requests in flight. */
 export type CallingEndpoint = Pick<Endpoint, 'call' | 'close' | 'nodeDied' | 'openCount'>;
 
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -28,7 +28,7 @@ export class Calls {
   readonly #endpoint: CallingEndpoint;
   readonly #isDead: (node: string) => boolean;
   readonly #loop: EventLoop;
-  /** Reads wait for no disk. */
+  /** Reads have their own timeout, because they do not wait for a disk. */
   readonly #patience: Readonly<Record<Call['kind'], Patience>>;
 
   constructor(endpoint: CallingEndpoint, options: CallOptions) {
@@ -41,7 +41,7 @@ export class Calls {
 
   send(call: Call): void {
     const { to, kind } = call;
-    // Its followers name a leader for a while after it has died.
+    // Followers keep redirecting to a dead leader until they notice its failure.
     if (this.#isDead(to)) {
       this.#loop.soon(() => call.noReply());
       return;
@@ -56,7 +56,7 @@ export class Calls {
           call.answered(reply.from, reply.payload);
         },
         reject: () => {
-          // One that is known to be lost, or whose node has died, has not waited long.
+          // Report the actual wait, so that a request that failed early does not raise the timeout.
           patience.missed(Math.round(1000 * (this.#loop.elapsedMs() - sentMs)));
           call.noReply();
         },

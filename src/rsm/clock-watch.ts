@@ -26,7 +26,7 @@ const POLL_MS = 250;
 /** Smaller changes are ignored: Unix time has whole milliseconds, and threads are preempted. */
 const CHANGE_MICROS = 10_000;
 const TRIES = 5;
-/** A shorter suspension cannot be told from the rounding of the uptime. */
+/** A shorter suspension is indistinguishable from rounding in the uptime. */
 const SLEEP_MICROS = 1_000_000;
 
 function upSecondsHere(): number | undefined {

@@ -1,6 +1,6 @@
 /**
- * How much room a data directory has left, and how much of it its actors need to go on: a snapshot
- * is written before what it replaces may go, and holds at most what was there.
+ * Measures the free space of a data directory and the reserve that its actors need. A snapshot is
+ * written before the files that it replaces are deleted, and can be as large as those files.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,24 +13,24 @@ export { isShort };
 
 export interface DiskSpace {
   readonly freeBytes: number;
-  /** With less than that the next snapshots may find no room. */
+  /** With less free space than this, the next snapshots may not fit. */
   readonly reserveBytes: number;
 }
 
 const RESERVE_BYTES_MIN = 64 * 1024 * 1024;
 
-/** For the operator, when that has changed. */
+/** The message for the operator when disk space runs low or recovers. */
 export function adviceOn(space: DiskSpace): string {
-  const free = `${Math.floor(space.freeBytes / 2 ** 20)} MiB free on the disk of the data`;
+  const free = `${Math.floor(space.freeBytes / 2 ** 20)} MiB free on the data disk`;
   return isShort(space)
-    ? `${free}: what adds data is refused; free space, or delete keys`
-    : `${free}: everything is executed again`;
+    ? `${free}: writes that add data are refused; free disk space, or delete keys`
+    : `${free}: writes are accepted again`;
 }
 
 /**
- * Reads the space again and again. Rejects with what the file system says, and with `STORAGE` when
- * it does not say how much is free. `isOutOfRoom`: a write has just failed for lack of room, which
- * a quota explains that the file system does not tell: nothing is free then.
+ * Returns a function that reads the disk space. That function rejects with the file system's error,
+ * or with `STORAGE` if the free space is unknown. While `isOutOfRoom` reports a recent disk-full
+ * error, the free space counts as 0, because the file system does not report quotas.
  */
 export function diskSpaceReader(
   dataDir: string,
@@ -41,28 +41,28 @@ export function diskSpaceReader(
     const [found, reserveBytes] = await Promise.all([readFree(), reserveOf(dataDir)]);
     const freeBytes = isOutOfRoom() ? 0 : found;
     if (freeBytes !== undefined) return { freeBytes, reserveBytes };
-    throw new ConclaveError('STORAGE', `${dataDir}: how much room there is cannot be known`);
+    throw new ConclaveError('STORAGE', `cannot determine the free disk space of ${dataDir}`);
   };
 }
 
-/** Once; as a `diskSpaceReader`. */
+/** Reads the disk space once. See `diskSpaceReader`. */
 export function diskSpaceOf(dataDir: string): Promise<DiskSpace> {
   return diskSpaceReader(dataDir)();
 }
 
 async function reserveOf(dataDir: string): Promise<number> {
   if (!(await readdir(dataDir)).includes(ACTORS)) return RESERVE_BYTES_MIN;
-  // Beside them may be what belongs to the volume, and cannot be read.
+  // Scan only the actors' folder. The volume may have other folders that are unreadable.
   const actors = join(dataDir, ACTORS);
   const names = await readdir(actors, { recursive: true });
-  // What is temporary has its room already, or is thrown away.
+  // Temporary files need no reserve: they have their space already, or will be deleted.
   const lasting = names.filter((name) => !name.endsWith('.tmp'));
   const sizes = await Promise.all(lasting.map((name) => fileBytes(join(actors, name))));
   const usedBytes = sizes.reduce((sum, size) => sum + size, 0);
   return Math.max(RESERVE_BYTES_MIN, usedBytes);
 }
 
-/** 0 of a directory, and of what has gone meanwhile. */
+/** The size of a file. Returns 0 for a directory, or a file that has just been deleted. */
 async function fileBytes(path: string): Promise<number> {
   const found = await stat(path).catch(() => undefined);
   return found?.isFile() === true ? found.size : 0;

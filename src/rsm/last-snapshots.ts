@@ -1,22 +1,22 @@
 /**
- * What a clean stop does for the next start. That would execute again all that the last snapshots
- * do not have, which takes some three times as long as to read as many bytes of a snapshot.
+ * Writes snapshots during a clean shutdown to speed up the next start. Replaying log entries takes
+ * about three times as long as reading a snapshot of the same size.
  */
 
 import type { Status } from '../../actors/raft/clients.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import { type DiskSpace, isShort } from './disk-space.js';
 
-/** Docker kills ten seconds after its SIGTERM. A snapshot that is not done by then is given up. */
+/** The time limit for the snapshots. Docker kills a process 10 s after SIGTERM. */
 const LIMIT_MS = 5_000;
-/** Less to execute than this, or than that share of the state, is not worth a snapshot. */
+/** No snapshot is taken if the log to replay is below this size, or this share of the state. */
 const REPLAYED_BYTES_MIN = 1024 * 1024;
 const REPLAYED_SHARE_MIN = 1 / 16;
 
 type LogSizes = Pick<Status, 'firstIndex' | 'lastIndex' | 'snapshotIndex' | 'persistBytes'>;
 
 export interface LastSnapshotsOptions {
-  /** The living replicas of this server, and the bytes of their states. */
+  /** The state size in bytes of each running replica on this server. */
   readonly sizes: ReadonlyMap<string, number>;
   readonly replicas: {
     status(node: string): Promise<LogSizes>;
@@ -26,7 +26,7 @@ export interface LastSnapshotsOptions {
   readonly limitMs?: number;
 }
 
-/** Never rejects: whatever fails here, the logs have all. */
+/** Never rejects. If a snapshot fails, the log still has all the data. */
 export async function takeLastSnapshots(options: LastSnapshotsOptions): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const limit = new Promise<void>((resolve) => {
@@ -46,7 +46,7 @@ async function takeAll({ sizes, replicas, space }: LastSnapshotsOptions): Promis
   );
 }
 
-/** About: a log keeps some entries that its snapshot has too. */
+/** Estimates the bytes to replay. The log also retains some entries that the snapshot covers. */
 function replayedBytes({ firstIndex, lastIndex, snapshotIndex, persistBytes }: LogSizes): number {
   return (persistBytes * (lastIndex - snapshotIndex)) / Math.max(1, lastIndex + 1 - firstIndex);
 }

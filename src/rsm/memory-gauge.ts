@@ -1,6 +1,7 @@
 /**
- * Tells a replica's owner what memory it takes, from within its thread. How much of the heap is
- * alive is known only after a collection; from then on what the state machine counts is added.
+ * Reports a replica's memory use from its thread to the store. The live heap size is known only
+ * after a major garbage collection. Between collections it is estimated from the state machine's
+ * own count.
  */
 
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
@@ -12,13 +13,13 @@ import type { MemoryUse } from '../../actors/rsm/state-machine.js';
 import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { ReplicaMemory } from './memory-space.js';
 
-/** What the owner sends to hear of it from then on, over a channel of the replica. */
+/** The message that subscribes to memory reports on a replica's channel. */
 export const WATCH_MEMORY = 'memory';
 
-/** A look costs some microseconds; a replica has thousands of turns a second. */
+/** The minimum sampling interval. A sample costs microseconds, too much for every turn. */
 const LOOK_MS = 10;
 const TELL_MS = 1_000;
-/** Sooner than that when so much has come or gone. */
+/** A change of this size is reported without waiting for the next periodic report. */
 const TELL_BYTES = 256 * 1024;
 
 const NOTHING: MemoryUse = { keys: 0, heapBytes: 0, bufferBytes: 0 };
@@ -26,7 +27,7 @@ const MEBIBYTE = 2 ** 20;
 const YOUNG_MB = 48;
 const NOT_OLD = new Set(['read_only_space', 'new_space', 'new_large_object_space']);
 
-/** An entry of type `gc`. */
+/** A performance entry of type `gc`. */
 type Collection = PerformanceEntry & { readonly detail?: { readonly kind?: number } };
 
 export class MemoryGauge {
@@ -35,7 +36,7 @@ export class MemoryGauge {
   readonly #observer: PerformanceObserver;
   readonly #heapLimitBytes = heapLimitBytes();
   #watchers: MessagePort[] = [];
-  /** What was alive beside what the machine counted, after the last collection. */
+  /** The live heap after the last major collection, excluding the state machine's data. */
   #besideBytes: number;
   #toldBytes = 0;
   #toldMs = 0;
@@ -56,7 +57,7 @@ export class MemoryGauge {
     this.#observer.observe({ entryTypes: ['gc'] });
   }
 
-  /** The port hears at once, and then whenever it has changed. */
+  /** Subscribes a port. It receives a report at once, and further reports as the replica works. */
   watch(port: MessagePort): void {
     port.on('close', () => {
       this.#watchers = this.#watchers.filter((it) => it !== port);
@@ -66,7 +67,7 @@ export class MemoryGauge {
     this.#look();
   }
 
-  /** Called after each turn; the last of many turns is not forgotten. */
+  /** Called after each turn. Sampling is throttled, and a timer covers the last turn of a burst. */
   look(): void {
     if (this.#watchers.length === 0 || this.#timer !== undefined) return;
     const leftMs = this.#lookedMs + LOOK_MS - performance.now();
@@ -108,14 +109,14 @@ export class MemoryGauge {
   }
 }
 
-/** What survives collections, and is what ends a thread when it has no room. */
+/** The used size of the old generation. V8 terminates a thread when that is full. */
 function oldBytes(): number {
   return getHeapSpaceStatistics().reduce((sum, { space_name, space_used_size }) => {
     return NOT_OLD.has(space_name) ? sum : sum + space_used_size;
   }, 0);
 }
 
-/** V8's limit has the young generation's in it. */
+/** The limit of the old generation. V8's `heap_size_limit` includes the young generation. */
 function heapLimitBytes(): number {
   const youngMb = resourceLimits.maxYoungGenerationSizeMb ?? YOUNG_MB;
   const { heap_size_limit: limitBytes } = getHeapStatistics();

@@ -1,8 +1,7 @@
 /**
- * How much memory the data of a server takes, and from when on nothing may be added. What replicas
- * hold is counted, not measured: garbage would refuse writes when there is room, and what was
- * deleted would still be there. A store that had filled its memory could do nothing any more, not
- * even delete, nor open again.
+ * Computes the memory that a server's data uses, and the limit at which writes are refused. A store
+ * that ran out of memory could neither delete keys nor restart. The data size is counted, not
+ * measured, because a measurement would include garbage and deleted keys.
  */
 
 import { totalmem } from 'node:os';
@@ -14,36 +13,36 @@ import { isMemoryShort } from './shortage.js';
 
 export { isMemoryShort };
 
-/** A replica, as it says itself. */
+/** A replica's report of its memory use. */
 export interface ReplicaMemory {
-  /** The last entry of the log that it has executed. */
+  /** The index of the last log entry that the replica has applied. */
   readonly index: number;
-  /** How many it has. */
+  /** The number of keys. */
   readonly keys: number;
-  /** What the data takes: keys, values and what stands around them. */
+  /** The size of the data: keys, values and their overhead. */
   readonly dataBytes: number;
-  /** The part that is on the heap: the keys, and the objects that hold them. */
+  /** The part of `dataBytes` that is on the heap: the keys, and the objects that hold them. */
   readonly keyBytes: number;
-  /** What is alive of its thread's heap, which has the keys, and much besides. */
+  /** The estimated live heap of the replica's thread, including the keys. */
   readonly heapBytes: number;
-  /** V8 ends the thread when it needs more. */
+  /** V8 terminates the thread when its heap exceeds this size. */
   readonly heapLimitBytes: number;
-  /** What a sync of its log takes; it is told together with its memory. */
+  /** The fsync latency of the replica's log, which is sent in the same report. */
   readonly syncMicros?: Micros;
 }
 
-/** Replicas of a group, dead ones too: they come back. Undefined: nothing is known of it yet. */
+/** The reports of a group's replicas, including dead ones. Undefined: no report has arrived. */
 export type GroupMemory = readonly (ReplicaMemory | undefined)[];
 
 export interface MemorySpace {
-  /** What the data takes in all replicas together. */
+  /** The total size of the data in all replicas. */
   readonly usedBytes: number;
-  /** With so much, nothing may be added. */
+  /** Writes that add data are refused when `usedBytes` reaches this limit. */
   readonly maxBytes: number;
-  /** In how many replicas a key is, and what one has on average, in one of them. */
+  /** The number of replicas that store a key, and the mean size of one copy of a key. */
   readonly copies: number;
   readonly meanBytes: number;
-  /** What is alive of the heap that is the fullest, and with how much nothing may be added. */
+  /** The live size of the fullest heap, and the size at which writes that add data are refused. */
   readonly heapBytes: number;
   readonly heapMaxBytes: number;
 }
@@ -51,29 +50,29 @@ export interface MemorySpace {
 const MEBIBYTE = 2 ** 20;
 
 /**
- * The share of a heap that data may take. The rest is for what comes and goes: garbage, a table
- * that grows, and what a snapshot that is being written still needs of what is deleted meanwhile.
+ * The share of a heap that data may use. The rest is for garbage, growing tables, and deleted
+ * entries that a snapshot in progress still needs.
  */
 const HEAP_SHARE = 1 / 2;
 
-/** What a thread of a server takes before it has data, about. */
+/** The approximate memory of a server thread that holds no data. */
 const THREAD_BYTES = 28 * MEBIBYTE;
-/** Controllers, the port, the page and the owner. */
+/** Threads other than data replicas: controllers, Redis server, visualizer and main thread. */
 const THREADS_BESIDE = 6;
-/** The share of what the machine has left then. The rest is for garbage, logs and clients. */
+/** The data's share of the remaining memory. The rest is for garbage, logs and clients. */
 const MACHINE_SHARE = 1 / 2;
 const MAX_BYTES_MIN = 16 * MEBIBYTE;
 
-/** What the logs in memory may take together, as a share of what the data may take. */
+/** The limit on all in-memory logs together, as a share of the data limit. */
 const LOGS_SHARE = 1 / 4;
 const LOG_BYTES_MIN = MEBIBYTE;
 
-/** With how much of its heap alive a replica is to be given no more. */
+/** The live heap size at which a replica should receive no more data. */
 export function replicaHeapMax({ heapLimitBytes }: ReplicaMemory): number {
   return Math.floor(HEAP_SHARE * heapLimitBytes);
 }
 
-/** The one that says what each of them holds, once all are where it is. */
+/** The report with the highest applied index. The other replicas will reach the same size. */
 export function foremostOf(replicas: GroupMemory): ReplicaMemory | undefined {
   let foremost: ReplicaMemory | undefined;
   for (const replica of replicas) {
@@ -102,17 +101,17 @@ export function memorySpaceOf(groups: readonly GroupMemory[], maxBytes: number):
   return { usedBytes, maxBytes, copies, meanBytes, ...fullest };
 }
 
-/** For the operator, when that has changed. */
+/** The message for the operator when memory runs low or recovers. */
 export function memoryAdviceOn(space: MemorySpace): string {
   const { usedBytes, maxBytes, heapBytes, heapMaxBytes } = space;
   const isOfHeap = heapBytes >= heapMaxBytes;
   const [used, max, what, more] = isOfHeap
     ? [heapBytes, heapMaxBytes, "a replica's heap", "raise Node's --max-old-space-size"]
-    : [usedBytes, maxBytes, 'the memory for the data', 'allow more'];
+    : [usedBytes, maxBytes, 'the data memory limit', 'raise the limit'];
   const taken = `${Math.ceil(used / MEBIBYTE)} of ${Math.floor(max / MEBIBYTE)} MiB of ${what}`;
   return isMemoryShort(space)
-    ? `${taken}: what adds data is refused; delete keys, or ${more}`
-    : `${taken}: everything is executed again`;
+    ? `${taken}: writes that add data are refused; delete keys, or ${more}`
+    : `${taken}: writes are accepted again`;
 }
 
 /** The memory available to this process: that of the machine, or a smaller cgroup limit. */
@@ -123,16 +122,16 @@ export function machineBytes(): number {
 
 export interface MemoryOptions {
   /**
-   * The bytes that the data may take in all replicas together: with so much, what adds data is
-   * refused. Default: half of what the machine or the container has for it. Half of the heap of a
-   * replica's thread is a bound, too.
+   * The limit, in bytes, on the data in all replicas together. At the limit, writes that add data
+   * are refused. Default: half of the memory available in the machine or container. Writes are also
+   * refused when a replica's heap is half full.
    */
   readonly maxMemory?: number;
 }
 
 /**
- * What the data may take in so many replicas together, and how long their logs may be, where their
- * owner does not say it. Throws `USAGE`.
+ * Returns the memory limit and the log size limit, with defaults that suit the number of replicas.
+ * Throws `USAGE`.
  */
 export function memoryBounds(
   given: MemoryOptions & { readonly maxRaftState?: number },
@@ -140,18 +139,18 @@ export function memoryBounds(
 ): { readonly maxMemory: number; readonly maxRaftState: number } {
   const { maxMemory = defaultMaxBytes(machineBytes(), replicas), maxRaftState } = given;
   if (!(Number.isSafeInteger(maxMemory) && maxMemory > 0)) {
-    throw usage(`maxMemory is a number of bytes above 0, not ${maxMemory}`);
+    throw usage(`maxMemory must be a number of bytes above 0, not ${maxMemory}`);
   }
   return { maxMemory, maxRaftState: maxRaftState ?? logBytesWithin(maxMemory, replicas) };
 }
 
-/** What the data may take where nobody has said it. */
+/** The default of `maxMemory` on a machine with `machine` bytes of memory. */
 export function defaultMaxBytes(machine: number, replicas: number): number {
   const base = (replicas + THREADS_BESIDE) * THREAD_BYTES;
   return Math.max(MAX_BYTES_MIN, Math.floor(MACHINE_SHARE * (machine - base)));
 }
 
-/** How long the log of each of so many replicas may become before a snapshot shortens it. */
+/** The size that each replica's log may reach before a snapshot compacts it. */
 export function logBytesWithin(maxBytes: number, replicas: number): number {
   const share = Math.floor((LOGS_SHARE * maxBytes) / replicas);
   return Math.min(DEFAULT_RSM_OPTIONS.maxRaftState, Math.max(LOG_BYTES_MIN, share));

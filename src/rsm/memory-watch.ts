@@ -1,6 +1,6 @@
 /**
- * Looks after the memory of a store's replicas: they tell what they take, and their owner decides
- * for all of them whether anything may be added, before it enters a log.
+ * Monitors the memory of a store's replicas. The replicas report their use, and the store decides
+ * whether to accept a write before it enters a log.
  */
 
 import type { MessagePort } from 'node:worker_threads';
@@ -20,23 +20,23 @@ export interface MemoryWatchOptions {
   readonly maxBytes: number;
   /** The names of the replicas, by group. */
   readonly groups: () => readonly (readonly string[])[];
-  /** A port to a replica's present life (`ActorSystem.channel`). */
+  /** Opens a port to a replica's current incarnation (`ActorSystem.channel`). */
   readonly channel: (node: string) => MessagePort;
-  /** Hears of each change, and what a sync takes where it takes longest. */
+  /** Called after each report, with the totals and the highest fsync latency. */
   readonly tell: (space: MemorySpace, syncMicros: Micros) => void;
-  /** Hears when memory begins to be short, and when there is enough again. */
+  /** Called when memory runs low, and when there is enough again. */
   readonly turned: (space: MemorySpace) => void;
 }
 
 interface Watched {
   port: MessagePort;
   heardMs: number;
-  /** Also that of a life that is over: the next one holds as much. */
+  /** The last report. It is kept across a restart, because the replica will reload its data. */
   memory: ReplicaMemory | undefined;
 }
 
 const LOOK_MS = 250;
-/** A replica tells once a second. One that does not may have another life. */
+/** A replica that has not reported for this long may have restarted, so it is reconnected. */
 const SILENT_MS = 3_000;
 
 export class MemoryWatch {
@@ -53,12 +53,12 @@ export class MemoryWatch {
     this.#timer.unref();
   }
 
-  /** As it was told last. */
+  /** The totals as of the last report. */
   get space(): MemorySpace | undefined {
     return this.#space;
   }
 
-  /** What a sync takes where it takes longest, as replicas said last. */
+  /** The highest fsync latency in the replicas' latest reports. */
   get syncMicros(): Micros {
     let longest = 0;
     for (const { memory } of this.#watched.values()) {
@@ -67,7 +67,7 @@ export class MemoryWatch {
     return longest;
   }
 
-  /** What the replicas of one group take. */
+  /** The memory use of a group's most advanced replica. */
   memoryOf(nodes: readonly string[]): ReplicaMemory | undefined {
     return foremostOf(nodes.map((node) => this.#watched.get(node)?.memory));
   }
@@ -78,7 +78,7 @@ export class MemoryWatch {
     this.#watched.clear();
   }
 
-  /** Follows replicas that come, go, and begin new lives. */
+  /** Connects to new and restarted replicas, and disconnects from removed ones. */
   #look(): void {
     const nodes = new Set(this.#options.groups().flat());
     for (const [node, { port, heardMs }] of this.#watched) {
@@ -106,7 +106,7 @@ export class MemoryWatch {
     port.postMessage(WATCH_MEMORY);
   }
 
-  /** Undefined: it has not begun yet, or is being ended. */
+  /** Returns undefined if the replica has not started yet or is stopping. */
   #channelTo(node: string): MessagePort | undefined {
     try {
       return this.#options.channel(node);

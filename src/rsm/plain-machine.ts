@@ -1,7 +1,7 @@
 /**
- * A user's state machine as a state machine of bytes: operations, results and the state arrive as
- * structured cloning would have them. What it throws is the result of the operation that made it
- * throw.
+ * Adapts a user's state machine to the byte-oriented `StateMachine` interface. Operations, results
+ * and snapshots are copied as by structured cloning. An exception becomes the result of the
+ * operation that caused it.
  */
 
 import type { ApplyContext, ReadContext, StateMachine } from '../../actors/rsm/state-machine.js';
@@ -10,32 +10,32 @@ import { UserModule } from '../user-module.js';
 import { decodeStructured, encodeStructured } from './structured.js';
 
 /**
- * What a user's module makes. It must be deterministic: every replica is given the same operations
- * in the same order, and must come to the same state and the same results. No clock but
- * `context.timeMicros`, no chance, no reading of files; and no promises: what an operation does
- * after the next one has begun is done in another order on each replica.
+ * A state machine for `startReplicated`. It must be deterministic: every replica applies the same
+ * operations in the same order, and must reach the same state and results. Do not use random
+ * numbers, files, or any clock except `context.timeMicros`. Methods must be synchronous, because
+ * asynchronous work would interleave differently on each replica.
  */
 export interface UserStateMachine {
   /**
-   * Changes the state and returns the result; for undefined the caller gets null. What it throws
-   * rejects the caller's `submit`.
+   * Applies an operation and returns its result. The caller receives null for undefined. An
+   * exception rejects the caller's `submit` with `APP`.
    */
   apply(operation: unknown, context: ApplyContext): unknown;
-  /** Answers a question without changing anything. */
+  /** Answers a query. It must not change the state. */
   read?(question: unknown, context: ReadContext): unknown;
   /**
-   * All of the state, as data: what structured cloning carries. Methods are no data: what was a
-   * function is undefined when it comes back.
+   * Returns the whole state as data that structured cloning supports. Functions in it are restored
+   * as undefined.
    */
   snapshot(): unknown;
-  /** The state is this one, and nothing else. */
+  /** Replaces the whole state with a value that `snapshot` returned. */
   restore(state: unknown): void;
 }
 
-/** What a user's module exports as its default: a function or a class without parameters. */
+/** The default export of a state machine module: a function or class without parameters. */
 export type CreateStateMachine = (() => UserStateMachine) | (new () => UserStateMachine);
 
-/** Its objects may have methods; a caller's may not, who would miss them on the other side. */
+/** Results and snapshots may contain functions, which are dropped. Operations may not. */
 const OF_MACHINE = { isStrict: false };
 
 export class PlainMachine implements StateMachine {
@@ -51,7 +51,7 @@ export class PlainMachine implements StateMachine {
 
   read(query: Uint8Array, context: ReadContext): Uint8Array {
     return answer(() => {
-      if (this.#machine.read === undefined) throw new TypeError('it answers no questions (read)');
+      if (this.#machine.read === undefined) throw new TypeError('it has no read() method');
       return this.#machine.read(decodeStructured(query), context);
     });
   }
@@ -65,13 +65,13 @@ export class PlainMachine implements StateMachine {
   }
 }
 
-/** What has no form as data is a mistake of the operation, too. */
+/** Encodes the result or the exception of `run`. A result that cannot be encoded is an error. */
 function answer(run: () => unknown): Uint8Array {
   try {
     const result = run() ?? null;
     if (result instanceof Promise) {
       result.catch(() => {});
-      throw new TypeError('it returned a promise, and must be done when it returns');
+      throw new TypeError('it returned a promise, but its methods must be synchronous');
     }
     return encodeStructured([true, result], OF_MACHINE);
   } catch (error) {
@@ -79,7 +79,7 @@ function answer(run: () => unknown): Uint8Array {
   }
 }
 
-/** The result, or what the machine threw, as an `APP` error. */
+/** Decodes a result. Throws `APP` if the state machine threw an exception. */
 export function resultOf(bytes: Uint8Array): unknown {
   const [isDone, value] = decodeStructured(bytes) as [boolean, unknown];
   if (isDone) return value;
@@ -87,8 +87,8 @@ export function resultOf(bytes: Uint8Array): unknown {
 }
 
 /**
- * Imports a user's module. In the place of what makes a state machine it may export one, for each
- * replica has a thread, and so the module, of its own. Throws `APP` when there is none.
+ * Imports a user's module. It may export an instance instead of a factory, because each replica
+ * loads the module in its own thread. Throws `APP` if the module exports no state machine.
  */
 export async function loadStateMachine(module: string): Promise<() => UserStateMachine> {
   let exported: UserModule;
@@ -114,7 +114,7 @@ function checked(module: string, made: unknown): UserStateMachine {
       throw new ConclaveError('APP', `the state machine of ${module} has no method '${method}'`);
     }
     if (it.constructor.name !== 'AsyncFunction') continue;
-    const message = `'${method}' of ${module} is async; a state machine must not wait for anything`;
+    const message = `'${method}' of ${module} is async; state machine methods must be synchronous`;
     throw new ConclaveError('APP', message);
   }
   return machine as UserStateMachine;

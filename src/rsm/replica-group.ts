@@ -1,6 +1,6 @@
 /**
- * The replicas of one state machine on worker threads: their lives, the network between them and
- * their clients. Replicas and clients are on the same network: what hurts it hurts both.
+ * Runs the replicas of one state machine on worker threads. Replicas and clients share one network,
+ * so injected faults affect both.
  */
 
 import type { Status } from '../../actors/raft/clients.js';
@@ -21,29 +21,30 @@ import { asItsCause, Replicas } from './replicas.js';
 import { RsmEndpoint } from './rsm-endpoint.js';
 import { type GivenRsmOptions, rsmOptions } from './rsm-options.js';
 
+/** The options that `startStore` and `startReplicated` have in common. */
 export interface ReplicaGroupOptions extends GivenRsmOptions {
-  /** How many (`n1`, `n2`, …), or their names; default 3. */
+  /** The number of replicas (`n1`, `n2`, …), or their names; default 3. */
   readonly replicas?: number | readonly string[];
-  /** Where the replicas keep their logs; default: in memory, for one life. */
+  /** The directory for the replicas' logs; default: in memory, so replicas cannot restart. */
   readonly dataDir?: string;
-  /** Keeps the logs in memory; not together with `dataDir`. */
+  /** Keeps the logs in memory. It cannot be combined with `dataDir`. */
   readonly memory?: boolean;
-  /** Whether writes wait for the disk; default true. False: a power failure may lose them. */
+  /** Whether to fsync writes; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
   /** An election time-out is drawn from this range, both ends included; default 150 to 300. */
   readonly electionMs?: readonly [min: number, max: number];
-  /** The other options of the protocol (`RaftOptions`). */
+  /** Other Raft options (`RaftOptions`). */
   readonly options?: Partial<RaftOptions>;
-  /** All links, those of clients included. */
+  /** The initial settings of all links, including those of clients. */
   readonly network?: {
-    /** Decides what happens to the n-th message of each link; default: drawn. */
+    /** Seeds the loss, delay and duplication of messages on each link; default: random. */
     readonly seed?: number | bigint | string;
-    /** The network by name (`PRESETS`); default `reliable`. */
+    /** The name of a network preset (`PRESETS`); default `reliable`. */
     readonly preset?: PresetName;
   };
-  /** Called with each life, death and log line of a replica, and with warnings of the store. */
+  /** Called when a replica starts, exits or logs a line, and with the store's warnings. */
   readonly onEvent?: (event: SystemEvent) => void;
-  /** Aborts the start, which rejects once nothing runs any more. It has no effect afterwards. */
+  /** Aborts the start, which rejects once all threads have stopped. It has no effect later. */
   readonly signal?: AbortSignal;
 }
 
@@ -61,14 +62,14 @@ export const GROUP_OPTIONS: NamesOf<ReplicaGroupOptions> = {
   signal: 0,
 };
 
-/** Where nobody says how many. */
+/** The default number of replicas. */
 export const REPLICAS = 3;
 
-/** What is replicated. */
+/** The state machine that a group replicates. */
 export interface ReplicaSpec {
-  /** Makes a replica's binding. */
+  /** The module that creates a replica's binding. */
   readonly module: URL;
-  /** In a word: a data directory is opened with the same one again. */
+  /** A label for the kind of data. A data directory can only be reopened with the same label. */
   readonly content: string;
 }
 
@@ -81,10 +82,10 @@ export class ReplicaGroup {
   #clientCount = 0;
 
   /**
-   * Starts the replicas, whose binding the module makes from a `RsmSpawnInput` and `extra`.
-   * Resolves when all have booted but those whose disk is damaged, if most are well; they elect a
-   * leader by themselves. Rejects with `USAGE`, and with what `ActorSystem.start` and
-   * `ActorSystem.spawn` reject with.
+   * Starts the replicas. The module receives a `RsmSpawnInput` merged with `extra`. Resolves when
+   * all replicas have booted, without waiting for an election. Replicas with corrupt data are
+   * skipped as long as a majority remains. Rejects with `USAGE`, and with the errors of
+   * `ActorSystem.start` and `ActorSystem.spawn`.
    */
   static async start(
     { module, content }: ReplicaSpec,
@@ -93,7 +94,7 @@ export class ReplicaGroup {
   ): Promise<ReplicaGroup> {
     const { dataDir, memory, fsync = true, network } = given;
     if (memory === true && dataDir !== undefined) {
-      throw usage('logs are kept in memory or in a dataDir, not in both');
+      throw usage('the options memory and dataDir cannot be used together');
     }
     const signal = signalOf(given);
     const options = raftOptions(given);
@@ -122,7 +123,7 @@ export class ReplicaGroup {
           beginTogether: true,
           ...extra,
         };
-        // Without its disk a new life would vote a second time in a term: it must stay dead.
+        // A replica without a disk must stay dead. After a restart it could vote twice in a term.
         const restart = dataDir === undefined ? 'never' : 'onFailure';
         const supervision = { restart } as const;
         return system.spawn({ name, module, input, supervision, ...(signal && { signal }) });
@@ -146,12 +147,12 @@ export class ReplicaGroup {
     });
   }
 
-  /** All links, of replicas and clients: cuts, partitions, presets, counters. */
+  /** The network between the replicas and clients, for fault injection and counters. */
   get network(): Network {
     return this.system.network;
   }
 
-  /** As `Replicas.isOutOfRoom`. */
+  /** See `Replicas.isOutOfRoom`. */
   get isOutOfRoom(): () => boolean {
     return this.#replicas.isOutOfRoom;
   }
@@ -161,7 +162,7 @@ export class ReplicaGroup {
     return this.#rsm.sessionTtlMicros;
   }
 
-  /** A client with an endpoint of its own, in this thread. */
+  /** Creates a client in this thread, with its own endpoint. */
   client(): RsmEndpoint {
     const endpoint = this.system.endpoint(`client-${++this.#clientCount}`);
     const { isDead } = this.#replicas;
@@ -182,28 +183,28 @@ export class ReplicaGroup {
     });
   };
 
-  /** What the system tells of its threads. */
+  /** Handles an event of the actor system. */
   hear(event: SystemEvent): void {
     this.#replicas.hear(event);
     this.#onEvent?.(event);
   }
 
-  /** What a replica says about itself. Rejects with `TIMEOUT` when it is dead or cut off. */
+  /** A replica's status. Rejects with `TIMEOUT` if the replica is dead or unreachable. */
   status(node: string): Promise<Status> {
     return this.#replicas.status(node);
   }
 
-  /** The living replica that leads in the highest term. Rejects with `TIMEOUT`. */
+  /** The running replica that is leader in the highest term. Rejects with `TIMEOUT`. */
   leader(timeoutMs?: number): Promise<string> {
     return this.#replicas.leader(this.nodes, timeoutMs);
   }
 
-  /** Has every living replica write a snapshot, behind which its log may go. */
+  /** Makes every running replica write a snapshot, so that its log can be compacted. */
   snapshot(): Promise<void> {
     return this.#replicas.snapshot(this.nodes);
   }
 
-  /** The same, up to the leader's last entry: no snapshot lacks an acknowledged operation. */
+  /** Like `snapshot`, but up to the leader's last entry, to cover every acknowledged operation. */
   async snapshotWholeLog(): Promise<void> {
     const { lastIndex } = await this.status(await this.leader());
     await this.#replicas.snapshot(this.nodes, lastIndex);
@@ -214,17 +215,17 @@ export class ReplicaGroup {
     return this.nodes.filter(this.#replicas.isDead);
   }
 
-  /** As `Replicas.crash`. */
+  /** See `Replicas.crash`. */
   get crash(): Error | undefined {
     return this.#replicas.crash;
   }
 
-  /** Ends the replica's thread where it stands; nothing is flushed. Resolves when it is dead. */
+  /** Terminates a replica's thread without flushing. Resolves when the thread has exited. */
   kill(node: string | PromiseLike<string>): Promise<void> {
     return this.#replicas.kill(node);
   }
 
-  /** Kills it if it is alive, and gives it a new life with the disk of the last. */
+  /** Kills a replica if it is running, and restarts it from its data on disk. */
   restart(node: string | PromiseLike<string>): Promise<void> {
     return this.#replicas.restart(node);
   }

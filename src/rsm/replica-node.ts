@@ -1,4 +1,4 @@
-/** What a thread runs as a replica: the Raft node with its service, around a state machine. */
+/** Assembles a replica for a worker thread: a Raft node, its service and a state machine. */
 import { LogCache } from '../../actors/log-cache.js';
 import type { SnapshotTaken } from '../../actors/raft/inbox.js';
 import { entriesIn } from '../../actors/raft/records.js';
@@ -15,14 +15,14 @@ import { laterIn, SnapshotTaker } from '../raft/snapshot-taker.js';
 import { ClockWatch } from './clock-watch.js';
 import { MemoryGauge, WATCH_MEMORY } from './memory-gauge.js';
 
-/** What a life of a replica is made of. */
+/** The parts that are created for each incarnation of a replica. */
 export interface ReplicaParts {
   readonly machine: StateMachine;
-  /** What it does besides while it leads. */
+  /** Background work that the replica does while it is the leader. */
   readonly work?: LeaderWork;
 }
 
-/** The binding of a replica; each life has a new state machine. */
+/** The binding of a replica. Each incarnation gets a new state machine. */
 export function replicaBinding(input: unknown, create: () => StateMachine): ActorBinding {
   return workingReplicaBinding(input, () => ({ machine: create() }));
 }
@@ -62,7 +62,7 @@ export function workingReplicaBinding(
       });
       const { thread } = context;
       thread?.onTurn(() => gauge.look());
-      // An operator wants a snapshot, the owner to hear of the memory, or others are to be asked.
+      // A message subscribes to memory reports, lists new addresses, or requests a snapshot.
       thread?.onChannel((port) => {
         port.on('message', (wanted) => {
           if (wanted === WATCH_MEMORY) gauge.watch(port);

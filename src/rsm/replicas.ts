@@ -1,6 +1,6 @@
 /**
- * Replicas on the threads of one system, whichever group they belong to: who is alive, what they
- * say of themselves, and what an operator asks of those who lead.
+ * Manages the replicas of one actor system, across all groups. It tracks which replicas are
+ * running, queries their status, and sends admin requests to their leaders.
  */
 
 import type { Envelope } from '../../actors/ports.js';
@@ -18,30 +18,30 @@ import type { Endpoint } from '../host/endpoint.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { performance, setTimeout } from '../timers.js';
 
-/** A client in this thread that need not wait for the dead. */
+/** A client that is notified when a replica dies, so that it can retry without a timeout. */
 export interface MortalityListener {
   nodeDied(node: string): void;
 }
 
 export interface ReplicasOptions {
-  /** They keep their logs on disk. */
+  /** Whether the replicas keep their logs on disk. */
   readonly isDurable: boolean;
   /** The names of the replicas, by group. */
   readonly groups: () => readonly (readonly string[])[];
-  /** By which a replica is reached; default: its name. */
+  /** The network address of a replica; default: its name. */
   readonly addressOf?: (node: string) => string;
 }
 
 const OPERATOR = 'operator';
 const STATUS_TIMEOUT_MS = 1_000;
-/** Where a sync takes seconds an election-time-out is 20 s. */
+/** Long enough for very slow disks, where the election timeout can reach 20 s. */
 const LEADER_TIMEOUT_MS = 30_000;
 const RESIGN_MS = 2_000;
 const AGAIN_MS = 10;
 const SNAPSHOT_MS = 60_000;
-/** Twice as long as it pauses between two lives. */
+/** How long a disk-full crash counts as recent: twice the longest restart backoff. */
 const OUT_OF_ROOM_MS = 10_000;
-/** After so many looks, about a second. */
+/** A snapshot request is repeated after this many polls, which is about a second. */
 const ASK_AGAIN = 100;
 
 export class Replicas {
@@ -50,22 +50,22 @@ export class Replicas {
   readonly #options: ReplicasOptions;
   readonly #clients = new Set<MortalityListener>();
   readonly #dead = new Set<string>();
-  /** Those of the dead that failed and are given no other life. */
+  /** The dead replicas that failed and will not be restarted. */
   readonly #gone = new Set<string>();
-  /** What each replica died of, from its crash until it is started again. */
+  /** The error of each crashed replica, until it is started again. */
   readonly #crashes = new Map<string, Error>();
-  /** When one last died because its disk had no room. */
+  /** When a replica last crashed because its disk was full. */
   #outOfRoomMs = Number.NEGATIVE_INFINITY;
   #lose: (error: unknown) => void = () => {};
 
-  /** Rejects when a group has no majority any more, with what it lost the last replica for. */
+  /** Rejects when a group has permanently lost its majority, with the last replica's error. */
   readonly lost = new Promise<never>((_, reject) => {
     this.#lose = reject;
   });
 
   readonly isDead = (node: string): boolean => this.#dead.has(node);
 
-  /** One has died because its disk had no room, and may do so again. */
+  /** Whether a replica recently crashed because its disk was full. */
   readonly isOutOfRoom = (): boolean => performance.now() < this.#outOfRoomMs + OUT_OF_ROOM_MS;
 
   constructor(system: ActorSystem, options: ReplicasOptions) {
@@ -76,9 +76,9 @@ export class Replicas {
   }
 
   /**
-   * Waits for first lives. A replica whose disk is damaged has none, and its group goes on with the
-   * others: what is left of its log must not vote. Rejects with what another could not boot for,
-   * and as `lost` does.
+   * Waits for the replicas to boot. A replica with corrupt data stays down, because it must not
+   * vote with an incomplete log, and its group continues without it. Rejects with any other boot
+   * error, and when `lost` rejects.
    */
   async begun(spawned: readonly Promise<void>[]): Promise<void> {
     const survivors = spawned.map((booted) =>
@@ -94,12 +94,12 @@ export class Replicas {
     return this.#crashes.values().next().value;
   }
 
-  /** The client hears of deaths from now on. */
+  /** Notifies the client whenever a replica dies. */
   tell(client: MortalityListener): void {
     this.#clients.add(client);
   }
 
-  /** What the system tells of its threads. */
+  /** Handles an event of the actor system. */
   hear(event: SystemEvent): void {
     if (event.type === 'spawned') {
       this.#dead.delete(event.actor);
@@ -115,7 +115,7 @@ export class Replicas {
     if (death.cause === 'failed' && restartInMs === undefined) this.#loseOne(actor, death.error);
   }
 
-  /** A replica of another server can be reached, or cannot any more. */
+  /** Records that a replica on another server has become reachable or unreachable. */
   turned(node: string, isAlive: boolean): void {
     for (const name of new Set([node, this.#options.addressOf?.(node) ?? node])) {
       if (isAlive) this.#dead.delete(name);
@@ -126,7 +126,7 @@ export class Replicas {
     }
   }
 
-  /** If that replica leads, one of `others` takes over, where one can within moments. */
+  /** If `node` is the leader, tries briefly to transfer the leadership to each of `others`. */
   async resign(node: string, others: readonly string[]): Promise<void> {
     for (const target of others) {
       if (this.#dead.has(node) || !(await this.status(node)).isLeader) return;
@@ -144,13 +144,13 @@ export class Replicas {
     this.#lose(asItsCause(new ConclaveError('ACTOR_FAILED', message, { cause })));
   }
 
-  /** What a replica says about itself. Rejects with `TIMEOUT` when it is dead or cut off. */
+  /** A replica's status. Rejects with `TIMEOUT` if the replica is dead or unreachable. */
   async status(node: string): Promise<Status> {
     const reply = await this.ask(node, { type: 'status' }, STATUS_TIMEOUT_MS);
     return decodeStatus(reply.payload);
   }
 
-  /** The living one of `nodes` that leads in the highest term. Rejects with `TIMEOUT`. */
+  /** The running member of `nodes` that is leader in the highest term. Rejects with `TIMEOUT`. */
   async leader(nodes: readonly string[], timeoutMs = LEADER_TIMEOUT_MS): Promise<string> {
     const end = performance.now() + timeoutMs;
     do {
@@ -168,8 +168,8 @@ export class Replicas {
   }
 
   /**
-   * Asks whoever of them leads, and the next if that one dies. Rejects with `TIMEOUT`: it may have
-   * taken effect, or may still.
+   * Sends a request to the leader of `nodes`, and retries if the leader changes. Rejects with
+   * `TIMEOUT`, after which the request may still take effect.
    */
   async administer(
     nodes: readonly string[],
@@ -189,14 +189,14 @@ export class Replicas {
   }
 
   /**
-   * Has every living one of `nodes` write a snapshot, behind which its log may go. Once all have
-   * been asked it rejects with what kept the first one from it. Each snapshot includes the entry
-   * `upTo`; by default, the last entry that the replica knows to be committed.
+   * Makes every running member of `nodes` write a snapshot, so that its log can be compacted. Tries
+   * all of them, and then rejects with the first error. Each snapshot includes the entry `upTo`; by
+   * default, the last entry that the replica knows to be committed.
    */
   async snapshot(nodes: readonly string[], upTo?: number): Promise<void> {
     const alive = nodes.filter((node) => !this.#dead.has(node));
     const failures: unknown[] = [];
-    // Not at once: the others answer meanwhile, and find the room that the one before has made.
+    // One at a time: the others keep serving, and each snapshot frees disk space for the next.
     for (const node of alive) {
       await this.#snapshotOf(node, upTo).catch((failure: unknown) => failures.push(failure));
     }
@@ -213,9 +213,12 @@ export class Replicas {
         const { snapshotIndex, commitIndex } = await this.status(node);
         if (snapshotIndex >= index) return;
         if (performance.now() > end) {
-          throw new ConclaveError('TIMEOUT', `'${node}' has written no snapshot`);
+          throw new ConclaveError(
+            'TIMEOUT',
+            `'${node}' did not write a snapshot within ${SNAPSHOT_MS} ms`,
+          );
         }
-        // It begins none while it writes an older one, or has entries to execute.
+        // Repeat the request. A replica ignores it while it writes a snapshot or is catching up.
         if (commitIndex < index) before = undefined;
         else {
           if (snapshotIndex !== before || looks % ASK_AGAIN === 0) channel.postMessage('snapshot');
@@ -228,21 +231,21 @@ export class Replicas {
     }
   }
 
-  /** Ends the replica's thread where it stands; nothing is flushed. Resolves when it is dead. */
+  /** Terminates a replica's thread without flushing. Resolves when the thread has exited. */
   async kill(node: string | PromiseLike<string>): Promise<void> {
     await this.#system.kill(await node);
   }
 
-  /** Kills it if it is alive, and gives it a new life with the disk of the last. */
+  /** Kills a replica if it is running, and restarts it from its data on disk. */
   async restart(node: string | PromiseLike<string>): Promise<void> {
     const name = await node;
     if (!this.#options.isDurable) {
-      throw usage(`replica '${name}' kept its log in memory: it has no other life`);
+      throw usage(`cannot restart replica '${name}': it kept its log in memory; set dataDir`);
     }
     await this.#system.restart(name);
   }
 
-  /** Undefined: that replica has died before. */
+  /** Resolves with the reply, or with undefined if the replica dies first. */
   #unlessDead(node: string, asked: Promise<Envelope>): Promise<Envelope | undefined> {
     let listener: MortalityListener;
     return new Promise<Envelope | undefined>((resolve, reject) => {
@@ -261,7 +264,7 @@ export class Replicas {
   }
 }
 
-/** What a replica could not boot for has a code of its own. */
+/** Gives a boot failure the error code of its cause, if the cause has one. */
 export function asItsCause(error: unknown): unknown {
   if (!(error instanceof ConclaveError) || !(error.cause instanceof ConclaveError)) return error;
   return new ConclaveError(error.cause.code, error.message, { cause: error.cause });

@@ -1,7 +1,6 @@
 /**
- * A client of a replicated state machine in the thread that uses it: the client of the simulator
- * (`actors/rsm/client.ts`) behind an endpoint and promises. What is asked at the same moment
- * leaves together.
+ * Runs an `RsmClient` (`actors/rsm/client.ts`) in the caller's thread, with an endpoint and a
+ * promise API. Concurrent requests are sent as one batch.
  */
 import { callOf, RsmClient, type RsmClientSettings } from '../../actors/rsm/client.js';
 import type { Done, Request, RequestKind } from '../../actors/rsm/requests.js';
@@ -44,7 +43,7 @@ export class RsmEndpoint extends Asker<Request> {
     });
   }
 
-  /** The node that is asked: the leader, as far as is known. */
+  /** The node that receives the requests, which is the presumed leader. */
   get target(): string {
     return this.#client.target;
   }
@@ -57,17 +56,17 @@ export class RsmEndpoint extends Asker<Request> {
     this.#client.giveUp(request);
   }
 
-  /** Others are asked from now on: the members have changed. */
+  /** Sends requests to these nodes from now on, after a membership change. */
   moveTo(nodes: readonly string[]): void {
     this.#client.moveTo(nodes);
   }
 
-  /** A node has died: what it was asked is asked of another, without waiting for the time-out. */
+  /** Retries the requests that were sent to a dead node, without waiting for their timeout. */
   nodeDied(node: string): void {
     this.#endpoint.nodeDied(node);
   }
 
-  /** What is under way is told `closed`. */
+  /** Fails all pending requests with `closed`. */
   close(): void {
     this.#loop.cancel(this.#timer);
     this.#client.close();

@@ -1,4 +1,4 @@
-/** What the owner of a store says about its replicas, in their own units. */
+/** Validates a user's replica options and converts them to the replicas' units. */
 
 import { DEFAULT_RSM_OPTIONS, type RsmOptions } from '../../actors/rsm/rsm.js';
 import { usage } from '../errors.js';
@@ -6,9 +6,9 @@ import type { ActorSystem } from '../host/actor-system.js';
 import { unixMs } from '../timers.js';
 
 export interface GivenRsmOptions {
-  /** A snapshot is taken at the latest when the log has more bytes; default 64 MiB. -1: never. */
+  /** The log size in bytes that forces a snapshot; default 64 MiB. -1 disables snapshots. */
   readonly maxRaftState?: number;
-  /** A client that sends nothing for so long is forgotten; default: one hour. */
+  /** A client session expires after being idle for this long; default: one hour. */
   readonly sessionTtlMs?: number;
 }
 
@@ -16,7 +16,7 @@ export interface GivenRsmOptions {
 export function rsmOptions(given: GivenRsmOptions, system: Pick<ActorSystem, 'now'>): RsmOptions {
   const { maxRaftState = DEFAULT_RSM_OPTIONS.maxRaftState, sessionTtlMs } = given;
   if (!(maxRaftState >= 0 || maxRaftState === -1)) {
-    throw usage(`maxRaftState is a number of bytes, or -1, not ${maxRaftState}`);
+    throw usage(`maxRaftState must be a number of bytes, or -1, not ${maxRaftState}`);
   }
   const sessionTtlMicros =
     sessionTtlMs === undefined

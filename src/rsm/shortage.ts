@@ -1,13 +1,16 @@
-/** Whether it is time to add nothing: the rules alone, for whoever has to refuse a command. */
+/** The conditions under which writes that add data are refused. */
 import type { DiskSpace } from './disk-space.js';
 import type { MemorySpace } from './memory-space.js';
 
-/** Whether the disk is nearly full. Unknown space is enough. */
+/** Whether the disk is nearly full. Returns false if the free space is unknown. */
 export function isShort(space: DiskSpace | undefined): boolean {
   return space !== undefined && space.freeBytes < space.reserveBytes;
 }
 
-/** Unknown memory is enough. `comingBytes` are on their way to each replica of a group. */
+/**
+ * Whether memory is nearly full. Returns false if its use is unknown. `comingBytes` is the size of
+ * writes in flight, which each replica of a group will store.
+ */
 export function isMemoryShort(space: MemorySpace | undefined, comingBytes = 0): boolean {
   if (space === undefined) return false;
   const { usedBytes, maxBytes, copies, heapBytes, heapMaxBytes } = space;

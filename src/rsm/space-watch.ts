@@ -1,23 +1,23 @@
 /**
- * Looks after the room that the data has on its disk. A store refuses what adds data while there is
- * less than snapshots need: only behind a snapshot may a log go, so a store that filled its disk
- * to the end could not even delete.
+ * Monitors the free space on the data disk. A store refuses writes that add data while there is
+ * less space than its snapshots need. A log can only be compacted after a snapshot, so a store with
+ * a completely full disk could not even delete keys.
  */
 import { clearTimeout, performance, setTimeout } from '../timers.js';
 import { type DiskSpace, isShort } from './disk-space.js';
 
 export interface SpaceWatchOptions {
   readonly read: () => Promise<DiskSpace>;
-  /** Hears of each reading. */
+  /** Called with each reading. */
   readonly tell: (space: DiskSpace) => void;
-  /** Hears when the room begins to be short, and when there is enough again. */
+  /** Called when disk space runs low, and when there is enough again. */
   readonly turned: (space: DiskSpace) => void;
-  /** Lets go of what is not needed. */
+  /** Frees disk space by writing snapshots and compacting the logs. */
   readonly compact: () => Promise<void>;
 }
 
 const LOOK_MS = 1_000;
-/** What was deleted since the last time is on the disk until the next. */
+/** The interval between compactions while space is low. Deletes free space only at the next one. */
 const COMPACT_MS = 60_000;
 
 export class SpaceWatch {
@@ -39,7 +39,7 @@ export class SpaceWatch {
   }
 
   async #look(): Promise<void> {
-    // What cannot be read says nothing about the room.
+    // A failed reading leaves the previous state in place.
     const space = await this.#options.read().catch(() => undefined);
     if (this.#isClosed) return;
     if (space !== undefined) this.#hear(space);

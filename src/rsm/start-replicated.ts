@@ -25,16 +25,18 @@ import { encodeStructured, NotCloneable } from './structured.js';
 
 const REPLICA = { module: new URL('./user-replica.js', import.meta.url), content: 'state machine' };
 
+/** The options of `startReplicated`. */
 export interface ReplicatedOptions extends ReplicaGroupOptions {
   /**
-   * The module of a state machine, a path or a URL: its default export makes one
+   * The path or URL of a module whose default export creates the state machine
    * (`UserStateMachine`).
    */
   readonly stateMachine: URL | string;
 }
 
+/** The options of `submit` and `read`. */
 export interface SubmitOptions extends Abortable {
-  /** Rejects with `TIMEOUT` after this long; default 30 000, or more where disks are slow. */
+  /** Rejects with `TIMEOUT` after this long; default 30,000, or more where disks are slow. */
   readonly timeoutMs?: number;
 }
 
@@ -47,7 +49,7 @@ const REPLAY_WARNING =
   'after the last snapshot are replayed with the new code, so acknowledged results may change ' +
   'and replicas may disagree. Check the state. Before an edit, close() with all replicas running.';
 
-/** What a handle needs besides its replicas. */
+/** The dependencies of a `ReplicatedMachine` other than its replicas. */
 interface Companions {
   readonly watch: MemoryWatch;
   /** Undefined: the logs are in memory. */
@@ -57,8 +59,14 @@ interface Companions {
 }
 
 /**
- * Starts the replicas of a state machine. Rejects with `APP` when the module has none, and with
- * what `RaftCluster.start` rejects with. `onEvent` hears a warning before a replica's heap is full.
+ * Starts the replicas of your state machine. Rejects with `APP` if the module exports no state
+ * machine, and with the errors of `RaftCluster.start`. `onEvent` receives a warning when a
+ * replica's heap is half full.
+ *
+ * @example
+ * const bank = await startReplicated({ stateMachine: './bank.js', dataDir: './bank-data' });
+ * await bank.submit({ open: 'ann', amount: 100 });
+ * await bank.close();
  */
 export async function startReplicated(options: ReplicatedOptions): Promise<ReplicatedMachine> {
   refuseMisspelt('startReplicated', options, { ...GROUP_OPTIONS, stateMachine: 0 });
@@ -97,16 +105,24 @@ async function start({ stateMachine, ...options }: ReplicatedOptions): Promise<R
   return new ReplicatedMachine(group, { watch, code, isSnapshottedOnClose, warn: report });
 }
 
-/** Only the state machine's author knows which operations add to it: nothing is refused. */
+/** Only warns. Conclave cannot know which operations add data, so it refuses none. */
 function heapAdviceOn(space: MemorySpace): string {
   const [used, max] = [space.heapBytes, 2 * space.heapMaxBytes].map((it) =>
     Math.ceil(it / 2 ** 20),
   );
-  const heap = `${used} of ${max} MiB of a replica's heap are taken`;
-  if (!isMemoryShort(space)) return `${heap}: there is room again`;
-  return `${heap}, beyond which it dies: keep less, or raise Node's --max-old-space-size`;
+  const heap = `${used} of ${max} MiB of a replica's heap are in use`;
+  if (!isMemoryShort(space)) return `${heap}: there is enough memory again`;
+  return `${heap}; it crashes at the limit: store less, or raise Node's --max-old-space-size`;
 }
 
+/**
+ * A running replicated state machine, as returned by `startReplicated`.
+ *
+ * @example
+ * await bank.submit({ open: 'ann', amount: 100 });
+ * await bank.kill(bank.leader());
+ * await bank.read(); // { ann: 100 }
+ */
 export class ReplicatedMachine {
   readonly #group: ReplicaGroup;
   readonly #client: RsmEndpoint;
@@ -127,16 +143,19 @@ export class ReplicatedMachine {
     return this.#group.nodes;
   }
 
+  /** The network between the replicas and the client, for fault injection and counters. */
   get network(): Network {
     return this.#group.network;
   }
 
   /**
-   * Executes an operation, once, on all replicas, and resolves with its result. Many may be under
-   * way; their order is not defined. The operation and its result are copied as structured cloning
-   * does it (`Map`, typed arrays, `Date`, cycles …). Rejects with `USAGE` when something in the
-   * operation cannot be, such as a function; with `APP` when the state machine threw; with
-   * `TIMEOUT` when no answer came, or `INTERRUPTED` by the signal: then it may have been executed.
+   * Applies an operation once on every replica, and resolves with its result. The order of
+   * concurrent operations is not defined. The operation and its result are copied as by structured
+   * cloning (`Map`, typed arrays, `Date`, cycles and so on).
+   *
+   * Rejects with `USAGE` if the operation cannot be copied, for example because it contains a
+   * function, and with `APP` if the state machine throws. After `TIMEOUT` or `INTERRUPTED` the
+   * operation may have been applied.
    */
   async submit<Result = unknown, Operation = unknown>(
     operation: Operation,
@@ -147,7 +166,7 @@ export class ReplicatedMachine {
     return (await this.#ask('submit', bytes, options)) as Result;
   }
 
-  /** Asks the state machine's `read`, linearizably, without an entry in the log. */
+  /** Calls the state machine's `read`. The result is linearizable and needs no log entry. */
   async read<Answer = unknown, Question = unknown>(
     question?: Question,
     options: SubmitOptions = {},
@@ -170,16 +189,17 @@ export class ReplicatedMachine {
     );
   }
 
+  /** The name of the current leader. Rejects with `TIMEOUT` if there is none for 30 s. */
   leader(options?: Abortable): Promise<string> {
     return abortableCall('leader', options, () => this.#group.leader());
   }
 
-  /** Ends a replica's thread at any instant. `kill(leader())` will do. */
+  /** Terminates a replica's thread at once. Accepts a promise, as in `kill(leader())`. */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return abortableOn('kill', node, options, (name) => this.#group.kill(name));
   }
 
-  /** A new life with the disk of the last. */
+  /** Restarts a replica from its data on disk. Requires `dataDir`. */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return abortableOn('restart', node, options, (name) => this.#group.restart(name));
   }
@@ -217,7 +237,7 @@ export class ReplicatedMachine {
     }
   }
 
-  /** Brings back the replicas that are dead or cut off: each one replays its own log. */
+  /** First revives dead and disconnected replicas, because each would replay its own log. */
   async #snapshotAll(code: CodeRecord): Promise<void> {
     const group = this.#group;
     group.network.heal();
@@ -253,12 +273,14 @@ export class ReplicatedMachine {
   }
 }
 
-/** Throws `USAGE`, which says what in it is no data. */
+/** Encodes a value. Throws `USAGE`, naming the part that cannot be encoded. */
 function bytesOf(value: unknown, what: 'operation' | 'question'): Uint8Array {
   try {
     return encodeStructured(value, { isStrict: true });
   } catch (cause) {
     if (!(cause instanceof NotCloneable)) throw cause;
-    throw new ConclaveError('USAGE', `the ${what} is no data: ${cause.message}`, { cause });
+    throw new ConclaveError('USAGE', `the ${what} is not serializable: ${cause.message}`, {
+      cause,
+    });
   }
 }

@@ -1,32 +1,32 @@
 /**
- * How a user's values stand in bytes: a mark of the format, then a value, which is the byte of its
- * kind and what belongs to that. Objects are numbered in the order in which they begin, so that one
- * that stands in two places, or within itself, is written once.
+ * The binary format of user values: a format marker followed by one value. A value is a kind byte
+ * followed by that kind's payload. Objects are numbered in order of first appearance, so shared and
+ * cyclic references are written once.
  *
- * V8's own format would do for most of it, but an older Node cannot read a newer one's, and equal
- * values have other bytes from time to time.
+ * V8's serializer is not suitable: an older Node.js cannot read a newer one's output, and equal
+ * values do not always produce equal bytes.
  */
 
-/** No MessagePack begins with it: that is what older versions have written. */
+/** The format marker. MessagePack, which encodes plain data, never starts with this byte. */
 export const STRUCTURED = 0xc1;
 
-/** Numbers on disks: none may ever mean something else. */
+/** These numbers are stored on disk. Never change or reuse one. */
 export const KIND = {
   null: 0,
   undefined: 1,
   false: 2,
   true: 3,
-  /** Below 2^32. */
+  /** An integer from 0 to 2^32 - 1. */
   natural: 4,
   number: 5,
   bigint: 6,
   text: 7,
-  /** With half a surrogate pair in it, which UTF-8 has no form for. */
+  /** A string with a lone surrogate, which UTF-8 cannot encode. */
   brokenText: 8,
-  /** An object that has begun before, by its number. */
+  /** A reference to an earlier object, by its number. */
   known: 9,
   array: 10,
-  /** An array with holes: its length, and what is there. */
+  /** An array with holes: its length, followed by its existing elements. */
   sparse: 11,
   object: 12,
   map: 13,
@@ -34,10 +34,10 @@ export const KIND = {
   date: 15,
   regExp: 16,
   error: 17,
-  /** A number, text, bigint or boolean as an object. */
+  /** A boxed number, string, bigint or boolean. */
   boxed: 18,
   buffer: 19,
-  /** A typed array or a `DataView`, by its name. */
+  /** A typed array or a `DataView`, with its class name. */
   view: 20,
   bytes: 21,
 } as const;
@@ -52,7 +52,7 @@ const VIEW_NAMES = [
   ...['BigUint64Array', 'DataView'],
 ];
 
-/** By name; not every engine has all. */
+/** The view classes that this JavaScript engine supports, by name. */
 export const VIEWS: ReadonlyMap<string, ViewConstructor> = new Map(
   VIEW_NAMES.flatMap((name) => {
     const view = (globalThis as unknown as Record<string, ViewConstructor | undefined>)[name];
@@ -60,7 +60,7 @@ export const VIEWS: ReadonlyMap<string, ViewConstructor> = new Map(
   }),
 );
 
-/** By name; an error of a class of its own is the nearest of them. */
+/** The built-in error classes by name. A subclass is decoded as its nearest built-in class. */
 export const ERRORS: ReadonlyMap<string, new () => Error> = new Map<string, new () => Error>([
   ['EvalError', EvalError],
   ['RangeError', RangeError],
@@ -71,5 +71,5 @@ export const ERRORS: ReadonlyMap<string, new () => Error> = new Map<string, new 
   ['Error', Error],
 ]);
 
-/** What is kept of an error beside its name, if it has it. */
+/** The fields of an error that are kept, in addition to its name. */
 export const ERROR_FIELDS = ['message', 'stack', 'code', 'cause', 'errors'] as const;

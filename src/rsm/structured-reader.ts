@@ -1,10 +1,10 @@
-/** Reads what `structured-writer.ts` has written, and what older versions wrote in its place. */
+/** Decodes user values, in the format of `structured-writer.ts` or in MessagePack. */
 import { ByteReader } from '../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../actors/codec/fields.js';
 import { decodeCopying } from '../../actors/codec/positional.js';
 import { ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
 
-/** Nothing of the value is a view of `bytes`. Throws on what neither has written. */
+/** The result shares no memory with `bytes`. Throws if the bytes are in neither format. */
 export function decodeStructured(bytes: Uint8Array): unknown {
   if (bytes[0] !== STRUCTURED) return decodeCopying(bytes);
   return new StructuredReader(bytes.subarray(1)).value();
@@ -12,7 +12,7 @@ export function decodeStructured(bytes: Uint8Array): unknown {
 
 class StructuredReader {
   readonly #bytes: ByteReader;
-  /** By their numbers. */
+  /** The objects decoded so far, by number. */
   readonly #known: object[] = [];
 
   constructor(bytes: Uint8Array) {
@@ -76,11 +76,11 @@ class StructuredReader {
       case KIND.view:
         return this.#view();
       default:
-        throw new MalformedMessage(`a value of no known kind (${kind})`);
+        throw new MalformedMessage(`unknown value kind ${kind}`);
     }
   }
 
-  /** Before what is in it, which may name it. */
+  /** Registers an object before its contents are read, because they may refer to it. */
   #begin<T extends object>(value: T): T {
     this.#known.push(value);
     return value;
@@ -88,7 +88,7 @@ class StructuredReader {
 
   #knownAt(number: number): object {
     const value = this.#known[number];
-    if (value === undefined) throw new MalformedMessage('an object that has not begun');
+    if (value === undefined) throw new MalformedMessage('reference to an unknown object');
     return value;
   }
 
@@ -122,7 +122,7 @@ class StructuredReader {
     for (let left = this.#bytes.u32(); left > 0; left--) {
       const key = this.value() as string;
       const it = this.value();
-      // Assigned, it would be the prototype.
+      // An assignment to `__proto__` would set the prototype.
       if (key === '__proto__') define(value, key, it, true);
       else value[key] = it;
     }
@@ -144,7 +144,7 @@ class StructuredReader {
   #error(): Error {
     const kind = ERRORS.get(this.#bytes.text()) ?? Error;
     const value = this.#begin(new kind());
-    // Its own would tell where it was read, which is another place on each replica.
+    // Drop the decoder's own stack trace, which could differ between replicas.
     define(value, 'stack', undefined, false);
     const name = this.value();
     if (value.name !== name) define(value, 'name', name, false);

@@ -1,33 +1,33 @@
 /**
- * Writes a user's values. What structured cloning carries keeps its kind and its value. Differs
- * from it: an instance of a class that has `toJSON` is what that returns; errors keep a name and a
- * `code` of their own; views of one buffer have a buffer each afterwards, with what they show.
+ * Encodes user values. It follows structured cloning, with three differences. A class instance with
+ * `toJSON` is replaced by that method's result. Errors keep a custom `name` and `code`. Views that
+ * share a buffer are decoded with separate buffers, each holding only the visible bytes.
  */
 import { ByteWriter } from '../../actors/codec/bytes.js';
 import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
 
-/** The value has no form as data; the message says what in it. */
+/** Thrown for a value that cannot be encoded. The message names the offending part. */
 export class NotCloneable extends Error {
   constructor(what: string, place?: string | number) {
-    super(`${what} cannot be carried${place === undefined ? '' : ` (at '${place}')`}`);
+    super(`${what} cannot be encoded${place === undefined ? '' : ` (at '${place}')`}`);
     this.name = 'NotCloneable';
   }
 }
 
 export interface StructuredOptions {
   /**
-   * Functions, promises and the like are refused. Otherwise a function is undefined, and what only
-   * lives here an empty object: an object with methods can be a state or a result.
+   * True: functions, promises and similar values are refused. False: a function becomes undefined
+   * and a thread-bound object becomes an empty object, so states and results may have methods.
    */
   readonly isStrict: boolean;
 }
 
-/** Throws `NotCloneable`, and a `RangeError` when it is too deep. */
+/** Throws `NotCloneable`, or a `RangeError` if the value is nested too deeply. */
 export function writeStructured(value: unknown, { isStrict }: StructuredOptions): Uint8Array {
   return new StructuredWriter(isStrict).finish(value);
 }
 
-/** They live in one thread, or are a part of it. */
+/** Built-in classes whose instances are bound to one thread. */
 const ONLY_HERE = new Set([
   ...['Promise', 'WeakMap', 'WeakSet', 'WeakRef', 'FinalizationRegistry', 'SharedArrayBuffer'],
   ...['Generator', 'AsyncGenerator', 'Map Iterator', 'Set Iterator', 'Array Iterator'],
@@ -40,7 +40,7 @@ class StructuredWriter {
   readonly #bytes = new ByteWriter();
   readonly #isStrict: boolean;
   readonly #known = new Map<object, number>();
-  /** Where it is: the last key, index or place. */
+  /** The most recent key or index, for error messages. */
   #place: string | number | undefined;
 
   constructor(isStrict: boolean) {
@@ -110,7 +110,7 @@ class StructuredWriter {
     else this.#instance(value);
   }
 
-  /** From here on it has a number. */
+  /** Assigns the object its number and writes its kind. */
   #begin(value: object, kind: number): ByteWriter {
     this.#known.set(value, this.#known.size);
     return this.#bytes.u8(kind);
@@ -206,7 +206,7 @@ class StructuredWriter {
   }
 }
 
-/** The class that a view of a class of its own extends. */
+/** The name of the built-in view class that `value` is an instance of. */
 function nameOfView(value: ArrayBufferView): string {
   const found = [...VIEWS].find(([, view]) => value instanceof view);
   return found?.[0] ?? Object.prototype.toString.call(value).slice('[object '.length, -1);

@@ -1,7 +1,7 @@
 /**
- * A user's values as bytes. What structured cloning carries arrives as the same kind with the same
- * value. Plain data is MessagePack, as every version has written it, and takes a third of the time;
- * the rest has a form of its own (`structured-format.ts`).
+ * Encodes user values, preserving everything that structured cloning preserves. Plain data uses
+ * MessagePack, which all releases can read and which is three times as fast. Other values use the
+ * format in `structured-format.ts`.
  */
 import { type Encodable, encode } from '../../actors/codec/positional.js';
 import { NotCloneable, type StructuredOptions, writeStructured } from './structured-writer.js';
@@ -15,16 +15,16 @@ export function encodeStructured(value: unknown, options: StructuredOptions): Ui
     return isPlain(value) ? encode(value as Encodable) : writeStructured(value, options);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    throw new NotCloneable(`what is nested too deep, or too large (${error.message}),`);
+    throw new NotCloneable(`a value that is too deep or too large (${error.message})`);
   }
 }
 
-/** V8 throws when more is added. */
+/** The maximum size of a `Set` in V8. */
 const SET_SIZE_MAX = 2 ** 24;
 
 /**
- * Whether MessagePack gives back the same; an object that stands in two places would be two then.
- * Without recursion, so that it goes as deep as MessagePack's encoder.
+ * Whether the value survives a MessagePack round trip. A shared reference does not, because it
+ * would be duplicated. The check is iterative, so it handles any depth that the encoder does.
  */
 function isPlain(root: unknown): boolean {
   if (typeof root !== 'object' || root === null) return isPlainLeaf(root);
@@ -65,14 +65,14 @@ function hasPlainItems(
 ): boolean {
   for (let at = 0; at < items.length; at++) {
     const item = items[at];
-    // A hole is no undefined.
+    // MessagePack would turn a hole into undefined.
     if (item === undefined ? !(at in items) : !isPlainPart(item)) return false;
   }
   return true;
 }
 
 function hasPlainFields(value: object, isPlainPart: (value: unknown) => boolean): boolean {
-  // These two keys mean something else to MessagePack's encoder and decoder.
+  // MessagePack's encoder and decoder treat these two keys specially.
   if (value.constructor !== Object || Object.hasOwn(value, '__proto__')) return false;
   for (const key of Object.keys(value)) {
     const field = (value as Readonly<Record<string, unknown>>)[key];
