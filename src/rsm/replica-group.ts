@@ -31,7 +31,10 @@ export interface ReplicaGroupOptions extends GivenRsmOptions {
   readonly memory?: boolean;
   /** Whether to fsync writes; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
-  /** An election time-out is drawn from this range, both ends included; default 150 to 300. */
+  /**
+   * The range of the randomized election timeout, in milliseconds; default 150 to 300, or 300 to
+   * 600 in a sharded store, or 600 to 1,200 with `join`.
+   */
   readonly electionMs?: readonly [min: number, max: number];
   /** Other Raft options (`RaftOptions`). */
   readonly options?: Partial<RaftOptions>;

@@ -54,7 +54,7 @@ test('threads: one that cannot start says why, and what to do', async (t) => {
   t.ok(await pool().run(1));
   const gone = {
     code: 'ACTOR_FAILED',
-    message: /a thread could not be started: .*start it again.*bundler/,
+    message: /a thread could not be started: .*restart it.*bundler/,
   };
   renameSync(part, `${part}.away`);
   await t.rejects(pool().run(1), gone, 'a file that it needs');

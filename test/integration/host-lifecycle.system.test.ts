@@ -67,7 +67,7 @@ test('host: the operator’s last order wins over the supervisor’s and over ea
 
   const first = rejection(system.restart('a'));
   const second = system.restart('a');
-  t.match(await first, { code: 'ACTOR_FAILED', message: /later order/ });
+  t.match(await first, { code: 'ACTOR_FAILED', message: /later command/ });
   await second;
   t.equal(system.incarnationOf('a'), 2, 'two restarts at once are one life');
   t.same(await ask('a', 'ping'), ['a', 2]);
@@ -88,7 +88,7 @@ test('host: an actor that cannot be made says why, and frees its name', async (t
     [{ name: 'a', module: missing }, /actor 'a': .*no-such-module/],
     [{ name: 'a', module: UNRULY, exportName: 'none' }, /does not export a binding 'none'/],
     [{ name: 'a', module: UNRULY, exportName: 'notABinding' }, /'notABinding'/],
-    [{ name: 'a', module: UNRULY, input: { no: () => 1 } }, /no plain data/],
+    [{ name: 'a', module: UNRULY, input: { no: () => 1 } }, /not plain data/],
   ] as const;
   for (const [spec, message] of bad) {
     t.match(await rejection(system.spawn(spec)), { code: 'ACTOR_FAILED', message });

@@ -118,13 +118,13 @@ test('host: the labs’ network reports what is lost, to endpoints and to actors
   const request = { kind: 'custom', payload: encode(['ping']), timeoutMs: 60_000 } as const;
   const started = system.now();
   system.network.cut('watcher', 'a');
-  t.match(await rejection(watcher.request({ to: 'a', ...request })), { message: /survived/ });
+  t.match(await rejection(watcher.request({ to: 'a', ...request })), { message: /network lost/ });
   system.network.mend('watcher', 'a');
   system.network.cut('a', 'watcher');
-  t.match(await rejection(watcher.request({ to: 'a', ...request })), { message: /survived/ });
+  t.match(await rejection(watcher.request({ to: 'a', ...request })), { message: /network lost/ });
   system.network.heal();
   await system.kill('b');
-  t.match(await rejection(watcher.request({ to: 'b', ...request })), { message: /survived/ });
+  t.match(await rejection(watcher.request({ to: 'b', ...request })), { message: /network lost/ });
   const got = heard(1);
   tell('a', 'ask', 'b', 5, 60_000_000);
   t.same(await got, [['noReply', 'b', 5]], 'an actor hears of a dead addressee');
@@ -137,7 +137,7 @@ test('host: time-outs, late replies, the dead and the unknown', async (t) => {
   const delay = { kind: 'constant', micros: 80_000 } as const;
   system.network.setLink('a', 'watcher', { delay });
   const early = watcher.request({ to: 'a', kind: 'custom', payload, timeoutMs: 20 });
-  t.match(await rejection(early), { code: 'TIMEOUT', message: /came in time from 'a'/ });
+  t.match(await rejection(early), { code: 'TIMEOUT', message: /from 'a' in time/ });
   while (system.network.counters('a', 'watcher').refused < 1) await ask('b', 'ping');
 
   // The first that it hears: the late reply was dropped, and counted as refused.

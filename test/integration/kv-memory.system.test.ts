@@ -24,7 +24,7 @@ for (const shards of [undefined, 2]) {
     const fill = async (): Promise<void> => {
       for (;;) await clerk.put(`k${count++}`, value);
     };
-    const full = { code: 'MEMORY_FULL', message: /refused; delete keys, or allow more$/ };
+    const full = { code: 'MEMORY_FULL', message: /refused; delete keys, or raise the limit$/ };
     const lock = await clerk.lock('l').acquire();
     await t.rejects(fill(), full);
     t.ok(count > 35 && count < 400, `${count} values`);

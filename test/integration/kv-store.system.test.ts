@@ -51,7 +51,7 @@ test('store: clerks see one copy while leaders die, and the disks keep what was 
   await t.rejects(another, { code: 'USAGE', message: /made for 'kv', not for 'state machine'/ });
   await t.rejects(startStore({ ...options, groups: 1 }), {
     code: 'USAGE',
-    message: /without shards/,
+    message: /needs a sharded store/,
   });
   const again = await startStore(options);
   t.teardown(() => again.close());
@@ -154,7 +154,7 @@ test('store: what cannot be is refused', async (t) => {
     await t.rejects(startStore(wrong), { code: 'USAGE' }, JSON.stringify(wrong));
   }
   const store = await startStore({ replicas: 1, memory: true });
-  await t.rejects(store.restart('n1'), { code: 'USAGE', message: /no other life/ });
+  await t.rejects(store.restart('n1'), { code: 'USAGE', message: /kept its log in memory/ });
   const clerk = store.clerk();
   await clerk.put('k', 'v');
   const huge = clerk.put('k', new Uint8Array(16 * 1024 * 1024));
@@ -166,9 +166,9 @@ test('store: what cannot be is refused', async (t) => {
   const nonsense: [() => Promise<unknown>, RegExp][] = [
     [() => clerk.put('k', 5 as never), /a value must be a string or a Uint8Array, not number/],
     [() => clerk.get(undefined as never), /a key or name must be a string, not undefined/],
-    [() => clerk.put('half \ud800', 'v'), /half a character/],
-    [() => clerk.put('k', 'half \udfff'), /half a character/],
-    [() => clerk.putIf('k', 'v', -1), /a version must be a whole number from 0, not -1/],
+    [() => clerk.put('half \ud800', 'v'), /lone surrogate/],
+    [() => clerk.put('k', 'half \udfff'), /lone surrogate/],
+    [() => clerk.putIf('k', 'v', -1), /a version must be a non-negative integer, not -1/],
     [() => clerk.lock('job').acquire({ ttlMs: 0 }), /ttlMs must be .* above 0, not 0/],
     [() => clerk.lock('job').acquire({ ttlMs: Number.NaN }), /ttlMs must be .* above 0, not NaN/],
   ];
@@ -209,8 +209,8 @@ for (const shards of [undefined, 2]) {
     const lock = await clerk.lock('l').acquire();
 
     await free(99);
-    t.match(told, [/free space, or delete keys/]);
-    const full = { code: 'DISK_FULL', message: /free space, or delete keys/ };
+    t.match(told, [/free disk space, or delete keys/]);
+    const full = { code: 'DISK_FULL', message: /free disk space, or delete keys/ };
     await t.rejects(clerk.put('a', '2'), full);
     await t.rejects(alone.append('a', '2'), full);
     await t.rejects(clerk.fetchAppend('a', '2'), full);

@@ -144,7 +144,7 @@ test('election: a campaign that waited for a majority leads for its whole time',
   t.equal(leadership.isLeading, true);
   clock.pass(ttlMs / 2);
   t.equal(leadership.isLeading, false, 'though no timer has fired');
-  t.match(leadership.signal.reason, { name: 'AbortError', message: /no renewal came in time/ });
+  t.match(leadership.signal.reason, { name: 'AbortError', message: /not renewed in time/ });
 });
 
 test('lock: a misspelt option is refused', async (t) => {

@@ -90,7 +90,7 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
     t.ok(refilled > filled / 4, `${refilled} keys more after ${gone.length} were deleted`);
 
     const { stderr } = await first.stop('SIGKILL');
-    t.match(stderr, /what adds data is refused; delete keys, or /);
+    t.match(stderr, /writes that add data are refused; delete keys, or /);
     t.notMatch(stderr, /failed/, 'no replica has died');
     const second = await served(words, undefined, runtime);
     t.teardown(() => second.child.kill('SIGKILL'));

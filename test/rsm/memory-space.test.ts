@@ -36,7 +36,10 @@ test('memory: nothing may be added from the bound on, and from half of any heap 
   const [below, at] = [9, 10].map((used) => memorySpaceOf([[holding(used)]], 10 * MB));
   t.notOk(isMemoryShort(below));
   t.ok(isMemoryShort(at));
-  t.match(memoryAdviceOn(at as never), /^10 of 10 MiB .* refused; delete keys, or allow more$/);
+  t.match(
+    memoryAdviceOn(at as never),
+    /^10 of 10 MiB .* refused; delete keys, or raise the limit$/,
+  );
   const heap = (heapBytes: number) => ({ ...holding(1), heapBytes });
   const roomy = { ...heap(60 * MB), heapLimitBytes: 4096 * MB };
   const isShort = (heapBytes: number): boolean => {

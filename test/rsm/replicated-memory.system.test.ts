@@ -37,5 +37,5 @@ test("replicated: the owner is warned when half of a replica's heap is taken", a
     process.exit();`;
   const flags = ['--max-old-space-size=80', '--input-type=module', '--eval', program];
   const { stdout } = await promisify(execFile)(process.execPath, flags);
-  t.match(stdout, /^\d+ of \d+ MiB of a replica's heap are taken, beyond which it dies: keep less/);
+  t.match(stdout, /^\d+ of \d+ MiB of a replica's heap are in use; it crashes at the limit: store/);
 });

@@ -45,7 +45,10 @@ test('replicated: the logs and snapshots of version 0.1.0 open, and go on with a
   t.ok(isDeepStrictEqual(await notes.submit(samples), samples), 'as a result');
   t.ok(isDeepStrictEqual(await notes.read(samples), samples), 'as a question');
   t.equal(await notes.submit(undefined), null);
-  const refused = { code: 'USAGE', message: /no data: a function cannot be carried \(at 'run'\)/ };
+  const refused = {
+    code: 'USAGE',
+    message: /not serializable: a function cannot be encoded \(at 'run'\)/,
+  };
   await t.rejects(notes.submit({ run: () => 1 }), refused);
   await t.rejects(notes.read({ run: () => 1 }), refused);
   await notes.close();

@@ -114,20 +114,20 @@ test('codec: an instance of a class is its fields, or what its toJSON says', (t)
 
 test('codec: what is no data is refused by its name and place, or left out', (t) => {
   const refused: readonly (readonly [unknown, RegExp])[] = [
-    [() => 1, /^a function cannot be carried$/],
-    [{ a: [{ run: () => 1 }] }, /a function cannot be carried \(at 'run'\)/],
-    [{ a: [0, Symbol('s')] }, /a symbol cannot be carried \(at '1'\)/],
-    [{ later: Promise.resolve() }, /a Promise cannot be carried \(at 'later'\)/],
-    [new Map([['cache', new WeakMap()]]), /a WeakMap cannot be carried \(at 'cache'\)/],
-    [{ shared: new SharedArrayBuffer(1) }, /a SharedArrayBuffer cannot be carried/],
-    [{ items: [].values() }, /an Array Iterator cannot be carried/],
+    [() => 1, /^a function cannot be encoded$/],
+    [{ a: [{ run: () => 1 }] }, /a function cannot be encoded \(at 'run'\)/],
+    [{ a: [0, Symbol('s')] }, /a symbol cannot be encoded \(at '1'\)/],
+    [{ later: Promise.resolve() }, /a Promise cannot be encoded \(at 'later'\)/],
+    [new Map([['cache', new WeakMap()]]), /a WeakMap cannot be encoded \(at 'cache'\)/],
+    [{ shared: new SharedArrayBuffer(1) }, /a SharedArrayBuffer cannot be encoded/],
+    [{ items: [].values() }, /an Array Iterator cannot be encoded/],
   ];
   for (const [value, message] of refused) {
     t.throws(() => copy(value), { name: 'NotCloneable', message });
   }
   let deep: object = {};
   for (let depth = 0; depth < 100_000; depth++) deep = { deep };
-  t.throws(() => copy(deep), { name: 'NotCloneable', message: /nested too deep/ });
+  t.throws(() => copy(deep), { name: 'NotCloneable', message: /too deep or too large/ });
   t.ok(isDeepStrictEqual(lenient({ a: 1, run: () => 1 }), { a: 1, run: undefined }));
   t.end();
 });

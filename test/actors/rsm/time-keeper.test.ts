@@ -229,9 +229,9 @@ test('time: a leader catches up with the wall clock by at most 0.05%', (t) => {
 test('time: only a leader can write clock entries', (t) => {
   const relation = encodeWallRelation({ offsetMicros: 0, lagMicros: 0 });
   for (const entry of [encodeClock(NOON, 0), relation]) {
-    t.throws(() => checkEntry(entry), /entry of kind/);
+    t.throws(() => checkEntry(entry), /unknown entry kind/);
     const inner = new Replicated(new KvMachine(), new Sessions(DAY));
-    t.throws(() => inner.apply(1, entry, false, NOON), /another log/);
+    t.throws(() => inner.apply(1, entry, false, NOON), /nested log/);
   }
   t.end();
 });
