@@ -56,7 +56,7 @@ const MAIN_THREAD = 0;
  *
  * @example
  * const system = await ActorSystem.start({ dataDir: './counter-data' });
- * await system.spawn({ name: 'counter', module: './counter.js' });
+ * await system.spawn({ name: 'counter', module: counterUrl });
  * await system.restart('counter'); // recovers from its log
  * await system.close();
  */

@@ -17,7 +17,7 @@ import type { ActorSystem } from './actor-system.js';
  *
  * @example
  * const finish = writeTrace(system, 'run.jsonl');
- * await system.spawn({ name: 'counter', module: './counter.js' });
+ * await system.spawn({ name: 'counter', module: counterUrl });
  * await finish(); // then: conclave viz --replay run.jsonl
  */
 export function writeTrace(system: ActorSystem, path: string): () => Promise<void> {

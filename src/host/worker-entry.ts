@@ -1,7 +1,7 @@
 /**
- * What a thread runs: a Piscina task that never ends. It builds the thread's router and loop,
- * imports the modules of its actors, boots them, and then lives from its ports. Every stop ends
- * in an abort of the task, so that no thread serves two actors in turn.
+ * The code that an actor thread runs, as a never-ending Piscina task. It creates the thread's
+ * router and loop, imports and boots its actors, and then serves its ports. Every stop aborts the
+ * task, so a thread is never reused for another actor.
  */
 
 import type { MessagePort } from 'node:worker_threads';
@@ -44,7 +44,7 @@ import { ThreadObserver } from './thread-observer.js';
 
 type Load = (url: string) => Promise<UserModule>;
 
-/** The Piscina task. Resolves never; rejects when the thread is aborted. */
+/** The Piscina task. It never resolves, and ends when the thread is terminated. */
 export default async function runThread(
   boot: ThreadBoot,
   load: Load = UserModule.load,
@@ -63,11 +63,11 @@ class ThreadMain {
   readonly #now: () => number;
   readonly #directory: Directory;
   readonly #actors: LocalActor[] = [];
-  /** Channels for actors that are not made yet. */
+  /** Channels that arrived before the actors had booted. */
   #waiting: Extract<ToThread, { type: 'channel' }>[] | undefined = [];
   #isStopping = false;
   readonly #cleanups: (() => void | Promise<void>)[] = [];
-  /** By endpoint: who takes the channels that are opened to it. */
+  /** The `onChannel` listener of each endpoint. */
   readonly #channelListeners = new Map<Address, (port: MessagePort) => void>();
 
   constructor(boot: ThreadBoot, load: Load) {
@@ -188,7 +188,7 @@ class ThreadMain {
         deliver(envelope);
         return undefined;
       },
-      // Across servers no loss is reported: the time-out tells.
+      // Message loss between servers is not reported. The request times out instead.
       lost: () => {},
     };
     return {
@@ -200,7 +200,7 @@ class ThreadMain {
   #openLog({ name, storageDir, incarnation }: ActorSeat): ActorLog {
     if (storageDir === undefined) return new MemoryLog();
     const fsync = this.#boot.fsync ? 'always' : 'never';
-    // Only then may the power have failed since the last life.
+    // A power failure can only have happened before the first incarnation in this process.
     const where = incarnation === 1 ? repairIfInDoubt(storageDir, fsync) : undefined;
     if (where !== undefined) {
       const message = `${CUT_LOG} ${where}`;
@@ -271,7 +271,7 @@ class ThreadMain {
     };
   }
 
-  /** When the machines of all its actors are final, the thread stops by itself. */
+  /** Stops the thread once the machines of all its actors are final. */
   #finish(): void {
     const isOver = this.#boot.seats.length === this.#actors.length;
     if (isOver && this.#actors.every((actor) => actor.isFinished)) void this.#stop('finished');
@@ -287,7 +287,7 @@ class ThreadMain {
     this.#tell({ type: 'stopped', reason });
   }
 
-  /** The thread is one failure domain: what one of its actors throws ends it. */
+  /** The thread is one failure domain, so an exception in any of its actors ends it. */
   #fail(actor: string, error: unknown): never {
     this.#observer.flush();
     this.#tell({ type: 'failed', actor, error: describeFailure(error) });
@@ -298,8 +298,11 @@ class ThreadMain {
     try {
       this.#tell(line);
     } catch (error) {
-      // A line for the operator is no reason to die.
-      this.#tell({ ...line, fields: { dropped: `fields are no plain data: ${messageOf(error)}` } });
+      // A log line that cannot be sent must not crash the actor.
+      this.#tell({
+        ...line,
+        fields: { dropped: `fields are not plain data: ${messageOf(error)}` },
+      });
     }
   }
 
