@@ -111,7 +111,7 @@ test('store: clerks share a way to the replicas, and end each for itself', async
   const [lost, late] = [a.append('k', 'a'), b.append('k', 'b')];
   const asked = a.get('k');
   await pause(20);
-  a.close();
+  void a.close();
   await t.rejects(lost, { code: 'CLOSED', message: /may have taken effect/ });
   await t.rejects(asked, { code: 'CLOSED' });
   await t.rejects(a.put('k', 'c'), { code: 'CLOSED', message: /no effect/ });
