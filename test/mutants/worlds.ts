@@ -13,7 +13,7 @@ const BUILDERS = [
   /\/(zoo|bugs)(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^(kv|shards)\/(replica|judged-rsm|operations|old-steps|members|operator)\.ts$/,
-  /^fuzzers\//,
+  /^(fuzzers|topology)\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,
   /^redis\/(anything\.ts$|port\/)/,
 ];
