@@ -1,4 +1,4 @@
-/** Hosts that only this machine can reach, or that speak from it. */
+/** Matches loopback hosts, which only this machine can reach. */
 
 const LOOPBACK = /^(127\.\d+\.\d+\.\d+|::1|localhost)$/;
 
@@ -6,19 +6,19 @@ export function isLoopback(host: string): boolean {
   return LOOPBACK.test(host);
 }
 
-/** A host as a socket takes it: `[::1]` is how it stands before a port. */
+/** Normalizes a host for use with a socket: `[::1]` becomes `::1`. */
 export function plainHost(host: string): string {
   const inner = host.replace(/^\[(.*)\]$/, '$1');
   return /^localhost$/i.test(inner) ? 'localhost' : inner;
 }
 
-/** The host in a socket's `host:port`; an IPv4 address may come in the form of IPv6. */
+/** Extracts the host from `host:port`. Converts an IPv4-mapped IPv6 address to plain IPv4. */
 export function hostIn(address: string): string {
   const host = address.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
   return host.replace(/^::ffff:/, '');
 }
 
-/** A host and its port as they are written together. */
+/** Formats `host:port`, with brackets around an IPv6 address. */
 export function hostAndPort(host: string, port: number): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }

@@ -1,4 +1,4 @@
-/** One command to a running server, and its reply: for `conclave admin`. */
+/** The client behind `conclave admin`. It sends one command to a running server. */
 import { connect, type Socket } from 'node:net';
 import { ConclaveError, codeOf, ERROR_CODES, type ErrorCode, messageOf } from '../errors.js';
 import { hostAndPort, hostIn, isLoopback, plainHost } from './addresses.js';
@@ -12,9 +12,9 @@ export interface ServerAddress {
 }
 
 /**
- * Resolves with the text of the reply. Rejects with `UNREACHABLE` when there is no server, or one
- * of another kind, with `REFUSED` when it refuses, with `CLOSED` when it goes before it has
- * answered, and with the signal's reason.
+ * Sends `CONCLAVE.ADMIN` and resolves with the reply text. Rejects with `UNREACHABLE` if no
+ * Conclave server listens at the address, with `CLOSED` if the connection closes before the reply,
+ * and with the signal's reason if aborted. An error reply rejects with its own code, or `REFUSED`.
  */
 export async function askServer(
   address: ServerAddress,
@@ -88,7 +88,7 @@ interface Asked {
   readonly reject: (error: Error) => void;
 }
 
-/** A connection on which one thing is asked at a time. */
+/** A connection with one request in flight at a time. */
 class Line {
   readonly #socket: Socket;
   readonly #address: ServerAddress;
@@ -128,12 +128,12 @@ class Line {
 
   #stranger(cause?: unknown): ConclaveError {
     const where = hostAndPort(this.#address.host, this.#address.port);
-    const message = `what answers at ${where} is no Conclave server; see --host and --port`;
+    const message = `the program at ${where} is not a Conclave server; check --host and --port`;
     return new ConclaveError('UNREACHABLE', message, { cause });
   }
 }
 
-/** A status, a bulk string or an error; undefined: nothing else answers what is asked here. */
+/** Decodes a status, bulk string or error. Returns undefined for any other reply type. */
 function answerIn(reply: Buffer): string | ConclaveError | undefined {
   const lineEnd = reply.indexOf('\r\n');
   const line = reply.toString('utf8', 1, lineEnd);
@@ -149,7 +149,7 @@ function answerIn(reply: Buffer): string | ConclaveError | undefined {
   }
 }
 
-/** The code is ours, or of Redis. */
+/** Converts an error reply. Keeps a Conclave error code; a Redis error becomes `REFUSED`. */
 function errorOf(line: string): ConclaveError {
   const [, code = '', message = ''] = /^([A-Z_]+) (.*)$/.exec(line) ?? [];
   if (Object.hasOwn(ERROR_CODES, code)) return new ConclaveError(code as ErrorCode, message);

@@ -1,4 +1,4 @@
-/** What an operator asks: the words of `CONCLAVE.ADMIN` and `conclave admin`. */
+/** Parses the arguments of `CONCLAVE.ADMIN` and `conclave admin`. */
 import { GROUP_ID_MAX, type GroupId, type Shard } from '../../machines/shards/configuration.js';
 import { usage } from '../errors.js';
 
@@ -8,19 +8,19 @@ export type AdminRequest =
   | { readonly verb: 'leave'; readonly gids: readonly GroupId[] }
   | { readonly verb: 'move'; readonly shards: readonly Shard[]; readonly gid: GroupId }
   | { readonly verb: 'transfer'; readonly gid: GroupId; readonly node: string }
-  /** `count`: how many replicas the group should have. Undefined: one more than now. */
+  /** `count` is the target number of replicas. If undefined, one replica is added. */
   | { readonly verb: 'add-replica'; readonly gid: GroupId; readonly count: number | undefined }
   | { readonly verb: 'remove-replica'; readonly gid: GroupId; readonly node: string }
   | { readonly verb: 'snapshot'; readonly gid: GroupId }
   | { readonly verb: 'servers' }
   | { readonly verb: 'drain' | 'undrain' | 'remove'; readonly server: string }
   | { readonly verb: 'replace'; readonly server: string; readonly by: string }
-  /** Undefined: the newest configuration. */
+  /** `number` selects a configuration. If undefined, the latest is returned. */
   | { readonly verb: 'query'; readonly number: number | undefined };
 
 export interface JoiningGroup {
   readonly gid: GroupId;
-  /** Undefined: as many as the server was started with. */
+  /** If undefined, the group gets the replica count that the server was started with. */
   readonly replicas: number | undefined;
 }
 
@@ -29,7 +29,7 @@ export const REPLICAS_MAX = 9;
 interface VerbRow {
   readonly verb: AdminRequest['verb'];
   readonly operands: string;
-  /** How many words there are behind the verb. */
+  /** The minimum and maximum number of arguments after the verb. */
   readonly words: readonly [min: number, max: number];
   readonly text: string;
 }
@@ -61,7 +61,7 @@ export const ADMIN_VERBS: readonly VerbRow[] = [
   row('stop', '', [0, 0], 'stop this server cleanly, like SIGTERM'),
 ];
 
-/** Throws `USAGE`. */
+/** Parses a verb and its arguments. Throws `USAGE` if they are invalid. */
 export function parseAdminRequest(words: readonly string[]): AdminRequest {
   const [given = '', ...rest] = words;
   const found = ADMIN_VERBS.find(({ verb }) => verb === given.toLowerCase());
@@ -72,7 +72,7 @@ export function parseAdminRequest(words: readonly string[]): AdminRequest {
   const { verb, operands } = found;
   const [min, max] = found.words;
   if (rest.length < min || rest.length > max) {
-    throw usage(`'${verb}' has other words behind it; write: ${verb} ${operands}`.trimEnd());
+    throw usage(`wrong number of arguments for '${verb}'; usage: ${verb} ${operands}`.trimEnd());
   }
   const [first = '', second = ''] = rest;
   switch (verb) {
@@ -116,7 +116,7 @@ function joining(word: string): JoiningGroup {
   return { gid: groupId(gid), replicas: count };
 }
 
-/** The controller has replicas like a group, and is called 0. */
+/** Also accepts 0, which names the controller's Raft group. */
 function groupOrController(word: string): GroupId {
   return word === '0' ? 0 : groupId(word);
 }
@@ -124,7 +124,7 @@ function groupOrController(word: string): GroupId {
 function groupId(word: string): GroupId {
   const gid = whole(word, 'a group');
   if (gid >= 1 && gid <= GROUP_ID_MAX) return gid;
-  throw usage(`'${word}' is no group: groups are numbered from 1`);
+  throw usage(`'${word}' is not a valid group: groups are numbered from 1`);
 }
 
 function shardNumber(word: string): Shard {

@@ -1,12 +1,13 @@
-/** What a server is told to tell its clients of where its port is. */
+/** Parses the `announce` option: the address that the server advertises to clients. */
 import { parsePlace } from '../gateway/place.js';
 import type { Announced } from './announced.js';
 
 const ANYWHERE = new Set(['0.0.0.0', '::']);
 
 /**
- * `text` is `HOST[:PORT]`, and `place` where other servers reach this one: others must be told the
- * same host, whoever asks. Throws `USAGE`.
+ * `text` is the option's value, `HOST[:PORT]`. `place` is the address at which other servers reach
+ * this one. In a cluster the advertised host must be fixed, because other servers pass it on to
+ * their clients. Throws `USAGE` if `text` is invalid.
  */
 export function announcedAs(
   text: string | undefined,

@@ -1,4 +1,4 @@
-/** Where clients are told that a port is; it may listen at another address, behind a NAT. */
+/** The address advertised to clients. Behind a NAT it differs from the listening address. */
 import type { ClientState } from './client-state.js';
 
 export interface PortAddress {
@@ -6,21 +6,21 @@ export interface PortAddress {
   readonly port: number;
 }
 
-/** What is told in the place of what the port itself knows. */
+/** Overrides for the advertised address. */
 export interface Announced {
-  /** Undefined: the host at which the client has come. */
+  /** If undefined, each client is given the host that it connected to. */
   readonly host: string | undefined;
-  /** The first port; 0: as it is. Those of other groups follow it as they do here. */
+  /** Replaces the first port; 0 keeps it. Ports of other groups shift by the same amount. */
   readonly port: number;
 }
 
 export interface AnnouncingPort {
   readonly announced: Announced;
-  /** The first that was opened. */
+  /** The first port that the server opened. */
   readonly port: number;
 }
 
-/** What that client is told of a port; default: the first. */
+/** Returns the address to advertise to a client for `port`, by default the first port. */
 export function addressFor(
   client: Pick<ClientState, 'localHost'>,
   { announced, port: first }: AnnouncingPort,

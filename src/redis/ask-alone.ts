@@ -1,4 +1,4 @@
-/** Asks the store for one command outside of a run, while its client waits for nothing else. */
+/** Sends a single command to the store, outside a `Run`. The client must be otherwise idle. */
 import {
   encodePipeline,
   ON_ALL_SHARDS,
@@ -11,13 +11,13 @@ import type { AskKind, StoreLink } from './store-link.js';
 import { StoreRequest } from './store-request.js';
 
 export interface Alone {
-  /** Where it goes, and what becomes of it with several groups. */
+  /** The target shard, and the fallback to use if no single group owns all shards. */
   readonly asked: Pick<StoreRequest, 'shard' | 'apart'>;
   readonly kind: AskKind;
   readonly request: Pipelined;
 }
 
-/** Undefined: its keys are in several groups, and it was not executed. */
+/** Calls `done` with undefined if the keys span several groups. Nothing was executed then. */
 export function askAlone(
   store: Pick<StoreLink, 'ask'>,
   { asked: { shard, apart }, kind, request }: Alone,

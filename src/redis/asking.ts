@@ -1,6 +1,6 @@
 /**
- * What the store is asked for a command, for a transaction, and for keys that are watched: of one
- * shard, of all as a whole, or of each for its part (`run.ts`).
+ * Builds the store request for a command, a transaction or a `WATCH`. A request targets one shard,
+ * all shards atomically, or several shards independently (see `run.ts`).
  *
  * `apart` callbacks run after later commands of the same pipeline have been parsed. They must use
  * the connection state that was captured with the command, never the client's current state.
@@ -33,7 +33,7 @@ import { isSound, spreadOverAll, spreadOverKeys } from './spread.js';
 import { type AnyRequest, type Step, StoreRequest } from './store-request.js';
 import { isLong, plainBytes, Upload } from './upload.js';
 
-/** These have something to draw, or may execute what has. */
+/** Commands that need a random number, or that can run such a command. */
 const DRAWING = new Set([
   'randomkey',
   'conclave.session',
@@ -45,7 +45,7 @@ const DRAWING = new Set([
   'fcall_ro',
 ]);
 
-/** What they make may be longer than what comes with them. */
+/** Commands whose result can be larger than their arguments. They use `WIDE_LIMITS`. */
 const WIDE = new Set(['append', 'setrange', 'restore']);
 
 function mayHaveScript({ group, name }: CommandSpec): boolean {
@@ -71,7 +71,7 @@ export class Asking {
     if (isLong(argv)) {
       return step.isRead ? step : Upload.later(this.#services.store, client, step, this.#loop);
     }
-    // What is short of room is left to the log.
+    // A script that carries a low-memory or low-disk flag skips the trial run.
     const isTried = this.#slow.tries(spec) && !(step.request instanceof Uint8Array);
     return isTried ? this.#slow.execute(spec, step) : step;
   }
@@ -111,7 +111,7 @@ export class Asking {
     return new StoreRequest({ ...options, shard: home, apart, isWhole });
   }
 
-  /** `FUNCTION …`: each shard has all libraries, whichever port of a cluster was given them. */
+  /** Builds a `FUNCTION` request. Every shard stores all libraries, so writes go to all shards. */
   libraries(spec: CommandSpec, argv: Argv): Step {
     const refused = tooLong(argv);
     if (refused !== undefined) return refused;
@@ -127,7 +127,7 @@ export class Asking {
     return new StoreRequest({ ...options, apart });
   }
 
-  /** `all` makes the reply to `EXEC` of those that the store gives. */
+  /** Builds the request for `EXEC`. `all` turns the store's replies into the client's reply. */
   transaction(
     client: ClientState,
     transaction: Transaction,
@@ -185,12 +185,14 @@ export class Asking {
     return new StoreRequest({ ...options, shard, apart: () => CROSS_SLOT, isWhole: true });
   }
 
-  /** What a script does with which keys nobody knows before. */
+  /** A script can access undeclared keys, so outside cluster mode it may reach any shard. */
   #mayReachAll(spec: CommandSpec | undefined): boolean {
     return spec?.group === 'scripting' && this.#services.cluster === undefined;
   }
 
-  /** What concerns all keys: of the store, or of this port of a cluster. */
+  /**
+   * Builds a whole-keyspace command such as `KEYS`. In cluster mode it covers this node's shards.
+   */
   #ofAllKeys(client: ClientState, spec: CommandSpec, request: Command): Step {
     const { argv, random, database = 0 } = request;
     const { store, shards: count, cluster } = this.#services;
@@ -208,14 +210,14 @@ export class Asking {
     return new StoreRequest({ request, isRead, shard: 0, apart, isWhole: !isSplit(spec) });
   }
 
-  /** What a script has published leaves when its reply does. */
+  /** Delivers the messages that a script published, and returns the script's own reply. */
   readonly #sendOn = (given: Reply): Reply => {
     if (!isPublishing(given)) return given;
     for (const publication of given.published) this.#services.publish(publication);
     return given.reply;
   };
 
-  /** Chance is no part of what replicas decide but of what they are asked. */
+  /** Random numbers travel in the request, so that all replicas compute the same result. */
   #drawFor({ name }: CommandSpec): number {
     return DRAWING.has(name) ? this.#loop.random() : 0;
   }

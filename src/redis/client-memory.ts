@@ -1,4 +1,4 @@
-/** What all clients of the port together may keep in memory, and who has to go for it. */
+/** Limits the total memory held by clients, and selects the clients to disconnect. */
 import type { ClientState } from './client-state.js';
 import type { ConnectedClient } from './port-services.js';
 
@@ -9,19 +9,19 @@ interface Keeping extends Pick<ConnectedClient, 'inputBytes' | 'outputBytes'> {
   >;
 }
 
-/** As a share of what the data may take. */
+/** The client memory limit, as a fraction of the data memory limit. */
 const SHARE = 1 / 4;
-/** Room for the largest reply to one client, and for others beside it. */
+/** The lowest limit. It fits the largest possible reply, with some space for other clients. */
 const CLIENT_BYTES_MIN = 64 * 1024 * 1024;
 
-/** What a watched key takes beside its bytes. */
+/** The approximate overhead of one watched key. */
 const WATCH_BYTES = 200;
 
 export function clientBytesMax(maxMemoryBytes: number): number {
   return Math.max(CLIENT_BYTES_MIN, Math.floor(SHARE * maxMemoryBytes));
 }
 
-/** Those that keep the most, as few as will do: each alone is within its own bounds. */
+/** Returns the fewest clients to disconnect to get within `maxBytes`, largest first. */
 export function heaviest<C extends Keeping>(clients: Iterable<C>, maxBytes: number): readonly C[] {
   const keeping: C[] = [];
   let excessBytes = -maxBytes;
@@ -39,7 +39,7 @@ export function heaviest<C extends Keeping>(clients: Iterable<C>, maxBytes: numb
   return keeping.slice(0, last + 1);
 }
 
-/** Also what it has collected for a transaction, what it watches and has subscribed to. */
+/** A client's memory: buffers, uploads, names, queued commands, watches and subscriptions. */
 function keptBy({ inputBytes, outputBytes, state }: Keeping): number {
   const { collected, subscribed } = state;
   let sizeBytes = inputBytes + outputBytes + state.uploadBytes + state.textBytes;

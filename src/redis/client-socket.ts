@@ -1,17 +1,17 @@
-/** What a connection uses of its socket, which Node's `Socket` has. */
+/** The subset of Node's `Socket` that a connection uses. The simulator also implements it. */
 export interface ClientSocket {
-  /** Bytes that were written and have not left. */
+  /** The number of written bytes that are still buffered. */
   readonly writableLength: number;
-  /** `end` was called. */
+  /** True once `end` has been called. */
   readonly writableEnded: boolean;
   readonly destroyed: boolean;
   on(event: 'data', listener: (chunk: Uint8Array) => void): unknown;
-  /** `end`: the client sends nothing more. `drain`: all that was written has left. */
+  /** `end`: the client has finished sending. `drain`: the write buffer is empty. */
   on(event: 'drain' | 'end' | 'error' | 'close', listener: () => void): unknown;
   write(bytes: Uint8Array): unknown;
-  /** Nothing is written any more. `left` is called when all of it has left. */
+  /** Closes the writing side. Calls `left` once the write buffer has been flushed. */
   end(left: () => void): unknown;
-  /** No `data` comes until `resume`. */
+  /** Stops `data` events until `resume` is called. */
   pause(): unknown;
   resume(): unknown;
   destroy(): unknown;

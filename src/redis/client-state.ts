@@ -1,4 +1,4 @@
-/** What the server keeps of a client between its commands. */
+/** Per-connection state that persists between commands. */
 import type { Argv, Watched } from '../../actors/redis/request.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import { THREAD_LOOP } from '../event-loop.js';
@@ -7,15 +7,15 @@ import type { ProtocolVersion } from './reply-writer.js';
 import type { Subscribed } from './subscriptions.js';
 import type { Tracked } from './tracking.js';
 
-/** The commands since `MULTI`. */
+/** The commands queued since `MULTI`. */
 export interface Collected {
   readonly commands: Argv[];
   sizeBytes: number;
-  /** One of them was refused: `EXEC` will be, too. */
+  /** A command was rejected while queueing, so `EXEC` will fail. */
   isAborted: boolean;
-  /** One of them is not a key command, so it may read or change the connection's state. */
+  /** A queued command is not a key command, so it may read or change the connection's state. */
   usesConnection: boolean;
-  /** One of them subscribes or publishes. */
+  /** A queued command may subscribe or publish: it is a pub/sub command or a script. */
   isHeard: boolean;
 }
 
@@ -23,7 +23,7 @@ export class ClientState {
   readonly id: number;
   readonly address: string;
   readonly localAddress: string;
-  /** The group whose port of a cluster it has come to. */
+  /** In cluster mode, the group whose port the client connected to. */
   readonly gid: GroupId | undefined;
   readonly connectedMs: number;
   version: ProtocolVersion = 2;
@@ -36,17 +36,17 @@ export class ClientState {
   lastUsedMs: number;
   collected: Collected | undefined;
   watched: Watched[] = [];
-  /** Undefined: to nothing, not now and perhaps never. */
+  /** The client's subscriptions. Undefined until it first subscribes. */
   subscribed: Subscribed | undefined;
-  /** Long words of a command that are on their way to the store. */
+  /** The size of the large arguments that are being uploaded to the store. */
   uploadBytes = 0;
-  /** Undefined: it is not told what changes. */
+  /** The state of `CLIENT TRACKING`. Undefined while tracking is off. */
   tracked: Tracked | undefined;
-  /** So many replies are not given (`CLIENT REPLY`). */
+  /** The number of upcoming replies to suppress (`CLIENT REPLY`). */
   muted = 0;
-  /** The number of the one that it has selected. */
+  /** The index of the selected database. */
   database = 0;
-  /** It has sent `REPLCONF rdb-only 1`: it wants an export, and is not a replica. */
+  /** The client sent `REPLCONF rdb-only 1`: it wants an export and is not a replica. */
   wantsRdbOnly = false;
 
   constructor(options: {
@@ -55,7 +55,7 @@ export class ClientState {
     readonly localAddress: string;
     readonly gid?: GroupId | undefined;
     readonly isAuthenticated: boolean;
-    /** Unix time. Default: now. */
+    /** Unix time in milliseconds. Defaults to now. */
     readonly connectedMs?: number;
   }) {
     this.connectedMs = options.connectedMs ?? THREAD_LOOP.unixMs();
@@ -67,7 +67,7 @@ export class ClientState {
     this.isAuthenticated = options.isAuthenticated;
   }
 
-  /** The host that it has reached us at. */
+  /** The server address that the client connected to, without the port. */
   get localHost(): string {
     return hostIn(this.localAddress);
   }
@@ -84,7 +84,7 @@ export class ClientState {
     return this.subscribed?.isEmpty === false;
   }
 
-  /** As it was when it connected, but for its id and what others are to tell it. */
+  /** Implements `RESET`. The caller must end subscriptions, tracking and monitoring itself. */
   reset(isAuthenticated: boolean): void {
     this.version = 2;
     this.name = '';

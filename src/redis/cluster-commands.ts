@@ -1,4 +1,4 @@
-/** What clients of Redis Cluster ask: which port has which slots. And `WAIT`. */
+/** The `CLUSTER` commands, which report the slots of each node, and `WAIT`. */
 
 import type { Status } from '../../actors/raft/clients.js';
 import type { Reply } from '../../actors/redis/reply.js';
@@ -47,7 +47,7 @@ function nodesFor({ client, services }: LocalCall): readonly ClusterNode[] {
     }));
   }
   const isShown = client.gid === undefined || groups.includes(client.gid);
-  // A port whose group has left has no slots, and is still the one that was asked.
+  // A group that has left owns no slots, but its port must still list itself.
   const shown = isShown ? groups : [...groups, client.gid as GroupId];
   return shown.map((gid) => ({
     id: clusterNodeId(gid),
@@ -125,12 +125,15 @@ const myId: LocalCommand = ({ client, services }) =>
 
 const WAIT_AGAIN_MS = 10;
 
-/** Whether a replica has committed all that its leader had. */
+/** Returns true if a follower has reached the commit index recorded in `leader`. */
 function holds(status: Status | null, leader: Status): boolean {
   return status !== null && status.id !== leader.id && status.commitIndex >= leader.commitIndex;
 }
 
-/** In the group where they are fewest; `marks` has what its leader had when it was first asked. */
+/**
+ * Counts the caught-up followers in each group and returns the minimum. `marks` stores each
+ * leader's status from the first call, so that the target does not move.
+ */
 async function holdersOf(services: PortServices, marks: Map<GroupId, Status>): Promise<number> {
   const groups = await groupReports(services);
   const counts = groups.map(({ gid, replicas, leader }) => {
@@ -143,8 +146,8 @@ async function holdersOf(services: PortServices, marks: Map<GroupId, Status>): P
 }
 
 /**
- * How many other replicas hold all that was written before. A reply to a write says already that
- * most do; here each is asked.
+ * `WAIT`: returns how many followers have all earlier writes. An acknowledged write is already on a
+ * majority; this command polls every replica for the exact count.
  */
 const wait: LocalCommand = async ({ argv, client, services }) => {
   const [wanted, timeoutMs] = [numberAt(argv, 1), numberAt(argv, 2)];

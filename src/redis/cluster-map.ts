@@ -1,12 +1,11 @@
 /**
- * Who has which slot, as the ports of a cluster tell their clients: the controller's newest
- * configuration, and the port of each group. All ports are of one thread and see the same map, so
- * that no two of them ever send a client to each other. Several servers have a port each
- * instead: see `leader-ports.ts`.
+ * The slot map reported in cluster mode: the controller's latest configuration, plus the port of
+ * each group. All ports run on one thread and share this map, so two ports never redirect a client
+ * to each other. With several servers, each server has one port instead (see `leader-ports.ts`).
  *
- * Any port can execute any command, because a port is a client of all groups. So a slot is its new
- * group's from the moment that the configuration says so: while the shard is on its way, that
- * group's port waits for it, and nobody needs `ASK` or `TRYAGAIN`.
+ * Every port is a client of all groups and can execute any command. A slot therefore belongs to its
+ * new group as soon as the configuration changes. That group's port holds requests until the shard
+ * arrives, so `ASK` redirects are never needed.
  */
 import { createHash } from 'node:crypto';
 import { SLOTS, shardOf } from '../../actors/redis/slots.js';
@@ -15,7 +14,7 @@ import type { LeaderPorts } from './leader-ports.js';
 
 export type SlotRange = readonly [first: number, last: number];
 
-/** Whose port it is: a group's, or a server's. */
+/** The owner of a port: a group ID, or a server name. */
 export type PortOwner = GroupId | string;
 
 export function clusterNodeId(owner: PortOwner): string {
@@ -24,9 +23,9 @@ export function clusterNodeId(owner: PortOwner): string {
 }
 
 export class ClusterMap {
-  /** By group, also of groups that have left. */
+  /** The port of each group, including groups that have left. */
   readonly ports = new Map<GroupId, number>();
-  /** Undefined: the store is on this server alone. */
+  /** Undefined if the store runs on a single server. */
   readonly leaders: LeaderPorts | undefined;
   #owners: readonly GroupId[];
   #groups: readonly GroupId[] = [];
@@ -37,7 +36,7 @@ export class ClusterMap {
     this.#owners = Array.from({ length: shards }, () => 0);
   }
 
-  /** The number of the configuration that it shows. */
+  /** The number of the configuration that this map reflects. */
   get number(): number {
     return this.#number;
   }
@@ -58,12 +57,12 @@ export class ClusterMap {
     return this.#owners.flatMap((gid, shard) => (gids.includes(gid) ? [shard] : []));
   }
 
-  /** Those that have joined and have a port, ascending. */
+  /** The current groups that have a port, in ascending order. */
   get groups(): readonly GroupId[] {
     return this.#groups.filter((gid) => this.ports.has(gid));
   }
 
-  /** Ascending, neighbours as one. */
+  /** The owner's slot ranges in ascending order. Adjacent ranges are merged. */
   rangesOf(owner: PortOwner): readonly SlotRange[] {
     const count = this.#owners.length;
     const ranges: [number, number][] = [];
@@ -77,7 +76,7 @@ export class ClusterMap {
   }
 }
 
-/** The first slot of a shard: see `shardOf`. */
+/** Returns the first slot of a shard. This is the inverse of `shardOf`. */
 function firstSlot(shard: number, shards: number): number {
   return Math.ceil((shard * SLOTS) / shards);
 }

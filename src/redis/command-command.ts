@@ -1,4 +1,4 @@
-/** `COMMAND`: what commands there are, as clients ask for it. */
+/** `COMMAND`: describes the supported commands to clients. */
 
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import {
@@ -40,7 +40,7 @@ function infoOfSubcommand({ name, subcommands }: CommandSpec, it: string): Reply
   return [bulk(`${name}|${it}`), arity, { set: [] }, 0, 0, 0, { set: categories }, [], [], []];
 }
 
-/** What is said of a command, or of `container|subcommand`. */
+/** Returns the `COMMAND INFO` entry for `command` or `container|subcommand`. */
 function infoNamed(word: Uint8Array): Reply {
   const [name = '', subcommand, ...rest] = stringOf(word).toLowerCase().split('|');
   const spec = COMMANDS.get(name);
@@ -104,7 +104,7 @@ const list: LocalCommand = ({ argv }) => {
   });
 };
 
-/** The categories of what a container has, by its name. */
+/** The ACL categories of subcommands, by container command. */
 const OF_SUBCOMMANDS: Readonly<Record<string, readonly string[]>> = {
   client: ['slow', 'connection'],
   command: ['slow', 'connection'],
@@ -122,7 +122,7 @@ const getKeys: LocalCommand = ({ argv }) => {
   if (!hasArity(spec, command)) {
     return refusal('ERR Invalid number of arguments specified for command');
   }
-  // Channels stand where keys do.
+  // The command table lists channels as keys, but `GETKEYS` must not return them.
   const keys = spec.group === 'pubsub' ? [] : keysOf(command);
   if (keys.length === 0) return refusal('ERR The command has no key arguments');
   return keys.map((key) => key.slice());

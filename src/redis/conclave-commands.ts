@@ -1,4 +1,4 @@
-/** `CONCLAVE.STATUS` and `CONCLAVE.ADMIN`: the state of the system, and how to change it. */
+/** `CONCLAVE.STATUS` reports the state of the system, and `CONCLAVE.ADMIN` changes it. */
 
 import type { Reply } from '../../actors/redis/reply.js';
 import { isShort } from '../rsm/disk-space.js';
@@ -50,8 +50,8 @@ const NO_AUTH = refusal('NOAUTH Authentication required.');
 
 /**
  * Requires authentication even on loopback, where a proxy may forward remote clients. The one
- * exception is the question for the path of the admin token, which is how `conclave admin`
- * authenticates without the password.
+ * exception is the request for the path of the admin token, which `conclave admin` uses to
+ * authenticate without the password.
  */
 const admin: LocalCommand = async ({ argv, client, services }) => {
   const words = argv.slice(1).map((_, at) => wordAt(argv, at + 1));
@@ -66,7 +66,7 @@ const admin: LocalCommand = async ({ argv, client, services }) => {
     return bulk(await statusDocument(services, 'text' in more ? JSON.parse(more.text) : {}));
   }
   const outcome = await services.administer(words);
-  // What has moved is with its new port by the time that the client hears of it.
+  // Refresh the slot map first, so that redirects are correct once the client has the reply.
   if (services.cluster !== undefined) await services.configuration();
   if ('error' in outcome) return refusal(outcome.error);
   return outcome.text === 'OK' ? 'OK' : (bulk(outcome.text) as Reply);

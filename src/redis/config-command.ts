@@ -1,4 +1,4 @@
-/** `CONFIG`: the settings of the server, by the names that Redis has for them. */
+/** `CONFIG`: reads and changes server settings under their Redis names. */
 
 import { wrongArity } from '../../actors/redis/errors.js';
 import { EVENT_LETTERS, parseEvents, textOfEvents } from '../../actors/redis/key-events.js';
@@ -56,7 +56,7 @@ const get: LocalCommand = ({ argv, services }) => {
   return { map: found };
 };
 
-/** How a setting is changed, or why it is not. */
+/** A function that applies a validated change, or the reason why the change is invalid. */
 type Change = (() => void) | string;
 
 const CHANGES: Readonly<Record<string, (services: PortServices, value: string) => Change>> = {
@@ -130,7 +130,7 @@ function limitOutput({ settings }: PortServices, value: string): Change {
   };
 }
 
-/** All of them, or none. */
+/** `CONFIG SET`. Validates all settings first, then applies all of them or none. */
 const set: LocalCommand = ({ argv, services }) => {
   if (argv.length % 2 !== 0) return wrongArity('config|set');
   const known = parameters(services);
@@ -153,7 +153,7 @@ const set: LocalCommand = ({ argv, services }) => {
 };
 
 function changeOf(services: PortServices, name: string, value: string | undefined): Change {
-  // What is so already needs nothing.
+  // Setting the current value again always succeeds, even for an immutable setting.
   if (value === undefined) return () => {};
   return CHANGES[name]?.(services, value) ?? "can't set immutable config";
 }

@@ -1,4 +1,4 @@
-/** Commands that concern the connection of the client who sends them, or of others. */
+/** Connection commands: `PING`, `AUTH`, `HELLO`, `SELECT`, `CLIENT` and others. */
 import { databaseIn } from '../../actors/redis/call.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../../actors/redis/errors.js';
 import { parseInteger } from '../../actors/redis/integers.js';
@@ -36,7 +36,7 @@ const select: PlainCommand = ({ argv, client }) => {
 
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 
-/** Undefined: the client is who it says. */
+/** Checks the credentials. Returns an error reply, or undefined on success. */
 function authenticate(
   { client, services }: LocalCall<ClientServices>,
   user: string,
@@ -106,7 +106,7 @@ const hello: PlainCommand = (call) => {
   return greeting(client, services);
 };
 
-/** What clients take for the version of the server they talk to. */
+/** The Redis version reported to clients. */
 export const REDIS_VERSION = '7.0.15';
 
 function greeting({ id, version }: ClientState, { input, cluster }: ClientServices): Reply {
@@ -152,7 +152,7 @@ const setInfo: PlainCommand = ({ argv, client }) => {
   return 'OK';
 };
 
-/** What the command took on its way here. */
+/** The size of the command in RESP encoding. */
 function wireBytes(argv: Argv): number {
   const lineBytes = (value: number): number => String(value).length + 3;
   return argv.reduce(
@@ -161,14 +161,17 @@ function wireBytes(argv: Argv): number {
   );
 }
 
-/** As Redis has them: nothing of that is an `N`. */
+/** The `flags` field of `CLIENT LIST`. As in Redis, `N` means that no flag is set. */
 function flagsOf({ isSubscribed, collected, tracked }: ClientState): string {
   const subscribed = isSubscribed ? 'P' : '';
   const flags = `${subscribed}${collected === undefined ? '' : 'x'}${tracked ? 't' : ''}`;
   return flags || 'N';
 }
 
-/** `own`: the bytes of the command that asks, where it is this client's. */
+/**
+ * Formats one line of `CLIENT LIST`. `own` is the size of the current command, and is given only
+ * for the client that sent it.
+ */
 function line(
   { state, inputBytes, outputBytes }: ConnectedClient,
   nowMs: number,
@@ -212,7 +215,7 @@ function line(
   return fields.map(([name, value]) => `${name}=${value}`).join(' ');
 }
 
-/** What it leaves unanswered is the command itself, too. */
+/** `CLIENT REPLY`. `OFF` and `SKIP` also suppress the reply to this command. */
 const reply: PlainCommand = ({ argv, client }) => {
   switch (wordAt(argv, 2).toLowerCase()) {
     case 'on':
@@ -229,7 +232,7 @@ const reply: PlainCommand = ({ argv, client }) => {
   }
 };
 
-/** Nobody here is ever blocked. */
+/** `CLIENT UNBLOCK`. Always returns 0, because there are no blocking commands. */
 const unblock: PlainCommand = ({ argv }) => {
   if (numberAt(argv, 2) === undefined) return NOT_AN_INTEGER;
   const reasons = ['', 'timeout', 'error'];
@@ -264,7 +267,7 @@ const list: PlainCommand = ({ argv, client, services, loop }) => {
   } else if (argv.length > 3 && option === 'id') {
     const ids = argv.slice(3).map(parseInteger);
     if (ids.includes(undefined)) return refusal('ERR Invalid client ID');
-    // Each client once, so that the size of the reply is bounded.
+    // Remove duplicate IDs, so that the size of the reply is bounded.
     chosen = [...new Set(ids)].flatMap((id) => services.clients.get(Number(id)) ?? []);
   } else if (argv.length > 2) return SYNTAX_ERROR;
   const nowMs = loop.unixMs();

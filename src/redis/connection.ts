@@ -1,7 +1,10 @@
 /**
- * One client: what it sends is parsed and executed a run at a time, and answered in order. While a
- * run is under way the next waits, so that a command sees all that its client has sent before.
- * Whoever sends faster than is executed, or takes replies slower than they come, is not read.
+ * One client connection. It parses commands, executes them in batches (see `Run`) and writes the
+ * replies in order. Only one run is in flight at a time, so each command sees the effects of the
+ * client's earlier commands.
+ *
+ * The connection applies backpressure: it stops reading the socket if the client sends faster than
+ * commands execute, or does not read its replies.
  */
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { commandOf } from '../../actors/redis/commands.js';
@@ -25,13 +28,13 @@ import { type Arguments, Refusal, RequestParser } from './request-parser.js';
 import { Run } from './run.js';
 import { type AnyRequest, isReply, isRequest } from './store-request.js';
 
-/** All connections are of one thread, and none writes while another does. */
+/** Shared by all connections. They run on one thread, and each flushes before the next writes. */
 const writer = new ReplyWriter();
 
-/** After an error that ends a connection what still comes is thrown away for so long. */
+/** After closing its side, the server discards input for this long so the last reply arrives. */
 const LINGER_MS = 1_000;
 
-/** What a browser that is sent here says; it must not go on as a client (cross-protocol attack). */
+/** The start of an HTTP request. Such clients are dropped to prevent cross-protocol attacks. */
 const OF_HTTP = new Set(['post', 'host:']);
 const NO_WORD = new Uint8Array(0);
 
@@ -47,7 +50,7 @@ export interface ConnectionOptions {
   readonly services: ClientServices;
   readonly execution: Pick<Execution, 'isAlone' | 'execute'>;
   readonly onClose: (connection: Connection) => void;
-  /** Default: this thread's. */
+  /** Defaults to this thread's event loop. */
   readonly loop?: EventLoop;
 }
 
@@ -57,28 +60,28 @@ export class Connection implements ConnectedClient {
   readonly #socket: ClientSocket;
   readonly #loop: EventLoop;
   readonly #parser = new RequestParser();
-  /** Parsed, and to be executed when the run before is over. */
+  /** A parsed command that must wait until the current run is complete. */
   #held: Arguments | AnyRequest | Later | undefined;
   #run: Run | undefined;
-  /** For the slow log: the commands that have not been answered yet, and when the first came. */
+  /** For the slow log: the unanswered commands, and the time at which the first one arrived. */
   #pending: Arguments[] = [];
   #pendingSinceMs = 0;
-  /** What is on its way to the store, or somewhere else, is waited for no longer. */
+  /** Cancels the store requests of the current run. */
   #giveUp: (() => void) | undefined;
-  /** Undefined: it has been told nothing yet that it had not asked. */
+  /** The buffer for push messages. Created on the first push. */
   #pushes: Pushes | undefined;
-  /** The run has more to ask when the client has taken what it was answered. */
+  /** The run has more requests to send, but waits for the client to read its output. */
   #isRunHeld = false;
   #isScheduled = false;
   #isWaitingForRoom = false;
   #isPaused = false;
-  /** Nothing more is executed; the connection ends when the replies have left. */
+  /** No more commands are executed. The connection closes once the replies are flushed. */
   #isEnding = false;
-  /** The client sends nothing more. */
+  /** The client has closed its sending side. */
   #isInputOver = false;
   #isClosed = false;
   #writtenBytes = 0;
-  /** When the present request began, if it has not come to its end; else 0. */
+  /** The time at which an incomplete request began, or 0 if there is none. */
   #partialSinceMs = 0;
   #takenBytes = 0;
   #takenMs = 0;
@@ -118,13 +121,13 @@ export class Connection implements ConnectedClient {
     return this.#held !== undefined && !Array.isArray(this.#held);
   }
 
-  /** Nothing of this client is under way, and nothing has to be sent. */
+  /** True if no request is in flight and no output is buffered. */
   get isQuiet(): boolean {
     return this.#run === undefined && this.#socket.writableLength === 0;
   }
 
   cut(): void {
-    // The one that asks for its own end is answered first.
+    // Deferred, so that a client that kills itself still receives the reply.
     this.#loop.soon(() => this.#socket.destroy());
   }
 
@@ -138,19 +141,19 @@ export class Connection implements ConnectedClient {
     }
   }
 
-  /** It is told more than it reads. */
+  /** Returns true if unread push messages exceed the output buffer limit. */
   #isBeyondLimit(nowMs: number): boolean {
     const { outputLimit } = this.#options.services.settings;
     return this.#pushes?.watch.isBeyond(this.outputBytes, outputLimit, nowMs) === true;
   }
 
-  /** Executes nothing more; what is under way is answered. */
+  /** Closes gracefully: answers the requests in flight and executes no new ones. */
   end(): void {
     this.#isEnding = true;
     this.#finishIfOver();
   }
 
-  /** Cuts a client that stands still; called from time to time. True: it was. */
+  /** Called periodically. Disconnects a stalled client and returns true if it did. */
   check(nowMs: number): boolean {
     if (!this.#isStalled(nowMs)) return false;
     this.#socket.destroy();
@@ -167,12 +170,12 @@ export class Connection implements ConnectedClient {
         this.#takenBytes = taken;
         this.#takenMs = nowMs;
       }
-      // How much of one long value has left, nobody tells.
+      // Node reports no progress within one large write, so scale the timeout with its size.
       const share = Math.max(1, this.#socket.writableLength / OUTPUT_BYTES_HIGH);
       return nowMs - this.#takenMs >= share * times.stalledMs;
     }
     this.#takenMs = 0;
-    // It may have sent what is not looked at yet.
+    // The server is the one that is behind, so the client's input may be waiting unparsed.
     if (this.#run !== undefined || this.#isWaitingForRoom) return false;
     const sinceMs = this.#partialSinceMs;
     if (sinceMs !== 0 && !this.#isPaused && nowMs - sinceMs >= times.partialMs) return true;
@@ -188,7 +191,7 @@ export class Connection implements ConnectedClient {
     this.#pace();
   }
 
-  /** Stops reading while what has come is more than enough. */
+  /** Pauses the socket while too much input is buffered, and resumes it at half the limit. */
   #pace(): void {
     const waitingBytes = this.#parser.waitingBytes;
     if (!this.#isPaused && waitingBytes > INPUT_BYTES_HIGH) {
@@ -200,7 +203,7 @@ export class Connection implements ConnectedClient {
     }
   }
 
-  /** Executes what has come, as far as may be now. */
+  /** Starts the next run, unless one is in flight or backpressure applies. */
   #work(): void {
     if (this.#run !== undefined || this.#isScheduled || this.#isClosed || this.#isEnding) return;
     if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return;
@@ -233,7 +236,7 @@ export class Connection implements ConnectedClient {
     }
   }
 
-  /** Other connections come first. */
+  /** Continues in a later turn of the event loop, so that other connections are served. */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -243,7 +246,7 @@ export class Connection implements ConnectedClient {
     });
   }
 
-  /** Puts commands into the run. True: there may be more. */
+  /** Adds parsed commands to the run. Returns true if more commands may be waiting. */
   #fill(run: Run): boolean {
     for (let left = TURN_COMMANDS_MAX; ; left--) {
       if ((left <= 0 && !run.isAsking) || run.isFull) return true;
@@ -272,7 +275,7 @@ export class Connection implements ConnectedClient {
     else if (this.#partialSinceMs === 0) this.#partialSinceMs = this.#loop.unixMs();
   }
 
-  /** False: the run ends here. */
+  /** Executes one command or adds it to the run. Returns false if the run must end here. */
   #execute(argv: Arguments, run: Run): boolean {
     const { execution, services } = this.#options;
     const { state } = this;
@@ -319,7 +322,7 @@ export class Connection implements ConnectedClient {
     this.#loop.after(PASSWORD_DELAY_MS, () => this.#socket.destroy());
   }
 
-  /** A command whose reply comes later, alone in its run. */
+  /** Waits for a deferred reply, in a run of its own. */
   #await(later: Later): void {
     const run = new Run();
     this.#run = run;
@@ -338,7 +341,7 @@ export class Connection implements ConnectedClient {
       this.#giveUp = undefined;
       this.#answered(run);
     });
-    // What cannot be asked is answered at once, and the next run may be under way by now.
+    // `send` can complete synchronously, in which case the next run may already be in flight.
     if (!isOver) this.#giveUp = giveUp;
   }
 
@@ -368,8 +371,8 @@ export class Connection implements ConnectedClient {
   }
 
   /**
-   * All replies of a run have been written. Until then a read may still be pending, and the keys
-   * that it returns must stay tracked.
+   * Called when all replies of a run have been written. Until then a read may still be pending, and
+   * the keys that it returns must stay tracked.
    */
   #completed(): void {
     const { tracking, slowLog } = this.#options.services;
@@ -382,7 +385,7 @@ export class Connection implements ConnectedClient {
     slowLog?.record(this.state, answered, micros);
   }
 
-  /** What it was told before comes before the replies; what they publish to it, behind them. */
+  /** Writes earlier push messages, then the replies. Pushes caused by the run follow later. */
   #write(run: Run): void {
     this.#pushes?.flush();
     writer.errors = this.#options.services.errors;
@@ -400,7 +403,9 @@ export class Connection implements ConnectedClient {
     this.#socket.write(bytes);
   }
 
-  /** Ends the connection once all is said: an error that closes it must reach the client. */
+  /**
+   * Closes the connection once all replies are written, so that a fatal error reaches the client.
+   */
   #finishIfOver(): void {
     if (this.#run !== undefined || this.#isClosed || this.#socket.writableEnded) return;
     const isInputUsed = this.#isInputOver && !this.#isScheduled && this.#held === undefined;
@@ -414,7 +419,7 @@ export class Connection implements ConnectedClient {
     });
   }
 
-  /** Something keeps it from executing what has come. */
+  /** Returns true if backpressure is holding back buffered input. */
   #isWaiting(): boolean {
     return this.#isWaitingForRoom || this.#socket.writableLength > OUTPUT_BYTES_HIGH;
   }

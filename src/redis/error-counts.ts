@@ -1,7 +1,7 @@
-/** How often clients were told which errors, by their first words: `INFO errorstats`. */
+/** Counts error replies by prefix, for `INFO errorstats`. */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 
-/** Scripts may say any word. */
+/** Scripts can return arbitrary prefixes, so their number and length are limited. */
 const CODES_MAX = 128;
 const CODE_BYTES_MAX = 64;
 
@@ -12,7 +12,7 @@ export class ErrorCounts {
   add(words: string): void {
     this.total++;
     const [first = ''] = words.slice(0, CODE_BYTES_MAX).split(' ', 1);
-    // A copy: a substring would keep the whole message in memory.
+    // Copy the prefix, because a substring would keep the whole message in memory.
     const code = stringOf(bytesOf(first));
     const count = this.#counts.get(code);
     if (count !== undefined || this.#counts.size < CODES_MAX)

@@ -1,7 +1,7 @@
 /**
- * What a client's command becomes: a reply of the port's own, or a request to the store. It keeps
- * the rules of Redis about who may do what when: names, numbers of words, the password, and
- * transactions, which are collected here and leave as one request.
+ * Dispatches a command: either the server answers it locally, or it becomes a request to the store.
+ * This module enforces Redis's rules on command names, arity, authentication and subscriber mode.
+ * It also queues transactions, which go to the store as one request.
  */
 import {
   type CommandSpec,
@@ -36,10 +36,10 @@ import { isKill, SlowScripts } from './slow-scripts.js';
 import { isRequest, type Step, StoreRequest } from './store-request.js';
 import { isLong, Upload } from './upload.js';
 
-/** What is executed at once although a transaction is being collected. */
+/** Commands that execute immediately, even after `MULTI`. */
 const NOT_COLLECTED = new Set(['multi', 'exec', 'discard', 'watch', 'quit', 'reset']);
 
-/** These need the outcome of all that the client sent before, or decide about what follows. */
+/** Commands that are never batched: they depend on earlier commands or affect later ones. */
 const ALONE = new Set([
   'hello',
   'reset',
@@ -66,12 +66,12 @@ const ALONE = new Set([
 const CLIENT_ALONE = new Set(['reply', 'tracking', 'kill']);
 
 /**
- * These ask others and wait for them, which nothing does while a transaction is answered. `EXEC`
- * would find that out too late: the rest has been executed then.
+ * Commands that are rejected after `MULTI`. They reply asynchronously, but the reply to `EXEC` is
+ * built synchronously, after the store has already executed the rest of the transaction.
  */
 const NEVER_COLLECTED = new Set(['info', 'wait', 'conclave.status', 'conclave.admin']);
 const CLUSTER_NEVER_COLLECTED = new Set(['info', 'countkeysinslot', 'getkeysinslot']);
-/** In the words of Redis, which has others of that kind. */
+/** Redis uses the same text for the commands that it forbids in a transaction. */
 const NOT_IN_TRANSACTION = refusal('ERR Command not allowed inside a transaction');
 
 function isNeverCollected({ name, flags }: CommandSpec, argv: Argv): boolean {
@@ -79,13 +79,13 @@ function isNeverCollected({ name, flags }: CommandSpec, argv: Argv): boolean {
   return CLUSTER_NEVER_COLLECTED.has(wordAt(argv, 1).toLowerCase());
 }
 
-/** In RESP2 a client could not tell the replies to others from what it is told. */
+/** The commands allowed to a RESP2 subscriber, which cannot tell other replies from messages. */
 const WHILE_SUBSCRIBED = new Set([
   ...['subscribe', 'psubscribe', 'ssubscribe', 'unsubscribe', 'punsubscribe', 'sunsubscribe'],
   ...['ping', 'quit', 'reset'],
 ]);
 
-/** `client|list`. */
+/** The name including the subcommand, such as `client|list`. */
 function wholeName({ name, subcommands }: CommandSpec, argv: Argv): string {
   return subcommands.size === 0 ? name : `${name}|${wordAt(argv, 1).toLowerCase()}`;
 }
@@ -96,7 +96,10 @@ function notWhileSubscribed(spec: CommandSpec, argv: Argv): ErrorReply {
   return refusal(`ERR Can't execute '${name}': only ${allowed} are allowed in this context`);
 }
 
-/** Refused before anything unwraps the session: deep nesting would take quadratic memory. */
+/**
+ * Validates the command inside `CONCLAVE.SESSION`. Nested sessions are rejected early, because
+ * unwrapping them would take quadratic memory.
+ */
 function refusalInSession(spec: CommandSpec, argv: Argv): ErrorReply | undefined {
   if (spec.name !== 'conclave.session') return undefined;
   const inner = argv.slice(SESSION_WORDS);
@@ -108,7 +111,7 @@ function refusalInSession(spec: CommandSpec, argv: Argv): ErrorReply | undefined
 const NO_AUTH = refusal('NOAUTH Authentication required.');
 const EXEC_ABORT = refusal('EXECABORT Transaction discarded because of previous errors.');
 
-/** As Redis has it: an EXEC that is refused ends the transaction. */
+/** As in Redis, a rejected `EXEC` discards the transaction. */
 function abandon(client: ClientState, { error }: ErrorReply): ErrorReply {
   client.collected = undefined;
   client.watched = [];
@@ -119,7 +122,7 @@ function abandon(client: ClientState, { error }: ErrorReply): ErrorReply {
 export class Execution<D extends ClientServices = PortServices> {
   readonly #services: D;
   readonly #placement: Placement;
-  /** What the port answers by itself. */
+  /** The commands that the server answers without the store. */
   readonly #commands: PortCommands<D>;
   readonly #loop: EventLoop;
   readonly #asking: Asking;
@@ -134,7 +137,7 @@ export class Execution<D extends ClientServices = PortServices> {
     this.#asking = new Asking(services, this.#slow, loop);
   }
 
-  /** It is executed when nothing else of the client is. */
+  /** Returns true if the command must run alone, with no other command of the client in flight. */
   isAlone({ collected }: ClientState, spec: CommandSpec | undefined, argv: Argv): boolean {
     if (spec === undefined) return false;
     if (isLong(argv) || this.#slow.tries(spec)) return true;
@@ -203,13 +206,13 @@ export class Execution<D extends ClientServices = PortServices> {
     return lack;
   }
 
-  /** What there is too little of to add anything. */
+  /** Returns the `OOM` or `DISKFULL` error if the store has no capacity for new data. */
   #lack({ lastUsedMs }: ClientState): ErrorReply | undefined {
     const lack = lackOf(this.#services, lastUsedMs);
     return lack && NO_ROOM[lack];
   }
 
-  /** Executed by the port, or for want of that by the store: what needs the keys of a slot. */
+  /** Handles commands that are not plain reads or writes. A few of them still need the store. */
   #local(client: ClientState, spec: CommandSpec, argv: Argv): Step {
     const refused = refusalWithoutCluster(this.#services, spec, argv);
     if (refused !== undefined) return refused;
@@ -221,7 +224,7 @@ export class Execution<D extends ClientServices = PortServices> {
       return this.#slow.withRunning(spec, argv, this.#asking.libraries(spec, argv));
     }
     if (isOfSlot(spec, argv)) {
-      // What is no slot is refused by whoever is asked.
+      // An invalid slot goes to shard 0, which returns the error.
       const slot = numberAt(argv, 2) ?? 0;
       const isSlot = slot >= 0 && slot < SLOTS;
       const shard = isSlot ? shardOf(slot, this.#services.shards) : 0;
@@ -240,7 +243,7 @@ export class Execution<D extends ClientServices = PortServices> {
 
   // ---- transactions
 
-  /** On a port of a cluster a command is refused at once when its keys are elsewhere. */
+  /** Queues a command. In cluster mode, keys of another node abort the transaction immediately. */
   #collect(client: ClientState, collected: Collected, argv: Argv): Reply {
     if (this.#services.cluster !== undefined) {
       const place = this.#placement.of(client, keysOf(argv));
@@ -289,7 +292,7 @@ export class Execution<D extends ClientServices = PortServices> {
     client.watched = [];
     if (isAborted) return EXEC_ABORT;
     noteReads(this.#services, client, commands);
-    // They may have been collected long ago.
+    // Count the growth again: the estimate made at queueing time may have expired.
     for (const argv of commands) {
       this.#services.growth.add(commandOf(argv), argv, this.#services.memory);
     }
@@ -308,7 +311,7 @@ export class Execution<D extends ClientServices = PortServices> {
     return Upload.later(this.#services.store, client, step, this.#loop);
   }
 
-  /** The replies of a transaction, those of the store and the port's own, in their order. */
+  /** Merges the store's replies with those of local commands, in transaction order. */
   #all(client: ClientState, commands: readonly Argv[], stored: readonly Reply[]): Reply {
     const hasHello = commands.some((argv) => commandOf(argv)?.name === 'hello');
     const replies = stored.values();
@@ -362,12 +365,12 @@ function collect(collected: Collected, argv: Argv): Reply {
   const { group, kind } = commandOf(argv) as CommandSpec;
   if (group === 'pubsub' || group === 'scripting') collected.isHeard = true;
   if (kind !== 'read' && kind !== 'write') collected.usesConnection = true;
-  // What was received in one piece must not be kept for the sake of one command.
+  // Copy the arguments, because a view would keep the whole input chunk in memory.
   collected.commands.push(argv.map((word) => word.slice()));
   return 'QUEUED';
 }
 
-/** What the store executes for one command of a transaction. */
+/** Returns the commands that the store executes for one command of a transaction. */
 function storeCommandsOf(argv: Argv): readonly Argv[] {
   if (isOfStore(argv)) return [argv];
   return isMemoryUsage(argv) ? usageReads(argv) : [];

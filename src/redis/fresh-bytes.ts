@@ -1,12 +1,12 @@
-/** Memory for what is written over at once: Node has some that it does not clear first. */
+/** Allocates memory that may be uninitialized. The caller must overwrite it. */
 export function freshBytes(sizeBytes: number): Uint8Array {
   return HAS_BUFFER ? Buffer.allocUnsafe(sizeBytes) : new Uint8Array(sizeBytes);
 }
 
-/** Up to that a loop is quicker than a view and its copy. */
+/** Up to this size, a loop is faster than `subarray` and `set`. */
 const SHORT_BYTES_MAX = 32;
 
-/** A copy of the first so many. */
+/** Returns a copy of the first `sizeBytes` bytes. */
 export function copied(bytes: Uint8Array, sizeBytes: number): Uint8Array {
   const copy = freshBytes(sizeBytes);
   if (sizeBytes > SHORT_BYTES_MAX) copy.set(bytes.subarray(0, sizeBytes));
@@ -14,7 +14,7 @@ export function copied(bytes: Uint8Array, sizeBytes: number): Uint8Array {
   return copy;
 }
 
-/** A copy of all, one after the other. */
+/** Concatenates the pieces into a new array. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const whole = freshBytes(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;

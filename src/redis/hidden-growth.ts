@@ -1,8 +1,8 @@
 /**
- * What commands add to the store beside their words: `SETRANGE` fills a gap with zeros, `COPY`
- * duplicates a value, and `RESTORE` decompresses one. A pipeline of them could exceed the memory
- * limit by far before any replica has reported its usage. So their growth is counted here for a
- * moment, once per key, until the replicas have reported it.
+ * Estimates the data that commands add beyond the size of their arguments: `SETRANGE` fills a gap
+ * with zeros, `COPY` duplicates a value, and `RESTORE` decompresses one. A pipeline of these could
+ * far exceed the memory limit before any replica reports its usage. Their growth is therefore
+ * counted here, once per key, until the replicas have had time to report it.
  */
 
 import { stringOf } from '../../actors/codec/byte-strings.js';
@@ -13,24 +13,24 @@ import type { MemorySpace } from '../rsm/memory-space.js';
 import { VALUE_BYTES_MAX } from './limits.js';
 import { numberAt } from './local-command.js';
 
-/** What has been counted is forgotten after one to two of these. */
+/** An estimate expires after one to two intervals of this length. */
 const SPAN_MS = 250;
 
 export class HiddenGrowth {
-  /** By key. */
+  /** The estimated bytes per key, for the current and the previous interval. */
   #newer = new Map<string, number>();
   #older = new Map<string, number>();
   #newerBytes = 0;
   #olderBytes = 0;
   #sinceMs = 0;
 
-  /** What has come in the last moment. */
+  /** Returns the estimated growth over the last one to two intervals. */
   bytesAt(nowMs: number): number {
     if (nowMs >= this.#sinceMs + SPAN_MS) this.#turn(nowMs);
     return this.#newerBytes + this.#olderBytes;
   }
 
-  /** A command is about to be executed. How long a copy will be the store knows, on average. */
+  /** Records a command before it executes. `COPY` is estimated at the mean value size. */
   add(
     spec: CommandSpec | undefined,
     argv: Argv,

@@ -1,9 +1,10 @@
 /**
- * `conclave/redis`: the replicated store behind a Redis port.
+ * `conclave/redis`: a Redis-compatible server backed by the replicated store.
  *
- *     const server = await startServer({ replicas: 3, dataDir: 'data', port: 6380 });
- *     // redis-cli -p 6380 set k v
- *     await server.close();
+ * @example
+ * const server = await startServer({ replicas: 3, dataDir: 'data', port: 6380 });
+ * // redis-cli -p 6380 set k v
+ * await server.close();
  */
 export { DEFAULT_TIMES, type PortTimes } from './port-thread-protocol.js';
 export { type RedisServer, type RedisServerOptions, startServer } from './serve-redis.js';

@@ -1,6 +1,7 @@
 /**
- * An inline command: words between spaces, for whoever types into a telnet. Quoted words as in
- * Redis: "…" with \n \r \t \b \a \xHH and \ before anything else, '…' with \' only.
+ * Parses inline commands: space-separated arguments, as typed into telnet. Quoting follows Redis.
+ * Double quotes support the escapes \n \r \t \b \a and \xHH, and a backslash before any other
+ * character yields that character. Single quotes support only \'.
  */
 
 const NUL = 0;
@@ -23,7 +24,7 @@ const ESCAPES: ReadonlyMap<number, number> = new Map(
   ].map(([letter, byte]) => [String(letter).charCodeAt(0), byte as number]),
 );
 
-/** The words of a line; undefined when its quotes are not balanced. It ends at the first NUL. */
+/** Splits a line into arguments, up to the first NUL. Returns undefined for unbalanced quotes. */
 export function splitInline(given: Uint8Array): Uint8Array[] | undefined {
   const nul = given.indexOf(NUL);
   const line = nul < 0 ? given : given.subarray(0, nul);
@@ -40,7 +41,7 @@ export function splitInline(given: Uint8Array): Uint8Array[] | undefined {
   }
 }
 
-/** As C's `isspace`. */
+/** Equivalent to C's `isspace`. */
 function isSpace(byte: number): boolean {
   return byte === SPACE || (byte >= TAB && byte <= CR);
 }
@@ -59,7 +60,7 @@ class Word {
     this.#at = at;
   }
 
-  /** Where it ends; undefined: never. */
+  /** Reads the word and returns its end offset, or undefined if its quoting is invalid. */
   read(): number | undefined {
     const line = this.#line;
     while (this.#at < line.byteLength) {
@@ -72,7 +73,7 @@ class Word {
     return this.#at;
   }
 
-  /** What follows an opening quote, to the closing one, which must end the word. */
+  /** Reads up to the closing quote. Returns false if it is missing or does not end the word. */
   #quoted(quote: number): boolean {
     const line = this.#line;
     while (this.#at < line.byteLength) {

@@ -1,6 +1,7 @@
 /**
- * Keyspace notifications as the port has them: it tells all replicas what it wants to hear of,
- * those that lead tell it what happens to keys, and it publishes that to its clients.
+ * The server side of keyspace notifications. The listener registers with all replicas for the event
+ * classes that it needs. Leaders send it key events, which it passes on to subscribers and to
+ * client tracking.
  */
 import { MalformedMessage } from '../../actors/codec/fields.js';
 import type { Address, Envelope } from '../../actors/ports.js';
@@ -24,7 +25,7 @@ import type { Settings } from './settings.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { Tracking } from './tracking.js';
 
-/** Replicas come, and forget who is silent. */
+/** The registration is repeated, because it expires and because new replicas may appear. */
 const AGAIN_MS = 1_000;
 
 export interface KeyListenerOptions {
@@ -32,10 +33,10 @@ export interface KeyListenerOptions {
   readonly settings: Settings;
   readonly subscriptions: Pick<Subscriptions, 'publish'>;
   readonly tracking: Pick<Tracking, 'changed' | 'changedAll'>;
-  /** As it is known, and as it is now. */
+  /** `known` returns the cached configuration; `newest` fetches it from the controller. */
   readonly known: () => ShardConfiguration | undefined;
   readonly newest: () => Promise<ShardConfiguration | undefined>;
-  /** Those of other servers, which have the same setting. */
+  /** The Redis endpoints of the other servers, which share the `notify-keyspace-events` setting. */
   readonly ports: () => readonly Address[];
   readonly loop?: EventLoop;
 }
@@ -45,9 +46,9 @@ export class KeyListener {
   readonly #loop: EventLoop;
   readonly #gaps = new EventGaps();
   #timer: Timer | undefined;
-  /** When the setting was made, in Unix time: of two, all take the later one. */
+  /** The Unix time at which the setting last changed. Between servers, the last write wins. */
   #madeAt = 0;
-  /** Clients keep what they read. */
+  /** At least one client has `CLIENT TRACKING` on. */
   #isTracking = false;
 
   constructor(options: KeyListenerOptions) {
@@ -55,7 +56,7 @@ export class KeyListener {
     this.#loop = options.loop ?? THREAD_LOOP;
   }
 
-  /** Whoever leads hears it before what this port asks next. */
+  /** Changes the setting. Leaders receive it before any later request from this server. */
   want(events: number): void {
     this.#set(events, Math.max(this.#loop.unixMs(), this.#madeAt + 1));
   }
@@ -67,7 +68,7 @@ export class KeyListener {
     this.#begin(false);
   }
 
-  /** Whether clients are to be told of what changes; as `want`, for this port only. */
+  /** Turns change events for client tracking on or off. Affects only this server. */
   track(isTracking: boolean): void {
     this.#isTracking = isTracking;
     this.#begin(isTracking);
@@ -97,7 +98,7 @@ export class KeyListener {
     if (this.#gaps.check(configuration)) this.#options.tracking.changedAll();
   }
 
-  /** Tells also replicas that are new. */
+  /** Repeats the registration with the latest configuration, which reaches new replicas too. */
   repeat(): void {
     if (this.#wanted === 0) return;
     void this.#options.newest().then((configuration) => {
@@ -111,7 +112,7 @@ export class KeyListener {
       if (kind !== 'keyWatch') return;
       const { wanted, madeAt } = decodeWanted(payload);
       if (madeAt > this.#madeAt) this.#set(wanted, madeAt);
-      // It was away when the setting was made.
+      // The sender missed the latest change, so send it the current setting.
       else if (madeAt < this.#madeAt) this.#tellAll([from], this.#options.settings.keyEvents);
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
@@ -137,7 +138,7 @@ export class KeyListener {
   #publish({ type, name, key, database }: KeyEvent): void {
     const { settings, subscriptions } = this.#options;
     const wanted = settings.keyEvents;
-    // Another port may want more.
+    // Leaders send the union of the classes that all listeners need, so filter here.
     if ((wanted & type) === 0) return;
     if ((wanted & TO_KEYSPACE) !== 0) {
       const channel = Buffer.concat([bulk(`__keyspace@${database}__:`), key]);

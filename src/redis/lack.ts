@@ -1,4 +1,4 @@
-/** What the port refuses when the store is short of memory or of space on its disk. */
+/** Decides which commands to reject when the store is low on memory or disk space. */
 import { type CommandSpec, commandOf, SESSION_WORDS } from '../../actors/redis/commands.js';
 import type { Argv, Lack } from '../../actors/redis/request.js';
 import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
@@ -8,18 +8,18 @@ import { isLong } from './upload.js';
 
 type Room = Pick<ClientServices, 'memory' | 'space' | 'growth' | 'settings'>;
 
-/** How far beyond the bound of memory scripts may go, and how much of the disk's reserve stays. */
+/** Hard limits for scripts: 125% of the memory limit, and half of the disk reserve. */
 const MEMORY_SHARE_MAX = 1.25;
 const RESERVE_SHARE_MIN = 0.5;
 
-/** Whether it may add data; of a script nobody knows what it will do. */
+/** Returns true if the command may add data. Any script that can write counts. */
 export function isGrowing(argv: Argv, spec = commandOf(argv)): boolean {
   if (spec?.kind !== 'write') return effectOnLibraries(argv, spec) === 'adds';
   if (spec.name === 'conclave.session') return isGrowing(argv.slice(SESSION_WORDS));
   return spec.group === 'scripting' || spec.flags.includes('denyoom');
 }
 
-/** What there is too little of to add anything. */
+/** Returns the resource that is too low to accept new data, or undefined if there is none. */
 export function lackOf(
   { memory, space, growth, settings }: Room,
   unixMs: number,
@@ -30,9 +30,10 @@ export function lackOf(
 }
 
 /**
- * A script is executed in spite of a lack, and refused where it would add: it may only read, or
- * give a lock back. But one that has deleted something is not stopped halfway, and may add then.
- * So there is a second bound, beyond which none is begun.
+ * Returns true if a script may run although memory or disk is low. The script can then read and
+ * delete, for example to release a lock, and fails if its first write adds data. A script that has
+ * already deleted a key is not stopped halfway and can still add data. No script therefore starts
+ * beyond the hard limits above.
  */
 export function isLeftToScript({ memory, space }: Room, spec: CommandSpec, argv: Argv): boolean {
   if (spec.group !== 'scripting' || spec.kind !== 'write' || isLong(argv)) return false;

@@ -1,7 +1,7 @@
-/** Replies that are not there when their command is looked at. */
+/** Replies that are not available at the time their command is dispatched. */
 import type { Reply } from '../../actors/redis/reply.js';
 
-/** Others have to give it first, while later commands of the client wait. */
+/** A reply that is computed asynchronously. The client's later commands wait for it. */
 export class Later {
   readonly #begin: (done: (reply: Reply) => void) => void;
   /** See `StoreRequest.isTransaction`. */
@@ -12,15 +12,15 @@ export class Later {
     this.isTransaction = isTransaction;
   }
 
-  /** Has the reply made. `done` is called once; at once, perhaps. */
+  /** Starts the work. `done` is called exactly once, possibly synchronously. */
   begin(done: (reply: Reply) => void): void {
     this.#begin(done);
   }
 }
 
 /**
- * Made when all before it have been given: others see what the command does, and who hears of it
- * must find what the client had changed before.
+ * A reply that is computed only after all earlier replies. Used for commands such as `PUBLISH`: a
+ * subscriber that receives the message must see the publisher's earlier writes.
  */
 export class InTurn {
   readonly make: () => Reply;

@@ -1,4 +1,4 @@
-/** Keeps `LeaderPorts` up to date: asks the replicas of this server, and the ports of others. */
+/** Keeps `LeaderPorts` up to date by polling the local replicas and the other servers. */
 import { ByteReader, ByteWriter } from '../../actors/codec/bytes.js';
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Status } from '../../actors/raft/clients.js';
@@ -16,14 +16,14 @@ export interface LeaderNewsOptions {
   /** See `EndpointContext.servers`. */
   readonly servers: () => readonly Address[];
   readonly status: (node: string) => Promise<Status | null>;
-  /** Where clients find this port; undefined while it takes none. */
+  /** This server's advertised address. Undefined while it does not accept clients. */
   readonly address: () => PortAddress | undefined;
 }
 
 export class LeaderNews {
   readonly #ports: LeaderPorts;
   readonly #options: LeaderNewsOptions;
-  /** Servers that owe an answer: a time-out must not undo a later answer. */
+  /** Servers with a poll in flight. One at a time, so a timeout cannot undo a later answer. */
   readonly #asked = new Set<Address>();
 
   constructor(ports: LeaderPorts, options: LeaderNewsOptions) {
@@ -31,7 +31,7 @@ export class LeaderNews {
     this.#options = options;
   }
 
-  /** Asks everybody once; rejects never. */
+  /** Polls each local replica and each other server once. Never rejects. */
   async gather({ groups }: ShardConfiguration): Promise<void> {
     const { own } = this.#ports;
     const servers = this.#options.servers();
@@ -47,12 +47,12 @@ export class LeaderNews {
     await Promise.all([...looks, ...servers.map((server) => this.#ask(server, gids))]);
   }
 
-  /** A replica elsewhere is called dead only when its server is out of reach. */
+  /** A remote replica is reported dead only when its whole server is unreachable. */
   nodeDied(node: Address): void {
     this.#ports.lose(splitAddress(node)?.server ?? '');
   }
 
-  /** False: it is not for this. */
+  /** Answers a poll from another server. Returns false for any other message. */
   take(envelope: Envelope): boolean {
     if (envelope.kind !== 'portLeaders') return false;
     const address = this.#options.address();
@@ -72,7 +72,7 @@ export class LeaderNews {
       const { address, claims } = decodeNews(payload);
       this.#ports.hear(server, { address, claims: claims.filter(({ gid }) => gids.includes(gid)) });
     } catch {
-      // No answer, or an empty one.
+      // The server timed out, or sent an empty answer because it does not accept clients.
       this.#ports.lose(server);
     }
     this.#asked.delete(server);

@@ -1,11 +1,13 @@
 /**
- * A cluster of several servers has one port on each, and the slots of a group are where its leader
- * is. This is what one port knows of that.
+ * One server's view of which server leads each group. In cluster mode with several servers, a
+ * group's slots are assigned to the server that runs its leader.
  *
- * A port claims a group when its own replica leads, and others hear of a claim only after it. The
- * claim of the highest term counts. So each `MOVED` leads to a port that has the group or knows a
- * later term, and no client is sent in a circle. Any port can execute any command: a claim that is
- * out of date costs a hop, and a group whose port is away is served by whoever is asked.
+ * A server claims a group when its own replica is the leader, and other servers learn of the claim
+ * afterwards. The claim with the highest term wins. Each `MOVED` therefore points to a server that
+ * either claims the group or knows a later term, so redirects cannot loop.
+ *
+ * Any server can execute any command. A stale claim only costs an extra hop, and if the claiming
+ * server is unreachable, the server that received the command executes it.
  */
 import type { GroupId } from '../../machines/shards/configuration.js';
 import type { PortAddress } from './announced.js';
@@ -13,11 +15,11 @@ import type { PortAddress } from './announced.js';
 export interface Claim {
   readonly gid: GroupId;
   readonly term: number;
-  /** As the directory has it: `@b`. */
+  /** The server's address in the actor directory, such as `@b`. */
   readonly server: string;
 }
 
-/** What a port tells the others. */
+/** A server's answer to a poll: its advertised address and all claims that it knows. */
 export interface PortNews {
   readonly address: PortAddress;
   readonly claims: readonly Claim[];
@@ -29,9 +31,9 @@ export interface OtherPort {
 }
 
 export class LeaderPorts {
-  /** This server. */
+  /** The name of this server. */
   readonly own: string;
-  /** By server, all that have been heard. */
+  /** The other servers that have answered at least once, by name. */
   readonly others = new Map<string, OtherPort>();
   readonly #claims = new Map<GroupId, Claim>();
 
@@ -57,7 +59,7 @@ export class LeaderPorts {
     if (known !== undefined) this.others.set(server, { ...known, isAway: true });
   }
 
-  /** Forgets all others: a group that joins again begins with its first term. */
+  /** Drops servers and groups that are not listed. A group that rejoins restarts its terms. */
   keep(servers: readonly string[], gids: readonly GroupId[]): void {
     for (const server of this.others.keys()) {
       if (!servers.includes(server)) this.others.delete(server);
@@ -65,13 +67,16 @@ export class LeaderPorts {
     for (const gid of this.#claims.keys()) if (!gids.includes(gid)) this.#claims.delete(gid);
   }
 
-  /** Where clients of that group are sent; undefined: they are served here. */
+  /** Returns the redirect target for a group, or undefined to serve its commands here. */
   elsewhere(gid: GroupId): PortAddress | undefined {
     const port = this.others.get(this.#claims.get(gid)?.server ?? this.own);
     return port === undefined || port.isAway ? undefined : port.address;
   }
 
-  /** Who is said to have its slots. Without a leader's port all name the same that lives. */
+  /**
+   * Returns the server to report as the owner of a group's slots. If the leader's server is unknown
+   * or unreachable, all servers report the same fallback: the first live one by name.
+   */
   serverOf(gid: GroupId): string {
     const others = [...this.others].flatMap(([server, { isAway }]) => (isAway ? [] : [server]));
     const living = [this.own, ...others].sort();

@@ -1,11 +1,11 @@
-/** Whether a port can be opened, and why not. */
+/** Opens listening sockets and explains why opening one failed. */
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { ConclaveError, codeOf, messageOf } from '../errors.js';
 import { hostAndPort } from './addresses.js';
 
 export interface ListenFailure {
   readonly port: number;
-  /** The operating system's. */
+  /** The operating system's error code, such as `EADDRINUSE`. */
   readonly code: string;
   readonly message: string;
 }
@@ -17,10 +17,10 @@ const WHY: Readonly<Record<string, string>> = {
   ENOTFOUND: 'there is no such host; choose another with --host',
 };
 
-/** Windows keeps whole ranges, for virtual machines and containers. */
+/** Windows reserves port ranges for virtual machines and containers. */
 const RESERVED = 'the system has reserved it; choose another with --port';
 
-/** `flag`: by which that port is chosen. */
+/** Builds a `LISTEN` error. `flag` is the command-line flag that selects this port. */
 export function listenError(
   host: string,
   { port, code, message }: ListenFailure,
@@ -32,14 +32,14 @@ export function listenError(
 }
 
 const BACKLOG = 511;
-/** Clients of `localhost` try one of them first, and not all of them the other, too. */
+/** `localhost` listens on both addresses, because some clients try only one of them. */
 const LOCALHOST = ['127.0.0.1', '::1'];
-/** A machine may have only one of the two kinds of addresses. */
+/** These errors mean that the machine lacks IPv4 or IPv6. The other address is then enough. */
 const NO_SUCH_ADDRESS = ['EADDRNOTAVAIL', 'EAFNOSUPPORT'];
 
 /**
- * Opens a port, which for 0 is any that is free, at the host; at `localhost` there are two servers.
- * Rejects with the system's error.
+ * Listens on `host`; port 0 selects a free port. Returns one server per address, so up to two for
+ * `localhost`. Rejects with the system's error.
  */
 export async function listenAt(
   host: string,
@@ -58,7 +58,7 @@ export async function listenAt(
       missing = error;
       if (NO_SUCH_ADDRESS.includes(code)) continue;
       for (const server of servers) server.close();
-      // What is free at one address is not at the other.
+      // The port chosen for the first address is taken on the second. Try another.
       if (port === 0 && code === 'EADDRINUSE') return await listenAt(host, port, make);
       throw error;
     }
@@ -82,8 +82,8 @@ function listening(server: Server, host: string, port: number): Promise<Server> 
 }
 
 /**
- * Rejects with `LISTEN` when the port cannot be opened now: that is told before anything is started
- * that takes a while.
+ * Rejects with `LISTEN` if the port cannot be opened. Called before the replicas start, so that the
+ * server fails fast.
  */
 export async function assertFree(host: string, port: number): Promise<void> {
   const servers = await listenAt(host, port, createServer).catch((error: unknown) => {

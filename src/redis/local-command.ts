@@ -1,4 +1,4 @@
-/** A command that the port answers by itself, and what is common to those. */
+/** Types and helpers for local commands, which the server answers without the store. */
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
@@ -14,17 +14,17 @@ export interface LocalCall<D extends ClientServices = PortServices> {
   readonly loop: EventLoop;
 }
 
-/** A promise keeps later commands of the client waiting, and rejects never. */
+/** A local command. If it returns a promise, later commands wait. The promise must not reject. */
 export type LocalCommand = (call: LocalCall) => Reply | Promise<Reply>;
 
 export type LocalCommands = Readonly<Record<string, LocalCommand>>;
 
-/** One that knows its reply at once, and needs no more than a connection does. */
+/** A synchronous local command that needs only `ClientServices`. */
 export type PlainCommand = (call: LocalCall<ClientServices>) => Reply;
 
 export type PlainCommands = Readonly<Record<string, PlainCommand>>;
 
-/** What the execution of commands needs of those on a port. */
+/** The local commands by name, in the form that `Execution` calls them. */
 export type PortCommands<D extends ClientServices> = ReadonlyMap<
   string,
   (call: LocalCall<D>) => Reply | Later
@@ -32,12 +32,12 @@ export type PortCommands<D extends ClientServices> = ReadonlyMap<
 
 const encoder = new TextEncoder();
 
-/** A text as a bulk string. */
+/** Encodes text as a bulk string, in UTF-8. */
 export function bulk(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** The word with a character for each byte; empty when there is none. */
+/** Returns an argument as a string with one character per byte, or '' if it is missing. */
 export function wordAt(argv: Argv, at: number): string {
   const word = argv[at];
   return word === undefined ? '' : stringOf(word);
@@ -47,20 +47,20 @@ export function refusal(words: string): ErrorReply {
   return { error: words };
 }
 
-/** A whole number of at most 15 digits. */
+/** Parses an argument as an integer of at most 15 digits. Returns undefined if it is not one. */
 export function numberAt(argv: Argv, at: number): number | undefined {
   const word = wordAt(argv, at);
   return /^(0|-?[1-9][0-9]{0,14})$/.test(word) ? Number(word) : undefined;
 }
 
-/** Runs the subcommand of a container, which `COMMANDS` has, with as many words as it takes. */
+/** Dispatches on the subcommand. Its name and arity were already checked against `COMMANDS`. */
 export function bySubcommand<C extends { readonly argv: Argv }, R>(
   table: Readonly<Record<string, (call: C) => R>>,
 ): (call: C) => R {
   return (call) => (table[wordAt(call.argv, 1).toLowerCase()] as (call: C) => R)(call);
 }
 
-/** Whether a pattern of `*`, `?` and letters is the name; in time of their product at most. */
+/** Matches a glob that supports only `*` and `?`, in O(pattern length × name length). */
 export function matches(pattern: string, name: string): boolean {
   let at = 0;
   let from = 0;

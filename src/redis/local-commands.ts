@@ -1,4 +1,4 @@
-/** All commands that the port answers by itself. */
+/** The table of all commands that the server answers without the store. */
 import { CLUSTER_COMMANDS } from './cluster-commands.js';
 import { CONCLAVE_COMMANDS } from './conclave-commands.js';
 import { CONNECTION_COMMANDS } from './connection-commands.js';

@@ -1,6 +1,7 @@
 /**
- * A long value on its way to a client: a replica tells that it is long, and gives it in pieces, so
- * that nobody else waits for megabytes. When it changes meanwhile it is read anew.
+ * Reads a large value in chunks, so that other clients are served in between. The replica first
+ * returns only the value's length and version. If the value changes before the last chunk, the read
+ * starts again.
  */
 import type { ByteWriter } from '../../actors/codec/bytes.js';
 import { repliesIn } from '../../actors/redis/pipeline.js';
@@ -31,19 +32,19 @@ export class LongRead {
     this.#reply = beginBulkReply(value.length);
   }
 
-  /** What it has made room for. */
+  /** The size of the buffer allocated for the value. */
   get sizeBytes(): number {
     return this.#value.length;
   }
 
-  /** What the store is to be asked next. */
+  /** The next request to send to the store. */
   get request(): Uint8Array {
     const { key, database, version } = this.#value;
     if (this.#isAnew) return encodeCommand([bulk('GET'), key], 0, database);
     return encodeRange({ key, database, version, offset: this.#offset });
   }
 
-  /** Returns the whole reply, once it is there. */
+  /** Handles the store's answer. Returns the complete reply, or undefined if more is needed. */
   answered(result: Uint8Array): Uint8Array | undefined {
     const [reply] = repliesIn(result);
     if (reply === undefined) return CHANGES_TOO_FAST;
@@ -58,7 +59,7 @@ export class LongRead {
     return this.#offset < this.#value.length ? undefined : this.#reply.finishInPlace();
   }
 
-  /** It may be short by now, or gone. */
+  /** Restarts the read. The value may now be small or deleted, in which case `reply` is final. */
   #begin(reply: Uint8Array): Uint8Array | undefined {
     const value = longIn(reply);
     if (value === undefined) return reply;

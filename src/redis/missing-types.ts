@@ -1,4 +1,4 @@
-/** The error for an unknown command, with a hint if it belongs to a Redis type that we lack. */
+/** The error for an unknown command, with a hint if it belongs to an unsupported Redis type. */
 import { unknownCommand } from '../../actors/redis/errors.js';
 import type { ErrorReply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';

@@ -1,4 +1,4 @@
-/** Clients that are shown every command, as it comes to the port. */
+/** `MONITOR`: streams every command that this server receives to the monitoring clients. */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { ClientState } from './client-state.js';

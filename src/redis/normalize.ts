@@ -27,7 +27,7 @@ function rewritten(argv: Argv, at: number, rewrite: (word: Uint8Array) => Uint8A
   return other === word ? argv : argv.map((it, place) => (place === at ? (other ?? it) : it));
 }
 
-/** The command as replicas are to execute it; the same array if nothing has to change. */
+/** Returns the command as replicas should execute it, or the same array if nothing changes. */
 export function normalized(argv: Argv, spec = commandOf(argv)): Argv {
   switch (spec?.name) {
     case 'eval':

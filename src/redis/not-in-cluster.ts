@@ -1,4 +1,4 @@
-/** What Redis refuses in a cluster, which has the first database only, and without one. */
+/** Commands that Redis rejects in cluster mode (which has only database 0) or outside it. */
 
 import { databaseIn } from '../../actors/redis/call.js';
 import type { CommandSpec } from '../../actors/redis/commands.js';
@@ -31,12 +31,13 @@ export function refusalInCluster({ name }: CommandSpec, argv: Argv): ErrorReply 
 }
 
 const NO_CLUSTER = refusal('ERR This instance has cluster support disabled');
-/** Keys have slots in any store, and with several groups it matters which. */
+/** Allowed outside cluster mode too, because a key's slot determines its shard. */
 const ABOUT_KEYS = new Set(['keyslot', 'countkeysinslot', 'getkeysinslot']);
 
 /**
- * Clients that find out by themselves would take any other answer for that of a cluster. With
- * several groups they may: the port says `CROSSSLOT`, like a cluster of one node.
+ * Rejects `CLUSTER` outside cluster mode, because clients that auto-detect the topology treat any
+ * other reply as a cluster. With several groups the command is allowed: the server then returns
+ * `CROSSSLOT` errors, like a one-node cluster.
  */
 export function refusalWithoutCluster(
   { cluster, input }: ClientServices,

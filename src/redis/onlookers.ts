@@ -1,11 +1,11 @@
-/** Who follows what clients do beside them: monitors, and the tracking of what they read. */
+/** Reports commands to the features that observe them: `MONITOR` and `CLIENT TRACKING`. */
 import { type CommandSpec, commandOf, keysOf } from '../../actors/redis/commands.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { ClientState } from './client-state.js';
 import { bulk, wordAt } from './local-command.js';
 import type { ClientServices, ConnectedClient } from './port-services.js';
 
-/** It is about to be executed, or to wait for `EXEC`. */
+/** Called before a command is executed or queued for `EXEC`. */
 export function noteCommand(
   services: ClientServices,
   client: ClientState,
@@ -21,7 +21,7 @@ export function noteCommand(
   }
 }
 
-/** What the client reads now is told to it when it changes. */
+/** Tracks the keys that the commands read, so that the client is notified when they change. */
 export function noteReads(
   services: ClientServices,
   client: ClientState,
@@ -64,7 +64,7 @@ export function withoutPassword({ name }: CommandSpec, argv: Argv): Argv {
   return from === 0 ? argv : argv.map((word, at) => (at < from ? word : HIDDEN));
 }
 
-/** The client is told nothing any more that it does not ask. */
+/** Ends the client's subscriptions, tracking and monitoring. */
 export function leaveAll(client: ConnectedClient, services: ClientServices): void {
   services.subscriptions.leave(client);
   services.tracking.stop(client);

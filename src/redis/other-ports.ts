@@ -1,7 +1,7 @@
 /**
- * The ports of other servers, which have subscribers too: what is published on one server is sent
- * to all. Nobody waits for it, and what finds a server away is lost there, as it is to any
- * subscriber that is away. Only who asks for subscribers waits for an answer.
+ * Pub/sub and health probes between servers. A published message is sent to every other server
+ * without waiting for an acknowledgement, so an unreachable server misses it. Only subscriber
+ * counts and probes wait for an answer.
  */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import { ByteReader, ByteWriter } from '../../actors/codec/bytes.js';
@@ -16,7 +16,7 @@ const TOPICS: readonly Topic[] = ['channel', 'pattern', 'shard'];
 const ANSWER_MS_MAX = 1_000;
 const NOTHING = new Uint8Array();
 
-/** How many subscribers each name has. */
+/** The number of subscribers for each channel or pattern. */
 export type SubscriberCounts = ReadonlyMap<string, number>;
 
 export interface OtherPortsOptions {
@@ -47,7 +47,7 @@ export class OtherPorts {
     for (const to of addresses) this.#options.endpoint.send({ to, kind: 'publish', payload });
   }
 
-  /** Here and elsewhere, of those names or of all; of no server that does not answer. */
+  /** Counts subscribers on all servers that answer, for `names` or else for all names. */
   countSubscribers(
     topic: Topic,
     names?: readonly string[],
@@ -58,7 +58,7 @@ export class OtherPorts {
     return addresses.length === 0 ? counts : this.#countAll(addresses, counts, topic, names);
   }
 
-  /** False: it is not for this. */
+  /** Handles a message from another server. Returns false if it is of a different kind. */
   take(envelope: Envelope): boolean {
     const { endpoint, subscriptions } = this.#options;
     const { kind, payload } = envelope;
@@ -147,7 +147,7 @@ function encodeQuestion(topic: Topic, names: readonly string[] | undefined): Uin
 function decodeQuestion(bytes: Uint8Array) {
   const reader = new ByteReader(bytes);
   const topic = TOPICS[reader.u8()];
-  if (topic === undefined) throw new MalformedMessage('a question about no known topic');
+  if (topic === undefined) throw new MalformedMessage('a subscriber query has an unknown topic');
   if (reader.u8() === 1) return { topic, names: undefined };
   const names: string[] = [];
   while (!reader.isAtEnd) names.push(stringOf(reader.bytes()));

@@ -1,6 +1,9 @@
-/** How much may wait for a client that is told what it has not asked for. */
+/** The output buffer limit for clients that receive push messages. */
 
-/** Beyond the first it is cut at once; beyond the second, when that lasts. 0: there is none. */
+/**
+ * A client is disconnected as soon as it exceeds `hardBytes`, or after it has exceeded `softBytes`
+ * for `softSeconds`. A size of 0 disables that limit.
+ */
 export interface OutputLimit {
   readonly hardBytes: number;
   readonly softBytes: number;
@@ -9,7 +12,7 @@ export interface OutputLimit {
 
 const MIB = 1024 * 1024;
 
-/** Redis's own. */
+/** The same defaults as Redis's `pubsub` class. */
 export const DEFAULT_OUTPUT_LIMIT: OutputLimit = {
   hardBytes: 32 * MIB,
   softBytes: 8 * MIB,
@@ -20,14 +23,14 @@ const UNITS: Readonly<Record<string, number>> = {
   ...{ '': 1, b: 1, k: 1e3, kb: 1024, m: 1e6, mb: MIB, g: 1e9, gb: 1024 * MIB },
 };
 
-/** `1mb` and the like; undefined: it is none. */
+/** Parses a size such as `1mb`. Returns undefined if it is invalid. */
 export function bytesIn(word: string): number | undefined {
   const [, digits, unit] = /^(\d{1,15})([a-z]*)$/.exec(word.toLowerCase()) ?? [];
   const factor = UNITS[unit ?? 'none'];
   return factor === undefined ? undefined : Number(digits) * factor;
 }
 
-/** The hard limit, the soft one and its seconds; undefined: one of them is wrong. */
+/** Parses the hard limit, soft limit and soft seconds. Returns undefined if any is invalid. */
 export function parseOutputLimit([hard = '', soft = '', seconds = '']: readonly string[]):
   | OutputLimit
   | undefined {
@@ -42,7 +45,7 @@ export function textOfOutputLimit({ hardBytes, softBytes, softSeconds }: OutputL
   return `${hardBytes} ${softBytes} ${softSeconds}`;
 }
 
-/** Whether one client has been beyond the limit for too long. */
+/** Tracks how long one client has exceeded the soft limit. */
 export class OutputWatch {
   #sinceMs: number | undefined;
 

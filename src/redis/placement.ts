@@ -1,6 +1,6 @@
 /**
- * Where the keys of commands are: in which shard, in several, or, on a port of a cluster, with
- * another port.
+ * Maps the keys of a command to a shard. Detects keys that span shards, and in cluster mode
+ * redirects keys that belong to another node.
  */
 import { commandOf, keysOf } from '../../actors/redis/commands.js';
 import type { ErrorReply } from '../../actors/redis/reply.js';
@@ -13,26 +13,25 @@ import { refusal } from './local-command.js';
 import type { ClientServices } from './port-services.js';
 
 const REDIS_CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
-/** As Redis Cluster says it to clients that know what to do. */
+/** Redis Cluster's exact text, which cluster clients understand. */
 const CROSS_SLOT_IN_CLUSTER = refusal(REDIS_CROSS_SLOT);
 /**
- * Outside a cluster nobody expects it, and many a client shows its words to a person: they say what
- * has happened, and what is possible.
+ * Outside cluster mode, clients do not expect `CROSSSLOT` and often show the text to a user. These
+ * errors therefore explain the cause and the remedy.
  */
-const WITH_ONE_GROUP =
-  "With one group of replicas any keys will do: 'conclave admin leave' ends the others";
+const WITH_ONE_GROUP = "To use any keys together, go back to one group with 'conclave admin leave'";
 export const CROSS_SLOT = refusal(
   `${REDIS_CROSS_SLOT}, and this was not executed: the store has several groups, and needs keys ` +
     `with the same {tag} in their names. ${WITH_ONE_GROUP}`,
 );
-/** Where it cannot be the sum of what each shard does. */
+/** For a whole-keyspace command that cannot be split into independent per-shard commands. */
 export const ALL_SHARDS = refusal(
-  'CROSSSLOT A command on all keys concerns several groups of replicas here, and this was not ' +
-    `executed. ${WITH_ONE_GROUP}`,
+  'CROSSSLOT A command on all keys spans several groups here, and this was not executed. ' +
+    `${WITH_ONE_GROUP}`,
 );
 const NOT_SERVED = refusal('CLUSTERDOWN Hash slot not served');
 
-/** More than one shard. */
+/** Used instead of a shard number when the keys span more than one shard. */
 export const SEVERAL = -1;
 
 export class Placement {
@@ -42,14 +41,14 @@ export class Placement {
     this.#services = services;
   }
 
-  /** There is one shard, and one port. */
+  /** True if there is a single shard and cluster mode is off. */
   get isTrivial(): boolean {
     return this.#services.shards === 1 && this.#services.cluster === undefined;
   }
 
   readonly shardOf = (key: Uint8Array): number => shardOf(slotOf(key), this.#services.shards);
 
-  /** The shard that has all of the keys, or `SEVERAL`; an error: this port is not to be asked. */
+  /** Returns the shard of the keys, `SEVERAL`, or in cluster mode an error such as `MOVED`. */
   of(client: ClientState, keys: readonly Uint8Array[]): number | ErrorReply {
     const [key] = keys;
     if (key === undefined) return 0;
@@ -61,7 +60,9 @@ export class Placement {
     return shard;
   }
 
-  /** The shard of a transaction: its commands, and the keys that it watches; an error: several. */
+  /**
+   * Returns the shard of a transaction and its watched keys, or `CROSSSLOT` if there are several.
+   */
   ofAll(commands: readonly Argv[], watched: readonly Watched[]): number | ErrorReply {
     if (this.isTrivial) return 0;
     const isAlsoElsewhere = commands.some((argv) => {
@@ -78,7 +79,7 @@ export class Placement {
     return keys[0] === undefined ? 0 : this.shardOf(keys[0]);
   }
 
-  /** The shards that this port answers for when a command is about all keys. */
+  /** Returns the shards that a whole-keyspace command covers on this port. */
   shardsOf({ gid }: ClientState): readonly number[] {
     const { shards, cluster } = this.#services;
     const owner = cluster?.leaders?.own ?? gid;
@@ -86,7 +87,9 @@ export class Placement {
     return Array.from({ length: shards }, (_, shard) => shard);
   }
 
-  /** As Redis has it there: all keys are in one slot, and with the port that has the slot. */
+  /**
+   * Applies Redis Cluster's rule: all keys must be in one slot, and this node must own the slot.
+   */
   #inCluster(client: ClientState, keys: readonly Uint8Array[]): number | ErrorReply {
     const slot = slotOf(keys[0] as Uint8Array);
     for (let at = 1; at < keys.length; at++) {

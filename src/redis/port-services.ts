@@ -1,4 +1,4 @@
-/** What connections, and the commands that the port answers by itself, may use of it. */
+/** The server state and services that connections and local commands use. */
 import type { Status } from '../../actors/raft/clients.js';
 import type { Publication } from '../../actors/redis/reply.js';
 import {
@@ -24,33 +24,33 @@ import type { StoreLink } from './store-link.js';
 import type { Subscriptions, Topic } from './subscriptions.js';
 import type { Tracking } from './tracking.js';
 
-/** Since the port was opened. */
+/** Totals since the server started, or since `CONFIG RESETSTAT`. */
 export interface PortCounters {
   connections: number;
   refusedConnections: number;
   commands: number;
   inputBytes: number;
   outputBytes: number;
-  /** Clients that were cut because they stood still. */
+  /** Clients that the server disconnected because of a timeout or a limit. */
   cutConnections: number;
 }
 
-/** A client that is connected. */
+/** A connection, as seen by commands and by other connections. */
 export interface ConnectedClient {
   readonly state: ClientState;
-  /** Bytes that it sent and nobody has looked at. */
+  /** The size of the input that has not been parsed into a complete command. */
   readonly inputBytes: number;
-  /** Bytes of replies that it has not taken. */
+  /** The size of the output that the client has not read. */
   readonly outputBytes: number;
-  /** It has asked something, and is not answered. */
+  /** True while a command of this client awaits its reply. */
   readonly isWaiting: boolean;
-  /** Ends it at once. */
+  /** Closes the connection without waiting for pending replies. */
   cut(): void;
-  /** Tells it something that it has not asked for now, behind all that it was told before. */
+  /** Sends an encoded push message, after all output that was written earlier. */
   push(bytes: Uint8Array): void;
 }
 
-/** For connections and what they are asked. */
+/** The services that connections and key commands need. The simulator provides them too. */
 export interface ClientServices {
   readonly input: Pick<PortThreadInput, 'times' | 'passwordDigest'> & {
     readonly about: Pick<PortFacts, 'version' | 'hasSeveralGroups'>;
@@ -62,28 +62,28 @@ export interface ClientServices {
   readonly tracking: Tracking;
   readonly monitors: Monitors;
   readonly settings: Settings;
-  /** The data directory's space; undefined while it is not known. */
+  /** The free space in the data directory. Undefined until it has been measured. */
   readonly space: DiskSpace | undefined;
-  /** The replicas' memory; undefined while it is not known. */
+  /** The memory usage of the replicas. Undefined until it has been measured. */
   readonly memory: MemorySpace | undefined;
   readonly growth: HiddenGrowth;
   readonly errors: ErrorCounts;
   readonly scripts: ScriptTexts;
-  /** Undefined: commands are not timed. */
+  /** If undefined, commands are not timed. */
   readonly slowLog?: SlowLog;
-  /** How many there are. */
+  /** The number of shards. */
   readonly shards: number;
-  /** Undefined: there is one port, and it has all slots. */
+  /** The slot map. Undefined outside cluster mode. */
   readonly cluster: Pick<ClusterMap, 'leaders' | 'ownerOf' | 'ports' | 'shardsOf'> | undefined;
   /** See `addressFor`. */
   readonly announced: Announced;
-  /** The first that was opened. */
+  /** The first port that the server opened. */
   readonly port: number;
-  /** Whether it is the password; in constant time. */
+  /** Checks a password in constant time. */
   isPassword(word: Uint8Array): boolean;
-  /** Whether this is the server's own OS user, by `AUTH user proof`; see `admin-token.ts`. */
+  /** Checks `AUTH user proof` from the server's own OS user; see `admin-token.ts`. */
   isOwner?(client: ClientState, user: string, proof: Uint8Array): boolean;
-  /** Tells all subscribers, and how many of them are clients of this port. */
+  /** Publishes to subscribers on all servers. Returns the number of receivers on this server. */
   publish(publication: Publication): number;
 }
 
@@ -93,28 +93,28 @@ export interface PortServices extends ClientServices {
   readonly slowLog: SlowLog;
   readonly sentinel: Sentinel;
   readonly cluster: ClusterMap | undefined;
-  /** Why clients had better use another server; undefined: they need not. */
+  /** The reason why this server cannot serve clients, or undefined if it can. */
   readonly whyCutOff: string | undefined;
   nextClientId(): number;
-  /** On all servers; a promise where there are others. */
+  /** Counts subscribers on all servers. Returns a promise only if there are other servers. */
   countSubscribers(
     topic: Topic,
     names?: readonly string[],
   ): SubscriberCounts | Promise<SubscriberCounts>;
-  /** Publishes what happens to keys, by the bits of `Settings.keyEvents`. */
+  /** Sets `notify-keyspace-events`. `events` is a bit mask, as in `Settings.keyEvents`. */
   watchKeys(events: number): void;
-  /** The controller's newest configuration, or the last that is known when it does not answer. */
+  /** Fetches the controller's latest configuration. On a timeout, returns the last known one. */
   configuration(): Promise<ShardConfiguration | undefined>;
-  /** What a replica says of itself; null when it does not answer. */
+  /** Fetches a replica's Raft status. Resolves with null if the replica does not answer. */
   status(node: string): Promise<Status | null>;
-  /** Has the server's owner change something; rejects never. */
+  /** Runs an admin command on the main thread. Never rejects. */
   administer(words: readonly string[]): Promise<Administered>;
 }
 
-/** What became of a change: a text for people or programs, or the words of an error. */
+/** The outcome of an admin command: its output, or the text of an error reply. */
 export type Administered = { readonly text: string } | { readonly error: string };
 
-/** The replicas of a group as they say themselves, and who leads. */
+/** The status that each replica of a group reports, and the leader with the highest term. */
 export interface GroupReport {
   readonly gid: GroupId;
   readonly shards: readonly number[];

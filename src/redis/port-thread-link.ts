@@ -1,6 +1,6 @@
 /**
- * The owner's end of the port's thread: opens its ports in every life that it has, tells it which
- * replicas are alive, and takes what only the owner can do.
+ * The main thread's handle on the Redis thread. It opens the ports, again after each restart of the
+ * thread, reports which replicas are alive, and runs admin commands on the thread's behalf.
  */
 
 import type { MessagePort } from 'node:worker_threads';
@@ -27,11 +27,11 @@ const DRAIN_MS_MAX = 4_000;
 export interface PortThreadLinkOptions {
   readonly system: ActorSystem;
   readonly input: PortThreadInput;
-  /** To begin with. */
+  /** The ports to open at startup. */
   readonly ports: readonly PortOfGroup[];
-  /** Replicas that are dead now. */
+  /** Returns the replicas that are currently dead. */
   readonly dead: () => readonly string[];
-  /** Rejects with what went wrong. */
+  /** Runs an admin command. Resolves with its output, or rejects with the error. */
   readonly administer: (words: readonly string[]) => Promise<string>;
 }
 
@@ -50,12 +50,12 @@ export class PortThreadLink {
     this.#controllers = options.input.controllers;
   }
 
-  /** As they were opened. */
+  /** The open ports, with the numbers that were actually bound. */
   get ports(): readonly PortOfGroup[] {
     return this.#ports;
   }
 
-  /** Starts its thread, which opens no port yet. */
+  /** Starts the Redis thread without opening a port. */
   async begin(): Promise<void> {
     const { system, input } = this.#options;
     const supervision = { restart: 'onFailure' } as const;
@@ -68,7 +68,7 @@ export class PortThreadLink {
     });
   }
 
-  /** Resolves when every shard accepts writes. Rejects with `LISTEN`. */
+  /** Opens the ports and resolves when every shard is available. Rejects with `LISTEN`. */
   async open(): Promise<void> {
     const ready = this.#message('ready');
     this.#isOpen = true;
@@ -76,52 +76,52 @@ export class PortThreadLink {
     await ready;
   }
 
-  /** One more, of a group that is about to join. Rejects with `LISTEN`. */
+  /** Opens a port for a group that is about to join. Rejects with `LISTEN`. */
   async add(port: PortOfGroup): Promise<void> {
     const opened = this.#message('opened');
     this.#tell({ type: 'open', ports: [port] });
     await opened;
   }
 
-  /** What the disk of the data has. */
+  /** Reports the free space in the data directory. */
   tellSpace(space: DiskSpace): void {
     this.#tell({ type: 'space', space });
   }
 
-  /** What the replicas take, and a sync of the slowest of their disks. */
+  /** Reports the memory usage of the replicas, and the sync latency of the slowest disk. */
   tellMemory(memory: MemorySpace, syncMicros: Micros): void {
     this.#tell({ type: 'memory', memory, syncMicros });
   }
 
-  /** What the system tells of its threads. */
+  /** Handles an actor lifecycle event. */
   hear(event: SystemEvent): void {
     if (event.type === 'log') return;
     const { type, actor } = event;
     if (actor !== PORT_THREAD_NAME) {
       this.#tell({ type: type === 'exited' ? 'died' : 'lives', node: actor });
     } else if (type === 'spawned') {
-      // A life that begins needs a channel, the first and each after a failure.
+      // Each incarnation of the Redis thread needs a new channel.
       setImmediate(() => this.#connect());
     }
   }
 
-  /** The controller has other replicas, for this life of the thread and the next. */
+  /** Updates the controller's replicas. The list is sent again if the thread restarts. */
   readdress(controllers: readonly string[]): void {
     this.#controllers = controllers;
     this.#tell({ type: 'controllers', nodes: controllers });
   }
 
-  /** A replica of another server can be reached, or cannot any more. */
+  /** Reports that a replica on another server has become reachable or unreachable. */
   turned(node: string, isAlive: boolean): void {
     this.#tell({ type: isAlive ? 'lives' : 'died', node });
   }
 
-  /** Why clients had better use another server; undefined: that is over. */
+  /** Reports why this server cannot serve clients. Undefined means that it has recovered. */
   cutOff(why: string | undefined): void {
     this.#tell({ type: 'cutOff', why });
   }
 
-  /** Resolves when all that was taken is answered, or after a while. */
+  /** Drains the server. Resolves when all accepted requests are answered, or after a timeout. */
   async close(): Promise<void> {
     this.#isClosing = true;
     const drained = this.#message('drained');
@@ -166,7 +166,7 @@ export class PortThreadLink {
     this.#channel?.postMessage(message);
   }
 
-  /** The next message of that type; rejects when a port cannot be opened. */
+  /** Waits for the next message of this type. Rejects if a port cannot be opened. */
   #message(type: FromPortThread['type']): Promise<void> {
     return new Promise((resolve, reject) => {
       const listen = (message: FromPortThread): void => {

@@ -1,6 +1,6 @@
 /**
- * What the thread of the Redis port is started with, and what it and the main thread say to each
- * other beside the network. Requests of clients never pass the main thread.
+ * The input of the Redis thread, and the control messages that it exchanges with the main thread.
+ * Client reads and writes never pass through the main thread.
  */
 import type { Micros } from '../../actors/ports.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
@@ -10,20 +10,24 @@ import type { AdminToken } from './admin-token.js';
 import type { Announced } from './announced.js';
 import type { Administered } from './port-services.js';
 
-/** How long the port waits for its clients, in milliseconds. */
+/** The timeouts of the Redis server, in milliseconds. See `DEFAULT_TIMES` for the defaults. */
 export interface PortTimes {
-  /** Without an answer of the store for so long, the outcome is unknown. */
+  /**
+   * How long a command waits for the store. The error then says whether the command may have taken
+   * effect. Unless it is set explicitly, this timeout grows when disk syncs are slow.
+   */
   readonly requestMs: number;
-  /** A request that has begun must have come to its end after that. */
+  /** How long a client may take to finish sending a request before it is disconnected. */
   readonly partialMs: number;
-  /** A client must have said its password, where there is one. */
+  /** How long a client may take to authenticate, if the server has a password. */
   readonly authMs: number;
-  /** A client that takes nothing of its replies is cut. */
+  /** How long a client may leave its replies unread before it is disconnected. */
   readonly stalledMs: number;
-  /** A client that sends nothing is cut; 0: never. */
+  /** How long a client may be idle before it is disconnected. 0 disables the timeout. */
   readonly idleMs: number;
 }
 
+/** The default timeouts. Override any of them with the `times` option of `startServer`. */
 export const DEFAULT_TIMES: PortTimes = {
   requestMs: 5_000,
   partialMs: 10_000,
@@ -34,21 +38,21 @@ export const DEFAULT_TIMES: PortTimes = {
 
 export const CLIENTS_MAX = 10_000;
 
-/** Plain data: the input of the port's thread. */
+/** The input of the Redis thread. Plain data, because it is copied between threads. */
 export interface PortThreadInput {
   readonly host: string;
-  /** What clients are told in its place. */
+  /** The address to advertise to clients. */
   readonly announced: Announced;
   /** The master names that `SENTINEL MASTERS` lists. */
   readonly sentinelNames: readonly string[];
   /** The replicas of the shard controller. */
   readonly controllers: readonly string[];
-  /** This server among others, `@a`; undefined: it is alone. */
+  /** This server's name in a cluster of servers, such as `@a`. Undefined for a single server. */
   readonly server: string | undefined;
-  /** Redirects, between a port for each group or between servers. */
+  /** Enables Redis Cluster redirects, between the ports of groups or between servers. */
   readonly isCluster: boolean;
   readonly sessionTtlMicros: number;
-  /** SHA-256 of the password; undefined: none is asked for. */
+  /** The SHA-256 digest of the password. Undefined if no password is required. */
   readonly passwordDigest: Uint8Array | undefined;
   /** Authenticates the server's own OS user. Absent if there is no password. */
   readonly adminToken?: AdminToken | undefined;
@@ -56,9 +60,9 @@ export interface PortThreadInput {
   readonly adminTrustLoopback?: boolean;
   readonly clientsMax: number;
   readonly times: PortTimes;
-  /** Nobody has set `requestMs`: it is longer where syncs are slow. */
+  /** `requestMs` was not set explicitly, so it may be extended when disk syncs are slow. */
   readonly waitsForDisks: boolean;
-  /** What `INFO`, `CONFIG GET` and `CONCLAVE.STATUS` tell of the server. */
+  /** Static facts that `INFO`, `CONFIG GET` and `CONCLAVE.STATUS` report. */
   readonly about: PortFacts;
 }
 
@@ -68,34 +72,34 @@ export interface PortFacts {
   readonly fsync: boolean;
   readonly dataDir: string | null;
   readonly shards: number;
-  /** When the server was started. */
+  /** Whether the store had more than one group when the server started. */
   readonly hasSeveralGroups?: boolean;
-  /** What the data may take in all replicas together. */
+  /** The memory limit for the data of all local replicas together. */
   readonly maxMemoryBytes: number;
 }
 
-/** A port to open. Outside a cluster there is one, of no group. */
+/** A port to open. `gid` is null unless each group has its own port. */
 export interface PortOfGroup {
   readonly gid: GroupId | null;
-  /** 0: any that is free. */
+  /** The port number. 0 selects a free port. */
   readonly port: number;
 }
 
 export type ToPortThread =
-  /** `opened` or `refused` is the answer. */
+  /** Opens ports. Answered by `opened` or `refused`. */
   | { readonly type: 'open'; readonly ports: readonly PortOfGroup[] }
   | { readonly type: 'died'; readonly node: string }
   | { readonly type: 'lives'; readonly node: string }
-  /** The controller has other replicas. */
+  /** The set of controller replicas has changed. */
   | { readonly type: 'controllers'; readonly nodes: readonly string[] }
   | { readonly type: 'administered'; readonly id: number; readonly outcome: Administered }
-  /** The data directory's space, about once a second. */
+  /** The free space in the data directory. Sent about once per second. */
   | { readonly type: 'space'; readonly space: DiskSpace }
-  /** The replicas' memory, whenever it has changed. */
+  /** The memory usage of the replicas. Sent whenever it changes. */
   | { readonly type: 'memory'; readonly memory: MemorySpace; readonly syncMicros: Micros }
-  /** Why clients had better use another server, again and again; undefined: that is over. */
+  /** Why this server cannot serve clients. Repeated while it lasts; undefined on recovery. */
   | { readonly type: 'cutOff'; readonly why: string | undefined }
-  /** No more requests, please; `drained` is the answer. */
+  /** Stops accepting requests. Answered by `drained`. */
   | { readonly type: 'drain' };
 
 export type FromPortThread =
@@ -106,9 +110,9 @@ export type FromPortThread =
       readonly code: string;
       readonly message: string;
     }
-  /** The store answers: every shard accepts reads and writes. */
+  /** Every shard accepts reads and writes. */
   | { readonly type: 'ready' }
-  /** A client wants something changed that only the owner can change. */
+  /** A client sent an admin command, which the main thread must run. */
   | { readonly type: 'administer'; readonly id: number; readonly words: readonly string[] }
-  /** Every request that was taken has been answered. */
+  /** Every accepted request has been answered, or the drain has timed out. */
   | { readonly type: 'drained' };

@@ -1,7 +1,7 @@
 /**
- * The thread of the Redis port. It has an endpoint on the network of the replicas: a request goes
- * from here to the leader of the group that has the shard and back, and never through the main
- * thread; that one only tells it which replicas are alive, which ports to open, and to stop.
+ * The thread that runs the Redis server. It has its own endpoint on the replicas' network, so
+ * requests go directly to the leader of the group that owns the shard. The main thread only sends
+ * control messages, such as which ports to open and which replicas are alive.
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto';
@@ -54,9 +54,9 @@ import { Tracking } from './tracking.js';
 const STATUS_TIMEOUT_MS = 1_000;
 const CONTROLLER_TIMEOUT_MS = 1_000;
 const AGAIN_MS = 20;
-/** How often the ports of a cluster look whether slots have moved. */
+/** How often the slot map is refreshed in cluster mode. */
 const FOLLOW_MS = 100;
-/** How often it is looked whether clients keep too much in memory. */
+/** How often the total client memory is checked against its limit. */
 const WEIGH_MS = 100;
 
 export const portThread: EndpointBinding = {
@@ -98,7 +98,7 @@ class PortThread implements PortServices {
   readonly #endpoint: Endpoint;
   readonly #dead = new Set<string>();
   readonly #shards: ShardEndpoint;
-  /** By group; null: of all. */
+  /** The listeners by group. The key is null for a port that serves all groups. */
   readonly #servers = new Map<number | null, RespServer>();
   readonly #changes = new Map<number, (outcome: Administered) => void>();
   readonly #keys: KeyListener;
@@ -167,7 +167,7 @@ class PortThread implements PortServices {
     };
   }
 
-  /** The main thread has opened its channel, and says next which ports to open. */
+  /** Accepts the main thread's control channel. The `open` message arrives on it later. */
   connect(port: MessagePort): void {
     this.#owner = port;
     port.on('message', (message: ToPortThread) => this.#hear(message));
@@ -274,7 +274,7 @@ class PortThread implements PortServices {
     this.#tell({ type: 'opened', ports: opened });
   }
 
-  /** A read is answered once a shard's group has a leader that has committed in its term. */
+  /** Probes each shard with a read, which succeeds once its leader has committed in its term. */
   async #reachesAllShards(): Promise<boolean> {
     const query = encodePipeline([encodeCommand([bulk('DBSIZE')])]);
     const isThere = (shard: number): Promise<boolean> =>
@@ -302,7 +302,7 @@ class PortThread implements PortServices {
     this.#tell({ type: 'ready' });
   }
 
-  /** Leaders are looked for also while the controller has none. */
+  /** Refreshes the slot map. Leaders are polled even while the controller is unavailable. */
   async #follow(): Promise<void> {
     await Promise.all([this.configuration(), this.#known && this.#news?.gather(this.#known)]);
   }

@@ -1,12 +1,12 @@
 /**
- * What a client is told without asking. All of one moment leaves together: a thousand messages that
- * somebody publishes in one go would else cost each subscriber a thousand writes.
+ * Buffers the push messages for one client and writes them together. Otherwise a pipeline of 1,000
+ * `PUBLISH` commands would cost 1,000 socket writes per subscriber.
  */
 
 import { joined } from './fresh-bytes.js';
 import { OutputWatch } from './output-limit.js';
 
-/** Pieces beyond that are written as they are: to copy them would cost more than a write. */
+/** Larger messages are written separately, because copying them costs more than a write. */
 const COPIED_BYTES_MAX = 16 * 1024;
 
 export class Pushes {
@@ -19,12 +19,12 @@ export class Pushes {
     this.#write = write;
   }
 
-  /** What waits here. */
+  /** The number of buffered bytes. */
   get sizeBytes(): number {
     return this.#sizeBytes;
   }
 
-  /** The bytes are shared with others. True: they are the first since `flush`. */
+  /** Buffers a message without copying it. Returns true if it is the first since `flush`. */
   add(bytes: Uint8Array): boolean {
     this.#sizeBytes += bytes.byteLength;
     return this.#pieces.push(bytes) === 1;

@@ -1,4 +1,4 @@
-/** A replica of a group whose shards hold a keyspace of Redis each. */
+/** The actor module for a group replica in which each shard holds a Redis keyspace. */
 import { EventSpeaker } from '../../actors/redis/event-speaker.js';
 import { PipelineMachine } from '../../actors/redis/pipeline.js';
 import { RedisMachine } from '../../actors/redis/redis-machine.js';

@@ -1,14 +1,13 @@
 /**
- * The replies of a Redis server, RESP2 or RESP3, out of what its socket delivers: in order, each
- * whole, wherever the stream was cut. What has been looked at is not looked at again when more
- * comes, so a long list in thousands of pieces takes no more time than in one.
+ * Splits a RESP2 or RESP3 byte stream into complete replies, regardless of chunk boundaries.
+ * Parsing resumes where it stopped, so the time is linear even if a reply arrives in many chunks.
  */
 import { ConclaveError } from '../errors.js';
 
 const CR_LF = '\r\n';
 const CAPACITY_BYTES_MIN = 4096;
 
-/** By their first byte: what follows the first line. */
+/** RESP type bytes, grouped by what follows the first line. */
 const WITH_BYTES = '$=!';
 const WITH_ITEMS = '*~>';
 const WITH_PAIRS = '%';
@@ -16,16 +15,16 @@ const ONE_LINE = '+-:_#,(';
 
 export class ReplyReader {
   #bytes = Buffer.alloc(0);
-  /** Where the reply in hand begins, where its next item does, and where the bytes end. */
+  /** Offsets of the current reply, of its next item, and of the end of the data. */
   #start = 0;
   #at = 0;
   #end = 0;
-  /** No line ends between `#at` and here. */
+  /** The search for a line ending resumes here. There is none between `#at` and this offset. */
   #searched = 0;
-  /** Items that the reply in hand still lacks, itself included. */
+  /** The number of items still needed to complete the current reply. */
   #lacking = 1;
 
-  /** Takes the next piece of the stream. */
+  /** Appends the next chunk of the stream. */
   push(chunk: Uint8Array): void {
     if (this.#end + chunk.length > this.#bytes.length) this.#makeRoom(chunk.length);
     this.#bytes.set(chunk, this.#end);
@@ -33,8 +32,8 @@ export class ReplyReader {
   }
 
   /**
-   * The next reply as it came; undefined until all of it is there. Valid until the next `push`.
-   * Throws `INPUT` on what no Redis server says; then the stream is of no more use.
+   * Returns the raw bytes of the next reply, or undefined if it is incomplete. The result is valid
+   * until the next `push`. Throws `INPUT` if the data is not RESP; the reader is then unusable.
    */
   next(): Buffer | undefined {
     for (; this.#lacking > 0; this.#lacking--) {
@@ -49,12 +48,12 @@ export class ReplyReader {
     return reply;
   }
 
-  /** The bytes of an item; those that are in it count as items of their own. */
+  /** Returns the end offset of the next item. Elements of an aggregate are separate items. */
   #itemEnd(): number | undefined {
     if (this.#at === this.#end) return undefined;
     const type = String.fromCharCode(this.#bytes[this.#at] as number);
     const isKnown = `${WITH_BYTES}${WITH_ITEMS}${WITH_PAIRS}${ONE_LINE}`.includes(type);
-    if (!isKnown) throw new ConclaveError('INPUT', 'this is no reply of a Redis server');
+    if (!isKnown) throw new ConclaveError('INPUT', 'the reply is not in the Redis protocol');
     const lineEnd = this.#bytes.subarray(0, this.#end).indexOf(CR_LF, this.#searched);
     if (lineEnd < 0) {
       // The line feed may be the next byte.
@@ -66,7 +65,7 @@ export class ReplyReader {
     if (ONE_LINE.includes(type)) return end;
     const size = Number(this.#bytes.toString('latin1', this.#at + 1, lineEnd));
     if (!Number.isSafeInteger(size)) throw new ConclaveError('INPUT', 'a reply has no length');
-    // -1: nothing is there, not even an empty one.
+    // A length of -1 is a null, which has no body.
     if (size < 0) return end;
     if (WITH_BYTES.includes(type)) {
       const bodyEnd = end + size + CR_LF.length;
@@ -76,7 +75,7 @@ export class ReplyReader {
     return end;
   }
 
-  /** Doubles, so that each byte is moved a few times at most. */
+  /** Doubles the buffer, so that copying takes amortized constant time per byte. */
   #makeRoom(more: number): void {
     const kept = this.#end - this.#start;
     const bytes = Buffer.allocUnsafe(Math.max(CAPACITY_BYTES_MIN, 2 * (kept + more)));

@@ -1,8 +1,7 @@
 /**
- * Replies as a client's version of the protocol has them: RESP2, in which a map is a flat array and
- * a number with a fraction a bulk string, or RESP3. What is written gathers in one buffer, which is
- * used again after `take()`. Statuses and errors are strings of a character for each byte, so that
- * an error can repeat what a client has sent.
+ * Encodes replies as RESP2 or RESP3. In RESP2, a map becomes a flat array and a double becomes a
+ * bulk string. Output accumulates in one buffer, which is reused after `take()`. Statuses and
+ * errors are strings with one character per byte, so that an error can echo the client's input.
  */
 import { bytesOf } from '../../actors/codec/byte-strings.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
@@ -15,13 +14,13 @@ export type ProtocolVersion = 2 | 3;
 const CR = 0x0d;
 const LF = 0x0a;
 const SCRATCH_BYTES_MIN = 16 * 1024;
-/** A scratch buffer that has grown beyond that is let go of. */
+/** A scratch buffer that has grown beyond this size is released after use. */
 const SCRATCH_BYTES_MAX = 1024 * 1024;
 
-/** From that size on a value is not copied: its bytes must not change before they have left. */
+/** Values of this size or more are not copied. They must not change until they are sent. */
 const LONG_BYTES_MIN = 512 * 1024;
 
-/** Line breaks and other control characters in an error would end its frame early. */
+/** Control characters in an error are replaced, because a line break would end the frame. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: those are what it is about.
 const CONTROL = /[\u0000-\u001f\u007f]/g;
 
@@ -32,9 +31,9 @@ type Compound = Exclude<Reply, null | string | number | bigint | Uint8Array>;
 export class ReplyWriter {
   #bytes = freshBytes(SCRATCH_BYTES_MIN);
   #at = 0;
-  /** Where errors are counted. */
+  /** If set, counts each error reply. */
   errors: Pick<ErrorCounts, 'add'> | undefined;
-  /** Long values, and what was written before each. */
+  /** Finished output chunks: large values, and the bytes written between them. */
   #long: Uint8Array[] = [];
   #longBytes = 0;
 
@@ -42,7 +41,7 @@ export class ReplyWriter {
     return this.#longBytes + this.#at;
   }
 
-  /** Takes back what was written when there were so many bytes. */
+  /** Truncates the output to `sizeBytes`. */
   cutTo(sizeBytes: number): void {
     while (this.#longBytes > sizeBytes) {
       const last = this.#long.pop() as Uint8Array;
@@ -54,7 +53,7 @@ export class ReplyWriter {
     this.#at = sizeBytes - this.#longBytes;
   }
 
-  /** What has been written, which is the caller's; the writer is empty again. */
+  /** Returns the output, which the caller then owns, and empties the writer. */
   take(): Uint8Array {
     if (this.#long.length > 0) return joined(this.takeAll());
     const taken = copied(this.#bytes, this.#at);
@@ -65,7 +64,7 @@ export class ReplyWriter {
     return taken;
   }
 
-  /** The same in pieces: long values are not copied. */
+  /** Like `take`, but returns a list of chunks so that large values are not copied. */
   takeAll(): readonly Uint8Array[] {
     if (this.#long.length === 0) return [this.take()];
     this.#gather();
@@ -83,7 +82,7 @@ export class ReplyWriter {
     else this.#compound(reply, version);
   }
 
-  /** The reply of a transaction that was not executed. */
+  /** Writes the null array that `EXEC` returns when a watched key has changed. */
   writeNullArray(version: ProtocolVersion): void {
     this.#raw(version === 3 ? '_\r\n' : '*-1\r\n');
   }
@@ -149,7 +148,7 @@ export class ReplyWriter {
     this.#raw('\r\n');
   }
 
-  /** What was written last stands before a long value, or at the end. */
+  /** Moves the contents of the scratch buffer to the list of finished chunks. */
   #gather(): void {
     if (this.#at === 0) return;
     this.#keep(copied(this.#bytes, this.#at));
@@ -180,7 +179,7 @@ export class ReplyWriter {
     this.#bytes[this.#at++] = LF;
   }
 
-  /** A character for each byte. */
+  /** Writes one byte per character. */
   #raw(text: string): void {
     const { length } = text;
     this.#room(length);

@@ -1,11 +1,10 @@
 /**
- * Reads requests out of what a connection receives, in whatever pieces it comes: RESP arrays of
- * bulk strings, and inline commands. It looks at every byte once, and holds no more than it was
- * sent: a length that a client announces allocates nothing. What is too large is passed over and
- * refused, and the connection goes on; what is no RESP ends it, because nobody can tell where the
- * next request begins. The words of the errors are Redis's.
+ * An incremental parser for RESP arrays of bulk strings and for inline commands. `push` adds input,
+ * and `next` returns one request at a time, so the caller controls the pace.
  *
- * `push` gives it bytes, `next` takes out one request at a time, so that its user decides how many.
+ * Parsing takes linear time. A declared length alone allocates nothing: buffers grow as data
+ * arrives. An oversized request is skipped and rejected, and the connection stays open. Malformed
+ * input is fatal, because the start of the next request is unknown. Error texts follow Redis.
  */
 import { commandTooLong, type SizeLimits, valueTooLong } from '../../actors/redis/errors.js';
 import type { ErrorReply } from '../../actors/redis/reply.js';
@@ -21,14 +20,14 @@ import {
   VALUE_BYTES_MAX,
 } from './limits.js';
 
-/** A command and its arguments. They are views of what was received: copy what is kept. */
+/** A command and its arguments. They are views of the input, so copy any that you retain. */
 export type Arguments = Uint8Array[];
 
-/** A request that is not executed. */
+/** A request that the parser rejected. */
 export class Refusal {
-  /** As the error reply says it, `ERR …`. */
+  /** The text of the error reply, starting with `ERR`. */
   readonly message: string;
-  /** The connection is of no use any more. */
+  /** True if the connection must be closed. */
   readonly isFatal: boolean;
 
   constructor(message: string, isFatal: boolean) {
@@ -37,7 +36,7 @@ export class Refusal {
   }
 }
 
-/** What `#line` and `#bulk` answer when the request goes on in bytes that have not come. */
+/** Returned internally when more input is needed. */
 const MORE = Symbol('more');
 
 const CR = 0x0d;
@@ -50,70 +49,70 @@ const NINE = 0x39;
 const DIGITS_MAX = 10;
 
 const NOTHING = new Uint8Array(0);
-/** The first buffer for an argument in pieces; it doubles as bytes come. */
+/** The initial buffer size for an argument that spans chunks. The buffer doubles as needed. */
 const GATHER_BYTES_MIN = 1024;
 const GATHER_BYTES_WHOLE = 1024 * 1024;
 
 const PARSED: SizeLimits = { valueBytes: VALUE_BYTES_MAX, commandBytes: COMMAND_BYTES_MAX };
 
 export class RequestParser {
-  /** Its user has not said who it is: much smaller limits hold. */
+  /** True until the client has authenticated. Much smaller limits apply meanwhile. */
   isStranger = false;
   readonly #limits: SizeLimits;
   #chunk: Uint8Array = NOTHING;
   #at = 0;
   #chunks: Uint8Array[] = [];
   #waitingBytes = 0;
-  /** Arguments of the present request that are still to come; 0 between requests. */
+  /** The number of arguments that the current request still needs. 0 between requests. */
   #argumentsLeft = 0;
   #argv: Uint8Array[] = [];
   #argvBytes = 0;
-  /** Why the present request will be refused once it has come to its end. */
+  /** Set if the current request is being skipped. Returned once the request is complete. */
   #refusal: Refusal | undefined;
-  /** Length of the argument whose bytes are being received; -1: its line has not come. */
+  /** The length of the current argument, or -1 before its length line has been read. */
   #bulkLength = -1;
-  /** Bytes of it, and of the line end after it, that have come and were gathered or passed over. */
+  /** How many bytes of the current argument and its CRLF have been consumed. */
   #bulkTaken = 0;
   #gathered: Uint8Array = NOTHING;
-  /** How much there is of a line that is not complete. */
+  /** The length of the incomplete line in `#gathered`. */
   #gatheredLine = 0;
   #isInline = false;
 
-  /** Default: those of `limits.ts`. */
+  /** The limits default to those in `limits.ts`. */
   constructor(limits: SizeLimits = PARSED) {
     this.#limits = limits;
   }
 
-  /** Bytes that were pushed and not looked at. */
+  /** The number of bytes that were pushed but not parsed yet. */
   get waitingBytes(): number {
     return this.#waitingBytes + this.#chunk.length - this.#at;
   }
 
-  /** What has come of a request that has not come to its end. */
+  /** The number of argument bytes held for the current, incomplete request. */
   get begunBytes(): number {
     if (this.#argumentsLeft === 0 || this.#refusal !== undefined) return 0;
     const isWithin = this.#bulkLength >= 0;
     return this.#argvBytes - (isWithin ? this.#bulkLength - this.#bulkTaken : 0);
   }
 
-  /** A request has begun and not come to its end. */
+  /** True if a request has been partly parsed. */
   get isWithinRequest(): boolean {
     return this.#argumentsLeft > 0 || this.#gatheredLine > 0;
   }
 
-  /** The bytes must not change afterwards. */
+  /** Adds input. The chunk is not copied, so the caller must not modify it afterwards. */
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
-    // Views of a `Buffer` are slow to make, and their `slice` copies nothing.
+    // Avoid `Buffer`: its views are slow to create, and its `slice` does not copy.
     const plain = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
-    // Even when all of the present chunk is used: others may wait behind it, and come before this.
+    // Always enqueue, even if the current chunk is used up: earlier chunks may be queued.
     this.#chunks.push(plain);
     this.#waitingBytes += chunk.length;
   }
 
   /**
-   * The next request; undefined when it has not come to its end. After a fatal refusal it must not
-   * be called again.
+   * Returns the next request, or undefined if it is incomplete. Must not be called again after a
+   * fatal refusal.
    */
   next(): Arguments | Refusal | undefined {
     for (;;) {
@@ -136,7 +135,7 @@ export class RequestParser {
     return true;
   }
 
-  // ---- the line that begins a request
+  // ---- the first line of a request
 
   #begin(): Arguments | Refusal | typeof MORE | undefined {
     if (this.#gatheredLine === 0) this.#isInline = this.#chunk[this.#at] !== ASTERISK;
@@ -176,7 +175,7 @@ export class RequestParser {
     return argv.length === 0 ? undefined : argv;
   }
 
-  /** The number in a line, behind its first byte; undefined: there is none. */
+  /** Reads a length line. Returns undefined if it does not hold a valid number. */
   #length(what: 'mbulk' | 'bulk'): number | undefined | Refusal | typeof MORE {
     const plain = this.#plainLength();
     if (plain > 0) return plain;
@@ -184,7 +183,7 @@ export class RequestParser {
     return line === MORE || line instanceof Refusal ? line : lengthIn(line);
   }
 
-  /** Most lines are here as a whole, with a number in them. 0: this one must be looked at. */
+  /** The fast path for a complete line with a positive number. Returns 0 if it does not apply. */
   #plainLength(): number {
     if (this.#gatheredLine > 0) return 0;
     const chunk = this.#chunk;
@@ -203,7 +202,7 @@ export class RequestParser {
     return value;
   }
 
-  /** A line up to CR LF, without them, with its first byte. */
+  /** Reads a line, including its type byte but without the CRLF. */
   #line(what: 'mbulk' | 'bulk'): Uint8Array | Refusal | typeof MORE {
     const chunk = this.#chunk;
     const from = this.#at;
@@ -224,7 +223,7 @@ export class RequestParser {
     return MORE;
   }
 
-  /** The line that ends before `end`, with what came of it in earlier chunks. */
+  /** Returns the line that ends at `end`, including any part from earlier chunks. */
   #takeLine(end: number): Uint8Array {
     const rest = this.#chunk.subarray(this.#at, end);
     if (this.#gatheredLine === 0) return rest;
@@ -255,7 +254,7 @@ export class RequestParser {
     return refusal ?? argv;
   }
 
-  /** Reads the line of an argument's length. */
+  /** Reads and validates the length line of an argument. */
   #announce(): Refusal | typeof MORE | undefined {
     if (this.#gatheredLine === 0) {
       const byte = this.#chunk[this.#at] as number;
@@ -275,7 +274,7 @@ export class RequestParser {
     if (length > this.#limits.valueBytes) this.#refuse(valueTooLong(this.#limits));
     else if (this.#argvBytes > this.#limits.commandBytes)
       this.#refuse(commandTooLong(this.#limits));
-    // The bytes of the argument may be in a chunk of their own.
+    // The argument's bytes may start in the next chunk.
     return this.#at === this.#chunk.length && !this.#nextChunk() ? MORE : undefined;
   }
 
@@ -284,7 +283,7 @@ export class RequestParser {
     this.#argv = [];
   }
 
-  /** The argument's bytes; undefined: passed over. */
+  /** Reads the bytes of an argument. Returns undefined if the request is being skipped. */
   #bulk(): Uint8Array | Refusal | typeof MORE | undefined {
     const length = this.#bulkLength;
     const chunk = this.#chunk;
@@ -319,11 +318,11 @@ export class RequestParser {
     return this.#refusal === undefined ? bytes : undefined;
   }
 
-  /** Appends to what is gathered, of which `taken` bytes are used. */
+  /** Appends to `#gathered`, whose first `taken` bytes are in use. */
   #gather(bytes: Uint8Array, taken: number): void {
     const needed = taken + bytes.length;
     if (needed > this.#gathered.length) {
-      // For a long argument that has begun to come there is room at once, and no copy of copies.
+      // Once 1 MiB has arrived, allocate the full length to avoid repeated copying.
       const wholeBytes = taken >= GATHER_BYTES_WHOLE ? this.#bulkLength : 0;
       const grown = new Uint8Array(Math.max(needed, GATHER_BYTES_MIN, 2 * taken, wholeBytes));
       grown.set(this.#gathered.subarray(0, taken));
@@ -333,7 +332,7 @@ export class RequestParser {
   }
 }
 
-/** The number after a line's first byte; undefined unless it is a whole number of 10 digits. */
+/** Parses the integer after the type byte. Returns undefined unless it has 1 to 10 digits. */
 function lengthIn(line: Uint8Array): number | undefined {
   const isNegative = line[1] === MINUS;
   const first = isNegative ? 2 : 1;

@@ -1,6 +1,5 @@
 /**
- * The listening socket and its connections: how many there may be, and how long one may stand
- * still. Everything here is of one thread.
+ * One listening port. It accepts connections up to the client limit and enforces their timeouts.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -24,12 +23,12 @@ export class RespServer {
   readonly #services: PortServices;
   readonly #clients: Map<number, Connection>;
   readonly #execution: Execution;
-  /** One for each address of the host. */
+  /** One listener for each address of the host. */
   #servers: readonly Server[] = [];
   readonly #gid: GroupId | undefined;
   #sweeper: NodeJS.Timeout | undefined;
 
-  /** `clients` are those of all ports. */
+  /** `clients` is shared by all ports of the server. */
   constructor(services: PortServices, clients: Map<number, Connection>, gid?: GroupId) {
     this.#services = services;
     this.#clients = clients;
@@ -37,15 +36,15 @@ export class RespServer {
     this.#execution = new Execution(services, LOCAL_COMMANDS);
   }
 
-  /** Resolves with the port; rejects with the system's error. */
+  /** Resolves with the bound port number. Rejects with the system's error. */
   async listen(port: number): Promise<number> {
     const { host, times } = this.#services.input;
     const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
     this.#servers = await listenAt(host, port, () => {
-      // A client that has sent its last command still reads the replies.
+      // Allow half-open sockets: a client that has finished sending still reads its replies.
       return createServer({ ...options, allowHalfOpen: true }, (socket) => this.#accept(socket));
     });
-    // Out of descriptors: the next may be accepted again.
+    // Ignore accept errors, such as running out of file descriptors. A later accept may succeed.
     for (const server of this.#servers) server.on('error', () => {});
     const shortest = Math.min(times.partialMs, times.authMs, times.stalledMs);
     const idleMs = times.idleMs === 0 ? SWEEP_MS_MAX : times.idleMs;
@@ -54,7 +53,7 @@ export class RespServer {
     return portOf(this.#servers[0] as Server);
   }
 
-  /** Takes no more requests; resolves when those that were taken are answered, or after a while. */
+  /** Stops accepting requests. Resolves when the pending ones are answered, or after a timeout. */
   async drain(): Promise<void> {
     for (const server of this.#servers) server.close();
     for (const connection of this.#own()) connection.end();
@@ -65,14 +64,14 @@ export class RespServer {
     }
   }
 
-  /** Ends all connections. */
+  /** Closes the listeners and all connections. */
   close(): void {
     clearInterval(this.#sweeper);
     for (const server of this.#servers) server.close();
     for (const connection of this.#own()) connection.cut();
   }
 
-  /** Those that have come through this port. */
+  /** Returns the connections accepted on this port. */
   #own(): readonly Connection[] {
     return [...this.#clients.values()].filter(({ state }) => state.gid === this.#gid);
   }

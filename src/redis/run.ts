@@ -1,11 +1,11 @@
 /**
- * Commands of one connection that are executed together, and their replies in their order: those
- * that were there at once, and those that the store gives.
+ * A run is a batch of pipelined commands from one connection. It keeps their replies in order,
+ * whether they are produced locally or by the store.
  *
- * If one group has all shards, it is asked for all commands in their order, in one go. Otherwise
- * each shard is asked for its part of them, all shards at the same time. What only reads goes the
- * way of reads; if one command writes, all that is asked in that go is one command of the log, in
- * which reads see the writes before them.
+ * If one group owns all shards, the whole run goes to that group as one request. Otherwise each
+ * shard receives its own commands, and the shards work in parallel. A request with only reads is a
+ * query and bypasses the log. A request with any write goes through the log as a whole, so its
+ * reads see the writes before them.
  */
 import { decodeReply, isError, type Reply } from '../../actors/redis/reply.js';
 import type { ClientState } from './client-state.js';
@@ -16,40 +16,40 @@ import { type Replied, ShardPart } from './shard-part.js';
 import type { StoreLink } from './store-link.js';
 import { type AnyRequest, isRequest, SpreadRequest, StoreRequest } from './store-request.js';
 
-/** A run and its head fit into a command of the log, with room to spare. */
+/** The size limit of a run. It leaves ample space for headers within one log command. */
 const ROOM_BYTES = 6 * 1024 * 1024;
 
 type Audience = Pick<ClientState, 'version' | 'muted'>;
 type Item = Reply | InTurn | AnyRequest;
 
 export class Run {
-  /** Those before them have been written. */
+  /** The commands whose replies have not been written yet, in order. */
   #items: Item[] = [];
-  /** Somebody else hears of it, whether or not the client is still there. */
+  /** The run affects other clients, so it must complete even if this client disconnects. */
   #isHeard = false;
   #sizeBytes = 0;
-  /** All is asked of one shard, as most runs are: the part is made as requests come. */
+  /** All requests so far target one shard. In this common case `#only` is built incrementally. */
   #isPlain = true;
-  /** So many items are in parts, if it is not plain. */
+  /** If the run is split by shard, the number of items that have been assigned to a shard. */
   #partedCount = 0;
-  /** The group that has the shards does not have them all for itself. */
+  /** The run must be split by shard, because no single group can execute all of it. */
   #isApart = false;
-  /** By shard, if it is not plain. */
+  /** The batch for each shard, if the run is split. */
   #parts: Map<number, ShardPart> | undefined;
-  /** What asks for all items. */
+  /** The single batch that holds all requests, if the run is not split. */
   #only: ShardPart | undefined;
 
   get isEmpty(): boolean {
     return this.#items.length === 0;
   }
 
-  /** The store has to be asked, for the first time or for what it left unanswered. */
+  /** True if some requests still have to be sent to the store. */
   get isAsking(): boolean {
     if (this.#only !== undefined) return this.#only.isOpen;
     return this.#openParts().length > 0 || this.#items.some(isRequest);
   }
 
-  /** Long values that it has in part. */
+  /** The memory held by large values that are partly read. */
   get heldBytes(): number {
     if (this.#only !== undefined) return this.#only.heldBytes;
     return this.#openParts().reduce((sum, { heldBytes }) => sum + heldBytes, 0);
@@ -63,7 +63,7 @@ export class Run {
     return this.#items.length >= RUN_COMMANDS_MAX || this.#sizeBytes >= RUN_BYTES_MAX;
   }
 
-  /** Whether it may be asked together with what is there. */
+  /** Returns true if the request fits into this run. */
   takes(request: AnyRequest): boolean {
     return this.#sizeBytes === 0 || this.#sizeBytes + request.sizeBytes < ROOM_BYTES;
   }
@@ -89,7 +89,7 @@ export class Run {
     this.#only = undefined;
   }
 
-  /** `done` is called once, when all have answered. Returns how to wait no longer. */
+  /** Sends the open requests and calls `done` when all are answered. Returns a cancel function. */
   send(store: StoreLink, done: () => void): () => void {
     if (this.#only === undefined && this.#openParts().length === 0) this.#divide(store);
     const only = this.#only;
@@ -113,8 +113,8 @@ export class Run {
   }
 
   /**
-   * Writes the replies up to the first that is not there; the rest stays. Throws `MalformedMessage`
-   * on an answer that is none.
+   * Writes replies up to the first one that is missing, and keeps the remaining items. Throws
+   * `MalformedMessage` if an answer of the store cannot be decoded.
    */
   write(writer: ReplyWriter, client: Audience): void {
     const { version } = client;
@@ -124,7 +124,7 @@ export class Run {
       const item = items[at] as Item;
       const { sizeBytes } = writer;
       if (item instanceof InTurn) {
-        // What it says may change to whom, and how.
+        // The command executes only now, because it may change subscriptions or publish.
         const reply = item.make();
         if (item === NOT_EXECUTED) writer.writeNullArray(version);
         else writer.write(reply, version);
@@ -155,7 +155,7 @@ export class Run {
     return true;
   }
 
-  /** Who is asked for what is left: the group for all of it, or each shard for its part. */
+  /** Assigns the remaining requests to one cross-shard batch, or else to one batch per shard. */
   #divide(store: StoreLink): void {
     const requests = this.#items.filter(isRequest);
     const isWhole = requests.every((it) => it instanceof StoreRequest) && !this.#isApart;
@@ -180,7 +180,7 @@ export class Run {
     }
   }
 
-  /** A group that does not have all shards for itself has executed nothing. */
+  /** Handles the answer to a cross-shard batch. If it was refused, nothing was executed. */
   #hear(store: StoreLink, { isRefused }: ShardPart): void {
     if (isRefused !== undefined) store.heardOfWhole(isRefused);
     if (isRefused !== true) return;
@@ -203,7 +203,7 @@ export class Run {
   }
 }
 
-/** It is no answer: who wants none hears it nevertheless. */
+/** Push messages ignore `CLIENT REPLY OFF`, so they must be told apart from replies. */
 function isPush(reply: Reply): boolean {
   return typeof reply === 'object' && reply !== null && 'pushes' in reply;
 }
@@ -224,7 +224,10 @@ function writeFinished(
   else writer.write(reply, version);
 }
 
-/** What did not answer may have done its part or not; what did answer has. */
+/**
+ * Combines the replies of several shards. A write that only some shards executed must not return
+ * `TRYAGAIN`, which promises that the command had no effect.
+ */
 function joined({ isRead, join }: SpreadRequest, replied: readonly Replied[]): Reply {
   const failed = replied.filter((it) => typeof it === 'string');
   if (failed[0] !== undefined) {

@@ -1,6 +1,6 @@
 /**
- * `SCAN` over several shards, one after the other. Its cursor says which shard is next and where in
- * it: the shard's own cursor times the number of shards, and the shard.
+ * `SCAN` across shards, one shard after another. The cursor encodes the shard and the position
+ * within it: `shard cursor × number of shards + shard`.
  */
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { encodePipeline, repliesIn } from '../../actors/redis/pipeline.js';
@@ -12,16 +12,16 @@ import type { StoreLink } from './store-link.js';
 
 export interface ScanPlan {
   readonly argv: Argv;
-  /** To be scanned, ascending. */
+  /** The shards to scan, in ascending order. */
   readonly shards: readonly number[];
-  /** How many there are in all. */
+  /** The total number of shards in the store. */
   readonly count: number;
   readonly database: number;
 }
 
-/** So many are asked at once when those before them had little; also in all by one command. */
+/** The number of shards that are queried in parallel when the first returns too few keys. */
 const AHEAD_MAX = 32;
-/** As in Redis, without a `COUNT`. */
+/** The default `COUNT`, as in Redis. */
 const KEYS_WANTED = 10;
 
 type Done = (reply: Reply) => void;
@@ -30,7 +30,7 @@ export function scanShards(store: StoreLink, plan: ScanPlan): Later {
   const { argv, shards } = plan;
   const cursor = /^\d{1,15}$/.test(wordAt(argv, 1)) ? Number(wordAt(argv, 1)) : undefined;
   return new Later((done) => {
-    // What is no cursor is refused by whoever is asked.
+    // An invalid cursor goes to the first shard, which returns the error.
     if (cursor === undefined) scanOne(store, shards[0] ?? 0, plan, done);
     else new Scan(store, plan, cursor, done).next();
   });
@@ -40,12 +40,12 @@ class Scan {
   readonly #store: StoreLink;
   readonly #plan: ScanPlan;
   readonly #done: Done;
-  /** The shards from the cursor on; those before `#at` have been scanned. */
+  /** The shards from the cursor onwards. Those before `#at` are done. */
   readonly #left: readonly number[];
   readonly #wanted: number;
   readonly #names: Reply[] = [];
   #at = 0;
-  /** The cursor within the first of them. */
+  /** The cursor within the first of these shards. */
   #inner: number;
 
   constructor(store: StoreLink, plan: ScanPlan, cursor: number, done: Done) {
@@ -59,7 +59,7 @@ class Scan {
     this.#inner = this.#left[0] === start ? Math.floor(cursor / count) : 0;
   }
 
-  /** Asks the next of them: one at first, and then all that may be needed. */
+  /** Queries the next shards: one at first, then a batch in parallel. */
   next(): void {
     const at = this.#at;
     if (at >= this.#left.length || at >= AHEAD_MAX) {
@@ -110,7 +110,7 @@ class Scan {
   }
 }
 
-/** Undefined: no shard is left. */
+/** Encodes a cursor. `shard` is undefined when the scan is complete. */
 function cursorText(inner: number, shard: number | undefined, count: number): string {
   return shard === undefined ? '0' : String(inner * count + shard);
 }

@@ -1,6 +1,6 @@
 /**
- * The interpreter of scripts, one for all keyspaces of a thread: it is read and made when the first
- * script comes, which takes some hundredths of a second and a few megabytes.
+ * The Lua engine shared by all keyspaces of a thread. It is created for the first script, which
+ * takes tens of milliseconds and a few megabytes.
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -16,16 +16,19 @@ export function scriptEngine(): ScriptEngine {
   return engine;
 }
 
-/** Another, whose scripts may take so many steps; default: as many as all. */
+/** Creates a separate engine, optionally with a different step limit. */
 export function newEngine(stepsMax?: number): ScriptEngine {
   return new ScriptEngine(readModule(), stepsMax);
 }
 
-/** Without it no replica may go on: it would not do what the others do. */
+/** Throws if the module is missing. The replica must then stop, or it would diverge. */
 function readModule(): Uint8Array {
   try {
     return readFileSync(MODULE);
   } catch (cause) {
-    throw new Error(`scripts need ${fileURLToPath(MODULE)}, which npm ci makes`, { cause });
+    throw new Error(
+      `cannot read the Lua interpreter ${fileURLToPath(MODULE)}: run npm ci to build it`,
+      { cause },
+    );
   }
 }

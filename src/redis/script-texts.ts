@@ -1,8 +1,7 @@
 /**
- * The scripts that clients have sent, by the names that Redis gives them. `EVALSHA` leaves the port
- * as `EVAL` with the text, so that whoever executes an entry of the log has the script in it, also
- * after a restart, on a replica that is new, or in another group. A port that begins anew knows
- * none, like a Redis that does, and clients send the text again.
+ * The script cache, keyed by SHA-1. The server rewrites `EVALSHA` to `EVAL` with the source, so
+ * each log entry is self-contained: it can be replayed after a restart, on a new replica or in
+ * another group. As in Redis, the cache is empty after a restart and clients send the source again.
  */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import { sha1 } from '../../actors/codec/sha1.js';
@@ -12,7 +11,7 @@ import type { Argv } from '../../actors/redis/request.js';
 import { refusal, wordAt } from './local-command.js';
 import { type Step, StoreRequest } from './store-request.js';
 
-/** What all texts may take; the one that was not used for longest is forgotten first. */
+/** The size of the cache. The least recently used script is evicted first. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The approximate overhead of one script: its name and two map entries. */
@@ -20,20 +19,20 @@ const ENTRY_BYTES = 400;
 
 const FLUSH_HOW = refusal('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
 
-/** Commands by name, as they are sent on. */
+/** The command that replaces each `EVALSHA` variant. */
 const WITH_TEXT: ReadonlyMap<string, Uint8Array> = new Map([
   ['evalsha', bytesOf('EVAL')],
   ['evalsha_ro', bytesOf('EVAL_RO')],
 ]);
 
-/** `SCRIPT LOAD`, which a replica executes: it compiles the script, to see whether it can be. */
+/** Detects `SCRIPT LOAD`, which goes to a replica to check that the script compiles. */
 export function isLoad(argv: Argv): boolean {
   return commandOf(argv)?.name === 'script' && wordAt(argv, 1).toLowerCase() === 'load';
 }
 
 export class ScriptTexts {
   readonly #texts = new Map<string, Uint8Array>();
-  /** By text: to hash each time what is sent again and again would cost more than to look it up. */
+  /** SHA-1 by source. For a repeated script, a lookup is cheaper than hashing. */
   readonly #names = new Map<string, string>();
   #sizeBytes = 0;
   readonly #sizeBytesMax: number;
@@ -42,12 +41,12 @@ export class ScriptTexts {
     this.#sizeBytesMax = sizeBytesMax;
   }
 
-  /** How many it knows. */
+  /** The number of cached scripts. */
   get size(): number {
     return this.#texts.size;
   }
 
-  /** The command with its script's text; one whose script is unknown is left as it is. */
+  /** Rewrites `EVALSHA` to `EVAL` if the script is cached, and caches any source that it sees. */
   withText(argv: Argv): Argv {
     const spec = commandOf(argv);
     if (spec?.name === 'conclave.session') {
@@ -81,7 +80,7 @@ export class ScriptTexts {
     }
   }
 
-  /** What is sent behind this may use it already. */
+  /** Caches the script before it is compiled, so that pipelined commands can already use it. */
   #load(argv: Argv): Step {
     const name = this.#remember(argv[2] as Uint8Array);
     const finish = (reply: Reply): Reply => {
@@ -105,14 +104,14 @@ export class ScriptTexts {
   }
 
   #remember(script: Uint8Array): string {
-    // It would evict all others, and then itself.
+    // A script larger than the cache would evict all others and then itself.
     if (ENTRY_BYTES + script.byteLength > this.#sizeBytesMax) return sha1(script);
     const text = stringOf(script);
     const known = this.#names.get(text);
     if (known !== undefined) return known;
     const name = sha1(script);
     this.#names.set(text, name);
-    // What was received in one piece must not be kept for the sake of one script.
+    // Copy the script, because a view would keep the whole input chunk in memory.
     this.#texts.set(name, script.slice());
     this.#sizeBytes += ENTRY_BYTES + script.byteLength;
     for (const oldest of this.#texts.keys()) {

@@ -18,21 +18,21 @@ import {
 } from './local-command.js';
 import type { PortServices } from './port-services.js';
 
-/** Nobody else says that a server is down: it is one who answers or one who does not. */
+/** Each server decides by itself whether another is down, so the quorum is 1. */
 const QUORUM = 1;
 
-/** Who has just connected may be about to ask how the server fares. */
+/** Newer connections stay open on a cut-off server, because they may be health checks. */
 const NEW_MS = 2_000;
 
 const IN_CLUSTER = refusal(
-  'ERR This port is one of a cluster: connect to it as to Redis Cluster, not by Sentinel',
+  'ERR This server is in cluster mode: connect with a Redis Cluster client, not by Sentinel',
 );
 
 function hostOf({ client, services }: LocalCall): PortAddress {
   return addressFor(client, services);
 }
 
-/** The same for each server, as long as it stays where it is. */
+/** Derives a run ID from the address, so that all servers report the same ID for it. */
 function idOf({ host, port }: PortAddress): string {
   return createHash('sha1').update(`conclave ${host} ${port}`).digest('hex');
 }
@@ -111,8 +111,8 @@ function unlessCutOff(command: LocalCommand): LocalCommand {
 }
 
 /**
- * Has the clients of a server that is cut off look for another. Some ask Sentinel again when their
- * connection ends, others only when it says that a master is down.
+ * Makes the clients of a cut-off server fail over. Some clients query Sentinel again when their
+ * connection closes, and others only after a `+sdown` event, so this does both.
  */
 export function sendAway(services: PortServices, clients: Iterable<Connection>): void {
   services.sentinel.publishDown();
@@ -124,7 +124,7 @@ function alone(command: LocalCommand): LocalCommand {
   return (call) => (call.services.cluster === undefined ? command(call) : IN_CLUSTER);
 }
 
-/** As a master says it: where it stands in its log, and who follows it. */
+/** `ROLE`: reports this server as the master and the others as replicas. Offsets are always 0. */
 const role: LocalCommand = async ({ services }) => {
   const others = await services.sentinel.otherAddresses();
   const rows = others.map(({ host, port }) => [bulk(host), bulk(String(port)), bulk('0')]);

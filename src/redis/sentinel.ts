@@ -39,7 +39,7 @@ export interface SentinelOptions {
 }
 
 interface Peer {
-  /** Where it served last. Undefined once `+switch-master` has been published for it. */
+  /** The last address at which it served. Undefined once `+switch-master` has been published. */
   address: PortAddress | undefined;
   /** The number of failed probes in a row. */
   failures: number;
@@ -68,7 +68,7 @@ export class Sentinel {
     return this.#options.peers().length;
   }
 
-  /** A client uses this master name, and will ignore events that carry another. */
+  /** Records a master name that a client uses. The client ignores events with other names. */
   noteName(name: string): void {
     if (name.length > NAME_BYTES_MAX) return;
     this.#askedNames.delete(name);
@@ -77,7 +77,7 @@ export class Sentinel {
     if (this.#askedNames.size > ASKED_NAMES_MAX) this.#askedNames.delete(oldest);
   }
 
-  /** A message from that server has arrived. */
+  /** Records that a message from this server has arrived. */
   noteAlive(peer: Address): void {
     const known = this.#peers.get(peer);
     if (known !== undefined) known.isSilent = false;

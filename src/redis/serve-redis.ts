@@ -1,6 +1,6 @@
 /**
- * `startServer()`: the sharded, replicated store behind a Redis port. The replicas are on threads
- * of their own, and so is the port; this is their owner's handle, through which no request passes.
+ * `startServer()`: a Redis-compatible server backed by the sharded, replicated store. The replicas
+ * and the Redis front end run on worker threads. Reads and writes bypass the calling thread.
  */
 
 import { createHash } from 'node:crypto';
@@ -42,27 +42,32 @@ import { masterNamesOf } from './sentinel.js';
 import { ServerAdmin } from './server-admin.js';
 import { assertLayout, groupsOfNew } from './server-layout.js';
 
+/** The options of `startServer`. All of them are optional. */
 export interface RedisServerOptions
   extends Omit<ShardedOptions, 'content' | 'home'>,
     MemoryOptions,
     JoinOptions {
   /**
-   * How many groups of replicas share the shards; default 1, with `cluster` 2 or one for each
-   * server of `join`, or as in the data directory.
+   * The number of replica groups that share the shards. An existing data directory keeps its
+   * groups. A new store has 1 by default; with `cluster` it has 2, or one per server in `join`.
    */
   readonly groups?: number;
   /**
-   * The address to listen at; default 127.0.0.1. `localhost` is ::1, too. Beyond loopback it needs
-   * a password.
+   * The address to listen on. Default: 127.0.0.1. `localhost` listens on ::1 too. Any address other
+   * than loopback requires a `password`.
    */
   readonly host?: string;
-  /** 0 takes any that is free; default 6380. With `cluster` it is group 1's, and others follow. */
+  /**
+   * The port to listen on; 0 selects a free one. Default: 6380. With `cluster` on a single server,
+   * the first group uses this port and the other groups use the following ones.
+   */
   readonly port?: number;
-  /** The redirects of Redis Cluster, between a port for each group or server; default false. */
+  /** Enables Redis Cluster mode, with one port per group or per server. Default: false. */
   readonly cluster?: boolean;
   /**
-   * What clients are told of where the port is, `HOST[:PORT]`: behind a container or NAT. Default:
-   * where they reach it, and among servers also the host in `join`.
+   * The address to advertise to clients, as `HOST[:PORT]`. Set it behind a NAT or in a container.
+   * Default: the address that the client connected to. With `join`, it is `host`, or this server's
+   * peer host if `host` is a wildcard.
    */
   readonly announce?: string;
   /**
@@ -70,20 +75,20 @@ export interface RedisServerOptions
    * theirs there. Default: `conclave` and `mymaster`.
    */
   readonly sentinelNames?: readonly string[];
-  /** What clients must say (`AUTH`); default: none. */
+  /** The password that clients must send with `AUTH`. Default: none. */
   readonly password?: string;
   /**
    * Lets any loopback client run `CONCLAVE.ADMIN` without the password, which includes every
    * client of a local proxy; default false.
    */
   readonly adminTrustLoopback?: boolean;
-  /** Connections beyond so many are refused; default 10 000. */
+  /** The maximum number of client connections. Default: 10,000. */
   readonly clientsMax?: number;
-  /** How long the port waits for its clients and for the store (`PortTimes`). */
+  /** Overrides for the request and connection timeouts. See `PortTimes`. */
   readonly times?: Partial<PortTimes>;
   /**
-   * Tells the free space, about once a second: while there is too little, commands that add data
-   * are refused. Default: the file system of `dataDir`.
+   * Measures free disk space; called about once per second. While space is low, commands that add
+   * data are rejected. Default: measures the file system of `dataDir`.
    */
   readonly diskSpace?: () => Promise<DiskSpace>;
 }
@@ -127,9 +132,14 @@ export const DEFAULT_HOST = '127.0.0.1';
 export const DEFAULT_PORT = 6380;
 
 /**
- * Starts the replicas and the port, and resolves when every shard accepts reads and writes. Rejects
- * with `USAGE`, with `LISTEN` when the port cannot be opened, and with what `startStore` rejects
- * with.
+ * Starts a Redis-compatible server, and resolves when every shard accepts reads and writes. Rejects
+ * with `USAGE` for invalid options, with `LISTEN` if the port cannot be opened, and with any error
+ * of `startStore`.
+ *
+ * @example
+ * const server = await startServer({ port: 0, replicas: 3 });
+ * console.log(`redis://${server.host}:${server.port}`);
+ * await server.close();
  */
 export async function startServer(options: RedisServerOptions = {}): Promise<RedisServer> {
   refuseMisspelt('startServer', options, OPTIONS);
@@ -145,7 +155,7 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   await assertFree(host, options.port ?? DEFAULT_PORT);
   const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
   const home = await homeOf({ ...options, groups: groupsNow() });
-  // Whoever has joined others has their layout by now.
+  // Joining a cluster writes its layout to the data directory, so read the layout again.
   const groups = groupsNow();
   const count = replicaCountOf(dataDir, { groups, replicas });
   const servers = home === undefined ? 1 : home.members.length;
@@ -178,7 +188,7 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
     return server;
   } catch (error) {
     if (adminToken !== undefined) removeAdminToken(adminToken);
-    // What has been started must be over before anybody may use the directory.
+    // Wait for the replicas to stop, so that the caller can reuse the data directory.
     await store.close().catch(() => {});
     throw error;
   }
@@ -198,6 +208,14 @@ function tryAdminToken(
   }
 }
 
+/**
+ * A running Redis-compatible server, as returned by `startServer`.
+ *
+ * @example
+ * const server = await startServer({ port: 0 });
+ * await server.kill(server.leader()); // the other replicas elect a new leader
+ * await server.close();
+ */
 export class RedisServer {
   readonly #store: ShardedSystem;
   readonly #options: BoundedOptions;
@@ -207,12 +225,12 @@ export class RedisServer {
   #memory: MemoryWatch | undefined;
   #closing: Promise<void> | undefined;
   #tellStopped = (): void => {};
-  /** Resolves when the server has stopped, also when an operator has asked for it. */
+  /** Resolves when the server has stopped, whether by `close()` or by `conclave admin stop`. */
   readonly stopped = new Promise<void>((resolve) => {
     this.#tellStopped = resolve;
   });
 
-  /** Use `startServer`. */
+  /** Internal. Call `startServer` instead. */
   constructor(store: ShardedSystem, options: BoundedOptions) {
     this.#store = store;
     this.#options = options;
@@ -235,36 +253,37 @@ export class RedisServer {
     }
   }
 
+  /** The address that the server listens on. */
   get host(): string {
     return this.#options.host ?? DEFAULT_HOST;
   }
 
-  /** In a cluster, the port of its first group. */
+  /** The port that the server listens on. If each group has a port, that of the first group. */
   get port(): number {
     return this.ports[0]?.port ?? 0;
   }
 
-  /** One, or of a cluster one for each group, ascending. */
+  /** All open ports, ordered by group. There are several only in single-server cluster mode. */
   get ports(): readonly PortOfGroup[] {
     return [...this.#portThread.ports].sort((a, b) => (a.gid ?? 0) - (b.gid ?? 0));
   }
 
-  /** What is behind the port. */
+  /** The sharded store behind the server. */
   get store(): ShardedSystem {
     return this.#store;
   }
 
-  /** The threads: to observe them, or to run something beside them. */
+  /** The actor system that runs the threads. Use it to observe them or to spawn more actors. */
   get system(): ActorSystem {
     return this.#store.system;
   }
 
-  /** The names of all replicas, those of the controller too. */
+  /** The names of all replicas, including the controller's. */
   get nodes(): readonly string[] {
     return this.#store.nodes;
   }
 
-  /** How many parts the keys have. */
+  /** The number of shards. */
   get shards(): number {
     return this.#store.shards;
   }
@@ -274,41 +293,64 @@ export class RedisServer {
     return this.#store.groups;
   }
 
-  /** Rejects when the controller or a group has lost its majority for good, with the reason. */
+  /** Rejects with the cause if the controller or a group permanently loses its majority. */
   get lost(): Promise<never> {
     return this.#store.replicas.lost;
   }
 
-  /** All links, of replicas and of the port: cuts, partitions, presets, counters. */
+  /** The network between the replicas and the Redis thread, for fault injection and counters. */
   get network(): Network {
     return this.#store.network;
   }
 
-  /** Who leads a group; default: the first. */
+  /**
+   * Resolves with the name of a group's leader. `gid` defaults to the first group.
+   *
+   * @example
+   * console.log(await server.leader());
+   */
   leader(gid?: GroupId, options?: Abortable): Promise<string> {
     return abortableCall('leader', options, () => this.#store.leader(gid));
   }
 
-  /** Why clients had better use another server now; undefined: every group serves them here. */
+  /**
+   * A readiness check. Resolves with the reason why this server cannot serve clients, or with
+   * undefined if it can serve all groups.
+   *
+   * @example
+   * const isReady = (await server.whyNotReady()) === undefined;
+   */
   async whyNotReady(): Promise<string | undefined> {
     return this.#closing === undefined ? await whyUnserved(this.#store) : 'it is stopping';
   }
 
-  /** Ends a replica's thread at any instant. `kill(leader())` will do. */
+  /**
+   * Terminates a replica's thread abruptly, to simulate a crash.
+   *
+   * @example
+   * await server.kill(server.leader());
+   */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return abortableOn('kill', node, options, (name) => this.#store.kill(name));
   }
 
-  /** A new life with the disk of the last. */
+  /**
+   * Restarts a replica, which recovers from its stored state.
+   *
+   * @example
+   * const node = await server.leader();
+   * await server.kill(node);
+   * await server.restart(node);
+   */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return abortableOn('restart', node, options, (name) => this.#store.restart(name));
   }
 
-  /** Called once, by `startServer`. */
+  /** Internal. Called once, by `startServer`. */
   async open(): Promise<void> {
-    // The port's thread starts beside the replicas, and opens when they serve.
+    // The Redis thread starts in parallel with the replicas, but listens only once they are up.
     const [replicas, port] = [this.#store.begin(), this.#portThread.begin()];
-    // Replicas that cannot start end the port's thread, and theirs is the reason.
+    // If the replicas fail to start, the Redis thread fails too. Report the replicas' error.
     port.catch(() => {});
     await replicas;
     await port;
@@ -334,17 +376,23 @@ export class RedisServer {
     });
   }
 
-  /** What the system tells of its threads. */
+  /** Internal. Forwards an actor lifecycle event to the Redis thread. */
   hear(event: SystemEvent): void {
     this.#portThread.hear(event);
   }
 
-  /** Answers what was asked, and stops everything cleanly. */
+  /**
+   * Shuts down gracefully: answers the pending requests, then stops all threads. Idempotent.
+   *
+   * @example
+   * await server.close();
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
 
+  /** Calls `close()`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -368,7 +416,7 @@ export class RedisServer {
     }
   }
 
-  /** Lets the reply to the command that caused the stop leave first. */
+  /** Stops in a later turn, so that the reply to the admin command is sent first. */
   #stopSoon(): void {
     setImmediate(() => void this.close().catch(() => {}));
   }
@@ -377,7 +425,7 @@ export class RedisServer {
     this.#options.onEvent?.(this.#store.warning(PORT_THREAD_NAME, message));
   }
 
-  /** Groups need room for their snapshots one after the other. */
+  /** Snapshots one group at a time, because each snapshot temporarily needs disk space. */
   async #compact(): Promise<void> {
     this.#store.local.deleteRetired(0);
     for (const { gid } of this.groups) await this.#store.admin.snapshot(gid).catch(() => {});
@@ -393,7 +441,7 @@ export class RedisServer {
     return this.#store.groups.map(({ gid }, at) => ({ gid, port: port === 0 ? 0 : port + at }));
   }
 
-  /** A port stays when its group leaves, so that whoever knows only that one finds the others. */
+  /** Opens a group's port. It stays open if the group leaves, to redirect its clients. */
   async #openFor(gid: GroupId): Promise<void> {
     const { ports } = this.#portThread;
     if (!this.#hasGroupPorts || ports.some((it) => it.gid === gid)) return;

@@ -1,4 +1,4 @@
-/** What an operator asks of a running server, done: it resolves when the change is complete. */
+/** Runs admin commands on the main thread. Each resolves when its change is complete. */
 
 import {
   type GroupId,
@@ -12,9 +12,9 @@ import type { ShardedSystem } from '../shards/sharded-system.js';
 import { type AdminRequest, type JoiningGroup, parseAdminRequest } from './admin-request.js';
 
 export interface ServerOwner {
-  /** Resolves when the group has a port of its own, where groups have. */
+  /** Opens a port for the group if each group has its own. Otherwise does nothing. */
   openPort(gid: GroupId): Promise<void>;
-  /** Stops the server, once whoever asked for it has been answered. */
+  /** Stops the server after the reply to the current command has been sent. */
   stopSoon(): void;
 }
 
@@ -29,7 +29,7 @@ export class ServerAdmin {
     this.#owner = owner;
   }
 
-  /** `OK`, or a JSON document. Rejects with `USAGE`, and with what `ShardAdmin` rejects with. */
+  /** Resolves with `OK` or a JSON document. Rejects with `USAGE` or an error of `ShardAdmin`. */
   async execute(words: readonly string[]): Promise<string> {
     const request = parseAdminRequest(words);
     if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
@@ -72,7 +72,7 @@ export class ServerAdmin {
     }
   }
 
-  /** What only the main thread knows. The Redis thread adds the rest. */
+  /** The status fields that only the main thread knows. The Redis thread adds the rest. */
   #status(): object {
     const { lostShards = [] } = this.#store.placement.current.damage ?? {};
     return lostShards.length > 0 ? { lostShards } : {};
@@ -84,7 +84,7 @@ export class ServerAdmin {
     throw usage(ALONE);
   }
 
-  /** A group has its port before it has its first slot: clients are sent there at once. */
+  /** Opens the ports first, because clients are redirected as soon as a group owns a slot. */
   async #join(groups: readonly JoiningGroup[]): Promise<void> {
     for (const { gid } of groups) await this.#owner.openPort(gid);
     await this.#admin.join(

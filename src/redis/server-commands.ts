@@ -1,4 +1,4 @@
-/** Commands that tell of the server: `INFO`, `CONFIG GET`, `TIME`. */
+/** Server commands such as `INFO`, `TIME` and `SAVE`. */
 
 import { SYNTAX_ERROR } from '../../actors/redis/errors.js';
 import { encodePipeline, repliesIn } from '../../actors/redis/pipeline.js';
@@ -112,7 +112,7 @@ function spaceFields(space: DiskSpace | undefined): Fields {
 
 type DatabaseRow = readonly [index: number, keys: number, expires: number];
 
-/** What the shards say of their databases, together; nothing of those that do not answer. */
+/** Sums the key counts of each database over all shards that answer. */
 async function databases({ store, shards }: PortServices): Promise<readonly DatabaseRow[]> {
   const sums = new Map<number, DatabaseRow>();
   const query = encodePipeline([encodeStatistics()]);
@@ -151,7 +151,7 @@ const time: LocalCommand = () => {
   return [bulk(String(Math.floor(micros / 1_000_000))), bulk(String(micros % 1_000_000))];
 };
 
-/** What was acknowledged is saved, or the server was told not to see to that. */
+/** `SAVE` writes nothing. It succeeds if acknowledged writes are already durable. */
 const save: LocalCommand = ({ services }) => {
   const { dataDir, fsync } = services.input.about;
   if (dataDir === null) return refusal('ERR nothing is saved: the server runs with --memory');

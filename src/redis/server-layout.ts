@@ -1,6 +1,6 @@
 /**
- * Whether a data directory is what `serve` is asked for: it keeps what it was made with, and what
- * has changed since was changed by an operator.
+ * Checks the layout options against an existing data directory. A store keeps the layout that it
+ * was created with, and only admin commands change it.
  */
 
 import type { StoreLayout } from '../../machines/topology/layout.js';
@@ -9,7 +9,7 @@ import { readStoreLayout } from '../shards/sharded-layout.js';
 
 export type ServerLayout = Readonly<Record<'groups' | 'replicas' | 'shards', number | undefined>>;
 
-/** The `admin` command that changes what the flag says. */
+/** For each flag, how to change that part of the layout. */
 const CHANGED_BY: Readonly<Record<keyof ServerLayout, string>> = {
   groups: "it is changed by 'conclave admin join' and 'conclave admin leave'",
   replicas: "it is changed by 'conclave admin add-replica' and 'conclave admin remove-replica'",
@@ -17,9 +17,9 @@ const CHANGED_BY: Readonly<Record<keyof ServerLayout, string>> = {
 };
 
 /**
- * How many groups a store is to have that is made now, when nobody says it: one group can change
- * all keys in one step, as Redis does. Undefined: the directory has a store, which keeps its own,
- * or the ports are a cluster, and one port would be none. A cluster of servers has one for each.
+ * Returns the default number of groups. A new store gets one, so that multi-key commands are atomic
+ * as in Redis. In cluster mode it gets one per server. Returns undefined if the store already
+ * exists, or in single-server cluster mode, where the store's own default applies.
  */
 export function groupsOfNew(
   dataDir: string | undefined,
@@ -31,8 +31,8 @@ export function groupsOfNew(
 }
 
 /**
- * Throws `USAGE` when something else is asked for than the directory has, and what
- * `readStoreLayout` throws.
+ * Throws `USAGE` if the requested layout conflicts with the data directory. Also throws the errors
+ * of `readStoreLayout`.
  */
 export function assertLayout(dataDir: string, asked: ServerLayout): void {
   const found = readStoreLayout(dataDir);
@@ -47,7 +47,7 @@ export function assertLayout(dataDir: string, asked: ServerLayout): void {
   }
 }
 
-/** First what it is now. Groups may differ in replicas. */
+/** The accepted values for each flag, the current one first. Groups may differ in size. */
 function sizesOf({ groups, first, shards }: StoreLayout): Record<keyof ServerLayout, number[]> {
   return {
     groups: [groups.length, first.groups],

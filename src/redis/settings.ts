@@ -1,17 +1,19 @@
-/** What `CONFIG SET` may change while the port is open. It begins anew with the server. */
+/** The settings that `CONFIG SET` can change. They are not persisted. */
 import { DEFAULT_OUTPUT_LIMIT, type OutputLimit } from './output-limit.js';
 
-/** What a server takes that has no data, about: a bound below is one that nothing keeps to. */
+/** The approximate memory usage of an empty server. A lower limit rejects all new data. */
 const OWN_BYTES = 1024 * 1024;
 
 export class Settings {
-  /** Data is not added beyond so many bytes; 0: beyond what the server was started with. */
+  /** `maxmemory`. It applies in addition to the limit given at startup; 0 means unset. */
   maxMemoryBytes = 0;
-  /** For clients that subscribe. */
+  /** `client-output-buffer-limit` for the `pubsub` class. */
   outputLimit: OutputLimit = DEFAULT_OUTPUT_LIMIT;
-  /** Which events of keys are published (`actors/redis/key-events.ts`). */
+  /** `notify-keyspace-events`, as a bit mask (see `actors/redis/key-events.ts`). */
   keyEvents = 0;
-  /** When others are told `BUSY` of a script that has not written (`slow-scripts.ts`). */
+  /**
+   * `busy-reply-threshold`: how long a script runs before others get `BUSY` (`slow-scripts.ts`).
+   */
   busyThresholdMs = 5000;
 
   isBeyondMemory(usedBytes: number): boolean {

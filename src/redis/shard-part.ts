@@ -1,4 +1,7 @@
-/** What one run asks of one shard: in order, in one go, and again for what was left unanswered. */
+/**
+ * The requests that one run sends to one shard. They are sent in order as one pipeline. If the
+ * shard answers only some of them, the rest are sent again.
+ */
 import { ByteWriter, briefBytes } from '../../actors/codec/bytes.js';
 import {
   encodePipeline,
@@ -14,7 +17,7 @@ import { longIn } from '../../actors/redis/reply.js';
 import { LongRead } from './long-read.js';
 import type { Answer, StoreLink } from './store-link.js';
 
-/** A reply as bytes, or the words of an error for what the store could not answer. */
+/** An encoded reply, or the error text if the store did not answer. */
 export type Replied = Uint8Array | string;
 
 const NOTHING = new Uint8Array(0);
@@ -23,40 +26,44 @@ export class ShardPart {
   readonly shard: number;
   readonly #isOnAllShards: boolean;
   #isRefused: boolean | undefined;
-  /** What has not been asked yet. */
+  /** The requests that have not been sent yet. */
   #requests: Pipelined[] = [];
   #sizeBytes = 0;
-  /** What has been asked and not been answered. */
+  /** The encoded requests that were sent but not answered. */
   #pipeline: Uint8Array = NOTHING;
   #askedCount = 0;
-  /** The replies to the requests before those, from `#next` on. */
+  /** The replies received so far. Those from `#next` onwards have not been taken yet. */
   #replies: Uint8Array[] = [];
   #next = 0;
-  /** The answer to all that is left. */
+  /** If set, the error that answers all remaining requests. */
   #error: string | undefined;
-  /** The first of the replies that is a long value, which is being read. */
+  /** The chunked read of the first reply that is a large value. `#longAt` is its index. */
   #long: LongRead | undefined;
   #longAt = -1;
-  /** Requests that are left up to the last one that writes. 0: a query does. */
+  /**
+   * The number of remaining requests up to and including the last write. If 0, a query suffices.
+   */
   #untilWritten = 0;
 
-  /** `isOnAllShards`: the shard is asked for all. */
+  /**
+   * With `isOnAllShards`, the requests execute on all shards, and `shard` only selects the group.
+   */
   constructor(shard: number, isOnAllShards = false) {
     this.shard = shard;
     this.#isOnAllShards = isOnAllShards;
   }
 
-  /** It was asked for all shards, in vain; undefined: it has not answered. */
+  /** True if the group refused a cross-shard batch. Undefined until it has answered. */
   get isRefused(): boolean | undefined {
     return this.#isRefused;
   }
 
-  /** A long value that it has in part. */
+  /** The memory held by a large value that is partly read. */
   get heldBytes(): number {
     return this.#long?.sizeBytes ?? 0;
   }
 
-  /** There is something to ask. */
+  /** True if there is more to send to the store. */
   get isOpen(): boolean {
     if (this.#error !== undefined) return false;
     if (this.#long !== undefined) return true;
@@ -68,14 +75,14 @@ export class ShardPart {
     return this.#next < this.#replies.length && this.#next !== this.#longAt;
   }
 
-  /** Not after `send`. */
+  /** Adds a request. Must not be called after `send`. */
   add(request: Pipelined, isRead: boolean): void {
     this.#requests.push(request);
     this.#sizeBytes += pipelinedBytes(request);
     if (!isRead) this.#untilWritten = this.#requests.length;
   }
 
-  /** `done` is called once. Returns how to wait no longer. */
+  /** Sends the open requests and calls `done` exactly once. Returns a cancel function. */
   send(store: StoreLink, done: () => void): () => void {
     const long = this.#long;
     if (long !== undefined) {
@@ -94,7 +101,7 @@ export class ShardPart {
     });
   }
 
-  /** The next reply; undefined: it must be asked for. */
+  /** Returns the next reply, or undefined if it has not been received yet. */
   take(): Replied | undefined {
     if (this.#next === this.#longAt) return this.#error;
     const reply = this.#replies[this.#next];
@@ -127,7 +134,7 @@ export class ShardPart {
     this.#findLong(this.#longAt + 1);
   }
 
-  /** What stands before the requests. */
+  /** Returns the markers that precede the requests in the pipeline. */
   #marks(): readonly Uint8Array[] {
     if (this.#isOnAllShards) return this.#untilWritten > 0 ? WRITING_ALL : READING_ALL;
     return this.#untilWritten > 0 ? WRITING : READING;
@@ -143,7 +150,7 @@ export class ShardPart {
     this.#requests = [];
   }
 
-  /** There may be fewer replies than requests; none if it is refused. */
+  /** Handles an answer. It may cover only the first requests, or none if it is a refusal. */
   #answered(answer: Answer): void {
     if ('error' in answer) {
       this.#error = answer.error;
@@ -176,7 +183,7 @@ function bytesOfMarks(marks: readonly Uint8Array[]): number {
   return sizeBytes;
 }
 
-/** With the marks before it. */
+/** Prepends the markers to an encoded pipeline. */
 function marked(marks: readonly Uint8Array[], pipeline: Uint8Array): Uint8Array {
   if (marks.length === 0) return pipeline;
   const writer = new ByteWriter(bytesOfMarks(marks) + pipeline.length);

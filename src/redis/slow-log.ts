@@ -16,7 +16,7 @@ const WORDS_MAX = 32;
 const WORD_BYTES_MAX = 128;
 /** The highest `slowlog-max-len`. */
 export const SLOW_LOG_ENTRIES_MAX = 4096;
-/** What `SLOWLOG GET` returns without a count. */
+/** The number of entries that `SLOWLOG GET` returns by default. */
 const DEFAULT_COUNT = 10;
 
 interface Entry {

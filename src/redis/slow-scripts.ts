@@ -1,8 +1,10 @@
 /**
- * Scripts that can be killed. An entry of the log cannot: all replicas execute it to its end. So
- * where `busy-reply-threshold` is short, the leader first tries a script as a query. One that ends
- * without a write is answered from there, one that comes to a write goes into the log, and one that
- * runs out of steps is tried again with twice as many. Until then it has had no effect.
+ * Supports `SCRIPT KILL` and `FUNCTION KILL`. A log entry cannot be killed, because all replicas
+ * must execute it completely. If `busy-reply-threshold` is short, the leader therefore first runs
+ * each script as a read-only trial, which has no effect and can be abandoned.
+ *
+ * If the trial finishes without writing, its result is the reply. If it attempts a write, the
+ * script goes through the log. If it runs out of steps, it is repeated with twice as many.
  */
 import { TOO_MANY_STEPS } from '../../actors/lua/lua.js';
 import type { CommandSpec } from '../../actors/redis/commands.js';
@@ -18,22 +20,22 @@ import type { Settings } from './settings.js';
 import type { StoreLink } from './store-link.js';
 import { type Step, StoreRequest } from './store-request.js';
 
-/** The bound on steps ends a script before a longer threshold has passed. */
+/** From this threshold on there are no trials: the step limit would end the script first. */
 const THRESHOLD_MS_MAX = 1000;
-/** What a first try may spend on its way and on making the interpreter, before it counts. */
+/** A grace period for the first trial, which includes transit and creating the interpreter. */
 const WAY_MS = 100;
-/** Some milliseconds, and some seconds. */
+/** The step limits of the first trial (milliseconds) and of the last (seconds). */
 const STEPS_FIRST = 2 ** 20;
 const STEPS_LAST = 2 ** 29;
 
-/** The command whose `KILL` ends it. */
+/** The command whose `KILL` subcommand stops the script. */
 type Killer = 'script' | 'function';
 
 interface Tried {
   readonly killer: Killer;
   readonly argv: Argv;
   readonly beganMs: number;
-  /** It has run out of steps: the time was its own. */
+  /** A trial has run out of steps, so the script itself is slow and the grace period is over. */
   isRepeated: boolean;
   readonly done: (reply: Reply) => void;
 }
@@ -71,13 +73,13 @@ export class SlowScripts {
     this.#loop = loop;
   }
 
-  /** Whether the command is tried first; it is executed alone then. */
+  /** Returns true if the command gets a trial run. Such a command is never batched. */
   tries({ group, kind }: CommandSpec): boolean {
     if (group !== 'scripting' || kind === 'connection') return false;
     return this.#settings.busyThresholdMs < THRESHOLD_MS_MAX;
   }
 
-  /** What a command is told while a script has lasted longer than the threshold. */
+  /** Returns the `BUSY` error for a command while a script has exceeded the threshold. */
   refusalOf(spec: CommandSpec, argv: Argv): ErrorReply | undefined {
     if (this.#tried.size === 0) return undefined;
     if (spec.flags.includes('allow_busy') || isKill(spec, argv)) return undefined;
@@ -86,7 +88,7 @@ export class SlowScripts {
     return slow && busy(slow);
   }
 
-  /** The step for `FUNCTION …`; its `STATS` names the function that is slow. */
+  /** Adds the running function, if there is a slow one, to the reply to `FUNCTION STATS`. */
   withRunning(spec: CommandSpec, argv: Argv, step: Step): Step {
     const slow = this.#slow().find(({ killer }) => killer === 'function');
     if (slow === undefined || !isStatistics(spec, argv) || !(step instanceof StoreRequest)) {
@@ -113,13 +115,13 @@ export class SlowScripts {
     if (own.length === 0) return busy(slow[0]);
     for (const tried of own) {
       this.#tried.delete(tried);
-      // Its client goes on with what it sent next, and the killer's run is not written yet.
+      // Deferred: the killed client resumes at once, but the current run is not written yet.
       this.#loop.soon(() => tried.done(KILLED));
     }
     return 'OK';
   }
 
-  /** `asked` has the script as a command. */
+  /** Runs a script with trials. `asked.request` must be an unencoded `Command`. */
   execute({ name }: CommandSpec, asked: StoreRequest): Later {
     return new Later((done) => {
       const killer = name.startsWith('fcall') ? 'function' : 'script';

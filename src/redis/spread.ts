@@ -1,6 +1,6 @@
 /**
- * Commands on keys of several shards where no group has them all: each shard does its part at a
- * time of its own, so that others may see a command half done.
+ * Splits a command across shards when no single group owns them all. Each shard executes its part
+ * independently, so the command is not atomic.
  */
 import { type CommandSpec, commandOf, SESSION_WORDS } from '../../actors/redis/commands.js';
 import { tooLong } from '../../actors/redis/execute.js';
@@ -10,7 +10,7 @@ import { type Join, splitOverAll, splitOverKeys } from '../../actors/redis/split
 import { bulk } from './local-command.js';
 import { SpreadRequest } from './store-request.js';
 
-/** Undefined: the command cannot be split. `shardOf` is of a key. */
+/** Splits a multi-key command by the shard of each key. Returns undefined if it cannot be split. */
 export function spreadOverKeys(
   argv: Argv,
   database: number,
@@ -25,7 +25,7 @@ export function spreadOverKeys(
   return new SpreadRequest({ parts, isRead, join: split.join });
 }
 
-/** `isDirect`: it is not within `CONCLAVE.SESSION`. `random` is below 2^32. */
+/** `isDirect` is false inside `CONCLAVE.SESSION`. `random` is an unsigned 32-bit integer. */
 export interface Scope {
   readonly shards: readonly number[];
   readonly isDirect: boolean;
@@ -33,7 +33,7 @@ export interface Scope {
   readonly database: number;
 }
 
-/** The same command to each of the shards. Undefined: it makes no sense then. */
+/** Sends the same command to each shard. Returns undefined if the replies cannot be combined. */
 export function spreadOverAll(
   spec: CommandSpec,
   argv: Argv,
@@ -48,7 +48,7 @@ export function spreadOverAll(
   return new SpreadRequest({ parts, isRead: spec.kind === 'read' && isDirect, join: split.join });
 }
 
-/** Each shard draws one and says how many it has drawn from. */
+/** Each shard returns a random key and its key count. One key is chosen, weighted by count. */
 function randomKey(argv: Argv, { shards, random, database, isDirect }: Scope): SpreadRequest {
   const multi = [[bulk('DBSIZE')], argv];
   const bytes = encodeTransaction({ multi, watch: [] }, random, database);
@@ -66,7 +66,7 @@ function randomKey(argv: Argv, { shards, random, database, isDirect }: Scope): S
   return new SpreadRequest({ parts, isRead: isDirect, join });
 }
 
-/** What a shard would refuse is refused as a whole, before any part of it is done. */
+/** Validates a command before it is split, so that an invalid one is not partly executed. */
 export function isSound(argv: Argv): boolean {
   if (tooLong(argv) !== undefined) return false;
   const command = commandOf(argv)?.name === 'conclave.session' ? argv.slice(SESSION_WORDS) : argv;

@@ -1,7 +1,7 @@
 /**
- * The store as the connections of the port see it: is there room for what they ask, and in which
- * words are they told that it has failed, and whether it may have taken effect. The way of a
- * request is the client's (`actors/shards/sharded-client.ts`).
+ * Connects the Redis server to the store. It limits the bytes in flight (backpressure), and turns
+ * failures into error replies that say whether the command may have taken effect. Routing and
+ * retries are in `actors/shards/sharded-client.ts`.
  */
 import type { Micros } from '../../actors/ports.js';
 import type { Outcome } from '../../actors/rsm/requests.js';
@@ -13,24 +13,24 @@ import { WholeTries } from './whole-tries.js';
 
 export type AskKind = 'read' | 'write';
 
-/** What became of a run of requests: one reply for each, as bytes, or one error for all of them. */
+/** The outcome of a pipeline: its encoded replies, or one error for all of its requests. */
 export type Answer = { readonly result: Uint8Array } | { readonly error: string };
 
-/** What it uses of the client of the shards. */
+/** The subset of the sharded client that `StoreLink` uses. */
 export type AskedShards = Pick<ShardEndpoint, 'request' | 'giveUp' | 'close'>;
 
 export interface StoreLinkOptions {
   readonly shards: AskedShards;
   readonly requestMs: number;
-  /** What requests on their way may take; beyond that connections wait. */
+  /** The limit on the size of all requests in flight. Beyond it, connections wait. */
   readonly bytesMax?: number;
-  /** Default: this thread's. */
+  /** Defaults to this thread's event loop. */
   readonly loop?: EventLoop;
-  /** Whether commands may be on several shards at once: not on ports of a cluster; default true. */
+  /** Allows atomic cross-shard requests. False in cluster mode. Default: true. */
   readonly isWhole?: boolean;
 }
 
-/** What the head of each ask takes. */
+/** The approximate overhead of one request. */
 const ASK_BYTES = 512;
 
 export class StoreLink {
@@ -40,11 +40,11 @@ export class StoreLink {
   readonly #tries = new WholeTries();
   #openCount = 0;
   #openBytes = 0;
-  /** Who waits for room, in their order. */
+  /** The callbacks of the connections that wait for capacity, in FIFO order. */
   #waiting: (() => void)[] = [];
   #isWaking = false;
   #isAdmitting = false;
-  /** What a request has now, also one that is under way. */
+  /** The request timeout. It is shared by reference, so changes apply to requests in flight. */
   readonly #limit: { micros: Micros };
 
   constructor(options: StoreLinkOptions) {
@@ -58,12 +58,12 @@ export class StoreLink {
     return this.#openCount;
   }
 
-  /** What those under way take. */
+  /** The total size of the requests in flight. */
   get openBytes(): number {
     return this.#openBytes;
   }
 
-  /** False: too much is on its way, or others wait for room: `whenRoom` calls in turn. */
+  /** False if the limit is reached or other connections are waiting. Use `whenRoom` then. */
   get hasRoom(): boolean {
     return !this.isFull && (this.#waiting.length === 0 || this.#isAdmitting);
   }
@@ -72,7 +72,7 @@ export class StoreLink {
     return this.#openBytes >= this.#bytesMax;
   }
 
-  /** What a sync takes where it takes longest: requests have the time that disks need. */
+  /** Adjusts the request timeout to the sync latency of the slowest disk. */
   hearOfDisks(syncMicros: Micros): void {
     this.#limit.micros = 1000 * timeWithDisk(this.#options.requestMs, syncMicros);
   }
@@ -91,7 +91,7 @@ export class StoreLink {
     this.#tries.learn(isRefused, this.#loop.elapsedMs());
   }
 
-  /** `done` is called once. Returns how to wait no longer. */
+  /** Sends a pipeline to a shard and calls `done` exactly once. Returns a cancel function. */
   ask(shard: number, kind: AskKind, bytes: Uint8Array, done: (answer: Answer) => void): () => void {
     const { shards } = this.#options;
     const sizeBytes = ASK_BYTES + bytes.length;
@@ -123,7 +123,7 @@ export class StoreLink {
     this.#loop.soon(() => this.#admit());
   }
 
-  /** Who has waited longest comes first, and before those who have just been answered. */
+  /** Resumes the waiting connections in FIFO order, ahead of those that were just answered. */
   #admit(): void {
     this.#isWaking = false;
     this.#isAdmitting = true;
@@ -140,16 +140,16 @@ type Failure = Extract<Outcome, { ok: false }>;
 
 const WHY: Partial<Readonly<Record<Failure['error'], string>>> = {
   closed: 'The server is shutting down',
-  expired: 'The store has forgotten what this port had asked, because it was silent for too long',
+  expired: 'The session of this server in the store expired because it was idle for too long',
 };
 
 /**
- * What had no effect may be tried again; of what may have had one the client must think. After
- * `TRYAGAIN`, `CLUSTERDOWN`, `LOADING`, `READONLY`, `MASTERDOWN`, `NOREPLICAS` and `BUSY` popular
- * clients send a command again by themselves: none of them may be said of such a one.
+ * Returns `TRYAGAIN` only if a retry is safe. Popular clients retry automatically after `TRYAGAIN`,
+ * `CLUSTERDOWN`, `LOADING`, `READONLY`, `MASTERDOWN`, `NOREPLICAS` and `BUSY`, so a command that
+ * may have taken effect must never fail with one of these prefixes.
  */
 function errorOf(kind: AskKind, { error, isUnknown }: Failure, limitMs: number): string {
-  if (error === 'tooLarge') return 'ERR the commands have too many bytes together';
+  if (error === 'tooLarge') return 'ERR the pipelined commands are too large; send fewer at a time';
   const why = WHY[error] ?? `No leader answered within ${limitMs} ms`;
   if (kind === 'read') return `TRYAGAIN ${why}; the command only reads`;
   if (!isUnknown) return `TRYAGAIN ${why}; the command has had no effect`;

@@ -1,30 +1,30 @@
-/** What the port asks of the store for a command: of one shard, of several, or of all in one. */
+/** The requests that the Redis server sends to the store for one command. */
 import { type Pipelined, pipelinedBytes } from '../../actors/redis/pipeline.js';
 import type { Reply } from '../../actors/redis/reply.js';
 import { InTurn, Later } from './later.js';
 
 export interface StoreRequestOptions {
-  /** Words are views of what was received. */
+  /** The command or its encoding. Arguments are views of the connection's input. */
   readonly request: Pipelined;
   readonly isRead: boolean;
-  /** The shard that it concerns, or one of them. */
+  /** The target shard. For a cross-shard request, any one of its shards. */
   readonly shard: number;
   /**
-   * It may concern other shards, too, and is executed in one step if one group has them all. If
-   * not, this is what becomes of it. Default: it concerns its shard alone.
+   * Set if the request may span shards. It then executes atomically if one group owns all shards.
+   * Otherwise this callback returns the fallback: another request, or an error reply.
    */
   readonly apart?: (() => AnyRequest | Reply) | undefined;
-  /** It is refused if it cannot be executed in one step. */
+  /** The fallback is an error, so atomic execution must always be attempted. */
   readonly isWhole?: boolean;
-  /** Makes the client's reply of the store's. */
+  /** Converts the store's reply into the client's reply. */
   readonly finish?: ((reply: Reply) => Reply) | undefined;
-  /** Its reply is that of `EXEC`: null is a null array. */
+  /** The reply is that of `EXEC`, so null is encoded as a null array. */
   readonly isTransaction?: boolean;
-  /** To finish it concerns others, whether or not the client is still there. */
+  /** `finish` affects other clients, so it must run even if this client disconnects. */
   readonly isHeard?: boolean;
 }
 
-/** A request that is executed in one step. */
+/** A request that executes atomically. See `StoreRequestOptions` for the fields. */
 export class StoreRequest {
   readonly request: Pipelined;
   readonly isRead: boolean;
@@ -33,7 +33,6 @@ export class StoreRequest {
   readonly isWhole: boolean;
   readonly finish: ((reply: Reply) => Reply) | undefined;
   readonly isTransaction: boolean;
-  /** To finish it concerns others, whether or not the client is still there. */
   readonly isHeard: boolean;
 
   constructor(options: StoreRequestOptions) {
@@ -57,12 +56,12 @@ export interface SpreadPart {
   readonly bytes: Uint8Array;
 }
 
-/** One command on several shards: each does its part by itself. */
+/** A command that is split across shards. Each shard executes its part independently. */
 export class SpreadRequest {
-  /** At most one for each shard. */
+  /** At most one part per shard. */
   readonly parts: readonly SpreadPart[];
   readonly isRead: boolean;
-  /** Makes the client's reply of theirs, in the order of the parts; none of them is an error. */
+  /** Combines the replies, given in the order of `parts`. Not called if any is an error. */
   readonly join: (replies: readonly Reply[]) => Reply;
   readonly sizeBytes: number;
 
@@ -80,14 +79,14 @@ export class SpreadRequest {
 
 export type AnyRequest = StoreRequest | SpreadRequest;
 
-/** A reply that is there already, one that comes later, or what the store has to say. */
+/** The result of dispatching a command: a reply, a store request or a deferred reply. */
 export type Step = Reply | AnyRequest | InTurn | Later;
 
 export function isRequest(step: Step): step is AnyRequest {
   return step instanceof StoreRequest || step instanceof SpreadRequest;
 }
 
-/** Whether the step is there already. */
+/** Returns true if the step is an immediate reply. */
 export function isReply(step: Step): step is Reply {
   return !(isRequest(step) || step instanceof InTurn || step instanceof Later);
 }

@@ -1,4 +1,4 @@
-/** Commands with which clients subscribe to channels, and publish. */
+/** The pub/sub commands. */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import { matches } from '../../actors/redis/glob.js';
 import type { Reply } from '../../actors/redis/reply.js';
@@ -14,7 +14,7 @@ import type { SubscriberCounts } from './other-ports.js';
 import type { ClientServices, ConnectedClient } from './port-services.js';
 import type { Topic } from './subscriptions.js';
 
-/** Undefined: it has gone while its transaction was executed. */
+/** Returns undefined if the client disconnected while its transaction was executing. */
 function subscriberOf({
   client,
   services,
@@ -22,7 +22,7 @@ function subscriberOf({
   return services.clients.get(client.id);
 }
 
-/** One reply for each name, behind which its messages come. */
+/** Builds a subscribe command, which pushes one confirmation per name. */
 function subscribe(topic: Topic, name: string): PlainCommand {
   return (call) => {
     const { argv, client, services } = call;
@@ -36,7 +36,7 @@ function subscribe(topic: Topic, name: string): PlainCommand {
   };
 }
 
-/** Without names, of all; who has none is told so. */
+/** Builds an unsubscribe command. Without arguments it ends all subscriptions of that kind. */
 function unsubscribe(topic: Topic, name: string): PlainCommand {
   return (call) => {
     const { argv, client, services } = call;
@@ -53,7 +53,7 @@ function unsubscribe(topic: Topic, name: string): PlainCommand {
   };
 }
 
-/** How many have been told here; those of other servers are told, too. */
+/** Builds a publish command. It reaches all servers, but counts only local receivers. */
 function publish(isOfShard: boolean): PlainCommand {
   return ({ argv, services }) => {
     const [, channel, message] = argv as readonly [Uint8Array, Uint8Array, Uint8Array];
@@ -63,7 +63,7 @@ function publish(isOfShard: boolean): PlainCommand {
 
 type Counted = (counts: SubscriberCounts, call: LocalCall) => Reply;
 
-/** What is asked of all servers. Without the command's own words, of all names. */
+/** Builds a `PUBSUB` query over all servers. With `isOfNames`, the arguments select the names. */
 function counting(topic: Topic, finish: Counted, isOfNames = false): LocalCommand {
   return (call) => {
     const names = isOfNames ? call.argv.slice(2).map(stringOf) : undefined;
@@ -78,7 +78,7 @@ const names: Counted = (counts, { argv: [, , pattern] }) => {
   return pattern === undefined ? all : all.filter((name) => matches(pattern, name));
 };
 
-/** A name that is given twice is told twice. */
+/** A name that is given twice appears twice in the reply. */
 const numbers: Counted = (counts, { argv }) => {
   return argv.slice(2).flatMap((name) => [name, counts.get(stringOf(name)) ?? 0]);
 };

@@ -1,7 +1,6 @@
 /**
- * Who has subscribed to what, and what they are told: channels, patterns of channels, and channels
- * of a slot. Nothing of it is stored, and nobody waits for anybody: who is not there, or has not
- * read for too long, does not hear it.
+ * This server's subscriptions to channels, patterns and shard channels. Delivery is at most once:
+ * messages are not stored, so a disconnected subscriber misses them.
  */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import { matches } from '../../actors/redis/glob.js';
@@ -9,15 +8,15 @@ import type { Publication, Reply } from '../../actors/redis/reply.js';
 import type { ConnectedClient } from './port-services.js';
 import { type ProtocolVersion, ReplyWriter } from './reply-writer.js';
 
-/** `shard`: channels that belong to a slot, which are apart from the others. */
+/** The kind of subscription. Shard channels (`SSUBSCRIBE`) are a separate namespace. */
 export type Topic = 'channel' | 'pattern' | 'shard';
 
 export type Subscriber = Pick<ConnectedClient, 'state' | 'push'>;
 
-/** What a subscription takes beside its name. */
+/** The approximate overhead of one subscription. */
 const SUBSCRIPTION_BYTES = 200;
 
-/** What one client has subscribed to; a character for each byte. */
+/** The subscriptions of one client. Names have one character per byte. */
 export class Subscribed {
   readonly names: Readonly<Record<Topic, Set<string>>> = {
     channel: new Set(),
@@ -26,7 +25,7 @@ export class Subscribed {
   };
   sizeBytes = 0;
 
-  /** What a reply says of it: channels of slots are counted by themselves. */
+  /** The count reported in a confirmation. As in Redis, shard channels are counted separately. */
   countOf(topic: Topic): number {
     const { channel, pattern, shard } = this.names;
     return topic === 'shard' ? shard.size : channel.size + pattern.size;
@@ -45,11 +44,11 @@ export class Subscriptions {
     pattern: new Map(),
     shard: new Map(),
   };
-  /** As bytes: each message is compared with all of them. */
+  /** The patterns as bytes, cached because every message is matched against all of them. */
   readonly #patterns = new Map<string, Uint8Array>();
   readonly #writer = new ReplyWriter();
 
-  /** False: it had before. */
+  /** Adds a subscription. Returns false if it already existed. */
   add(subscriber: Subscriber, topic: Topic, name: Uint8Array): boolean {
     const { state } = subscriber;
     state.subscribed ??= new Subscribed();
@@ -80,7 +79,7 @@ export class Subscriptions {
     if (topic === 'pattern') this.#patterns.delete(text);
   }
 
-  /** It hears nothing any more. */
+  /** Removes all subscriptions of a client. */
   leave(subscriber: Subscriber): void {
     const { subscribed } = subscriber.state;
     if (subscribed === undefined) return;
@@ -90,7 +89,7 @@ export class Subscriptions {
     subscriber.state.subscribed = undefined;
   }
 
-  /** Tells those who are connected here, and how many there were: one for each subscription. */
+  /** Delivers a message to local subscribers. Returns the number of matching subscriptions. */
   publish({ channel, message, isOfShard }: Publication): number {
     const topic = isOfShard ? 'shard' : 'channel';
     const listening = this.#subscribers[topic].get(stringOf(channel));
@@ -108,14 +107,14 @@ export class Subscriptions {
     return this.#subscribers[topic].size;
   }
 
-  /** How many subscribers those names have, or all that have any. */
+  /** Returns the subscriber count of each of `names`, or else of all subscribed names. */
   counts(topic: Topic, names?: readonly string[]): Map<string, number> {
     const all = this.#subscribers[topic];
     const given = names ?? [...all.keys()];
     return new Map(given.map((name) => [name, all.get(name)?.size ?? 0]));
   }
 
-  /** The bytes are made once for each version of the protocol, and shared. */
+  /** Encodes the message once per protocol version and shares the bytes among subscribers. */
   #tell(subscribers: ReadonlySet<Subscriber> | undefined, parts: readonly Reply[]): number {
     if (subscribers === undefined) return 0;
     const encoded: Partial<Record<ProtocolVersion, Uint8Array>> = {};

@@ -1,4 +1,4 @@
-/** `CLIENT TRACKING` and its kin: what a client says of what it keeps. */
+/** The `CLIENT` subcommands for client-side caching: `TRACKING`, `CACHING` and related ones. */
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../../actors/redis/errors.js';
 import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import {
@@ -141,7 +141,7 @@ const info: PlainCommand = ({ client: { tracked } }): Reply => {
   };
 };
 
-/** By the subcommands of `CLIENT`. */
+/** Keyed by the subcommand of `CLIENT`. */
 export const TRACKING_COMMANDS: PlainCommands = {
   tracking,
   caching,

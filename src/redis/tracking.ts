@@ -1,7 +1,7 @@
 /**
- * `CLIENT TRACKING`: clients keep what they have read, and are told when it changes. The leaders of
- * the groups tell the port what happens to keys (`key-listener.ts`). Where something may have been
- * missed, because another leads now, clients are told to forget everything.
+ * `CLIENT TRACKING`: sends invalidations to clients that cache the keys they read. Group leaders
+ * report key changes to the server (see `key-listener.ts`). If a change may have been missed, for
+ * example after a leader change, clients are told to flush their caches.
  */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import { KEY_BYTES_MAX } from '../../actors/redis/errors.js';
@@ -10,30 +10,30 @@ import type { ConnectedClient } from './port-services.js';
 import { ReplyWriter } from './reply-writer.js';
 
 export interface TrackingOptions {
-  /** Who is told in its place; 0: nobody. */
+  /** The ID of the client that receives the invalidations instead, or 0 for no redirect. */
   readonly redirect: number;
-  /** It is told of all keys that begin so, whether or not it has read them. */
+  /** `BCAST`: invalidate every key that matches `prefixes`, whether or not the client read it. */
   readonly isBroadcast: boolean;
   readonly prefixes: readonly string[];
-  /** Which reads count: all, those that `CLIENT CACHING yes` precedes, or all but `no`. */
+  /** Which reads are tracked: all, only after `CLIENT CACHING yes`, or except after `no`. */
   readonly mode: 'all' | 'optin' | 'optout';
   readonly isNoLoop: boolean;
 }
 
-/** What the port knows of one client that tracks. */
+/** The tracking state of one client. */
 export class Tracked {
   options: TrackingOptions;
-  /** What `CLIENT CACHING` says of the next command. */
+  /** The `CLIENT CACHING` setting for the next command. */
   caching: boolean | undefined;
   readonly keys = new Set<string>();
-  /** Changed while replies are on their way that may be older. */
+  /** Keys to invalidate after the pending replies, which may still hold their old values. */
   readonly late = new Set<string>();
 
   constructor(options: TrackingOptions) {
     this.options = options;
   }
 
-  /** Whether what it reads now is kept. */
+  /** True if the keys of the current command should be tracked. */
   get isKeeping(): boolean {
     const { isBroadcast, mode } = this.options;
     if (isBroadcast) return false;
@@ -58,7 +58,7 @@ export class Tracking {
   readonly #sizeBytesMax: number;
   #sizeBytes = 0;
 
-  /** `wanted` is told whether anybody has to hear of changes. */
+  /** `wanted` is called when the first client starts tracking and when the last one stops. */
   constructor(
     clientOf: (id: number) => Client | undefined,
     wanted: (isWanted: boolean) => void = () => {},
@@ -87,7 +87,7 @@ export class Tracking {
     if (this.#clients.size === 0) this.#wanted(false);
   }
 
-  /** The client is about to read them. */
+  /** Tracks keys that the client is about to read. */
   read(client: Client, keys: readonly Uint8Array[]): void {
     const { tracked } = client.state;
     if (tracked === undefined || !tracked.isKeeping) return;
@@ -131,7 +131,7 @@ export class Tracking {
   changed(bytes: Uint8Array): void {
     const key = stringOf(bytes);
     for (const client of this.#byKey.get(key) ?? []) {
-      // What it reads now may have been read before the change: it is told again behind that.
+      // A pending reply may hold the old value, so invalidate the key again after it.
       if (client.isWaiting) client.state.tracked?.late.add(key);
       else this.#forget(client, key);
       this.#tell(client, [bytes]);
@@ -144,7 +144,7 @@ export class Tracking {
     }
   }
 
-  /** All keys are gone, or nobody knows which have changed. */
+  /** Invalidates all keys, after a flush or when events may have been lost. */
   changedAll(): void {
     for (const client of this.#clients) {
       const { tracked } = client.state;
@@ -158,7 +158,7 @@ export class Tracking {
     }
   }
 
-  /** The replies that it waited for have been written. */
+  /** Called after the client's pending replies are written. Sends the delayed invalidations. */
   answered(client: Client): void {
     const { tracked } = client.state;
     if (tracked === undefined || tracked.late.size === 0) return;
@@ -176,7 +176,7 @@ export class Tracking {
     if (known?.size === 0) this.#byKey.delete(key);
   }
 
-  /** Null: all keys. In RESP2 only who has subscribed to the channel can hear it. */
+  /** Sends an invalidation; null means all keys. A RESP2 client must subscribe to the channel. */
   #tell(client: Client, keys: readonly Uint8Array[] | null): void {
     const redirect = client.state.tracked?.options.redirect ?? 0;
     const to = redirect === 0 ? client : this.#clientOf(redirect);

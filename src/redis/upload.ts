@@ -1,7 +1,7 @@
 /**
- * A command with long words, on its way to the store: the words go first, in parts, each of which
- * is an entry of the log like any other; then the command, which has no effect before. A long
- * transaction goes as if it were one word.
+ * Sends a command with large arguments to the store. The arguments go first, in chunks that are
+ * written to the log one at a time. The command follows and refers to them by ID, so nothing takes
+ * effect before it executes. A large transaction is uploaded like a single argument.
  */
 import type { Pipelined } from '../../actors/redis/pipeline.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
@@ -20,10 +20,10 @@ const SEVERAL_SHARDS = refusal(
   'ERR a value above 1 MiB needs a command on keys of one shard; nothing was executed',
 );
 
-/** After a part other clients have the log for as long as the part had it, up to this. */
+/** After each chunk the upload pauses for as long as the chunk took, up to this limit. */
 const PAUSE_MS_MAX = 20;
 
-/** All words together, but for the long ones. */
+/** Returns the total size of the arguments, excluding large ones. */
 export function plainBytes(argv: Argv): number {
   let sizeBytes = 0;
   for (const { length } of argv) if (length <= LONG_WORD_BYTES) sizeBytes += length;
@@ -50,7 +50,7 @@ export class Upload {
   readonly #words: readonly Word[];
   #done: (reply: Reply) => void = () => {};
 
-  /** What the client asks, as a reply that comes later. */
+  /** Returns a deferred reply that uploads and executes the request. */
   static later(
     store: Pick<StoreLink, 'ask'>,
     client: ClientState,
@@ -96,7 +96,7 @@ export class Upload {
     this.#send(0, 0);
   }
 
-  /** The part of that word that begins there, and then all others. */
+  /** Sends the chunk of argument `at` that starts at `offset`, then continues with the next. */
   #send(at: number, offset: number): void {
     const word = this.#words[at];
     if (word === undefined) {
@@ -128,7 +128,7 @@ export class Upload {
 
 const NOTHING = new Uint8Array(0);
 
-/** A part may have come or not: the command has not. */
+/** A chunk's outcome may be unknown, but the command was not sent, so a retry is safe. */
 function withoutEffect(words: string): Reply {
   const [, why] = /^ERR (.*); the outcome is unknown/.exec(words) ?? [];
   return refusal(why === undefined ? words : `TRYAGAIN ${why}; the command has had no effect`);

@@ -1,18 +1,17 @@
 /**
- * Whether the store is asked as a whole: one group may have all shards, and executes then what
- * concerns several of them in one step. Only the group knows, at the entry itself, for shards may
- * be about to leave it; here it is remembered what it said last, so that a store of several groups
- * is not asked in vain all the time.
+ * A hint on whether to attempt atomic cross-shard requests, which succeed only if one group owns
+ * all shards. Only the group can decide that, at execution time, because shards may be moving. The
+ * hint remembers its last answer, so that a store with several groups is not asked every time.
  */
 
-/** After a refusal it is tried again by what can also be asked of each shard for itself. */
+/** After a refusal, requests that have a per-shard fallback skip the attempt for this long. */
 const AGAIN_MS = 1_000;
 
 export class WholeTries {
   #isRefused = false;
   #refusedMs = 0;
 
-  /** `isNeeded`: there is no other way. */
+  /** `isNeeded` means that the request has no fallback, so it is always attempted. */
   mayTry(isNeeded: boolean, nowMs: number): boolean {
     return isNeeded || !this.#isRefused || nowMs >= this.#refusedMs + AGAIN_MS;
   }

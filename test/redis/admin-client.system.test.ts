@@ -36,7 +36,7 @@ test('admin client: an answer is whole, in how many pieces it may come', async (
 
 test('admin client: what is no answer is no success', async (t) => {
   const cases: readonly (readonly [string, { code: string; message?: RegExp | string }])[] = [
-    ['HTTP/1.1 400 Bad Request\r\n\r\n', { code: 'UNREACHABLE', message: /no Conclave server/ }],
+    ['HTTP/1.1 400 Bad Request\r\n\r\n', { code: 'UNREACHABLE', message: /not a Conclave server/ }],
     [':1\r\n', { code: 'UNREACHABLE' }],
     ['$-1\r\n', { code: 'UNREACHABLE' }],
     ['$5\r\nhal', { code: 'CLOSED', message: /may have been made/ }],

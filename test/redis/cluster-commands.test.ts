@@ -38,7 +38,7 @@ test('SENTINEL: a port that has only some of the slots names nobody', (t) => {
   const services = { cluster: new ClusterMap(2) };
   const argv = ['SENTINEL', 'MASTERS'].map((it) => Buffer.from(it));
   const reply = SENTINEL_COMMANDS['sentinel']?.({ argv, services } as unknown as LocalCall);
-  t.match(reply, { error: /^ERR This port is one of a cluster/ });
+  t.match(reply, { error: /^ERR This server is in cluster mode/ });
   t.end();
 });
 
