@@ -1,7 +1,7 @@
-/** The library `bit`: operations on the low 32 bits of numbers (Lua BitOp). */
+/** The `bit` library (Lua BitOp): operations on the low 32 bits of numbers. */
 import type { Lua, LuaFunction } from './lua.js';
 
-/** 2^52 + 2^51: added to a number it leaves the low 32 bits of the nearest integer at the end. */
+/** Adding 2^52 + 2^51 rounds a double to an integer and puts its low 32 bits in the low word. */
 const BIAS = 2 ** 52 + 2 ** 51;
 const NUMBER = new Float64Array(1);
 const WORDS = new Uint32Array(NUMBER.buffer);
@@ -33,7 +33,7 @@ function swapped(value: number): number {
   return (value >>> 24) | ((value >>> 8) & 0xff00) | ((value & 0xff00) << 8) | (value << 24);
 }
 
-/** A negative number of digits: in capitals. */
+/** `bit.tohex`. A negative digit count selects upper case. */
 function toHex(lua: Lua): number {
   const value = argument(lua, 1) >>> 0;
   const asked = lua.top < 2 ? 8 : argument(lua, 2);

@@ -1,6 +1,6 @@
 /**
- * Functions of the host as functions that a module can call by their place in its table, which
- * takes none but those of modules: a small module that does nothing else wraps them.
+ * Converts JavaScript functions to WebAssembly functions. A function table accepts only functions
+ * that a module exports, so a small generated module imports and re-exports them.
  */
 import { I32, name, SECTION, section, unsigned, vector } from './module-bytes.js';
 import { compileModule, type WasmFunction } from './webassembly.js';
@@ -9,7 +9,7 @@ const MAGIC = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
 const FUNCTION = 0;
 const FUNCTION_TYPE = 0x60;
 
-/** Each takes an integer and gives one. */
+/** Each function must have the signature `(i32) -> i32`. */
 export function asModuleFunctions(functions: readonly WasmFunction[]): readonly WasmFunction[] {
   const names = functions.map((_, at) => `f${at}`);
   const takesAndGives = [FUNCTION_TYPE, ...vector([[I32]]), ...vector([[I32]])];

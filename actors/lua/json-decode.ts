@@ -1,11 +1,11 @@
 /**
- * `cjson.decode`: JSON as values of Lua's, and the errors of lua-cjson 2.1, which takes more than
- * JSON: hexadecimal numbers, `inf` and `nan`.
+ * `cjson.decode`: parses JSON into Lua values. It follows lua-cjson 2.1, including its error texts
+ * and its extensions: hexadecimal numbers, `inf` and `nan`.
  */
 import type { JsonSettings } from './json-settings.js';
 import type { Lua } from './lua.js';
 
-/** Their names are in its errors. */
+/** These token names appear in error messages. */
 type Token =
   | 'T_OBJ_BEGIN'
   | 'T_OBJ_END'
@@ -48,7 +48,7 @@ const STEPS_OF_VALUE = 50;
 
 const HEXADECIMAL = /^[0-9a-fA-F]{4}$/;
 
-/** Where each begins is set before it is used: `lastIndex`. */
+/** Sticky regular expressions. The decoder sets `lastIndex` before each use. */
 function patterns() {
   return {
     blank: /[ \t\n\r]*/y,
@@ -66,7 +66,7 @@ export class JsonDecoder {
   #depth = 0;
   #token: Token = 'T_END';
   #tokenAt = 0;
-  /** The string that was read last, or what is wrong. */
+  /** The value of a string token, or the message of an error token. */
   #string = '';
   #number = 0;
 
@@ -76,7 +76,7 @@ export class JsonDecoder {
     this.#text = text;
   }
 
-  /** Leaves the value on the stack. */
+  /** Decodes the text and pushes the value onto the Lua stack. */
   decode(): void {
     this.#lua.charge(this.#text.length);
     this.#next();
@@ -146,7 +146,7 @@ export class JsonDecoder {
     this.#depth--;
   }
 
-  /** Steps over a comma; what follows it must be an item. */
+  /** Returns true at the closing bracket. Otherwise consumes a comma, which an item must follow. */
   #isLast(end: Token, expected: string): boolean {
     this.#next();
     if (this.#is(end)) return true;
@@ -156,7 +156,7 @@ export class JsonDecoder {
     return false;
   }
 
-  /** A comparison in place would be taken to hold after `#next` too. */
+  /** A method, because TypeScript would keep an inline comparison's narrowing across `#next`. */
   #is(token: Token): boolean {
     return this.#token === token;
   }
@@ -262,7 +262,7 @@ export class JsonDecoder {
     this.#stringEnds(value, at + 1);
   }
 
-  /** `\uXXXX`, or two of them for what is beyond 2^16; and how long that is. */
+  /** Decodes `\uXXXX` or a surrogate pair. Returns the UTF-8 bytes and the length consumed. */
   #unicode(at: number): readonly [string | undefined, number] {
     const high = this.#unit(at);
     if (high === undefined) return [undefined, 0];
@@ -286,7 +286,7 @@ function numberOf(found: string): number {
   return size === 'nan' ? Number.NaN : sign * Number(size);
 }
 
-/** A character for each byte. */
+/** Encodes a code point as UTF-8, with one character per byte. */
 function utf8(code: number): string {
   const rest = (shift: number): number => 0x80 | ((code >> shift) & 0x3f);
   if (code < 0x80) return String.fromCharCode(code);

@@ -1,4 +1,4 @@
-/** `cjson.encode`: a value of Lua's as JSON, as lua-cjson 2.1 writes it. */
+/** `cjson.encode`: serializes a Lua value as JSON, exactly as lua-cjson 2.1 does. */
 import type { JsonSettings } from './json-settings.js';
 import type { Lua } from './lua.js';
 import { TYPE } from './lua-api.js';
@@ -11,7 +11,7 @@ const TYPE_NAMES = [
 
 const STEPS_OF_VALUE = 30;
 
-/** Quotes, slashes and control characters: whatever is not among these. */
+/** Matches the characters to escape: quotes, slashes, backslashes and control characters. */
 const SPECIAL = /[^ !#-.0-[\]-~\u0080-\u00ff]/;
 const EVERY_SPECIAL = /[^ !#-.0-[\]-~\u0080-\u00ff]/g;
 const ESCAPED: Readonly<Record<string, string>> = {
@@ -44,7 +44,7 @@ export class JsonEncoder {
     this.#settings = settings;
   }
 
-  /** Encodes the value on top of the stack, which stays. */
+  /** Encodes the value on top of the stack without popping it. */
   encode(): string {
     const lua = this.#lua;
     lua.charge(STEPS_OF_VALUE);
@@ -129,7 +129,7 @@ export class JsonEncoder {
     return this.#refuse(-2, 'table key must be a number or string');
   }
 
-  /** The largest key if all are positive integers; 0 without any, -1: it is no array. */
+  /** Returns the largest key (0 if the table is empty), or -1 if the table is not an array. */
   #arrayLength(): number {
     const lua = this.#lua;
     let length = 0;
@@ -153,7 +153,7 @@ export class JsonEncoder {
   }
 }
 
-/** `%.*g`, for fewer digits than there are by default. */
+/** Formats like `%.*g`, for a precision below the default of 14. */
 function rounded(value: number, precision: number): string {
   const [digits = '', exponent = '0'] = value.toExponential(precision - 1).split('e');
   const power = Number(exponent);

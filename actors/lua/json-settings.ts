@@ -1,22 +1,24 @@
-/** The settings of the library `cjson`, as lua-cjson 2.1 has them; they last for one script. */
+/** The settings of the `cjson` library, as in lua-cjson 2.1. They are reset for each script. */
 import type { Lua, LuaFunction } from './lua.js';
 import { TYPE } from './lua-api.js';
 
 export interface JsonSettings {
-  /** Gaps beyond the ratio make an object of an array, and no error. */
+  /** Encode an excessively sparse array as an object instead of raising an error. */
   isSparseConverted: boolean;
-  /** So many times as long as it has items an array may be; 0: any. */
+  /**
+   * An array is too sparse if its length exceeds its item count times this. 0 disables the check.
+   */
   sparseRatio: number;
-  /** Up to this length gaps do not matter. */
+  /** Arrays up to this length are never too sparse. */
   sparseLength: number;
   encodeDepthMax: number;
   decodeDepthMax: number;
-  /** Significant digits. */
+  /** The number of significant digits in encoded numbers. */
   precision: number;
-  /** What becomes of numbers that JSON does not have. */
+  /** How NaN and infinity are encoded: as an error, as themselves, or as null. */
   encodeInvalid: 'off' | 'on' | 'null';
   decodeInvalid: 'off' | 'on';
-  /** Changes nothing here. */
+  /** Accepted for compatibility. It has no effect. */
   isBufferKept: boolean;
 }
 
@@ -50,7 +52,7 @@ function integer(lua: Lua, at: number, now: number, [least, most]: readonly numb
   return lua.failArgument(1, `expected integer between ${least} and ${most}`);
 }
 
-/** `true` is `on`, `false` is `off`. */
+/** Reads an enum argument. `true` means `on` and `false` means `off`. */
 function choice<T extends string>(lua: Lua, at: number, now: T, options: readonly T[]): T {
   if (lua.type(at) === TYPE.nil) return now;
   if (lua.type(at) === TYPE.boolean) {
@@ -70,7 +72,7 @@ function pushChoice(lua: Lua, value: string): void {
 const SWITCH = ['off', 'on'] as const;
 const nameOf = (isOn: boolean) => (isOn ? 'on' : 'off');
 
-/** Each gives the setting as it is then. */
+/** The Lua functions that change a setting. Each returns the setting's current value. */
 export function settingFunctions(settingsOf: SettingsOf): Readonly<Record<string, LuaFunction>> {
   const number =
     (name: 'encodeDepthMax' | 'decodeDepthMax' | 'precision', most: number): LuaFunction =>

@@ -1,11 +1,11 @@
-/** The library `cjson`. `cjson.new()` makes another with settings of its own. */
+/** The `cjson` library. `cjson.new()` creates another instance with its own settings. */
 import { JsonDecoder } from './json-decode.js';
 import { JsonEncoder } from './json-encode.js';
 import { defaultSettings, type JsonSettings, settingFunctions } from './json-settings.js';
 import type { Lua, LuaFunction } from './lua.js';
 import { GLOBALS } from './lua-api.js';
 
-/** Each function has the number of its settings with it. */
+/** The pseudo-index of the first upvalue, which holds the index of the function's settings. */
 const SETTINGS_NUMBER = GLOBALS - 1;
 
 export class Json {
@@ -14,7 +14,7 @@ export class Json {
   #names: readonly string[] = [];
   #isChanged = false;
 
-  /** Before each script. */
+  /** Restores the default settings. Called before each script. */
   reset(): void {
     if (this.#settings.length > 1 || this.#isChanged) this.#settings = [defaultSettings()];
     this.#isChanged = false;
@@ -59,7 +59,7 @@ export class Json {
     lua.pop();
   }
 
-  /** The table on top of the stack. */
+  /** Adds the library's fields to the table on top of the stack. */
   #fill(lua: Lua, settings: number): void {
     for (const [at, name] of this.#names.entries()) {
       lua.pushNumber(settings);

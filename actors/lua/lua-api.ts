@@ -1,10 +1,10 @@
 /**
- * What the module exports: Lua's own interface for C (Lua 5.1 Reference Manual, chapters 3 and 4),
- * and its memory. Strings and states are addresses in that memory.
+ * The exports of the WebAssembly module: its memory and Lua's C API (Lua 5.1 Reference Manual,
+ * chapters 3 and 4). Strings and states are passed as addresses in that memory.
  */
 import type { WasmFunction, WasmGlobal, WasmMemory, WasmTable } from './webassembly.js';
 
-/** The address of a `lua_State`: a coroutine has one of its own. */
+/** The address of a `lua_State`. Each coroutine has its own. */
 export type State = number;
 
 export const TYPE = {
@@ -20,14 +20,14 @@ export const TYPE = {
   thread: 8,
 } as const;
 
-/** Places that are not on the stack. */
+/** Pseudo-indices: `LUA_REGISTRYINDEX` and `LUA_GLOBALSINDEX`. */
 export const REGISTRY = -10_000;
 export const GLOBALS = -10_002;
 
-/** For `lua_pcall`. */
+/** `LUA_MULTRET`, for `lua_pcall`. */
 export const ALL_RESULTS = -1;
 
-/** For `lua_gc`. */
+/** `LUA_GCCOLLECT`, for `lua_gc`. */
 export const COLLECT = 2;
 
 export interface LuaApi {
@@ -86,13 +86,13 @@ export interface LuaApi {
   lua_call(L: State, given: number, results: number): void;
   lua_pcall(L: State, given: number, results: number, handler: number): number;
   lua_concat(L: State, count: number): void;
-  /** Does not come back. */
+  /** Never returns. */
   lua_error(L: State): number;
   lua_gc(L: State, what: number, data: number): number;
   luaL_where(L: State, level: number): void;
   luaL_ref(L: State, table: number): number;
   luaL_loadbuffer(L: State, text: number, length: number, name: number): number;
-  /** Do not come back. */
+  /** These two functions raise an error and never return. */
   luaL_argerror(L: State, argument: number, words: number): number;
   luaL_typerror(L: State, argument: number, type: number): number;
   luaL_checktype(L: State, argument: number, type: number): void;

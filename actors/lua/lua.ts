@@ -1,55 +1,55 @@
 /**
- * An interpreter of Lua 5.1: the real one, compiled to WebAssembly. Its whole state is memory,
- * which can be copied and put back, so that no script sees anything of those before it. What a
- * script may take is bounded: steps, memory, and how deep functions call each other.
+ * The reference Lua 5.1 interpreter, compiled to WebAssembly. Its entire state is linear memory,
+ * which is captured once and restored before each run, so scripts cannot affect each other. A
+ * script's steps, memory and call depth are all limited.
  */
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import { asModuleFunctions } from './host-functions.js';
 import { COLLECT, GLOBALS, type LuaApi, type State, TYPE } from './lua-api.js';
 import { isTrap, type WasmFunction, type WasmModule } from './webassembly.js';
 
-/** All that it has, from the start on: it never grows, so that views of it stay valid. */
+/** The memory is allocated up front and never grows, so views of it stay valid. */
 const MEMORY_BYTES = 64 * 1024 * 1024;
 const PAGE_BYTES = 64 * 1024;
-/** Below it the module keeps nothing. */
+/** The module stores nothing below this address. */
 const STATIC_START = 1024;
-/** The stack of its C functions, which grows down and needs far less. */
+/** Scratch space for strings. It uses the low end of the C stack, which never grows that far. */
 const SCRATCH_BYTES = 2 * 1024 * 1024;
-/** Names that are used again and again, at the beginning of the scratch. */
+/** Space for interned names (see `name`), just before the scratch space. */
 const NAMES_BYTES = 64 * 1024;
 const LENGTH_BYTES = 16;
-/** The longest error: what a script says may be quoted there. */
+/** The maximum length of an argument error, which may quote a script's input. */
 const WORDS_MAX = 200;
-/** What a script can make the host keep in its heap. */
+/** The total size of the strings that one script may copy to the JavaScript heap. */
 const TEXT_BYTES_MAX = 100_000_000;
 const STEPS_UNBOUNDED = 2 ** 31 - 1;
-/** A step takes some 3 ns; what the host does is counted by how long it takes. */
+/** A step takes about 3 ns. Work in JavaScript is charged in proportion to its duration. */
 const STEPS_OF_CALL = 50;
 const STEPS_OF_JUMP = 500;
 
-/** The bound on steps or depth was met: no code of the script hears of it. */
+/** A script exceeded its limit on steps, memory or depth. Lua code cannot catch this error. */
 export class LuaLimit extends Error {}
 
 export const TOO_MANY_STEPS = 'it takes too many steps';
 const TOO_MUCH_MEMORY = 'it takes too much memory';
 
-/** What `longjmp` throws: an error of Lua's on its way to whoever catches it. */
+/** Thrown to emulate `longjmp`, which carries a Lua error to the nearest protected call. */
 const JUMP = { jump: true };
 
-/** The memory that is in use. */
+/** A copy of the memory in use: static data (`fixed`) and the heap. */
 export interface Image {
   readonly fixed: Uint8Array;
   readonly heap: Uint8Array;
 }
 
-/** Takes its arguments off the stack; gives how many results it left there. */
+/** Reads its arguments from the Lua stack, pushes its results and returns their number. */
 export type LuaFunction = (lua: Lua) => number;
 
 export class Lua {
   readonly api: LuaApi;
-  /** The coroutine that runs. */
+  /** The running coroutine. */
   state: State;
-  /** For the work of the host alone; when they are used up it takes of `steps`. */
+  /** A separate step budget for work done in JavaScript. When it runs out, `steps` is charged. */
   hostSteps = 0;
   readonly #main: State;
   readonly #bytes: Uint8Array;
@@ -57,7 +57,7 @@ export class Lua {
   readonly view: DataView;
   readonly #stackEnd: number;
   readonly #heapStart: number;
-  /** The word that says where the heap ends. */
+  /** The index of the memory word that holds the end of the heap. */
   readonly #heapEnd: number;
   readonly #stackTop: number;
   readonly #names = new Map<string, number>();
@@ -86,14 +86,14 @@ export class Lua {
     this.#stackTop = api.stackSave();
   }
 
-  // ---- the module and its host
+  // ---- module imports
 
   #imports(module: WasmModule): Readonly<Record<string, Readonly<Record<string, unknown>>>> {
     const imports: Record<string, Record<string, unknown>> = {};
     for (const { module: from, name } of module.imports) {
       imports[from] ??= {};
-      // Files, clocks and the environment: nothing that scripts can reach asks for them. But Lua
-      // says so and exits when it has no memory left for what the host does outside of a call.
+      // Scripts cannot reach files, clocks or the environment. These imports are called only when
+      // Lua panics, which happens if it runs out of memory outside a protected call.
       imports[from][name] = () => {
         throw new LuaLimit(TOO_MUCH_MEMORY);
       };
@@ -107,14 +107,14 @@ export class Lua {
         this.charge(length >>> 4);
         this.#bytes.copyWithin(to, from, from + length);
       },
-      // No more than there is: an error of Lua's.
+      // The heap cannot grow, so the allocation fails and Lua raises a memory error.
       emscripten_resize_heap: () => 0,
     });
     Object.assign(imports['wasi_snapshot_preview1'] ?? {}, { environ_sizes_get: () => 8 });
     return imports;
   }
 
-  /** Calls a function that may jump out: `setjmp` stands before it. */
+  /** Calls a function under `setjmp`, and catches the emulated `longjmp`. */
   #protect(place: number, a: number, b: number): void {
     const { api, state } = this;
     const [stack, depth] = [api.stackSave(), api.depth.value];
@@ -130,7 +130,9 @@ export class Lua {
     }
   }
 
-  /** The word that has the heap's start now, and moves when memory is asked for. */
+  /**
+   * Finds the allocator's end-of-heap pointer: it starts at the heap base and moves on `malloc`.
+   */
   #findHeapEnd(): number {
     const words = this.#words;
     const found: number[] = [];
@@ -141,11 +143,12 @@ export class Lua {
     const address = this.api.malloc(64);
     const moved = found.filter((at) => (words[at] as number) >= address + 64);
     this.api.free(address);
-    if (moved.length !== 1) throw new Error('this module keeps its heap in another way');
+    if (moved.length !== 1)
+      throw new Error('cannot find the heap pointer: unsupported build of the Lua module');
     return moved[0] as number;
   }
 
-  /** Functions of the host, to be called from Lua; gives the place of the first. */
+  /** Makes JavaScript functions callable from Lua. Returns the table index of the first one. */
   register(functions: readonly LuaFunction[]): number {
     const table = this.api.__indirect_function_table;
     const wrapped = functions.map((call) => (state: State) => {
@@ -161,12 +164,12 @@ export class Lua {
     return first;
   }
 
-  /** The module's own function at that place. */
+  /** Returns the function at an index of the module's function table. */
   functionAt(place: number): WasmFunction {
     return this.api.__indirect_function_table.get(place);
   }
 
-  // ---- what is bounded
+  // ---- limits
 
   set steps(count: number) {
     this.api.steps.value = count;
@@ -176,7 +179,7 @@ export class Lua {
     return this.api.steps.value;
   }
 
-  /** Work that the host does for a script counts too; `reserve` must be left after it. */
+  /** Charges steps for JavaScript work. Throws `LuaLimit` if fewer than `reserve` would remain. */
   charge(steps: number, reserve = 0): void {
     this.hostSteps -= steps;
     if (this.hostSteps >= reserve) return;
@@ -185,13 +188,13 @@ export class Lua {
     if (this.hostSteps < 0) [this.steps, this.hostSteps] = [left, 0];
   }
 
-  /** An exception that came out of the module: a limit, or what is wrong with this program. */
+  /** Converts an exception from the module to a `LuaLimit`. Rethrows any other, which is a bug. */
   explain(error: unknown): LuaLimit {
     if (error instanceof LuaLimit) return error;
     if (isTrap(error)) {
       return new LuaLimit(this.steps === 0 ? TOO_MANY_STEPS : 'it nests too deep');
     }
-    // A string that is too long for the engine, or its stack, which is larger than what is allowed.
+    // A string exceeded V8's maximum length. (The depth limit prevents a stack overflow.)
     if (error instanceof RangeError) return new LuaLimit(TOO_MUCH_MEMORY);
     throw error;
   }
@@ -208,7 +211,7 @@ export class Lua {
   }
 
   restore({ fixed, heap }: Image): void {
-    // The module's own functions take steps, too.
+    // The calls into the module below consume steps too.
     this.steps = STEPS_UNBOUNDED;
     const used = this.#words[this.#heapEnd] as number;
     this.#bytes.set(fixed, STATIC_START);
@@ -222,15 +225,15 @@ export class Lua {
     this.hostSteps = 0;
   }
 
-  // ---- strings: a character for each byte
+  // ---- strings, with one character per byte
 
-  /** The address of a text that stays: a name of the program's, never a script's. */
+  /** Interns a C string and returns its address. For fixed names only, never for script input. */
   name(text: string): number {
     const known = this.#names.get(text);
     if (known !== undefined) return known;
     const address = this.#namesEnd;
     this.#namesEnd += Math.ceil((text.length + 1) / this.#nameAlignment) * this.#nameAlignment;
-    if (this.#namesEnd > this.#scratch) throw new Error('no room for another name');
+    if (this.#namesEnd > this.#scratch) throw new Error('the space for interned Lua names is full');
     this.#bytes.set(bytesOf(text), address);
     this.#bytes[address + text.length] = 0;
     this.#names.set(text, address);
@@ -238,15 +241,18 @@ export class Lua {
   }
 
   /**
-   * The last names before scripts run. Where later ones stand depends on the scripts before, so
-   * they are aligned: `strlen` and `memcpy` must take the same steps on all replicas.
+   * Interns the last names before scripts run. The addresses of later names depend on which scripts
+   * a replica has run, so they are aligned: `strlen` and `memcpy` must take the same number of
+   * steps on every replica.
    */
   settleNames(texts: readonly string[]): void {
     for (const text of texts) this.name(text);
     this.#nameAlignment = 16;
   }
 
-  /** The string there, as a view: until anything else is done. A number becomes a string. */
+  /**
+   * Returns a view of a stack string, valid until the next Lua call. Converts a number in place.
+   */
   bytes(at: number): Uint8Array {
     const address = this.api.lua_tolstring(this.state, at, this.#stackEnd);
     return this.#bytes.subarray(address, address + (this.#words[this.#stackEnd >> 2] as number));
@@ -288,7 +294,7 @@ export class Lua {
     return address;
   }
 
-  /** A chunk of source as a function on the stack; else its error is there. */
+  /** Compiles source and pushes the function. On failure, pushes the error and returns false. */
   load(source: Uint8Array, name: string): boolean {
     const address = this.#allocate(source.byteLength + 1);
     this.#bytes.set(source, address);
@@ -328,7 +334,7 @@ export class Lua {
     this.api.lua_pushboolean(this.state, value ? 1 : 0);
   }
 
-  /** The field of the table there, as it is: no metamethod runs. */
+  /** Pushes a field of the table at index `table`, without invoking metamethods. */
   pushRawField(table: number, name: string): void {
     const at = table < 0 ? table - 1 : table;
     this.pushText(name);
@@ -339,7 +345,7 @@ export class Lua {
     this.api.lua_getfield(this.state, table, this.name(name));
   }
 
-  /** Takes the value from the stack. */
+  /** Pops a value and stores it in a field of the table at index `table`. */
   setField(table: number, name: string): void {
     this.api.lua_setfield(this.state, table, this.name(name));
   }
@@ -352,7 +358,7 @@ export class Lua {
     return this.api.lua_checkstack(this.state, count) !== 0;
   }
 
-  /** An error of Lua's, with the place in the script before it. */
+  /** Raises a Lua error whose message starts with the current position in the script. */
   fail(words: string): never {
     this.api.luaL_where(this.state, 1);
     this.pushText(words);
@@ -360,19 +366,19 @@ export class Lua {
     return this.throw();
   }
 
-  /** An error of Lua's: the value on top of the stack. */
+  /** Raises the value on top of the stack as a Lua error. */
   throw(): never {
     this.api.lua_error(this.state);
-    throw new Error('an error that did not leave');
+    throw new Error('lua_error returned unexpectedly');
   }
 
   failArgument(at: number, words: string): never {
     this.#bytes.set(bytesOf(`${words.slice(0, WORDS_MAX)}\0`), this.#scratch);
     this.api.luaL_argerror(this.state, at, this.#scratch);
-    throw new Error('an error that did not leave');
+    throw new Error('luaL_argerror returned unexpectedly');
   }
 
-  /** The functions of a library, as fields of the table on top of the stack. */
+  /** Adds the functions to the table on top of the stack. */
   setFunctions(functions: Readonly<Record<string, LuaFunction>>): void {
     const first = this.register(Object.values(functions));
     for (const [at, name] of Object.keys(functions).entries()) {
@@ -381,7 +387,7 @@ export class Lua {
     }
   }
 
-  /** A table of the globals, or a new one. */
+  /** Pushes the global table of this name, creating it if necessary. */
   pushLibrary(name: string): void {
     this.pushField(GLOBALS, name);
     if (this.type(-1) === TYPE.table) return;

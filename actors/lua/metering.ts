@@ -1,9 +1,11 @@
 /**
- * Bounds what a module's functions do, by instructions that are added to them. Each function and
- * each turn of a loop takes one step of a number that the host sets; functions that may call
- * themselves count how deep they are. When either is used up the module traps, and no code within
- * it can catch that. The hooks of Lua do not see what its library does: one match of a pattern may
- * take for ever. Both counts are globals of the module: no code within can reach them.
+ * Instruments a WebAssembly module to limit its execution. Every function call and loop iteration
+ * consumes one step from a budget that the host sets, and recursive functions count their depth.
+ * When either limit is reached the module traps, which code inside it cannot catch.
+ *
+ * Lua's debug hooks are not enough, because they do not run inside library functions, and a single
+ * pattern match can take arbitrarily long. Both counters are WebAssembly globals that scripts
+ * cannot access.
  */
 import {
   EMPTY,
@@ -17,36 +19,36 @@ import {
   unsigned,
 } from './module-bytes.js';
 
-/** The names of the two globals. */
+/** The export names of the two counters. */
 export const STEPS = 'steps';
 export const DEPTH = 'depth';
 
-/** Where something is to be added to a function. */
+/** A position in a function where instructions are inserted. */
 interface Mark {
   readonly at: number;
-  /** A `return`, which leaves through the end instead; so many blocks are open there. */
+  /** Set for a `return`: the number of open blocks. It is rewritten to a branch to the epilogue. */
   readonly returnsFrom?: number;
 }
 
 interface FunctionBody {
-  /** From its local variables on. */
+  /** The offsets of the local declarations, of the first instruction, and of the end. */
   readonly start: number;
   readonly code: number;
   readonly end: number;
   readonly marks: readonly Mark[];
-  /** Functions of the module that it calls by their names. */
+  /** The functions that this function calls directly. */
   readonly calls: ReadonlySet<number>;
-  /** What it gives: a type of a value, or nothing. */
+  /** The result type, or `EMPTY`. */
   readonly result: number;
 }
 
-/** The module with its two globals. */
+/** Returns the instrumented module, which exports the two counters. */
 export function metered(module: Uint8Array, depthMax: number): Uint8Array {
   const reader = new ModuleReader(module);
   const sections = reader.sections();
   const find = (id: number): Section => {
     const found = sections.find((it) => it.id === id);
-    if (found === undefined) throw new Error(`a module without section ${id}`);
+    if (found === undefined) throw new Error(`the module has no section ${id}`);
     return found;
   };
   const results = resultsOf(reader, find(SECTION.type));
@@ -77,7 +79,7 @@ export function metered(module: Uint8Array, depthMax: number): Uint8Array {
   return joined(parts);
 }
 
-/** A variable integer that begins with 0. */
+/** A mutable i32 global with the initial value 0. */
 const GLOBAL = [I32, 1, OP.i32Const, 0, OP.end];
 const EXPORTED_GLOBAL = 3;
 
@@ -95,7 +97,7 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** A section that is a vector, with more items. */
+/** Returns the contents of a vector section with `items` appended. */
 function appended(
   reader: ModuleReader,
   { start, end }: Section,
@@ -110,7 +112,7 @@ function appended(
   ];
 }
 
-/** What the functions of each type give. */
+/** Returns the result type of each function type. */
 function resultsOf(reader: ModuleReader, { start }: Section): readonly number[] {
   reader.at = start;
   return Array.from({ length: reader.unsigned() }, () => {
@@ -123,14 +125,14 @@ function resultsOf(reader: ModuleReader, { start }: Section): readonly number[] 
   });
 }
 
-/** All are functions, which have the first numbers. */
+/** Counts the imports. All must be functions, which take the first function indices. */
 function countImports(reader: ModuleReader, { start }: Section): number {
   reader.at = start;
   const count = reader.unsigned();
   for (let left = count; left > 0; left--) {
     reader.skipBytes();
     reader.skipBytes();
-    if (reader.byte() !== 0) throw new Error('a module that imports more than functions');
+    if (reader.byte() !== 0) throw new Error('the module imports something other than functions');
     reader.skipInteger();
   }
   return count;
@@ -182,7 +184,7 @@ function bodyOf(
   return { start, code, end, marks, calls, result };
 }
 
-/** Whether the function can come back to itself. */
+/** Returns true if the function can reach itself through direct calls. */
 function isRecursive(bodies: readonly FunctionBody[], start: number): boolean {
   const seen = new Set<number>();
   const open = [start];
@@ -233,7 +235,7 @@ class Meter {
     return parts;
   }
 
-  /** A function that counts its depth is within a block, which every `return` leaves. */
+  /** Instruments a function. To count depth, the body is wrapped in a block that `return` exits. */
   #changed(body: FunctionBody, isCounted: boolean): readonly Uint8Array[] {
     const module = this.#module;
     const parts: Uint8Array[] = [module.subarray(body.start, body.code), this.#step];

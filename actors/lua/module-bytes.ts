@@ -1,6 +1,6 @@
 /**
- * Reads and writes the binary format of WebAssembly modules as far as metering needs it: sections,
- * types, and the instructions of a function (WebAssembly Core Specification 2.0, chapter 5).
+ * Reads and writes the parts of the WebAssembly binary format that metering needs: sections, types
+ * and instructions (WebAssembly Core Specification 2.0, chapter 5).
  */
 
 export const SECTION = { type: 1, import: 2, function: 3, global: 6, export: 7, code: 10 } as const;
@@ -23,7 +23,7 @@ export const OP = {
   i32Sub: 0x6b,
 } as const;
 
-/** A type of a value, or of a block: nothing. */
+/** The codes of the `i32` value type and of the empty block type. */
 export const I32 = 0x7f;
 export const EMPTY = 0x40;
 
@@ -52,7 +52,7 @@ export class ModuleReader {
     return this.bytes[this.at++] as number;
   }
 
-  /** An unsigned integer (LEB128). */
+  /** Reads an unsigned LEB128 integer. */
   unsigned(): number {
     let value = 0;
     for (let factor = 1; ; factor *= 128) {
@@ -66,7 +66,7 @@ export class ModuleReader {
     while (this.byte() >= 0x80);
   }
 
-  /** A vector of bytes, or a name. */
+  /** Skips a length-prefixed byte vector or name. */
   skipBytes(): void {
     const length = this.unsigned();
     this.at += length;
@@ -84,7 +84,7 @@ export class ModuleReader {
     return sections;
   }
 
-  /** What follows an instruction's code. Throws on instructions that C compilers do not emit. */
+  /** Skips the operands of an instruction. Throws on an unsupported instruction. */
   skipImmediates(op: number): void {
     if (NO_IMMEDIATE.has(op) || (op >= 0x45 && op <= 0xc4)) return;
     if (ONE_IMMEDIATE.has(op)) this.skipInteger();
@@ -96,7 +96,7 @@ export class ModuleReader {
     else if (op === 0x0e) {
       for (let left = this.unsigned() + 1; left > 0; left--) this.skipInteger();
     } else if (op === 0xfc) this.#skipExtended();
-    else throw new Error(`an instruction of no known kind: 0x${op.toString(16)}`);
+    else throw new Error(`unsupported WebAssembly instruction 0x${op.toString(16)}`);
   }
 
   #skipExtended(): void {
@@ -104,11 +104,11 @@ export class ModuleReader {
     if (op < 8) return;
     if (op === 10) this.at += 2;
     else if (op === 11) this.at += 1;
-    else throw new Error(`an instruction of no known kind: 0xfc ${op}`);
+    else throw new Error(`unsupported WebAssembly instruction 0xfc ${op}`);
   }
 }
 
-/** An unsigned integer (LEB128). */
+/** Encodes an unsigned LEB128 integer. */
 export function unsigned(value: number): number[] {
   const bytes: number[] = [];
   let left = value;
@@ -119,7 +119,7 @@ export function unsigned(value: number): number[] {
   return [...bytes, left];
 }
 
-/** A signed integer from 0 on: the last byte must not look negative. */
+/** Encodes a non-negative integer as signed LEB128. The last byte's sign bit must be clear. */
 export function signed(value: number): number[] {
   const bytes = unsigned(value);
   const last = bytes.length - 1;

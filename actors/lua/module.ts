@@ -1,20 +1,20 @@
 /**
- * The interpreter's module, made fit for scripts: what it does is bounded, and its strings have the
- * hashes that they have in Redis, on which the order of `pairs` depends.
+ * Patches the Lua module at build time. It adds metering, and changes the string hash to match
+ * Redis's, because the iteration order of `pairs` depends on it.
  */
 import { metered } from './metering.js';
 
-/** Far less than what the engine's own stack has room for, so that it is the same everywhere. */
+/** Far below V8's own stack limit, so that every replica hits this limit first. */
 const DEPTH_MAX = 2000;
 
 /**
- * `(length >> 5) + 1`, the step at which Lua takes bytes into the hash of a string: `i32.const 5`,
- * `i32.shr_u`, `local.tee 5`, `i32.gt_u` is nowhere else. Redis takes all bytes.
+ * The instructions that compute the stride of Lua's string hash, `(length >> 5) + 1`. The sequence
+ * `i32.const 5`, `i32.shr_u`, `local.tee 5`, `i32.gt_u` occurs only there. Redis hashes every byte.
  */
 const HASH_STEP = [0x41, 5, 0x76, 0x22, 5, 0x4b];
 const EVERY_BYTE = 31;
 
-/** Made once, when the program is built. */
+/** Returns the patched module. Called once, by the build. */
 export function preparedModule(bytes: Uint8Array): Uint8Array {
   return metered(withFullHashes(bytes), DEPTH_MAX);
 }
@@ -25,7 +25,7 @@ function withFullHashes(bytes: Uint8Array): Uint8Array {
   for (let at = bytes.indexOf(first); at >= 0; at = bytes.indexOf(first, at + 1)) {
     if (HASH_STEP.every((byte, offset) => bytes[at + offset] === byte)) places.push(at);
   }
-  if (places.length !== 1) throw new Error('this is another module of Lua 5.1');
+  if (places.length !== 1) throw new Error('unsupported build of the Lua 5.1 module');
   const changed = bytes.slice();
   changed[(places[0] as number) + 1] = EVERY_BYTE;
   return changed;

@@ -1,13 +1,13 @@
-/** Reads MessagePack onto the stack of Lua. */
+/** Decodes MessagePack onto the Lua stack. */
 import type { Lua } from './lua.js';
 
-/** So deep arrays and maps may be within each other. */
+/** The maximum nesting depth of arrays and maps. */
 const DEPTH_MAX = 1000;
 const STEPS_OF_VALUE = 50;
 
 export class MsgpackReader {
   readonly #lua: Lua;
-  /** A view of Lua's own memory, where the string stays while it is on the stack. */
+  /** A view of a Lua string, which stays valid while the string is on the stack. */
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   #at: number;
@@ -28,7 +28,7 @@ export class MsgpackReader {
     return this.#at >= this.#bytes.byteLength;
   }
 
-  /** The next value, onto the stack. */
+  /** Decodes the next value and pushes it. */
   read(): void {
     const lua = this.#lua;
     lua.charge(STEPS_OF_VALUE);
@@ -48,7 +48,7 @@ export class MsgpackReader {
     this.#depth--;
   }
 
-  /** Where those bytes are. */
+  /** Consumes `sizeBytes` bytes and returns their offset. */
   #skip(sizeBytes: number): number {
     const at = this.#at;
     if (this.#bytes.byteLength - at < sizeBytes) this.#lua.fail('Missing bytes in input.');

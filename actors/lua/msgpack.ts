@@ -1,9 +1,9 @@
-/** The library `cmsgpack`: MessagePack as lua-cmsgpack 0.4 writes and reads it. */
+/** The `cmsgpack` library, compatible with lua-cmsgpack 0.4. */
 import type { Lua } from './lua.js';
 import { TYPE } from './lua-api.js';
 import { MsgpackReader } from './msgpack-read.js';
 
-/** Tables within tables below this depth are written as nil. */
+/** Tables nested deeper than this are encoded as nil. */
 const DEPTH_MAX = 16;
 const STEPS_OF_VALUE = 50;
 const INDEX_MAX = 2 ** 31 - 1;
@@ -11,7 +11,7 @@ const INDEX_MAX = 2 ** 31 - 1;
 const SCRATCH = new DataView(new ArrayBuffer(8));
 const code = String.fromCharCode;
 
-/** A type's byte, and the number behind it, the first byte first. */
+/** Encodes a type byte followed by a big-endian number. */
 function tagged(tag: number, sizeBytes: number, write: (view: DataView) => void): string {
   write(SCRATCH);
   let text = code(tag);
@@ -42,7 +42,7 @@ function negative(value: number): string {
   return tagged(0xd3, 8, (view) => view.setBigInt64(0, BigInt(value)));
 }
 
-/** Short ones are in the type's byte. */
+/** Encodes the header of a string, array or map. A small length fits into the type byte. */
 function head(length: number, short: readonly [tag: number, most: number], long: number): string {
   if (length <= short[1]) return code(short[0] | length);
   if (length < 0x1_0000) return tagged(long, 2, (view) => view.setUint16(0, length));
@@ -55,7 +55,7 @@ function string(text: string): string {
   return head(length, [0xa0, 0x1f], 0xda) + text;
 }
 
-/** The value on top of the stack, which it takes. */
+/** Pops the value on top of the stack and returns its encoding. */
 function pack(lua: Lua, depth: number): string {
   lua.charge(STEPS_OF_VALUE);
   const text = packed(lua, depth);
@@ -102,7 +102,7 @@ function table(lua: Lua, depth: number): string {
   return parts.join('');
 }
 
-/** An array has the keys from 1 to their number; so has an empty table. */
+/** A table is an array if its keys are exactly 1 to n. An empty table counts as an array. */
 function shapeOf(lua: Lua): { readonly count: number; readonly isArray: boolean } {
   let [count, largest, areIndices] = [0, 0, true];
   lua.api.lua_pushnil(lua.state);
@@ -130,7 +130,10 @@ function packAll(lua: Lua): number {
   return 1;
 }
 
-/** Some values from an offset on, and where the next begins, -1 at the end; 0: all, without. */
+/**
+ * Decodes up to `limit` values from `offset`, preceded by the next offset (-1 at the end). If both
+ * arguments are 0, decodes all values and omits the offset.
+ */
 function unpack(lua: Lua, limit: number, offset: number): number {
   lua.api.luaL_checklstring(lua.state, 1, 0);
   const bytes = lua.bytes(1);

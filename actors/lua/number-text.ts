@@ -1,13 +1,13 @@
 /**
- * Numbers as C prints them. The module's integers have 32 bits where those of Redis have 64, so
- * what is beyond them is printed here.
+ * Formats numbers as C does. A C `long` has 32 bits in the WebAssembly module but 64 in Redis, so
+ * larger integers are formatted here.
  */
 import type { Lua } from './lua.js';
 
 const PLAIN_MAX = 2 ** 53;
 const PLAIN_MAX_14 = 1e14;
 
-/** `%.17g`: every digit that there is, as `redis.call` passes numbers on. */
+/** Formats with `%.17g`, which is lossless. `redis.call` uses this for numeric arguments. */
 export function exactText(lua: Lua, format: number, value: number): string {
   if (isPlain(value) && Math.abs(value) < PLAIN_MAX) return String(value);
   lua.pushFunction(format);
@@ -19,7 +19,7 @@ export function exactText(lua: Lua, format: number, value: number): string {
   return text;
 }
 
-/** `%.14g`, as `tostring` does. */
+/** Formats with `%.14g`, as `tostring` does. */
 export function shortText(lua: Lua, value: number): string {
   if (isPlain(value) && Math.abs(value) < PLAIN_MAX_14) return String(value);
   lua.pushNumber(value);
@@ -28,14 +28,14 @@ export function shortText(lua: Lua, value: number): string {
   return text;
 }
 
-/** An integer, and not the negative zero. */
+/** Returns true for any integer except negative zero. */
 function isPlain(value: number): boolean {
   return Number.isInteger(value) && !Object.is(value, -0);
 }
 
 const TWO_63 = 2n ** 63n;
 
-/** As x86-64 makes an integer of 64 bits of it: what does not fit is the least there is. */
+/** Casts a double to a 64-bit integer as x86-64 does. Out-of-range values become -2^63. */
 export function toInteger(value: number, isUnsigned = false): bigint {
   if (Number.isNaN(value)) return -TWO_63;
   const whole = Math.trunc(value);
@@ -46,13 +46,13 @@ export function toInteger(value: number, isUnsigned = false): bigint {
 export interface Directive {
   readonly flags: string;
   readonly width: number;
-  /** Undefined: none is given. */
+  /** Undefined if the directive has no precision. */
   readonly precision: number | undefined;
-  /** `d i o u x X` */
+  /** One of `d`, `i`, `o`, `u`, `x` and `X`. */
   readonly conversion: string;
 }
 
-/** One integer as `printf` writes it. */
+/** Formats an integer as `printf` does. */
 export function printInteger(value: number, directive: Directive): string {
   const { flags, width, precision, conversion } = directive;
   const isSigned = conversion === 'd' || conversion === 'i';

@@ -1,6 +1,6 @@
 /**
- * `math.random` as Redis has it, whatever the machine: the generator of 48 bits that POSIX calls
- * `lrand48`. It begins anew in each run, from a number that comes with it.
+ * `math.random` as in Redis: the 48-bit POSIX `lrand48` generator, which is the same on every
+ * platform. Each script run is seeded from its request, so all replicas get the same numbers.
  */
 import type { Lua } from './lua.js';
 
@@ -13,12 +13,12 @@ const LARGEST = 2 ** 31 - 1;
 export class ScriptRandom {
   #state = 0n;
 
-  /** An integer below 2^32. */
+  /** `seed` is an unsigned 32-bit integer. */
   seed(seed: number): void {
     this.#state = (BigInt(seed) << 16n) | LOW_BITS;
   }
 
-  /** From 0 on and below 1. */
+  /** Returns a number in [0, 1). */
   #draw(): number {
     this.#state = (this.#state * FACTOR + SUMMAND) & BITS;
     return (Number(this.#state >> 17n) % LARGEST) / LARGEST;

@@ -1,7 +1,8 @@
 /**
- * Tables that scripts can read and not change. Redis has a mark for them in its own Lua; ours has
- * not, so scripts are given an empty table in the place of each, which reads from the real one and
- * refuses to be written to. Functions that look into a table are led to the real one.
+ * Read-only tables. Redis patches Lua to support them, but our interpreter lacks that patch.
+ * Scripts therefore get an empty proxy table that forwards reads to the real table and rejects
+ * writes. Functions that bypass metatables, such as `next` and `rawget`, are wrapped to handle
+ * proxies.
  */
 import type { Lua, LuaFunction } from './lua.js';
 import { GLOBALS, REGISTRY, TYPE } from './lua-api.js';
@@ -12,7 +13,7 @@ const LIBRARIES = [
   ...['bit', 'cjson', 'cmsgpack', 'struct'],
 ];
 
-/** Functions whose first argument is a table that they look into, or change. */
+/** Functions that bypass metatables to read (`LOOKING`) or change (`CHANGING`) their argument. */
 const LOOKING: Readonly<Record<string, readonly string[]>> = {
   '': ['next', 'rawget', 'getmetatable'],
   table: ['foreach'],
@@ -26,11 +27,11 @@ const MODIFIED = 'Attempt to modify a readonly table';
 
 export class ReadOnlyTables {
   readonly #lua: Lua;
-  /** By the address of what stands for a table: the number of the real one in the registry. */
+  /** Maps the address of a proxy to the registry reference of its real table. */
   readonly #real = new Map<number, number>();
-  /** The same for what `seal` made. In a memory without them other tables have their addresses. */
+  /** The same for proxies made by `seal`. In other images their addresses hold other tables. */
   readonly #sealed = new Map<number, number>();
-  /** Whether the memory in use has those. */
+  /** True if the current memory image contains the proxies made by `seal`. */
   hasSealed = false;
   readonly #refuse: number;
 
@@ -40,8 +41,8 @@ export class ReadOnlyTables {
   }
 
   /**
-   * Makes all that is there now read-only. Gives the number of the table of globals in the
-   * registry, for what the host sets.
+   * Makes the globals and all libraries read-only. Returns the registry reference of the real
+   * globals table, so that the host can still set globals.
    */
   protect(): number {
     const lua = this.#lua;
@@ -55,7 +56,7 @@ export class ReadOnlyTables {
     return this.#protectGlobals();
   }
 
-  /** The table on top of the stack becomes read-only, and to read what it lacks is an error. */
+  /** Makes the table on top of the stack read-only. Reading a missing field raises an error. */
   seal(): void {
     this.hasSealed = true;
     this.#refuseMissing();
@@ -71,7 +72,7 @@ export class ReadOnlyTables {
     lua.api.lua_setmetatable(lua.state, -2);
   }
 
-  /** Scripts find their globals in the table that has this number in the registry. */
+  /** Makes scripts read their globals from the table with this registry reference. */
   showGlobals(number: number): void {
     const lua = this.#lua;
     lua.api.lua_getmetatable(lua.state, GLOBALS);
@@ -80,7 +81,7 @@ export class ReadOnlyTables {
     lua.pop();
   }
 
-  /** Puts what stands for the table on top of the stack in its place. */
+  /** Replaces the table on top of the stack with its proxy. */
   #replace(): void {
     const lua = this.#lua;
     const { api, state } = lua;
@@ -97,7 +98,7 @@ export class ReadOnlyTables {
     api.lua_remove(state, -2);
   }
 
-  /** The metatable of all strings. */
+  /** Protects the metatable that all strings share. */
   #protectStrings(): void {
     const lua = this.#lua;
     const { api, state } = lua;
@@ -109,7 +110,7 @@ export class ReadOnlyTables {
     lua.pop(2);
   }
 
-  /** Scripts see something else in the place of the metatable on top of the stack. */
+  /** Makes `getmetatable` return a proxy for the metatable on top of the stack. */
   #hideMetatable(): void {
     this.#lua.api.lua_pushvalue(this.#lua.state, -1);
     this.#replace();
@@ -132,7 +133,7 @@ export class ReadOnlyTables {
     return globals;
   }
 
-  // ---- functions that see through
+  // ---- functions that bypass metatables
 
   #lead(): void {
     const lua = this.#lua;
@@ -145,7 +146,7 @@ export class ReadOnlyTables {
         return this.#realOf(it) === undefined ? original(it) : refuseQuietly(it);
       });
     }
-    // It gives `next` to the loop, which then has a real table already.
+    // `pairs` can return the original `next`, because it passes on the real table.
     const pairs = functionOf(lua, '', 'pairs');
     const place = lua.register([(it) => this.#look(it, pairs)]);
     lua.pushFunction(next);
@@ -181,12 +182,12 @@ export class ReadOnlyTables {
   }
 }
 
-/** Where the table is that is the first argument; 0: it is none. */
+/** Returns the address of the first argument, or 0 if it is not a table. */
 function addressOf(lua: Lua): number {
   return lua.type(1) === TYPE.table ? lua.api.lua_topointer(lua.state, 1) : 0;
 }
 
-/** Without the place in the script, as Redis's C functions say it. */
+/** Raises the error without a script position, as Redis's C functions do. */
 function refuseQuietly(lua: Lua): never {
   lua.pushText(MODIFIED);
   return lua.throw();

@@ -1,6 +1,6 @@
 /**
- * Lua's own library as scripts of Redis have it: what Redis changes in it, and what the module's C
- * library does in another way than the one that Redis is compiled with.
+ * Lua's standard library as Redis scripts see it. This applies Redis's own changes, and corrects
+ * differences between the module's C library and glibc.
  */
 
 import type { Lua, LuaFunction } from './lua.js';
@@ -8,7 +8,7 @@ import { ALL_RESULTS, GLOBALS, TYPE } from './lua-api.js';
 import { printInteger } from './number-text.js';
 import type { WasmFunction } from './webassembly.js';
 
-/** What scripts cannot reach: files, what prints, and the environments of functions. */
+/** Removed from the sandbox: file access, printing, proxies and function environments. */
 const REMOVED = ['print', 'dofile', 'loadfile', 'newproxy', 'getfenv', 'setfenv'];
 
 export function openStandard(lua: Lua): void {
@@ -45,7 +45,7 @@ export function openLibrary(lua: Lua, name: string, open: WasmFunction): void {
   lua.api.lua_call(lua.state, 1, 0);
 }
 
-/** The place of a function of a library; without a library, of the globals. */
+/** Returns the function table index of a library function. An empty `library` means a global. */
 export function placeOf(lua: Lua, library: string, name: string): number {
   const top = lua.top;
   if (library === '') lua.pushField(GLOBALS, name);
@@ -58,13 +58,13 @@ export function placeOf(lua: Lua, library: string, name: string): number {
   return place;
 }
 
-/** The function itself, as it is now. */
+/** Returns the current implementation of a library function, so that it can be wrapped. */
 export function functionOf(lua: Lua, library: string, name: string): LuaFunction {
   const call = lua.functionAt(placeOf(lua, library, name));
   return ({ state }) => call(state);
 }
 
-/** An error of `redis.call` is a table; a script sees its words only. */
+/** `pcall`. `redis.call` raises a table, but as in Redis the script receives only its message. */
 const protectedCall: LuaFunction = (lua) => {
   const { api, state } = lua;
   const given = lua.top;
@@ -83,7 +83,7 @@ const protectedCall: LuaFunction = (lua) => {
   return lua.top;
 };
 
-/** glibc has another word for the address 0, which is `cjson.null`. */
+/** `tostring`. `cjson.null` is a null pointer, which glibc prints as `(nil)`. */
 function toText(original: LuaFunction): LuaFunction {
   return (lua) => {
     const isNull = lua.type(1) === TYPE.lightUserdata;
@@ -95,7 +95,7 @@ function toText(original: LuaFunction): LuaFunction {
 
 const BARE_PREFIX = /^\s*[-+]?0[xX]\s*$/;
 
-/** The module's `strtod` takes a hexadecimal number without digits for 0. */
+/** `tonumber`. The module's `strtod` parses a bare `0x` as 0, but Redis returns nil. */
 function toNumber(original: LuaFunction): LuaFunction {
   return (lua) => {
     const isShort = lua.type(1) === TYPE.string && lua.api.lua_objlen(lua.state, 1) < 9;
@@ -105,10 +105,10 @@ function toNumber(original: LuaFunction): LuaFunction {
   };
 }
 
-/** Chunks that are compiled already could do anything to the interpreter. */
+/** The first byte of Lua bytecode, which is rejected because it could corrupt the interpreter. */
 const COMPILED = '\x1b';
 
-/** With a blank before it the parser refuses such a chunk, in the words that Redis has. */
+/** With a leading space, the parser rejects bytecode with the same error as Redis. */
 function asSource(text: string): string {
   return text.startsWith(COMPILED) ? ` ${text}` : text;
 }
@@ -127,7 +127,7 @@ function loadText(original: LuaFunction): LuaFunction {
   };
 }
 
-/** The source comes from a function, piece by piece. */
+/** `load`, which reads its source in pieces from a function. */
 function loadPieces(loadString: LuaFunction): LuaFunction {
   return (lua) => {
     const { api, state } = lua;
@@ -160,7 +160,7 @@ const DIRECTIVE = /%(?:%|([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?([a-zA-Z]))/g;
 const INTEGERS = 'diouxX';
 const STEPS_OF_FORMAT = 100;
 
-/** Integers that the module's C would cut to 32 bits are printed here, and given as strings. */
+/** `string.format`. Integers beyond 32 bits are formatted here and passed on as `%s`. */
 function format(original: LuaFunction): LuaFunction {
   return (lua) => {
     const given = lua.type(1) === TYPE.string ? lua.text(1) : '';

@@ -1,11 +1,11 @@
 /**
- * The library `struct`: values as C's structures have them (Roberto Ierusalimschy's `struct` 0.2),
- * with the sizes of x86-64.
+ * The `struct` library (version 0.2, by Roberto Ierusalimschy): packs values in the layout of C
+ * structs, with the type sizes of x86-64.
  */
 import type { Lua } from './lua.js';
 import { toInteger } from './number-text.js';
 
-/** The options whose size is known. */
+/** The sizes of the fixed-size format options. */
 const SIZES: Readonly<Record<string, number>> = {
   ...{ b: 1, B: 1, h: 2, H: 2, l: 8, L: 8, T: 8 },
   ...{ f: 4, d: 8, x: 1 },
@@ -16,24 +16,24 @@ const INTEGER_BYTES_MAX = 32;
 const NUMBER_MAX = 2 ** 31 - 1;
 const ALIGNMENT = 8;
 
-/** One item of a format. */
+/** One item of a format string. */
 interface Item {
   readonly option: string;
-  /** 0 of a string whose length is not in the format. */
+  /** 0 for a string whose length is not given in the format. */
   readonly sizeBytes: number;
   readonly isLittle: boolean;
-  /** Bytes before it, so that it stands where C would have it. */
+  /** The number of alignment bytes before the item. */
   readonly padding: number;
 }
 
-/** Reads a format, item by item. Positions depend on how long strings turn out to be. */
+/** Parses a format incrementally, because padding depends on the actual lengths of strings. */
 class Format {
   readonly #lua: Lua;
   readonly #text: string;
   #at = 0;
   #isLittle = true;
   #alignment = 1;
-  /** Bytes so far. */
+  /** The current offset in the packed data. */
   position = 0;
 
   constructor(lua: Lua) {
@@ -100,7 +100,7 @@ function reversed(text: string): string {
   return [...text].reverse().join('');
 }
 
-/** A number of as many bytes as there are, the last byte first. */
+/** Encodes a little-endian integer of `sizeBytes` bytes. */
 function integerText(value: number, sizeBytes: number): string {
   let left = BigInt.asUintN(64, toInteger(value, true));
   let text = '';
@@ -122,7 +122,7 @@ function floatText(value: number, sizeBytes: number): string {
 function stringText(lua: Lua, argument: number, { option, sizeBytes }: Item): string {
   lua.api.luaL_checklstring(lua.state, argument, 0);
   const text = lua.text(argument);
-  // The library has counted on by then.
+  // The original library reports the next argument's number here.
   if (text.length < sizeBytes) return lua.failArgument(argument + 1, 'string too short');
   const taken = sizeBytes === 0 ? text : text.slice(0, sizeBytes);
   return option === 's' ? `${taken}\0` : taken;
@@ -131,7 +131,7 @@ function stringText(lua: Lua, argument: number, { option, sizeBytes }: Item): st
 function pack(lua: Lua): number {
   const format = new Format(lua);
   const parts: string[] = [];
-  // The library puts it behind the arguments: so one that is missing is nil.
+  // As in the original library, push nil so that a missing argument is reported as nil.
   lua.api.lua_pushnil(lua.state);
   let argument = 2;
   for (let item = format.next(); item !== undefined; item = format.next()) {
@@ -156,7 +156,7 @@ function packedItem(lua: Lua, item: Item, argument: number): string {
   return isLittle ? text : reversed(text);
 }
 
-/** What an item is, onto the stack; gives how many bytes it takes. */
+/** Pushes the value of one item and returns its size in bytes. */
 function unpackItem(lua: Lua, data: string, at: number, item: Item, count: number): number {
   const { option, isLittle } = item;
   let { sizeBytes } = item;

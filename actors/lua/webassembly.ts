@@ -1,6 +1,6 @@
 /**
- * The part of WebAssembly's interface that the interpreter needs: the language's own library has no
- * types of it. A module that is compiled and begun here is so at once, without a promise.
+ * Types for the parts of the WebAssembly API that the interpreter uses, which TypeScript's ES
+ * library does not declare. Modules are compiled and instantiated synchronously.
  */
 
 export interface WasmMemory {
@@ -20,11 +20,11 @@ export interface WasmGlobal {
   value: number;
 }
 
-/** What a module imports: functions by their names. */
+/** The imports of a module, by module name and function name. */
 export type WasmImports = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 
 export interface WasmModule {
-  /** What it needs of its host. */
+  /** The imports that the module requires. */
   readonly imports: readonly { readonly module: string; readonly name: string }[];
   instantiate(imports: WasmImports): unknown;
 }
@@ -46,7 +46,7 @@ export function compileModule(bytes: Uint8Array): WasmModule {
   };
 }
 
-/** Whether the module itself gave up: `unreachable`, or memory that is not there. */
+/** Returns true for a trap, such as `unreachable` or an out-of-bounds memory access. */
 export function isTrap(error: unknown): error is Error {
   return error instanceof WebAssembly.RuntimeError;
 }

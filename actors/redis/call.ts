@@ -1,6 +1,6 @@
 /**
- * A command that is being executed: its words, the keyspace, and the time. Executors change the
- * keyspace only through a call that comes from the log.
+ * The context of one executing command: its arguments, the keyspace and the time. Only a call that
+ * comes from the log may change the keyspace.
  */
 import { stringOf } from '../codec/byte-strings.js';
 import type { Databases, Space } from './databases.js';
@@ -18,39 +18,39 @@ import type { ErrorReply, Reply } from './reply.js';
 import { type Argv, DATABASES } from './request.js';
 
 export interface CallTimes {
-  /** By the log: what has expired then is not there. */
+  /** The log's time. Keys that have expired by this time are treated as absent. */
   readonly logMs: number;
-  /** This replica's own clock, not before; of a command from the log, the same. */
+  /** The replica's current time, never before `logMs`. Equal to `logMs` for a logged command. */
   readonly nowMs: number;
-  /** Unix time less the log's. */
+  /** Unix time minus log time. */
   readonly offsetMs: number;
   /** Unix time, in microseconds. */
   readonly unixMicros: number;
-  /** It comes from the log, and may change the keyspace. */
+  /** True if the command comes from the log and may therefore change the keyspace. */
   readonly isLogged: boolean;
   /** Default: `LIMITS`. */
   readonly limits?: SizeLimits | undefined;
-  /** Who is told what the command does to keys. */
+  /** Receives the key events that the command causes. */
   readonly events?: KeyEvents | undefined;
 }
 
-/** Where a command is executed. */
+/** The databases that a command can access. */
 export interface Place {
   readonly databases: Databases;
-  /** The one that the client has selected. */
+  /** The index of the selected database. */
   readonly index: number;
 }
 
 export class Call {
   readonly argv: Argv;
   readonly databases: Databases;
-  /** The number of the database. */
+  /** The index of the selected database. */
   readonly index: number;
   readonly space: Space;
   readonly nowMs: number;
-  /** Unix time less that of `nowMs`, and of all that is stored. */
+  /** Add this to `nowMs` or to a stored expiry time to get Unix time. */
   readonly offsetMs: number;
-  /** Below 2^32; of the one who asked, so that all replicas draw the same. */
+  /** An unsigned 32-bit random number. It comes with the request, so all replicas use the same. */
   readonly random: number;
   readonly limits: SizeLimits;
   readonly #logMs: number;
@@ -73,8 +73,8 @@ export class Call {
   }
 
   /**
-   * It has met a key that has expired by this replica's clock and not by the log: the log must say
-   * so before anybody hears it.
+   * True if the command saw a key that has expired by this replica's clock but not yet by the
+   * log's. The reply must then wait until the log's time has caught up.
    */
   get isOverdue(): boolean {
     return this.#isOverdue;
@@ -84,41 +84,38 @@ export class Call {
     return this.argv[at] as Uint8Array;
   }
 
-  /** The word as an option's name. */
+  /** Returns an argument in lower case, or '' if it is too long to be an option name. */
   option(at: number): string {
     const word = this.word(at);
     return word.length > 16 ? '' : stringOf(word).toLowerCase();
   }
 
-  /** An error that is to be replied, when the word is no integer. */
+  /** Parses an argument as an integer, or returns the error reply. */
   integer(at: number): Integer | ErrorReply {
     return parseInteger(this.word(at)) ?? NOT_AN_INTEGER;
   }
 
-  /** The number of a database. */
+  /** Parses an argument as a database index, or returns the error reply. */
   database(at: number): number | ErrorReply {
     return databaseIn(this.word(at));
   }
 
-  /** The item of the key that word `at` is, if it is there. */
+  /** Looks up the key in argument `at`. Returns undefined if it is missing or has expired. */
   find(at: number, space = this.space): Item | undefined {
     const item = space.get(this.word(at));
     if (item === undefined || this.isLive(item)) return item;
-    // What writes next finds nothing of it.
+    // Delete the expired item now, so that a following write does not inherit from it.
     if (this.#isLogged) space.removeExpired(item);
     return undefined;
   }
 
-  /**
-   * Something of that class (`EVENT`) has been done to the key that word `at` is, in the database
-   * of that number.
-   */
+  /** Emits a key event of class `type` (see `EVENT`) for the key in argument `at`. */
   tell(type: number, name: string, at = 1, database = this.index): void {
     if ((this.#events.wanted & type) === 0) return;
     this.#events.tell({ type, name, key: this.word(at), database });
   }
 
-  /** Whether its first two words are the same key. */
+  /** True if the first two arguments are the same key. */
   get hasOneKey(): boolean {
     const [a, b] = [this.word(1), this.word(2)];
     return a.length === b.length && a.every((byte, at) => byte === b[at]);
@@ -128,14 +125,14 @@ export class Call {
     return this.nowMs + this.offsetMs;
   }
 
-  /** Whether the item has not expired. */
+  /** Returns true if the item has not expired. May set `isOverdue`. */
   isLive({ expiresMs }: Item): boolean {
     if (expiresMs >= this.nowMs) return true;
     if (expiresMs >= this.#logMs) this.#isOverdue = true;
     return false;
   }
 
-  /** How many keys there are; what has expired is not counted. */
+  /** Returns the number of keys that have not expired. */
   count(): number {
     const overdue = this.space.overdueCount(this.nowMs);
     if (overdue > this.space.overdueCount(this.#logMs)) this.#isOverdue = true;
@@ -146,7 +143,7 @@ export class Call {
 const INT32_MIN = -(2 ** 31);
 const INT32_MAX = 2 ** 31 - 1;
 
-/** The number of a database, or the words that Redis has for what is none. */
+/** Parses a database index, or returns Redis's error for an invalid one. */
 export function databaseIn(word: Uint8Array): number | ErrorReply {
   const index = parseInteger(word);
   if (index === undefined) return NOT_AN_INTEGER;
@@ -156,19 +153,19 @@ export function databaseIn(word: Uint8Array): number | ErrorReply {
 
 export type Executor = (call: Call) => Reply;
 
-/** By the name of the command. */
+/** Executors by command name. */
 export type Executors = Readonly<Record<string, Executor>>;
 
 export function isRefusal(value: Integer | ErrorReply): value is ErrorReply {
   return typeof value === 'object';
 }
 
-/** What a reply shows of an item: a view, for as long as nothing is changed. */
+/** Returns an item's value as a view, which is valid until the keyspace changes. */
 export function bulk(item: Item | undefined): Uint8Array | null {
   return item === undefined ? null : item.value;
 }
 
-/** The same, to be kept while the item is changed. */
+/** Returns a copy of an item's value, for a command that then changes the item. */
 export function bulkBefore(item: Item | undefined): Uint8Array | null {
   return item === undefined ? null : item.value.slice();
 }

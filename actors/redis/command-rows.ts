@@ -1,6 +1,6 @@
 /**
- * The table of commands: a row for each, by group. `commands.ts` makes of it what others ask for;
- * flags and keys are as Redis says them in `COMMAND INFO`.
+ * The command table, with one row per command. `commands.ts` turns the rows into `CommandSpec`s.
+ * Flags and key positions match Redis's `COMMAND INFO`.
  */
 
 export type Row = readonly [
@@ -59,14 +59,14 @@ const SERVER: readonly Row[] = [
   ['time', 1, ANY_STATE, NONE, 'Return the current server time'],
   ['monitor', 1, 'noscript loading stale', NONE, 'Listen for all requests received by the server'],
   ['role', 1, IN_TRANSACTION, NONE, 'Return the role of the instance'],
-  ['save', 1, 'admin noscript no_multi', NONE, 'Confirm that all that was written is on disk'],
+  ['save', 1, 'admin noscript no_multi', NONE, 'Confirm that all acknowledged writes are on disk'],
   ['bgsave', -1, 'admin noscript', NONE, 'Confirm that all acknowledged writes are on disk'],
   ['lastsave', 1, ANY_STATE, NONE, 'The time up to which all acknowledged writes are on disk'],
   ['replconf', -1, 'admin noscript loading stale', NONE, 'Prepare the connection for SYNC'],
   ['sync', 1, 'admin noscript no_multi', NONE, 'Export all keys as an RDB file'],
   ['memory', -2, '', [2, 2, 1], 'A container for memory diagnostics commands', 'usage:-3'],
   ['slowlog', -2, '', NONE, 'A container for slow log commands', 'get:-2 len:2 reset:2'],
-  ['shutdown', -1, 'admin noscript no_multi', NONE, 'Say how the server is stopped'],
+  ['shutdown', -1, 'admin noscript no_multi', NONE, 'Not supported: use conclave admin stop'],
   ['dbsize', 1, 'readonly fast', NONE, 'Return the number of keys in the selected database'],
   ['swapdb', 3, 'write fast', NONE, 'Swap two Redis databases'],
   ['flushdb', -1, 'write', NONE, 'Remove all keys from the current database'],
@@ -211,16 +211,10 @@ const SENTINEL: readonly Row[] = [
 
 const OWN: readonly Row[] = [
   ['conclave.get', 2, 'readonly fast', ONE, 'The value of a key and its version'],
-  ['conclave.put', 4, GROWS_FAST, ONE, 'Set the value of a key if its version is that one'],
+  ['conclave.put', 4, GROWS_FAST, ONE, 'Set the value of a key if its version matches'],
   ['conclave.status', 1, 'loading stale', NONE, 'The state of the cluster as JSON'],
   ['conclave.admin', -2, 'noscript no_auth', NONE, 'Administer the cluster'],
-  [
-    'conclave.session',
-    -4,
-    'write',
-    NONE,
-    'Execute a command exactly once however often it is sent',
-  ],
+  ['conclave.session', -4, 'write', NONE, 'Execute a command exactly once, even if it is retried'],
 ];
 
 export const GROUPS: readonly (readonly [group: string, rows: readonly Row[]])[] = [

@@ -1,7 +1,4 @@
-/**
- * The commands that there are: how many arguments each takes, where its keys stand, what it does
- * and who executes it. What `COMMAND INFO` says of them is what Redis says.
- */
+/** Command lookup and metadata: arity, key positions, flags and where each command executes. */
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import { GROUPS, type Row } from './command-rows.js';
 import { unknownCommand, unknownSubcommand, wrongArity } from './errors.js';
@@ -11,29 +8,29 @@ import type { ErrorReply } from './reply.js';
 export { SLOTS, shardOf, slotOf } from './slots.js';
 
 /**
- * Who executes a command: `read` and `write` are the state machine's, by the read path and by the
- * log; the others concern the connection, the transaction that it collects, and the cluster.
+ * Where a command executes. The state machine runs `read` commands as queries and `write` commands
+ * from the log. The Redis server handles the other kinds itself.
  */
 export type CommandKind = 'read' | 'write' | 'connection' | 'transaction' | 'cluster';
 
 export interface CommandSpec {
-  /** In lower case. */
+  /** The name in lower case. */
   readonly name: string;
   readonly kind: CommandKind;
-  /** How many words it has, the name included; negative: at least so many. */
+  /** The number of arguments, including the name. A negative value -n means at least n. */
   readonly arity: number;
-  /** As in `COMMAND INFO`. */
+  /** The flags, as in `COMMAND INFO`. */
   readonly flags: readonly string[];
-  /** The word that is the first key; 0: it has none. */
+  /** The position of the first key, or 0 if the command has no keys. */
   readonly firstKey: number;
-  /** The word that is the last; negative: from the end. */
+  /** The position of the last key. A negative value counts from the end. */
   readonly lastKey: number;
   readonly step: number;
-  /** Without the `@`. */
+  /** The ACL categories, without the `@`. */
   readonly categories: readonly string[];
   readonly group: string;
   readonly summary: string;
-  /** The arity of each subcommand of a container, counting all words. */
+  /** For a container command, the arity of each subcommand, including the container's name. */
   readonly subcommands: ReadonlyMap<string, number>;
 }
 
@@ -48,7 +45,7 @@ const DANGEROUS = new Set([
 ]);
 const OF_KEYSPACE = new Set(['dbsize', 'swapdb', 'flushdb', 'flushall']);
 const OF_CONNECTION = new Set(['readonly', 'readwrite', 'asking', 'wait', 'command']);
-/** Their container says nothing of them; its subcommands would. */
+/** Container commands. Their ACL categories belong to the subcommands. */
 const CONTAINERS = new Set(['function', 'client', 'config', 'cluster', 'script', 'pubsub']);
 
 function specOf(group: string, row: Row): CommandSpec {
@@ -112,12 +109,12 @@ function categoriesOf(group: string, name: string, flags: readonly string[]): re
   return categories;
 }
 
-/** By name, in lower case. */
+/** All commands, by lower-case name. */
 export const COMMANDS: ReadonlyMap<string, CommandSpec> = new Map(
   GROUPS.flatMap(([group, rows]) => rows.map((row) => [row[0], specOf(group, row)] as const)),
 );
 
-/** Longer than any name. */
+/** Longer than any command name. */
 const NAME_LENGTH_MAX = 32;
 
 const SHORT_NAME_MAX = 6;
@@ -126,8 +123,9 @@ const LOWER_CASE_BIT = 0x20;
 const BEFORE_A = 0x60;
 
 /**
- * A name of a few letters, in any case, as a number: every command is looked up on its way several
- * times, and a string for each would cost more than what most of them do. 0: it is another name.
+ * Packs a short, purely alphabetic name into a case-insensitive integer; returns 0 for other names.
+ * Each command is looked up several times, and creating a string each time would cost more than
+ * executing most commands.
  */
 function codeOfName(name: Uint8Array): number {
   if (name.length > SHORT_NAME_MAX) return 0;
@@ -144,7 +142,7 @@ const BY_CODE: ReadonlyMap<number, CommandSpec> = new Map(
   [...COMMANDS.values()].map((spec) => [codeOfName(bytesOf(spec.name)), spec] as const),
 );
 
-/** The command that the first word names, in any case; undefined: there is none. */
+/** Looks up a command by its first argument, ignoring case. Returns undefined if it is unknown. */
 export function commandOf(argv: readonly Uint8Array[]): CommandSpec | undefined {
   const name = argv[0];
   if (name === undefined || name.length > NAME_LENGTH_MAX) return undefined;
@@ -171,7 +169,7 @@ export function nestedCommandOf(argv: readonly Uint8Array[]): CommandSpec | unde
   return spec !== undefined && UNKNOWN_TO_REPLICAS.has(spec.name) ? undefined : spec;
 }
 
-/** Whether there are as many words as the command takes. */
+/** Returns true if the number of arguments is valid for the command. */
 export function hasArity(
   { arity }: Pick<CommandSpec, 'arity'>,
   argv: readonly Uint8Array[],
@@ -180,8 +178,8 @@ export function hasArity(
 }
 
 /**
- * What Redis refuses before it looks at anything else, and before it takes a command into a
- * transaction: names that there are not, and too few or too many words.
+ * Returns the error for an unknown command or subcommand, or for a wrong number of arguments. Redis
+ * makes these checks first, even before it queues a command in a transaction.
  */
 export function refusalOfWords(
   argv: readonly Uint8Array[],
@@ -198,7 +196,7 @@ export function refusalOfWords(
   return hasArity({ arity }, argv) ? undefined : wrongArity(`${spec.name}|${name}`);
 }
 
-/** The words of `EVAL script count key…` before its keys. */
+/** The number of arguments before the keys in `EVAL script count key…`. */
 const SCRIPT_WORDS = 3;
 
 function keysOfScript(argv: readonly Uint8Array[]): readonly Uint8Array[] {
@@ -207,13 +205,10 @@ function keysOfScript(argv: readonly Uint8Array[]): readonly Uint8Array[] {
   return argv.slice(SCRIPT_WORDS, SCRIPT_WORDS + count);
 }
 
-/** The words before the command that `CONCLAVE.SESSION id seq command…` executes. */
+/** The number of arguments before the inner command in `CONCLAVE.SESSION id seq command…`. */
 export const SESSION_WORDS = 3;
 
-/**
- * The keys of a command, as views. None of a command that there is not, or that has too few words
- * for any.
- */
+/** Returns a command's keys as views. The list is empty for an unknown command. */
 export function keysOf(argv: readonly Uint8Array[], spec = commandOf(argv)): readonly Uint8Array[] {
   if (spec === undefined) return [];
   if (spec.name === 'conclave.session') {

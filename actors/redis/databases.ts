@@ -1,6 +1,6 @@
 /**
- * The numbered databases of a shard: a keyspace for each that was used, and what is common to them.
- * `whole-store.ts` has the databases of all shards as one.
+ * The numbered databases of one shard. Each has its own keyspace, created on first use.
+ * `whole-store.ts` presents the databases of all shards as one.
  */
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -14,7 +14,7 @@ import { WarmMemory } from './keyspace/warm-memory.js';
 import { type Argv, DATABASES, LIBRARIES_DATABASE } from './request.js';
 import type { Join } from './splitting.js';
 
-/** The keys of a database, for whoever executes a command on them. */
+/** The keyspace operations that commands use. */
 export type Space = Pick<
   Keyspace,
   | 'get'
@@ -35,45 +35,45 @@ export type Space = Pick<
   | 'cursorAt'
 >;
 
-/** Each part with all that it may reach. */
+/** A session command split by shard. Each part comes with the databases of its shard. */
 export interface AloneSplit {
   readonly parts: readonly { readonly databases: Databases; readonly argv: Argv }[];
   readonly join: Join;
 }
 
-/** What a command may reach. */
+/** The data that a command can access: one shard, or the whole store. */
 export interface Databases {
-  /** All keys of the store are in them, not only those of a shard. */
+  /** True if this covers all shards. */
   readonly isWhole: boolean;
-  /** The keys of all databases, and their size. */
+  /** The number of keys in all databases. `sizeBytes` is their total size. */
   readonly size: number;
   readonly sizeBytes: number;
   at(index: number): Space;
-  /** Where each shard has the libraries of functions (`scripts/libraries.ts`). */
+  /** The hidden database of each shard that stores function libraries (`scripts/libraries.ts`). */
   libraries(): Iterable<Space>;
-  /** Deletes all keys of all of them. */
+  /** Deletes the keys of all databases. Function libraries are kept. */
   flush(): void;
-  /** Their keys change places. */
+  /** Swaps the keys of two databases (`SWAPDB`). */
   swap(a: number, b: number, nowMs: number): void;
-  /** Where a numbered command on those keys is known. */
+  /** Returns the session tables that record a `CONCLAVE.SESSION` command on these keys. */
   sessionsOf(keys: Argv): readonly SessionTable[];
-  /** The parts of a numbered command that each shard executes, and knows, by itself. */
+  /** Splits a `CONCLAVE.SESSION` command into parts that each shard deduplicates by itself. */
   split(argv: Argv): AloneSplit | undefined;
 }
 
-/** In a snapshot, before what follows of a database; without it, that is the first. */
+/** The snapshot record that selects a database. Records before the first belong to database 0. */
 const DATABASE = PARTS;
 
 export class ShardDatabases implements Databases {
   readonly isWhole = false;
   readonly #options: KeyspaceOptions;
-  /** For the long value that comes in parts. */
+  /** Pre-faulted memory for a large value that is being uploaded. */
   readonly warm = new WarmMemory();
-  /** By number. */
+  /** The keyspaces by database index. */
   #spaces: (Keyspace | undefined)[] = [];
-  /** Those that there are. */
+  /** The keyspaces that have been created, without gaps. */
   #used: Keyspace[] = [];
-  /** What comes next of a snapshot belongs to that one. */
+  /** While a snapshot is restored, the database that the next records belong to. */
   #loading = 0;
 
   constructor(options: KeyspaceOptions) {
@@ -84,7 +84,7 @@ export class ShardDatabases implements Databases {
   at(index: number): Keyspace {
     const known = this.#spaces[index];
     if (known !== undefined) return known;
-    // Nobody is told of parts and of libraries.
+    // The hidden databases, for uploads and libraries, emit no key events.
     const isHidden = index >= DATABASES;
     const space = new Keyspace(isHidden ? { ...this.#options, events: undefined } : this.#options);
     space.index = index;
@@ -93,13 +93,13 @@ export class ShardDatabases implements Databases {
     return space;
   }
 
-  /** By number. */
+  /** Yields the existing keyspaces in index order. */
   *entries(): Generator<readonly [index: number, space: Keyspace]> {
     for (const [index, space] of this.#spaces.entries())
       if (space !== undefined) yield [index, space];
   }
 
-  /** What `CONCLAVE.SESSION` has executed, in whichever database. */
+  /** The `CONCLAVE.SESSION` table. All databases share the one in database 0. */
   get sessions(): SessionTable {
     return this.at(0).sessions;
   }
@@ -132,7 +132,7 @@ export class ShardDatabases implements Databases {
     return { keys: this.size, heapBytes: 0, bufferBytes };
   }
 
-  /** The next time of expiry, in milliseconds. */
+  /** The earliest expiry time of any key, in milliseconds. */
   get nextExpiryMs(): number | undefined {
     let next: number | undefined;
     for (const { nextExpiryMs } of this.#used) {
@@ -160,7 +160,7 @@ export class ShardDatabases implements Databases {
     for (const space of this.#used) space.sweep(nowMs, countMax);
   }
 
-  /** The whole state as it is now, whatever changes before the chunks are taken. */
+  /** Returns a point-in-time snapshot. Later changes do not affect the chunks. */
   snapshot(): Iterable<Uint8Array> {
     const walks = this.#spaces.flatMap((space, index) => {
       const isWritten = space !== undefined && (index === 0 || !space.isBlank);
@@ -171,19 +171,19 @@ export class ShardDatabases implements Databases {
     });
   }
 
-  /** Replaces the whole state by that of these chunks. */
+  /** Replaces the whole state with a snapshot. */
   restore(bytes: Uint8Array): void {
     this.#clear();
     this.load(bytes);
   }
 
-  /** Adds the next chunks of a snapshot; none of their keys may be there yet. */
+  /** Loads more chunks of a snapshot. None of their keys may exist yet. */
   load(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
     while (!reader.isAtEnd) this.#loadPart(reader);
   }
 
-  /** As `restore`, in pieces that are cut anywhere. */
+  /** Like `restore`, but accepts the snapshot as a stream that may be split at any byte. */
   beginRestore(): RestoreSink {
     this.#clear();
     const units = new UnitReader();
@@ -203,7 +203,7 @@ export class ShardDatabases implements Databases {
     else this.at(this.#loading).loadPart(kind, reader);
   }
 
-  /** A snapshot replaces everything (F6). */
+  /** A snapshot replaces the whole state (F6). */
   #clear(): void {
     this.#spaces = [];
     this.#used = [];

@@ -1,4 +1,7 @@
-/** What Redis says when it refuses a command, word for word; and what we say to the same effect. */
+/**
+ * Size limits and error replies. Errors that Redis also has must match its text exactly. The others
+ * must not change either: a script can store an error text, so it affects log replay.
+ */
 import { stringOf } from '../codec/byte-strings.js';
 import type { ErrorReply } from './reply.js';
 import type { Argv } from './request.js';
@@ -6,19 +9,19 @@ import type { Argv } from './request.js';
 export const KEY_BYTES_MAX = 64 * 1024;
 const MIB = 1024 * 1024;
 
-/** How long a value may become, and all words of a command may be together. */
+/** The maximum size of a value, and of all arguments of a command together. */
 export interface SizeLimits {
   readonly valueBytes: number;
   readonly commandBytes: number;
 }
 
-/** For a command that is not marked as wide: a short one, or one in a log of an earlier version. */
+/** The limits for requests not marked as wide: small commands, and entries of older logs. */
 export const LIMITS: SizeLimits = { valueBytes: MIB, commandBytes: 4 * MIB };
-/** For what is marked. What is above `LIMITS` comes in parts before it. */
+/** The limits for requests marked as wide. Values above `LIMITS` are uploaded in chunks. */
 export const WIDE_LIMITS: SizeLimits = { valueBytes: 32 * MIB, commandBytes: 12 * MIB };
-/** What the values in a reply may take, and all commands of a transaction: a long one fits. */
+/** The maximum size of a transaction, and of the values in a reply. It fits the largest value. */
 export const BATCH_BYTES_MAX = 40 * MIB;
-/** What a script may reply, and publish. */
+/** The maximum size of a script's reply, and of the messages that it publishes. */
 export const REPLY_BYTES_MAX = 16 * MIB;
 
 const error = (words: string): ErrorReply => ({ error: words });
@@ -57,7 +60,7 @@ export function commandTooLong({ commandBytes }: Pick<SizeLimits, 'commandBytes'
   );
 }
 
-/** Said where a value would be too long with what is added. */
+/** For `APPEND` and `SETRANGE`, when the result would exceed the limit. */
 export function stringTooLong({ valueBytes }: SizeLimits): ErrorReply {
   return error(`ERR string exceeds maximum allowed size (${valueBytes} bytes)`);
 }
@@ -65,7 +68,7 @@ export function stringTooLong({ valueBytes }: SizeLimits): ErrorReply {
 export const TOO_MANY_PARTS = error(
   'TRYAGAIN Too many long values are on their way; the command has had no effect',
 );
-/** The parts of a value were sent too long ago. */
+/** The uploaded chunks of a value expired before their command arrived. */
 export const PARTS_GONE = error(
   'TRYAGAIN The parts of a long value are not there any more; the command has had no effect',
 );
@@ -77,7 +80,7 @@ function replyTooLong(sizeBytes: number): ErrorReply {
 export const REPLY_TOO_LONG = replyTooLong(REPLY_BYTES_MAX);
 export const VALUES_TOO_LONG = replyTooLong(BATCH_BYTES_MAX);
 
-/** For values that come back from a `DUMP`. */
+/** For `RESTORE`. */
 export const BUSY_KEY = error('BUSYKEY Target key name already exists.');
 export const DAMAGED_DUMP = error('ERR DUMP payload version or checksum are wrong');
 export const BAD_DUMP = error('ERR Bad data format');
@@ -98,7 +101,7 @@ export function staleSequence(last: number): ErrorReply {
   return error(`STALE the last sequence number of this session is ${last}`);
 }
 
-/** What a server does not send. */
+/** For requests that a correct Redis server never sends. */
 export const WRITES = error('ERR this command writes and cannot be a query');
 export const NOT_OF_KEYS = error('ERR this command is not one on keys');
 export const NOT_A_REQUEST = error('ERR not a request of this version');
@@ -118,10 +121,10 @@ export function invalidExpireTime(name: string): ErrorReply {
   return error(`ERR invalid expire time in '${name}' command`);
 }
 
-/** How much of a name, and of the arguments, is quoted. */
+/** The maximum length of the name, and of the arguments, that an error quotes. */
 const QUOTED_BYTES_MAX = 128;
 
-/** The words that Redis has for a command that there is not. */
+/** Redis's error for an unknown command. */
 export function unknownCommand(argv: Argv): ErrorReply {
   let quoted = '';
   for (const word of argv.slice(1)) {
@@ -132,7 +135,7 @@ export function unknownCommand(argv: Argv): ErrorReply {
   return error(`ERR unknown command '${name}', with args beginning with: ${quoted}`);
 }
 
-/** For a container, such as `CONFIG`. */
+/** Redis's error for an unknown subcommand of a container such as `CONFIG`. */
 export function unknownSubcommand(container: Uint8Array, given: Uint8Array): ErrorReply {
   const quoted = textOf(given, QUOTED_BYTES_MAX);
   return error(`ERR unknown subcommand '${quoted}'. Try ${textOf(container).toUpperCase()} HELP.`);
@@ -142,7 +145,7 @@ export function unknownOption(option: Uint8Array): ErrorReply {
   return error(`ERR Unsupported option ${textOf(option)}`);
 }
 
-/** As C prints it, up to its first zero byte; on one line, so that the reply is one. */
+/** Formats an argument for an error: cut at the first NUL as in C, with line breaks replaced. */
 function textOf(word: Uint8Array, lengthMax = word.length): string {
   const zero = word.indexOf(0);
   const end = Math.min(zero < 0 ? word.length : zero, lengthMax);
@@ -152,7 +155,7 @@ function textOf(word: Uint8Array, lengthMax = word.length): string {
 export const NO_FUNCTION: ErrorReply = { error: 'ERR Function not found' };
 export const NOT_BUSY: ErrorReply = { error: 'NOTBUSY No scripts in execution right now.' };
 
-/** By what the store is short of. With `OOM` for a disk, clients would look for the wrong thing. */
+/** The error for each exhausted resource. `OOM` would be misleading for a full disk. */
 export const NO_ROOM = {
   memory: { error: "OOM command not allowed when used memory > 'maxmemory'." },
   disk: {

@@ -50,7 +50,7 @@ export class EventSpeaker implements KeyEvents {
     this.#router = router;
   }
 
-  /** It leads, and has executed all that earlier leaders had committed. */
+  /** Starts sending events. Called once a new leader has applied all entries of earlier terms. */
   speak(): void {
     this.#isSpeaking = true;
     this.#recount();
@@ -63,7 +63,7 @@ export class EventSpeaker implements KeyEvents {
     this.#recount();
   }
 
-  /** What is done meanwhile has been told elsewhere. */
+  /** Calls `run` with events suppressed, for changes that were already reported elsewhere. */
   quietly(run: () => void): void {
     const wanted = this.#wanted;
     this.#wanted = 0;
@@ -71,7 +71,7 @@ export class EventSpeaker implements KeyEvents {
     this.#wanted = wanted;
   }
 
-  /** True: it was for it. */
+  /** Handles a server's registration. Returns true if it consumed the input. */
   take(input: Input, now: Micros): boolean {
     if (input.type !== 'message' || input.envelope.kind !== 'keyWatch') return false;
     const { from, payload } = input.envelope;
@@ -98,7 +98,7 @@ export class EventSpeaker implements KeyEvents {
     return true;
   }
 
-  /** Sends what has been told, behind the replies to those who did it. */
+  /** Sends the buffered events. Called after the replies to the commands that caused them. */
   flush(): void {
     if (this.#events.length === 0) return;
     const events = encodeEvents(this.#events);
@@ -106,7 +106,7 @@ export class EventSpeaker implements KeyEvents {
     for (const [to, listener] of this.#listeners) this.#send(to, listener, events);
   }
 
-  /** A heartbeat for a server that tracks keys. `hasMissed`: it did not receive earlier changes. */
+  /** Sends a heartbeat to a server that tracks keys. `hasMissed` makes its clients flush. */
   #sendStatus(to: Address, listener: Listener, hasMissed: boolean): void {
     if ((listener.wanted & EVENT.missed) === 0) return;
     this.#send(to, listener, encodeEvents(hasMissed ? [MISSED] : []));

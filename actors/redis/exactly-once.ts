@@ -1,8 +1,7 @@
 /**
- * `CONCLAVE.SESSION id seq command…`: the command is executed once however often it is sent, and
- * every copy is given the first reply. Whether it was executed is decided here, when it comes out
- * of the log, and nowhere before (I4); a number below the session's last is refused and never
- * executed (I6).
+ * `CONCLAVE.SESSION id seq command…` executes a command at most once per sequence number, and
+ * answers retries with the first reply. Duplicates are detected only when the entry is applied
+ * (I4). A sequence number below the session's latest is rejected and never executed (I6).
  */
 import { stringOf } from '../codec/byte-strings.js';
 import type { Call } from './call.js';
@@ -20,7 +19,7 @@ import {
 import { decodeReply, type ErrorReply, encodeReply, type Reply } from './reply.js';
 import type { Argv } from './request.js';
 
-/** What has been executed is known in each shard that has one of its keys. */
+/** Executes a session command, and records its reply in every shard that holds one of its keys. */
 export function executeOnce(call: Call, execute: (argv: Argv) => Reply): Reply {
   const sequence = call.integer(2);
   if (typeof sequence !== 'number' || sequence < 0) return NOT_AN_INTEGER;
@@ -41,7 +40,7 @@ export function executeOnce(call: Call, execute: (argv: Argv) => Reply): Reply {
   return decodeReply(reply);
 }
 
-/** What is not a command on keys has no place in a session. */
+/** Only read and write commands may run in a session, and sessions cannot be nested. */
 function refusalOf(argv: Argv): ErrorReply | undefined {
   const spec = nestedCommandOf(argv);
   if (spec === undefined) return unknownCommand(argv);

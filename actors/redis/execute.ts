@@ -1,4 +1,4 @@
-/** Executes commands and transactions on a keyspace, at one time and for one request. */
+/** Executes one request, either a command or a transaction, at a fixed point in time. */
 import { Call, type CallTimes, databaseIn, type Executor, type Executors } from './call.js';
 import { COMMANDS, type CommandSpec, commandOf, hasArity, keysOf } from './commands.js';
 import type { Databases } from './databases.js';
@@ -66,7 +66,7 @@ export class RequestExecution {
   readonly #random: number;
   readonly #lack: ErrorReply | undefined;
   readonly #scripts: Scripts | undefined;
-  /** The number of the database; `SELECT` in a transaction or a script changes it. */
+  /** The selected database. `SELECT` inside a transaction or script changes it. */
   #index: number;
   #isOverdue = false;
   #published: Publication[] | undefined;
@@ -91,12 +91,12 @@ export class RequestExecution {
     return this.#isOverdue;
   }
 
-  /** What scripts have published goes with the reply. */
+  /** Attaches the messages that scripts published to the reply. */
   withPublished(reply: Reply): Reply {
     return this.#published === undefined ? reply : { published: this.#published, reply };
   }
 
-  /** Bulk strings of the reply are views, for as long as nothing is changed. */
+  /** Executes a command. Bulk strings in the reply are views, valid until the keyspace changes. */
   run(argv: Argv, draw = 0): Reply {
     const spec = commandOf(argv);
     if (spec === undefined) return unknownCommand(argv);
@@ -104,7 +104,7 @@ export class RequestExecution {
     if (spec.kind === 'write' && !this.#times.isLogged) return WRITES;
     const refusal = tooLong(argv, this.#times.limits);
     if (refusal !== undefined) return refusal;
-    // What is drawn within a transaction is not the same each time.
+    // Adding `draw` gives each command of a transaction or script a different random number.
     const place = { databases: this.#databases, index: this.#index };
     const call = new Call(argv, place, this.#times, (this.#random + draw) >>> 0);
     if (spec === SESSION) return this.#once(call, draw);
@@ -125,8 +125,8 @@ export class RequestExecution {
   }
 
   /**
-   * A script as a query, within so many steps: its reply, in an array. Null: it came to a write or
-   * published, which only an entry of the log does.
+   * Runs a script as a read-only trial with a step limit, and returns its reply wrapped in an
+   * array. Returns null if the script tried to write or publish, which requires a log entry.
    */
   trial(argv: Argv, steps: number): Reply {
     const spec = commandOf(argv);
@@ -160,7 +160,7 @@ export class RequestExecution {
     return replies.find(isError) ?? split.join(replies);
   }
 
-  /** What a script selects is selected until it ends. */
+  /** Runs a scripting command. A `SELECT` inside a script lasts only until the script ends. */
   #evaluate(call: Call, spec: CommandSpec, draw: number): Reply {
     const { unixMicros, isLogged } = this.#times;
     if (!isLogged && (effectOnLibraries(call.argv, spec) ?? 'reads') !== 'reads') return WRITES;
@@ -180,7 +180,7 @@ export class RequestExecution {
     return undefined;
   }
 
-  /** All of its commands, or none. Null: a key that was watched has changed. */
+  /** Executes a transaction atomically. Returns null if a watched key has changed. */
   transact({ multi, watch }: Transaction): Reply {
     if (!multi.every(isExecutable)) return EXEC_ABORTED;
     const hasChanged = watch.map(([key, version, of = 0]) => this.#versionOf(key, of) !== version);
@@ -193,7 +193,7 @@ export class RequestExecution {
     });
   }
 
-  /** What a transaction that watches these keys is to be told. */
+  /** Returns the current versions of the keys, for `WATCH`. */
   versions(keys: Argv): readonly number[] {
     return keys.map((key) => this.#versionOf(key, this.#index));
   }
@@ -207,7 +207,7 @@ export class RequestExecution {
   }
 }
 
-/** Whether Redis would have taken it into a transaction, and it is one on keys. */
+/** Returns true for a valid command that the state machine can run in a transaction. */
 function isExecutable(argv: Argv): boolean {
   const spec = commandOf(argv);
   if (spec === undefined || !hasArity(spec, argv)) return false;
@@ -215,14 +215,14 @@ function isExecutable(argv: Argv): boolean {
   return spec.group === 'scripting' || EXECUTORS.has(spec);
 }
 
-/** What comes in parts, of the words of a command. */
+/** Returns the total size of the arguments that are large enough to be uploaded in chunks. */
 export function longBytesOf(argv: Argv): number {
   let sizeBytes = 0;
   for (const { length } of argv) if (length > LIMITS.valueBytes) sizeBytes += length;
   return sizeBytes;
 }
 
-/** What is refused whatever it does: a key, a value or all of it is too long. */
+/** Returns an error if a key, a value or the whole command exceeds its size limit. */
 export function tooLong(argv: Argv, limits = LIMITS): ErrorReply | undefined {
   let sizeBytes = 0;
   let wordBytesMax = 0;
@@ -234,7 +234,7 @@ export function tooLong(argv: Argv, limits = LIMITS): ErrorReply | undefined {
   if (wordBytesMax <= KEY_BYTES_MAX && sizeBytes <= commandBytes) return undefined;
   if (keysOf(argv).some(({ length }) => length > KEY_BYTES_MAX)) return KEY_TOO_LONG;
   if (wordBytesMax > valueBytes) return valueTooLong(limits);
-  // Long values have come in parts.
+  // Large values were uploaded separately and do not count towards the command's size.
   const restBytes = limits === LIMITS ? sizeBytes : sizeBytes - longBytesOf(argv);
   return restBytes > commandBytes ? commandTooLong(limits) : undefined;
 }

@@ -1,7 +1,6 @@
 /**
- * Patterns of KEYS and SCAN, as Redis understands them, byte for byte: `*`, `?`, `[a-z]`, `[^…]`
- * and a backslash before what is meant literally. Only the last star is ever tried further, so that
- * no pattern takes longer than its length times that of the text.
+ * Redis's glob patterns, matched on bytes: `*`, `?`, `[a-z]`, `[^…]` and backslash escapes. The
+ * matcher backtracks only to the last star, so it takes O(pattern length × text length).
  */
 
 const STAR = 0x2a;
@@ -12,7 +11,7 @@ const CARET = 0x5e;
 const BACKSLASH = 0x5c;
 const HYPHEN = 0x2d;
 
-/** Whether the pattern means every key: it is `*`. */
+/** Returns true if the pattern is exactly `*`. */
 export function isEverything(pattern: Uint8Array): boolean {
   return pattern.length === 1 && pattern[0] === STAR;
 }
@@ -20,10 +19,10 @@ export function isEverything(pattern: Uint8Array): boolean {
 export function matches(pattern: Uint8Array, text: Uint8Array): boolean {
   let at = 0;
   let textAt = 0;
-  /** Behind the last star, and where the text goes on that it does not cover. */
+  /** The backtracking point: the pattern offset after the last star, and its text offset. */
   let starEnd = -1;
   let covered = 0;
-  // An empty text is matched by an empty pattern only: so Redis has it.
+  // As in Redis, only an empty pattern matches an empty text.
   if (text.length === 0) return pattern.length === 0;
   for (;;) {
     if (textAt === text.length) {
@@ -50,7 +49,7 @@ export function matches(pattern: Uint8Array, text: Uint8Array): boolean {
   }
 }
 
-/** Where the pattern goes on when its next part matches the byte; negative: it does not. */
+/** Matches one pattern element against a byte. Returns the next pattern offset, or -1. */
 function matchOne(pattern: Uint8Array, at: number, byte: number): number {
   const part = pattern[at] as number;
   if (part === QUESTION) return at + 1;
@@ -60,7 +59,7 @@ function matchOne(pattern: Uint8Array, at: number, byte: number): number {
   return pattern[literal] === byte ? literal + 1 : -1;
 }
 
-/** Bytes are signed here, as they are where Redis was compiled. */
+/** Ranges compare signed bytes, because Redis uses C's `char`, which is signed on x86-64. */
 function signed(byte: number): number {
   return (byte << 24) >> 24;
 }
@@ -70,7 +69,7 @@ function matchClass(pattern: Uint8Array, start: number, byte: number): number {
   const end = pattern.length;
   let at = isNegated ? start + 1 : start;
   let isIn = false;
-  // A class that is not closed ends with the pattern.
+  // An unclosed class extends to the end of the pattern.
   while (at < end && pattern[at] !== CLOSE) {
     if (pattern[at] === BACKSLASH && at + 1 < end) {
       if (pattern[at + 1] === byte) isIn = true;

@@ -1,7 +1,6 @@
 /**
- * Integers as Redis reads them: 64 bits with a sign, in the one way in which it would write them
- * (no sign before a positive one, no zeros before it, nothing around it). One that a double holds
- * exactly is a number, another is a bigint.
+ * Signed 64-bit integers as Redis parses them. Only the canonical form is accepted: no plus sign,
+ * leading zeros or whitespace. Safe integers are numbers, and larger ones are bigints.
  */
 
 export type Integer = number | bigint;
@@ -11,7 +10,7 @@ export const INT64_MIN = -(2n ** 63n);
 
 const MINUS = 0x2d;
 const ZERO = 0x30;
-/** Below 10^15 a double is exact. */
+/** A double represents every integer of up to 15 digits exactly. */
 const DIGITS_SAFE = 15;
 const DIGITS_MAX = 19;
 
@@ -19,7 +18,7 @@ export function isInt64(value: bigint): boolean {
   return value <= INT64_MAX && value >= INT64_MIN;
 }
 
-/** Undefined: it is none. */
+/** Returns undefined if the bytes are not a canonical 64-bit integer. */
 export function parseInteger(bytes: Uint8Array): Integer | undefined {
   const isNegative = bytes[0] === MINUS;
   const start = isNegative ? 1 : 0;
@@ -37,7 +36,7 @@ export function parseInteger(bytes: Uint8Array): Integer | undefined {
   return isInt64(exact) ? smallest(exact) : undefined;
 }
 
-/** Undefined: the sum has more than 64 bits. */
+/** Returns undefined if the sum overflows 64 bits. */
 export function addIntegers(a: Integer, b: Integer): Integer | undefined {
   if (typeof a === 'number' && typeof b === 'number') {
     const sum = a + b;
@@ -47,7 +46,7 @@ export function addIntegers(a: Integer, b: Integer): Integer | undefined {
   return isInt64(sum) ? smallest(sum) : undefined;
 }
 
-/** As a number if it is exact. */
+/** Converts to a number if that loses no precision. */
 export function smallest(value: bigint): Integer {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;

@@ -1,10 +1,10 @@
 /**
- * What keyspace notifications are about: something was done to a key. The classes are letters of
- * the setting `notify-keyspace-events`, and bits here.
+ * Key events, which drive keyspace notifications and client tracking. Each event class is a letter
+ * in the `notify-keyspace-events` setting and a bit in a mask here.
  */
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 
-/** In the order in which Redis writes them. */
+/** The class letters, in the order in which Redis prints them. */
 const CLASSES = 'g$lshzxetdnKE';
 
 function bitOf(letter: string): number {
@@ -12,34 +12,34 @@ function bitOf(letter: string): number {
   return at < 0 ? 0 : 1 << at;
 }
 
-/** Classes of events. */
+/** The event classes. */
 export const EVENT = {
-  /** Whatever a key holds: it was deleted, renamed, or is to expire. */
+  /** Events that apply to any type, such as `del`, `rename_to` and `expire`. */
   generic: bitOf('g'),
   string: bitOf('$'),
   expired: bitOf('x'),
-  /** A key has come to be there. */
+  /** A key was created. */
   new: bitOf('n'),
-  /** The keys of a database are gone, or are those of another; nobody publishes that. */
+  /** A database was flushed or swapped. Used for client tracking and never published. */
   flushed: 1 << 20,
-  /** Another has begun to tell: something may have been missed. */
+  /** Events may have been lost, for example because the leader changed. */
   missed: 1 << 21,
-  /** Not a change: it numbers its batch (see `BatchNumber`). Older servers ignore it. */
+  /** Not a change: carries the number of its batch (see `BatchNumber`). Older servers ignore it. */
   numbered: 1 << 22,
 } as const;
 
-/** What those must hear who keep what they have read. */
+/** The classes that client tracking needs. */
 export const CHANGES = EVENT.generic | EVENT.string | EVENT.expired | EVENT.flushed | EVENT.missed;
 
-/** Told at `__keyspace@0__:key`, and at `__keyevent@0__:event`. */
+/** The flags that publish to `__keyspace@0__:key` and to `__keyevent@0__:event`. */
 export const [TO_KEYSPACE, TO_KEYEVENT] = [bitOf('K'), bitOf('E')] as const;
 
-/** As Redis says what there is; nobody here tells what was looked for and not found (`m`). */
+/** The valid letters, for error messages. Key-miss events (`m`) are not supported. */
 export const EVENT_LETTERS = 'Ag$lshzxeKEtdn';
-/** What `A` stands for. */
+/** The classes that the alias `A` stands for. */
 const ALL = [...'g$lshzxetd'].reduce((bits, letter) => bits | bitOf(letter), 0);
 
-/** Undefined: a letter is none. */
+/** Parses the setting into a bit mask. Returns undefined if a letter is invalid. */
 export function parseEvents(text: string): number | undefined {
   let bits = 0;
   for (const letter of text) {
@@ -60,20 +60,20 @@ export function textOfEvents(bits: number): string {
 }
 
 export interface KeyEvent {
-  /** The bit of its class. */
+  /** The bit of the event's class. */
   readonly type: number;
-  /** In Redis's words: `set`, `del`. */
+  /** Redis's name for the event, such as `set` or `del`. */
   readonly name: string;
   readonly key: Uint8Array;
-  /** The number of the database. */
+  /** The database index. */
   readonly database: number;
 }
 
-/** Where a state machine tells them; whether anybody hears is no part of the replicated state. */
+/** Receives a state machine's key events. Listeners are not part of the replicated state. */
 export interface KeyEvents {
-  /** Classes that somebody wants to hear of. */
+  /** The classes that at least one listener needs. */
   readonly wanted: number;
-  /** The key is a view. */
+  /** Emits an event. Its key is a view, so the receiver must copy it to keep it. */
   tell(event: KeyEvent): void;
 }
 
@@ -87,7 +87,7 @@ export function encodeEvents(events: readonly KeyEvent[]): Uint8Array {
   return writer.finish();
 }
 
-/** Keys are views. Throws `MalformedMessage`. */
+/** The decoded keys are views of `bytes`. Throws `MalformedMessage`. */
 export function decodeEvents(bytes: Uint8Array): readonly KeyEvent[] {
   const reader = new ByteReader(bytes);
   const events: KeyEvent[] = [];
@@ -109,7 +109,7 @@ export interface BatchNumber {
   readonly sequence: number;
 }
 
-/** The event that comes first in a batch. */
+/** Returns the event that starts a batch and carries its number. */
 export function numberingEvent({ stream, sequence }: BatchNumber): KeyEvent {
   const key = new ByteWriter(16).number(stream).number(sequence).finish();
   return { type: EVENT.numbered, name: '', key, database: 0 };
@@ -121,12 +121,12 @@ export function batchNumberOf({ key }: KeyEvent): BatchNumber {
   return { stream: reader.number(), sequence: reader.number() };
 }
 
-/** What a port wants to hear of from now on, and since when it does, in Unix milliseconds. */
+/** A server's registration for key events. `madeAt` is when its setting changed, in Unix ms. */
 export interface Wanted {
-  /** 0: of nothing any more. */
+  /** The event classes to send. 0 cancels the registration. */
   readonly wanted: number;
   readonly madeAt: number;
-  /** It has just begun to listen, and can have missed nothing. */
+  /** The server has only just started tracking, so it cannot have missed an event. */
   readonly isNew: boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Long values on their way: they come in parts, each an entry of the log of its own, so that
- * nothing else waits for megabytes. The parts are in a database that no client can select; a
- * command that comes after them says where its words are. What nobody comes for expires.
+ * Uploads and chunked reads of large values. A large argument arrives in chunks, one log entry at a
+ * time, so that it does not delay other requests. The chunks are assembled in a hidden database,
+ * and the command that follows refers to them by ID. Abandoned uploads expire.
  */
 import { commandOf } from './commands.js';
 import type { Databases, ShardDatabases } from './databases.js';
@@ -24,16 +24,16 @@ import {
 } from './request.js';
 
 const KEPT_MS = 600_000;
-/** For all values that are on their way to a shard. */
+/** The maximum total size of the pending uploads in one shard. */
 const PARTS_BYTES_MAX = 256 * 1024 * 1024;
 
-/** A transaction, and the keys that it watches. */
+/** The maximum size of one upload: a transaction and its watched keys. */
 const WHOLE_BYTES_MAX = BATCH_BYTES_MAX + LIMITS.commandBytes;
 
-/** What a record has beside its value, at most. */
+/** An upper bound on the size of a record's key and header. */
 const WARM_SPARE_BYTES = 2 * KEY_BYTES_MAX;
 
-/** Parts of a value come in their order. */
+/** Stores one chunk. The chunks of an upload must arrive in order. */
 export function takePart(
   databases: ShardDatabases,
   { id, length, offset, bytes }: Part,
@@ -51,7 +51,7 @@ export function takePart(
   return 'OK';
 }
 
-/** The command's words, with views of those that came in parts; undefined: one is not there. */
+/** Returns the arguments with views of their uploads filled in, or undefined if one is missing. */
 export function wordsWith(
   databases: ShardDatabases,
   argv: Argv,
@@ -67,7 +67,7 @@ export function wordsWith(
   return words;
 }
 
-/** A copy of the request that came in parts, which are forgotten; undefined: it is not there. */
+/** Removes an uploaded request and returns a copy of it, or undefined if it is missing. */
 export function takeWhole(databases: ShardDatabases, id: Uint8Array): Uint8Array | undefined {
   const space = databases.at(PARTS_DATABASE);
   const item = space.get(id);
@@ -88,7 +88,7 @@ export function forgetParts(databases: ShardDatabases, parted: readonly Parted[]
 
 const PIECE_BYTES = 256 * 1024;
 
-/** A piece of a long value, as a view; null: it is another by now. */
+/** Returns a view of one chunk of a large value, or null if the value has changed. */
 export function pieceOf(databases: Databases, { database, ...range }: Range): Reply {
   const space = databases.at(database);
   const item = space.get(range.key);
@@ -96,7 +96,7 @@ export function pieceOf(databases: Databases, { database, ...range }: Range): Re
   return item.value.subarray(range.offset, range.offset + PIECE_BYTES);
 }
 
-/** In the place of a long value, where it is: whoever asked reads it in pieces. */
+/** Replaces a large `GET` result with a `LongValue`, which the server then reads in chunks. */
 export function withoutLong(
   reply: Reply,
   request: Request | undefined,

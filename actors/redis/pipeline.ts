@@ -1,7 +1,7 @@
 /**
- * The requests that a connection sent one after the other, as one command of the log or one query:
- * they are executed in their order with nothing between them, and answered together. A copy of the
- * command that is sent again to another leader cannot overtake what stands behind it.
+ * A pipeline holds consecutive requests of one connection in a single log command or query. They
+ * are executed in order, without interleaving, and answered together. Because they form one
+ * command, a retry after a leader change cannot reorder them.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import type { RestoreSink } from '../raft/paced-service.js';
@@ -21,24 +21,24 @@ import { WholeStore } from './whole-store.js';
 const LENGTH_BYTES = 4;
 
 /**
- * The rest of the requests is left when the replies have more bytes than that: always those of a
- * query, and those of a command that begins with `IN_PORTIONS`.
+ * Execution stops once the replies exceed this size, and the sender resubmits the remaining
+ * requests. This applies to every query, and to commands that start with `IN_PORTIONS`.
  */
 const REPLY_BYTES_MAX = 1024 * 1024;
 
 /**
- * Before the requests of a command: what comes after long replies is not executed, and is to be
- * sent again. Without it all are, as logs of earlier versions need it.
+ * A marker that allows a command to stop early at `REPLY_BYTES_MAX`. Without it all requests are
+ * executed, which entries in older logs rely on.
  */
 export const IN_PORTIONS = new Uint8Array(0);
 
 /**
- * Before all others: the requests are on the whole store, and not on the keys of one shard. If the
- * group does not have all shards for itself nothing is executed, and there is no reply at all.
+ * A marker, always first, that runs the requests on all shards instead of one. If the group does
+ * not own all shards, nothing is executed and the result is empty.
  */
 export const ON_ALL_SHARDS = Uint8Array.of(1);
 
-/** A request that is encoded already (`request.ts`), or a command that is not. */
+/** An encoded request (see `request.ts`), or a command that is yet to be encoded. */
 export type Pipelined = Uint8Array | Command;
 
 export function encodePipeline(requests: readonly Pipelined[]): Uint8Array {
@@ -49,7 +49,7 @@ export function encodePipeline(requests: readonly Pipelined[]): Uint8Array {
   return writer.finish();
 }
 
-/** What `encodePipeline` gives, behind what is there. */
+/** Like `encodePipeline`, but appends to a writer. */
 export function writePipeline(writer: ByteWriter, requests: readonly Pipelined[]): void {
   for (const request of requests) {
     if (request instanceof Uint8Array) writer.bytes(request);
@@ -57,20 +57,20 @@ export function writePipeline(writer: ByteWriter, requests: readonly Pipelined[]
   }
 }
 
-/** What a request takes in a pipeline. */
+/** Returns the encoded size of a request within a pipeline. */
 export function pipelinedBytes(request: Pipelined): number {
   if (request instanceof Uint8Array) return LENGTH_BYTES + request.length;
   return LENGTH_BYTES + commandBytes(request);
 }
 
-/** The pipeline without its first requests, as a view. */
+/** Returns a view of the pipeline without its first `count` requests. */
 export function skipRequests(pipeline: Uint8Array, count: number): Uint8Array {
   const reader = new ByteReader(pipeline);
   for (let left = count; left > 0; left--) reader.bytes();
   return reader.rest();
 }
 
-/** One reply for each request (`reply.ts`), as views; there may be fewer, see `IN_PORTIONS`. */
+/** Splits a result into views of its replies. There may be fewer replies than requests. */
 export function repliesIn(result: Uint8Array): Uint8Array[] {
   const reader = new ByteReader(result);
   const replies: Uint8Array[] = [];
@@ -78,11 +78,11 @@ export function repliesIn(result: Uint8Array): Uint8Array[] {
   return replies;
 }
 
-/** A reply that is not encoded if it is a value, which may be long. */
+/** A reply to a query. A bulk string stays unencoded, to avoid copying it twice. */
 interface Answered {
   readonly bytes: Uint8Array;
   readonly isValue: boolean;
-  /** Once it is encoded. */
+  /** The encoded size. */
   readonly sizeBytes: number;
 }
 
@@ -104,25 +104,25 @@ function packed(parts: readonly Uint8Array[]): Uint8Array {
 
 const NOTHING = new Uint8Array(0);
 
-/** Whether it is one of those that stand before the requests, which are longer. */
+/** Returns true for a marker. Markers are shorter than any request. */
 export function isMark({ length }: Uint8Array): boolean {
   return length <= ON_ALL_SHARDS.length;
 }
 
-/** Nothing else has that length. */
+/** The length is enough to identify this marker. */
 function isOnAllShards({ length }: Uint8Array): boolean {
   return length === ON_ALL_SHARDS.length;
 }
 
-/** Executes pipelines on a state machine of single requests. */
+/** The state machine of a shard. It executes pipelines on a `RedisMachine`. */
 export class PipelineMachine implements StateMachine {
   readonly #machine: RedisMachine;
   readonly #replyBytesMax: number;
-  /** The machines that it was made of. */
+  /** The shard machines from which `#store` was built, used as a cache key. */
   #whole: Whole | undefined;
   #store: WholeStore | undefined;
 
-  /** All replicas of a group must be given the same. */
+  /** `replyBytesMax` must be the same on all replicas of a group. */
   constructor(machine: RedisMachine, replyBytesMax = REPLY_BYTES_MAX) {
     this.#machine = machine;
     this.#replyBytesMax = replyBytesMax;
@@ -150,7 +150,7 @@ export class PipelineMachine implements StateMachine {
 
   read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
     const reader = new ByteReader(query);
-    // A value is copied once, to where it leaves from.
+    // Collect the replies first, so that each value is copied only once, into the result.
     const replies: Answered[] = [];
     let sizeBytes = 0;
     let within: Databases | undefined;
@@ -166,7 +166,7 @@ export class PipelineMachine implements StateMachine {
       const answered = answeredBy(reply);
       replies.push(answered);
       sizeBytes += LENGTH_BYTES + answered.sizeBytes;
-      // It may be read anew, and what stands behind it must not be older then.
+      // Stop at a large value. It may be read again, and later replies must not be older than it.
       if (!answered.isValue && isLongValue(answered.bytes)) break;
     }
     const writer = new ByteWriter(briefBytes(sizeBytes));

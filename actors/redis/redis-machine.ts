@@ -1,7 +1,7 @@
 /**
- * The commands of Redis on a keyspace, as a replicated state machine: an entry of the log is one
- * command or one transaction; reads are queries, and no entries. `request.ts` has the bytes that
- * come, `reply.ts` those that go.
+ * Executes single Redis requests on the databases of one shard. Writes are applied from the log,
+ * and reads run as queries. One log entry usually holds many requests (see `pipeline.ts`).
+ * `request.ts` defines the encoding of requests, and `reply.ts` that of replies.
  */
 import { MalformedMessage } from '../codec/fields.js';
 import type { RestoreSink } from '../raft/paced-service.js';
@@ -25,12 +25,12 @@ import { type Argv, DATABASES, decodeRequest, type Parted, type Request } from '
 import type { Scripts } from './scripts/evaluate.js';
 
 const MILLI = 1000;
-/** Keys that have expired are deleted so many at a time: beside a command, and by a time entry. */
+/** The maximum number of expired keys deleted per request, and per time-only log entry. */
 const SWEEP_KEYS = 100;
 const SWEEP_KEYS_IDLE = 10_000;
 
 export interface RedisMachineOptions extends KeyspaceOptions {
-  /** Without it scripts are refused. All replicas must have the same. */
+  /** Enables scripts. It must be the same on all replicas. */
   readonly scripts?: Scripts;
 }
 
@@ -45,12 +45,12 @@ export class RedisMachine implements StateMachine {
     this.#events = options.events;
   }
 
-  /** The first database. */
+  /** The keyspace of database 0. */
   get keyspace(): Keyspace {
     return this.databases.at(0);
   }
 
-  /** `within`: what the command may reach; default: this shard's. */
+  /** Applies a request. `within` is the data that it can access, by default this shard's. */
   apply(
     command: Uint8Array,
     { timeMicros, offsetMicros = 0 }: ApplyContext,
@@ -86,7 +86,7 @@ export class RedisMachine implements StateMachine {
     return reply === undefined ? undefined : encodeReply(reply);
   }
 
-  /** As `read`. Bulk strings are views, for as long as nothing is changed. */
+  /** Like `read`, but unencoded. Bulk strings are views, valid until the keyspace changes. */
   ask(
     query: Uint8Array,
     { timeMicros, nowMicros, offsetMicros = 0 }: ReadContext,
@@ -110,7 +110,7 @@ export class RedisMachine implements StateMachine {
 
   dueMicros(): number | undefined {
     const nextMs = this.databases.nextExpiryMs;
-    // It is there throughout that millisecond.
+    // A key still exists during its expiry millisecond, so it is due one millisecond later.
     if (nextMs === undefined) return undefined;
     return Math.min((nextMs + 1) * MILLI, Number.MAX_SAFE_INTEGER);
   }
@@ -150,14 +150,14 @@ export class RedisMachine implements StateMachine {
       if (parted.length > 0) return this.#runParted(execution, argv, parted);
       return execution.withPublished(execution.run(argv));
     }
-    // Those are answered before, as what they are.
+    // These kinds are handled earlier. They get here only if sent on the wrong path.
     if ('part' in request || 'range' in request || 'uploaded' in request) return WRITES;
     if ('trial' in request) return execution.trial(request.trial, request.steps);
     if ('multi' in request) return execution.withPublished(execution.transact(request));
     return 'versions' in request ? execution.versions(request.versions) : this.#statistics();
   }
 
-  /** The parts have done their work then, whatever came of it. */
+  /** Runs a command with uploaded arguments, then deletes the uploads whatever the outcome. */
   #runParted(execution: RequestExecution, argv: Argv, parted: readonly Parted[]): Reply {
     const whole = wordsWith(this.databases, argv, parted);
     if (whole === undefined) return PARTS_GONE;
@@ -183,7 +183,7 @@ function milliseconds(micros: number): number {
   return Math.floor(micros / MILLI);
 }
 
-/** Undefined: whoever sent it has another version; all replicas agree that it means nothing. */
+/** Returns undefined for a request that cannot be decoded, so that all replicas reject it. */
 function requestOf(bytes: Uint8Array): Request | undefined {
   try {
     return decodeRequest(bytes);

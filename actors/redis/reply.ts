@@ -1,34 +1,34 @@
 /**
- * What a Redis command is answered with, before it is known which version of the protocol the
- * client speaks; and as bytes, on its way from a replica to the thread that has the connection.
+ * Replies in a form that is independent of the RESP version, and their binary encoding between a
+ * replica and the Redis thread.
  */
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 
 /**
- * Words of Redis: a code in capitals, a space, a sentence; no line break. A character for each
- * byte: some quote what the client sent.
+ * An error: an upper-case prefix, a space and a message, without line breaks. The text has one
+ * character per byte, because it may quote the client's input.
  */
 export interface ErrorReply {
   readonly error: string;
 }
 
-/** Something that was published. Bytes may be views. */
+/** A published message. Its bytes may be views. */
 export interface Publication {
   readonly channel: Uint8Array;
   readonly message: Uint8Array;
-  /** The channel belongs to a slot, and is apart from the others. */
+  /** True for a shard channel (`SPUBLISH`), which is in a separate namespace. */
   readonly isOfShard: boolean;
 }
 
-/** What a script that has published is answered: whoever gives its reply sends that on. */
+/** The reply of a script that published messages. The Redis server delivers them. */
 export interface PublishingReply {
   readonly published: readonly Publication[];
   readonly reply: Reply;
 }
 
-/** A value that is too long to be given at once: a replica tells where it is (`encodeRange`). */
+/** Stands in for a value too large for one reply. The server reads it with `encodeRange`. */
 export interface LongValue {
   readonly key: Uint8Array;
   readonly database: number;
@@ -37,25 +37,25 @@ export interface LongValue {
 }
 
 export type Reply =
-  /** An integer. One beyond 2^53 is a bigint. */
+  /** An integer. Values beyond 2^53 are bigints. */
   | number
   | bigint
   /** A bulk string. */
   | Uint8Array
-  /** A status: `OK`, `PONG`, `QUEUED`. */
+  /** A status, such as `OK`, `PONG` or `QUEUED`. */
   | string
-  /** There is none: a null bulk string in RESP2; of a transaction, a null array. */
+  /** Null. In RESP2 it is a null bulk string, or a null array for `EXEC`. */
   | null
   | readonly Reply[]
   | ErrorReply
   | { readonly map: readonly (readonly [Reply, Reply])[] }
   | { readonly set: readonly Reply[] }
   | { readonly double: number }
-  /** From scripts that speak RESP3; in RESP2 it is 1 or 0. */
+  /** A boolean from a script that selected RESP3. In RESP2 it is 1 or 0. */
   | { readonly boolean: boolean }
-  /** Text for people. */
+  /** Human-readable text: a verbatim string in RESP3, a bulk string in RESP2. */
   | { readonly verbatim: string }
-  /** What subscriptions tell: each is a push in RESP3, and an array in RESP2. */
+  /** Pub/sub messages. Each is a push in RESP3 and an array in RESP2. */
   | { readonly pushes: readonly (readonly Reply[])[] }
   | PublishingReply
   /** A reply within `EXEC` that is written in this RESP version, because `HELLO` changed it. */
@@ -70,13 +70,13 @@ export function isPublishing(reply: Reply): reply is PublishingReply {
   return typeof reply === 'object' && reply !== null && 'published' in reply;
 }
 
-/** The reply with copies of its bulk strings, which may be views of what is about to change. */
+/** Copies the bulk strings in a reply, so that it stays valid when the keyspace changes. */
 export function heldReply(reply: Reply): Reply {
   if (reply instanceof Uint8Array) return reply.slice();
   return Array.isArray(reply) ? reply.map(heldReply) : reply;
 }
 
-/** The bytes of all bulk strings in it. */
+/** Returns the total size of the bulk strings in a reply. */
 export function bulkBytes(reply: Reply): number {
   if (reply instanceof Uint8Array) return reply.length;
   if (!Array.isArray(reply)) return 0;
@@ -99,13 +99,13 @@ const PUSHES = 12;
 const PUBLISHING = 13;
 const LONG = 14;
 
-/** Deeper than any reply of ours, scripts' too: what is deeper was not written here. */
+/** Deeper than any valid reply, including those of scripts. */
 const DEPTH_MAX = 512;
 
 const OK = Uint8Array.of(STATUS, 2, 0, 0, 0, 0x4f, 0x4b);
 const NIL = Uint8Array.of(NULL);
 
-/** The bytes must not be changed: those of frequent replies are shared. */
+/** Encodes a reply. Do not modify the result: the bytes of common replies are shared. */
 export function encodeReply(reply: Reply): Uint8Array {
   if (reply === 'OK') return OK;
   if (reply === null) return NIL;
@@ -115,17 +115,17 @@ export function encodeReply(reply: Reply): Uint8Array {
   return writer.finish();
 }
 
-/** How much `encodeReply` gives of a bulk string. */
+/** Returns the encoded size of a bulk string. */
 export function bulkReplyBytes({ length }: Uint8Array): number {
   return 5 + length;
 }
 
-/** What `encodeReply` gives of a bulk string, behind what is there. */
+/** Appends the encoding of a bulk string to a writer. */
 export function writeBulkReply(writer: ByteWriter, bytes: Uint8Array): void {
   writer.u8(BULK).bytes(bytes);
 }
 
-/** Throws `MalformedMessage`. Bulk strings are views. */
+/** Decodes a reply, with views for bulk strings. Throws `MalformedMessage`. */
 export function decodeReply(bytes: Uint8Array): Reply {
   if (isOk(bytes)) return 'OK';
   const reader = new ByteReader(bytes);
@@ -134,7 +134,7 @@ export function decodeReply(bytes: Uint8Array): Reply {
   return reply;
 }
 
-/** Most writes are answered so; to decode a text costs more than all else. */
+/** A fast path for `OK`, the most common reply to a write. Decoding text is relatively slow. */
 function isOk(bytes: Uint8Array): boolean {
   return (
     bytes.length === OK.length &&
@@ -163,7 +163,7 @@ function writeReply(writer: ByteWriter, reply: Reply): void {
   else writer.u8(VERBATIM).text(reply.verbatim);
 }
 
-/** What a bulk string of that length begins with; the bytes are yet to be written. */
+/** Starts the encoding of a bulk string. The caller appends `length` bytes. */
 export function beginBulkReply(length: number): ByteWriter {
   return new ByteWriter(5 + length).u8(BULK).u32(length);
 }
@@ -172,7 +172,7 @@ export function isLongValue(reply: Uint8Array): boolean {
   return reply[0] === LONG;
 }
 
-/** Undefined: the reply is another. */
+/** Decodes a `LongValue` reply. Returns undefined for any other reply. */
 export function longIn(reply: Uint8Array): LongValue | undefined {
   return reply[0] === LONG ? readLong(new ByteReader(reply.subarray(1))) : undefined;
 }

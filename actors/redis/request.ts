@@ -1,39 +1,40 @@
 /**
- * What the Redis state machine is asked, as bytes: one command, or the commands of a transaction,
- * which are one entry of the log and take effect together or not at all.
+ * The binary encoding of requests to the Redis state machine. A request, such as a command or a
+ * transaction, executes atomically. Requests are stored in the log, so old encodings must stay
+ * readable.
  */
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 
-/** How many there are, as in Redis. */
+/** The number of databases that clients can select, as in Redis. */
 export const DATABASES = 16;
-/** The number of one more, which has parts of long values until their command comes. */
+/** The hidden database that holds uploaded chunks until their command arrives. */
 export const PARTS_DATABASE = DATABASES;
-/** And another, for libraries of functions. */
+/** The hidden database that holds function libraries. */
 export const LIBRARIES_DATABASE = DATABASES + 1;
 
-/** Their places are their numbers in the log. */
+/** The resources that can run out. The index is stored in the log, so keep the order. */
 const LACKS = ['memory', 'disk'] as const;
 export type Lack = (typeof LACKS)[number];
 
 export type Argv = readonly Uint8Array[];
 
-/** One command, which is encoded where it is to stand. */
+/** A command that has not been encoded yet. `writeCommand` encodes it directly into a pipeline. */
 export interface Command {
   readonly argv: Argv;
   /** See `Request.random`. */
   readonly random: number;
   /** See `Request.database`. */
   readonly database?: number;
-  /** `WIDE_LIMITS` hold. */
+  /** If true, `WIDE_LIMITS` apply instead of `LIMITS`. */
   readonly isWide?: boolean;
-  /** Words that have come in parts, by their places, where they are empty here. */
+  /** The positions and upload IDs of the uploaded arguments, which are empty in `argv`. */
   readonly parted?: readonly Parted[];
 }
 
 export type Parted = readonly [place: number, id: Uint8Array];
 
-/** A piece of a long value, from there on, if its version is still that. */
+/** A request for the chunk of a large value at `offset`, provided that its version is unchanged. */
 export interface Range {
   readonly key: Uint8Array;
   readonly database: number;
@@ -41,23 +42,23 @@ export interface Range {
   readonly offset: number;
 }
 
-/** A part of a word that is too long for one entry of the log. */
+/** One chunk of an argument that is too large for a single log entry. */
 export interface Part {
-  /** The word's: nobody else has it. */
+  /** The unique ID of the upload. */
   readonly id: Uint8Array;
-  /** All of the word's. */
+  /** The total length of the argument. */
   readonly length: number;
   readonly offset: number;
   readonly bytes: Uint8Array;
 }
 
-/** A key that was watched, the version that it had then (`encodeVersions`), and its database. */
+/** A watched key, its version at the time of `WATCH` (see `encodeVersions`), and its database. */
 export type Watched = readonly [key: Uint8Array, version: number, database?: number];
 
-/** Commands on keys; what a server answers itself (PING) has no place here. */
+/** The key commands of a transaction. Local commands such as `PING` are not included. */
 export interface Transaction {
   readonly multi: readonly Argv[];
-  /** If one of them has changed meanwhile nothing is executed, and the reply is null. */
+  /** If any of these keys has changed, nothing is executed and the reply is null. */
   readonly watch: readonly Watched[];
 }
 
@@ -71,13 +72,13 @@ export type Request = (
   | { readonly versions: Argv }
   | { readonly statistics: true }
 ) & {
-  /** For commands that draw (`RANDOMKEY`): an integer below 2^32. */
+  /** An unsigned 32-bit random number, for `RANDOMKEY` and scripts. */
   readonly random?: number;
-  /** The number of the database that the client has selected; default 0. */
+  /** The index of the selected database. Default: 0. */
   readonly database?: number;
   /** See `Command.isWide`. */
   readonly isWide?: boolean;
-  /** For scripts: what the port has found the store short of. No replica may judge that alone. */
+  /** For scripts, the resource that the server found exhausted. Replicas must not decide this. */
   readonly lack?: Lack;
 };
 
@@ -85,7 +86,7 @@ const COMMAND = 0;
 const TRANSACTION = 1;
 const VERSIONS = 2;
 const STATISTICS = 3;
-/** The same with the number of a database; without one they are of the first. */
+/** Variants that carry a database index. The kinds above use database 0. */
 const COMMAND_IN = 4;
 const TRANSACTION_IN = 5;
 const VERSIONS_IN = 6;
@@ -97,7 +98,7 @@ const TRIAL = 11;
 const WIDE_TRANSACTION = 12;
 const UPLOADED = 13;
 
-/** A command or a query of one command. */
+/** Encodes a single command, for the log or as a query. */
 export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = false): Uint8Array {
   const command = { argv, random, database, isWide };
   const writer = new ByteWriter(commandBytes(command));
@@ -105,7 +106,7 @@ export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = fal
   return writer.finish();
 }
 
-/** What `encodeCommand` gives, behind what is there. */
+/** Like `encodeCommand`, but appends to a writer. */
 export function writeCommand(writer: ByteWriter, command: Command): void {
   const { argv, random, database = 0, isWide = false, parted = [] } = command;
   if (isWide) {
@@ -116,14 +117,14 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
   for (const word of argv) writer.bytes(word);
 }
 
-/** How much that is. */
+/** Returns the encoded size of a command. */
 export function commandBytes(command: Omit<Command, 'random'>): number {
   const { argv, database = 0, isWide = false, parted = [] } = command;
   if (!isWide) return (database === 0 ? 5 : 6) + argvBytes(argv);
   return parted.reduce((sum, [, id]) => sum + 8 + id.length, 10 + argvBytes(argv));
 }
 
-/** A script that is executed although the store has no room. */
+/** Encodes a script that runs while memory or disk space is low. */
 export function encodeLacking({ argv, random, database = 0 }: Command, lack: Lack): Uint8Array {
   const writer = new ByteWriter(7 + argvBytes(argv)).u8(LACKING_COMMAND).u32(random);
   writer.u8(database).u8(LACKS.indexOf(lack));
@@ -131,7 +132,7 @@ export function encodeLacking({ argv, random, database = 0 }: Command, lack: Lac
   return writer.finish();
 }
 
-/** A query: what a script does within so many steps (`RequestExecution.trial`). */
+/** Encodes a query that runs a script with a step limit (see `RequestExecution.trial`). */
 export function encodeTrial({ argv, random, database = 0 }: Command, steps: number): Uint8Array {
   const writer = new ByteWriter(10 + argvBytes(argv)).u8(TRIAL).u32(random);
   writer.u8(database).u32(steps);
@@ -139,7 +140,7 @@ export function encodeTrial({ argv, random, database = 0 }: Command, steps: numb
   return writer.finish();
 }
 
-/** A query; null: the value is another by now. */
+/** Encodes a query for one chunk of a large value. The reply is null if the value has changed. */
 export function encodeRange({ key, database, version, offset }: Range): Uint8Array {
   const writer = new ByteWriter(22 + key.length).u8(RANGE).u32(0).u8(database);
   return writer.number(version).u32(offset).bytes(key).finish();
@@ -176,12 +177,12 @@ export function encodeTransaction(
   return writer.finish();
 }
 
-/** The request that has come in parts with that id, as if it stood here. */
+/** Encodes a reference to a request that was uploaded under this ID. */
 export function encodeUploaded(id: Uint8Array): Uint8Array {
   return new ByteWriter(9 + id.length).u8(UPLOADED).u32(0).bytes(id).finish();
 }
 
-/** A query: the versions of keys, for `Transaction.watch`. The reply is an array of integers. */
+/** Encodes a query for the versions of keys, for `WATCH`. The reply is an array of integers. */
 export function encodeVersions(keys: readonly Uint8Array[], database = 0): Uint8Array {
   const writer = new ByteWriter((database === 0 ? 5 : 6) + argvBytes(keys));
   if (database === 0) writer.u8(VERSIONS).u32(0);
@@ -191,14 +192,14 @@ export function encodeVersions(keys: readonly Uint8Array[], database = 0): Uint8
 }
 
 /**
- * A query; the reply is an array with three integers for each database that has keys: its number,
- * how many they are, and how many of them expire.
+ * Encodes a query for `INFO keyspace`. The reply has one row per non-empty database: its index, its
+ * number of keys, and the number of keys with an expiry.
  */
 export function encodeStatistics(): Uint8Array {
   return new ByteWriter(5).u8(STATISTICS).u32(0).finish();
 }
 
-/** Throws `MalformedMessage`. Words are views. */
+/** Decodes a request, with views for its arguments. Throws `MalformedMessage`. */
 export function decodeRequest(bytes: Uint8Array): Request {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();

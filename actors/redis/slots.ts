@@ -1,7 +1,7 @@
 /**
- * Which slot a key is in, and which shard a slot: Redis Cluster's CRC16 (XMODEM) modulo 16384. What
- * stands between the first braces of a key, if anything does, is hashed in the place of the key, so
- * that a client can keep keys together.
+ * Maps keys to hash slots and slots to shards. As in Redis Cluster, the slot is the key's CRC16
+ * (XMODEM) modulo 16384. If a key has a non-empty hash tag in braces, only the tag is hashed, which
+ * lets a client keep related keys together.
  */
 
 export const SLOTS = 16_384;
@@ -18,7 +18,7 @@ const CRC16 = Uint16Array.from({ length: 256 }, (_, byte) => {
 export function slotOf(key: Uint8Array): number {
   let crc = 0;
   let open = -1;
-  // In one pass: `indexOf` takes longer to begin than a usual key takes to hash.
+  // Look for the brace while hashing: calling `indexOf` costs more than hashing a typical key.
   for (let at = 0; at < key.length; at++) {
     const byte = key[at] as number;
     if (byte === OPEN_BRACE && open < 0) open = at;
@@ -28,14 +28,14 @@ export function slotOf(key: Uint8Array): number {
   return close > open + 1 ? bucketOf(key.subarray(open + 1, close)) : crc % SLOTS;
 }
 
-/** One of as many buckets as there are slots, for the key as a whole: keys of a slot spread. */
+/** Hashes the whole key, ignoring hash tags, so that keys with the same tag are spread out. */
 export function bucketOf(key: Uint8Array): number {
   let crc = 0;
   for (let at = 0; at < key.length; at++) crc = next(crc, key[at] as number);
   return crc % SLOTS;
 }
 
-/** The shard of a slot, where `shards` have equal shares. */
+/** Returns the shard of a slot. Each shard has an equal, contiguous range of slots. */
 export function shardOf(slot: number, shards: number): number {
   return Math.floor((slot * shards) / SLOTS);
 }

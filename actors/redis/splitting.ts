@@ -1,18 +1,18 @@
 /**
- * Commands on keys of several shards, or on all keys there are, of which each shard can do its
- * part: what it is asked, and one reply of theirs. Where Redis's meaning does not bear that, there
- * is no row here.
+ * Splits multi-key and whole-keyspace commands into one command per shard, and combines the
+ * replies. Commands that only make sense atomically, such as `RENAME` and `MSETNX`, cannot be
+ * split.
  */
 import { type CommandSpec, commandOf, keysOf, SESSION_WORDS } from './commands.js';
 import { BATCH_BYTES_MAX, VALUES_TOO_LONG } from './errors.js';
 import { bulkBytes, type Reply } from './reply.js';
 import type { Argv } from './request.js';
 
-/** Makes one reply of theirs, in the order of the parts; none of them is an error. */
+/** Combines the replies, given in the order of the parts. Not called if any is an error. */
 export type Join = (replies: readonly Reply[]) => Reply;
 
 export interface Split {
-  /** At most one for each shard. */
+  /** At most one part per shard. */
   readonly parts: readonly { readonly shard: number; readonly argv: Argv }[];
   readonly join: Join;
 }
@@ -20,7 +20,7 @@ export interface Split {
 const sum: Join = (replies) => replies.reduce((total: number, it) => total + Number(it), 0);
 const ok: Join = () => 'OK';
 
-/** Commands whose keys may be in several shards; `step` words belong to a key. */
+/** The commands that can be split by key. `step` is the number of arguments per key. */
 const OF_KEYS: Readonly<Record<string, { readonly step: number; readonly join: Join }>> = {
   mset: { step: 2, join: ok },
   del: { step: 1, join: sum },
@@ -37,19 +37,19 @@ const OF_ALL_KEYS: Readonly<Record<string, Join>> = {
   function: ([first = null]) => first,
 };
 
-/** It is about all keys, whatever its words are. */
+/** Returns true for a command that covers the whole keyspace. */
 export function isOfAllKeys({ name }: CommandSpec): boolean {
   return Object.hasOwn(OF_ALL_KEYS, name) || ['randomkey', 'scan', 'swapdb'].includes(name);
 }
 
-/** Whether each shard can do its part. */
+/** Returns true if the command can be split across shards. */
 export function isSplit(spec: CommandSpec | undefined): boolean {
   const name = spec?.name ?? '';
   if (name === 'mget' || name === 'randomkey') return true;
   return Object.hasOwn(OF_KEYS, name) || Object.hasOwn(OF_ALL_KEYS, name);
 }
 
-/** Undefined: the command cannot be split. `shardOf` is of a key. */
+/** Splits a multi-key command by the shard of each key. Returns undefined if it cannot be split. */
 export function splitOverKeys(argv: Argv, shardOf: (key: Uint8Array) => number): Split | undefined {
   const isOnce = commandOf(argv)?.name === 'conclave.session';
   const head = isOnce ? argv.slice(0, SESSION_WORDS) : [];
@@ -71,7 +71,7 @@ export function splitOverKeys(argv: Argv, shardOf: (key: Uint8Array) => number):
   return { parts: [...parts].map(([shard, words]) => ({ shard, argv: words })), join };
 }
 
-/** The same command to each of the shards. Undefined: one of them is no answer for all. */
+/** Repeats the command for each shard. Returns undefined if the replies cannot be combined. */
 export function splitOverAll(
   { name }: CommandSpec,
   argv: Argv,
@@ -85,7 +85,7 @@ function rowOf({ name }: CommandSpec) {
   return OF_KEYS[name] as (typeof OF_KEYS)[string];
 }
 
-/** The values in the order of the keys; shards stand in the order of their first. */
+/** Restores the key order of an `MGET`. Parts are ordered by the first key of each shard. */
 function joinOfGets(argv: Argv, shardOf: (key: Uint8Array) => number): Join {
   const shards = keysOf(argv).map(shardOf);
   const order = [...new Set(shards)];

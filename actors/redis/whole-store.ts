@@ -1,6 +1,6 @@
 /**
- * The databases of all shards as one, for commands that a group may execute on the whole store
- * (`PipelineMachine`). Each key is where its slot says, so that shards can still move alone.
+ * Presents the databases of all shards as one, for a group that owns them all (see
+ * `PipelineMachine`). Each key is still stored in its own shard, so shards can move independently.
  */
 import { commandOf, SESSION_WORDS } from './commands.js';
 import type { AloneSplit, Databases, ShardDatabases, Space } from './databases.js';
@@ -14,7 +14,7 @@ type Rest<M extends keyof Space> = Space[M] extends (key: Uint8Array, ...rest: i
   ? R
   : never;
 
-/** One database, in all shards. */
+/** One database across all shards. */
 class WholeSpace implements Space {
   readonly #shards: readonly ShardDatabases[];
   readonly #index: number;
@@ -76,7 +76,7 @@ class WholeSpace implements Space {
     for (const shard of this.#shards) yield* shard.at(this.#index).items();
   }
 
-  /** Each key has the same chance to be the first, about. */
+  /** Starts in a shard chosen in proportion to its size, so keys are about equally likely. */
   *itemsFrom(random: number): Generator<Item> {
     const count = this.#shards.length;
     let left = random % Math.max(1, this.size);
@@ -91,7 +91,7 @@ class WholeSpace implements Space {
     }
   }
 
-  /** One shard after the other; a cursor says which, and where in it. */
+  /** Scans one shard after another. The cursor encodes the shard and the position within it. */
   *scan(cursor: number): Generator<Item> {
     const count = this.#shards.length;
     const first = cursor % count;
@@ -123,7 +123,7 @@ class WholeSpace implements Space {
 export class WholeStore implements Databases {
   readonly isWhole = true;
   readonly shards: readonly ShardDatabases[];
-  /** By the number of the database. */
+  /** Cached by database index. */
   readonly #spaces: Space[] = [];
 
   constructor(shards: readonly ShardDatabases[]) {
@@ -164,8 +164,9 @@ export class WholeStore implements Databases {
   }
 
   /**
-   * As the port does where shards are in several groups: a copy of the command may have been
-   * executed in some of them then, or may come when they are.
+   * Splits a session command by shard, exactly as the Redis server does when there are several
+   * groups. Shards may move between a command and its retry, so both must deduplicate the same
+   * parts.
    */
   split(argv: Argv): AloneSplit | undefined {
     const spec = commandOf(argv.slice(SESSION_WORDS));

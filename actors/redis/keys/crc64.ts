@@ -1,6 +1,6 @@
 /**
- * The checksum of what `DUMP` gives: 64 bits, polynomial ad93d23594c935a9, bits reflected. It is
- * computed in halves of 32.
+ * The CRC-64 of `DUMP` payloads and RDB files: polynomial ad93d23594c935a9, reflected. It is
+ * computed in two 32-bit halves.
  */
 const [POLYNOMIAL_HIGH, POLYNOMIAL_LOW] = [0x95ac9329, 0xac4bc9b5];
 
@@ -22,7 +22,7 @@ for (let byte = 0; byte < 256; byte++) {
   LOW[byte] = low;
 }
 
-/** Eight bytes, the lowest first. `before` is the checksum of the bytes that precede these. */
+/** Returns 8 little-endian bytes. Pass the previous result as `before` to continue a checksum. */
 export function crc64(bytes: Uint8Array, before: Uint8Array = new Uint8Array(8)): Uint8Array {
   const start = new DataView(before.buffer, before.byteOffset);
   let [high, low] = [start.getUint32(4, true), start.getUint32(0, true)];

@@ -1,4 +1,4 @@
-/** Commands on whole databases, and on keys in two of them. */
+/** Commands on whole databases, and commands that move or copy keys between databases. */
 import { type Call, databaseIn, type Executors, isRefusal } from '../call.js';
 import type { Space } from '../databases.js';
 import {
@@ -41,7 +41,7 @@ function isNoNumber(index: number | ErrorReply): boolean {
   return index === NOT_AN_INTEGER || index === INT32_OUT_OF_RANGE;
 }
 
-/** To the same key of another database. */
+/** `MOVE`: moves a key to another database. */
 function move(call: Call): Reply {
   const index = call.database(2);
   if (isRefusal(index)) return index;
@@ -71,7 +71,7 @@ function copy(call: Call): Reply {
   }
   if (index === call.index && call.hasOneKey) return SAME_OBJECT;
   const space: Space = call.databases.at(index);
-  // First: if it has expired it is deleted, and the other one may have another place then.
+  // Look up the target first: deleting it if it has expired may relocate the source item.
   const isTaken = call.find(2, space) !== undefined;
   const item = call.find(1);
   if (item === undefined || (isTaken && !isReplacing)) return 0;

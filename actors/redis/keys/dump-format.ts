@@ -1,6 +1,6 @@
 /**
- * A value as `DUMP` gives it: as a Redis does, so that values can go from one to the other. Before
- * the string there is its type, behind it a version and a checksum.
+ * Redis's `DUMP` format, so that values can be exchanged with Redis. A dump consists of a type
+ * byte, the encoded string, the RDB version and a checksum.
  */
 import { stringOf } from '../../codec/byte-strings.js';
 import { concatenate } from '../../raft/snapshot-store.js';
@@ -22,7 +22,7 @@ export function dumpOf(value: Uint8Array): Uint8Array {
   return withFoot([Uint8Array.of(STRING), length, body]);
 }
 
-/** As `FUNCTION DUMP` gives them. */
+/** Serializes function libraries, for `FUNCTION DUMP`. */
 export function dumpOfLibraries(sources: readonly Uint8Array[]): Uint8Array {
   return withFoot(
     sources.flatMap((it) => [Uint8Array.of(LIBRARY), lengthBytes(it.byteLength), it]),
@@ -37,7 +37,7 @@ function withFoot(parts: readonly Uint8Array[]): Uint8Array {
   return dump;
 }
 
-/** Small integers are stored as such. */
+/** Returns the compact encoding of a value that is a 32-bit integer, or else undefined. */
 function integerOf(value: Uint8Array): Uint8Array | undefined {
   if (value.byteLength > 11) return undefined;
   const text = stringOf(value);
@@ -61,15 +61,15 @@ export function lengthBytes(length: number): Uint8Array {
  */
 export type DumpFailure = 'damaged' | 'bad' | 'tooLong';
 
-/** The string in a dump, if it has at most `maxBytes`. */
+/** Extracts the string from a dump. Fails if it is longer than `maxBytes`. */
 export function valueIn(dump: Uint8Array, maxBytes: number): Uint8Array | DumpFailure {
   const body = bodyOf(dump);
   if (body === undefined) return 'damaged';
-  // Redis does not look at what stands behind the string either.
+  // Like Redis, ignore any bytes after the string.
   return new StringReader(body).read(STRING, maxBytes) ?? 'bad';
 }
 
-/** The sources of the libraries in a dump, if they have at most `maxBytes` together. */
+/** Extracts the library sources from a dump. Fails if their total size exceeds `maxBytes`. */
 export function librariesIn(
   dump: Uint8Array,
   maxBytes: number,
@@ -132,7 +132,7 @@ class StringReader {
     return this.#at >= this.#bytes.byteLength;
   }
 
-  /** Undefined: it is malformed, or of another type. */
+  /** Reads a typed string. Returns undefined if it is malformed or has another type. */
   read(type: number, maxBytes: number): Uint8Array | 'tooLong' | undefined {
     if (this.#bytes[this.#at++] !== type) return undefined;
     if (this.#bytes[this.#at] !== COMPRESSED) {
@@ -190,7 +190,7 @@ class StringReader {
   }
 }
 
-/** The longest string that Redis has. */
+/** Redis's maximum string length. */
 const REDIS_BYTES_MAX = 512 * 1024 * 1024;
 
 /**

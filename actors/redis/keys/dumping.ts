@@ -1,4 +1,4 @@
-/** Values that leave the store as bytes (`DUMP`), and come back. */
+/** `DUMP` and `RESTORE`. */
 import { type Call, type Executors, isRefusal } from '../call.js';
 import {
   BAD_DUMP,
@@ -23,7 +23,7 @@ interface Options {
   readonly isAbsolute: boolean;
 }
 
-/** How long ago or how often a key was used says nothing here. */
+/** `IDLETIME` and `FREQ` are validated but ignored, because keys are never evicted. */
 function optionsOf(call: Call): Options | ErrorReply {
   let [isReplacing, isAbsolute] = [false, false];
   let usage: string | undefined;

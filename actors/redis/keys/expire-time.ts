@@ -1,4 +1,4 @@
-/** The times at which keys expire, as commands give them: in seconds or not, from now on or not. */
+/** Converts expiry arguments, which are in seconds or milliseconds, and relative or absolute. */
 import { type Call, isRefusal } from '../call.js';
 import { invalidExpireTime } from '../errors.js';
 import { addIntegers, INT64_MAX, type Integer, isInt64 } from '../integers.js';
@@ -6,7 +6,7 @@ import type { ErrorReply } from '../reply.js';
 
 export interface TimeUnit {
   readonly isSeconds: boolean;
-  /** From the time of the command on; otherwise since 1970. */
+  /** True if the time counts from now, false if it is a Unix time. */
   readonly isRelative: boolean;
 }
 
@@ -17,7 +17,7 @@ export const UNITS = {
   pxat: { isSeconds: false, isRelative: false },
 } as const satisfies Record<string, TimeUnit>;
 
-/** The time in SET and GETEX, which must be positive. In milliseconds of the log's time. */
+/** Parses the expiry of `SET` or `GETEX`, which must be positive. Returns log time in ms. */
 export function futureTime(
   call: Call,
   at: number,
@@ -32,9 +32,9 @@ export function futureTime(
 }
 
 /**
- * The time in EXPIRE and its like, in Unix milliseconds; undefined: it has more than 64 bits. It
- * must have 64 in milliseconds before anything is added to it: a sum may be back among them, and
- * mean a time that nobody gave.
+ * Converts an expiry argument to Unix milliseconds, or returns undefined on 64-bit overflow. The
+ * conversion to milliseconds is checked before the addition, which could otherwise hide an
+ * overflow.
  */
 export function timeOf(given: Integer, unit: TimeUnit, unixMs: number): Integer | undefined {
   const base = unit.isRelative ? unixMs : 0;
@@ -47,8 +47,8 @@ export function timeOf(given: Integer, unit: TimeUnit, unixMs: number): Integer 
 }
 
 /**
- * As replies have it: what is kept as a double is an integer of 64 bits again. Beyond 2^53 it is
- * off by half a second at most.
+ * Converts a stored expiry time, which is a double, to a 64-bit integer. Above 2^53 the error is at
+ * most half a second.
  */
 export function exactTime(expiresMs: number): Integer {
   if (Number.isSafeInteger(expiresMs)) return expiresMs;

@@ -1,4 +1,4 @@
-/** Commands on the time at which a key expires. */
+/** Commands that set or read the expiry time of a key. */
 import { type Call, type Executors, isRefusal } from '../call.js';
 import { GT_AND_LT, invalidExpireTime, NX_AND_OTHERS, unknownOption } from '../errors.js';
 import { addIntegers, type Integer, smallest } from '../integers.js';
@@ -39,7 +39,7 @@ function conditionsOf(call: Call): ReadonlySet<string> | ErrorReply {
   return conditions.has('gt') && conditions.has('lt') ? GT_AND_LT : conditions;
 }
 
-/** A key that does not expire does so later than at any time. */
+/** Checks `NX`, `XX`, `GT` and `LT`. A key without an expiry has an infinite expiry time. */
 function isMet(conditions: ReadonlySet<string>, atMs: number, beforeMs: number): boolean {
   if (conditions.has('nx') && beforeMs !== NEVER) return false;
   if (conditions.has('xx') && beforeMs === NEVER) return false;
@@ -55,7 +55,7 @@ function persist(call: Call): Reply {
   return 1;
 }
 
-/** Rounded. */
+/** Converts milliseconds to seconds, rounding to the nearest. */
 function secondsOf(millis: Integer): Integer {
   if (typeof millis === 'number') return Math.floor((millis + 500) / 1000);
   return smallest((millis + 500n) / 1000n);

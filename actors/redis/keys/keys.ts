@@ -1,4 +1,4 @@
-/** Commands on keys, whatever they hold: all of them hold strings. */
+/** Generic key commands, such as `DEL`, `EXISTS` and `RENAME`. */
 import type { Call, Executors } from '../call.js';
 import { NO_SUCH_KEY } from '../errors.js';
 import { EVENT } from '../key-events.js';
@@ -17,7 +17,7 @@ function del(call: Call): Reply {
   return count;
 }
 
-/** A key that is named twice counts twice. */
+/** A key that is given twice is counted twice. */
 function exists(call: Call): Reply {
   let count = 0;
   for (let at = 1; at < call.argv.length; at++) if (call.find(at) !== undefined) count++;
@@ -32,7 +32,7 @@ function rename(call: Call): Reply {
 }
 
 function renameNx(call: Call): Reply {
-  // First: if it has expired it is deleted, and the other one may have another place then.
+  // Look up the target first: deleting it if it has expired may relocate the source item.
   const isTaken = call.find(2) !== undefined;
   const item = call.find(1);
   if (item === undefined) return NO_SUCH_KEY;
@@ -48,7 +48,7 @@ function move(call: Call, item: Item): void {
   call.tell(EVENT.generic, 'rename_to', 2);
 }
 
-/** In Redis what was there is deleted first, and so the key is always told to be new. */
+/** Copies an item to the key in argument 2. As in Redis, an overwrite also emits `new`. */
 export function replace(call: Call, item: Item, index = call.index): void {
   const space = call.databases.at(index);
   if (space.get(call.word(2)) !== undefined) call.tell(EVENT.new, 'new', 2, index);

@@ -1,4 +1,4 @@
-/** Commands that look for keys. */
+/** Commands that enumerate keys: `KEYS`, `SCAN`, `RANDOMKEY` and the slot queries of `CLUSTER`. */
 import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import { type Call, type Executors, isRefusal } from '../call.js';
 import { INVALID_CURSOR, INVALID_SLOT, INVALID_SLOT_OR_COUNT, SYNTAX_ERROR } from '../errors.js';
@@ -7,7 +7,7 @@ import { type Item, TYPE_NAMES } from '../keyspace/item.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import { SLOTS, slotOf } from '../slots.js';
 
-/** Keys that SCAN looks at without a COUNT, and at most. */
+/** The default and the maximum number of keys that one `SCAN` call examines. */
 const SCAN_COUNT = 10;
 const SCAN_COUNT_MAX = 10_000;
 
@@ -39,8 +39,9 @@ interface Scan {
 }
 
 /**
- * The cursor is the birth of the last key that was looked at: a key that is there from the first
- * call to the last keeps its birth, and so is found; one that comes later is younger, and is not.
+ * The cursor is the creation number of the last key examined, and the scan runs from newest to
+ * oldest. A key that exists for the whole scan keeps its number and is always returned. Keys
+ * created during the scan have higher numbers and are skipped.
  */
 function scan(call: Call): Reply {
   const cursor = cursorOf(call.word(1));
@@ -63,7 +64,7 @@ function isScanned({ key, type: own }: Item, { pattern, type }: Scan): boolean {
   return type === undefined || type === TYPE_NAMES[own];
 }
 
-/** As C's strtoul reads it. */
+/** Parses a cursor as C's `strtoul` does. */
 function cursorOf(word: Uint8Array): number | undefined {
   const [text = ''] = stringOf(word.subarray(0, 32)).split('\0');
   if (!/^(?:[+-]?\d+)?$/.test(text)) return undefined;
@@ -91,7 +92,7 @@ function scanOptions(call: Call): Scan | ErrorReply {
   return scan;
 }
 
-/** What CLUSTER asks about keys. */
+/** `CLUSTER COUNTKEYSINSLOT` and `CLUSTER GETKEYSINSLOT`. */
 function cluster(call: Call): Reply {
   const verb = stringOf(call.word(1).subarray(0, 32)).toLowerCase();
   if (verb === 'countkeysinslot' && call.argv.length === 3) {
@@ -108,7 +109,7 @@ function cluster(call: Call): Reply {
   return keysInSlot(call, Number(slot)).slice(0, Number(count));
 }
 
-/** Looks at all keys: a slot is asked for when slots move, which is seldom. */
+/** Scans all keys. These queries are too rare to justify an index by slot. */
 function keysInSlot(call: Call, slot: number): Reply[] {
   return found(call, call.space.items(), ({ key }) => slotOf(key) === slot);
 }

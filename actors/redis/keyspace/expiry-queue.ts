@@ -1,23 +1,23 @@
 /**
- * Which keys expire next: a binary heap in typed arrays. An item whose time was changed, or that
- * stands elsewhere now, leaves its old entry behind; such entries are passed over, and cleared away
- * when they are most of it.
+ * Orders keys by expiry time, as a binary heap in typed arrays. When an item's expiry changes or
+ * the item moves, its old entry stays in the heap. Such stale entries are skipped, and are purged
+ * once they outnumber the valid ones.
  */
 import { type Item, NEVER } from './item.js';
 import type { ItemTable } from './item-table.js';
 
-/** Old entries are cleared away when there are more of them than this, and than others. */
+/** Stale entries are purged when they outnumber the valid ones by more than this. */
 const STALE_MIN = 1024;
 const ENTRIES_FIRST = 16;
 
 export class ExpiryQueue {
   readonly #table: Pick<ItemTable, 'at'>;
-  /** By time, and equal times by birth, so that every replica deletes the same keys first. */
+  /** Ordered by time and then by creation number, so all replicas delete keys in the same order. */
   #times = new Float64Array(0);
   #births = new Float64Array(0);
   #places = new Uint32Array(0);
   #length = 0;
-  /** How many items expire. */
+  /** The number of items that have an expiry time. */
   #size = 0;
 
   constructor(table: Pick<ItemTable, 'at'>) {
@@ -28,7 +28,7 @@ export class ExpiryQueue {
     return this.#size;
   }
 
-  /** The item expires at another time than `beforeMs` now (`NEVER`: not at all). */
+  /** Records that the item's expiry time has changed from `beforeMs`, which may be `NEVER`. */
   changed(item: Item, beforeMs: number): void {
     const { expiresMs } = item;
     if (expiresMs === beforeMs) return;
@@ -38,14 +38,14 @@ export class ExpiryQueue {
     this.#clearStale();
   }
 
-  /** The item has another place. */
+  /** Records that the item has moved to another place. */
   moved({ expiresMs, birth, place }: Item): void {
     if (expiresMs === NEVER) return;
     this.#push(expiresMs, birth, place);
     this.#clearStale();
   }
 
-  /** The item is about to be deleted. */
+  /** Records that the item is about to be deleted. */
   removed({ isTimed }: Item): void {
     if (isTimed) this.#size--;
   }
@@ -58,7 +58,7 @@ export class ExpiryQueue {
     this.#size = 0;
   }
 
-  /** The item that expires next. */
+  /** Returns the item that expires first. */
   next(): Item | undefined {
     while (this.#length > 0) {
       const item = this.#itemOf(0);
@@ -68,7 +68,7 @@ export class ExpiryQueue {
     return undefined;
   }
 
-  /** How many items' last time is before `nowMs`. */
+  /** Counts the items whose expiry time is before `nowMs`. */
   countBefore(nowMs: number): number {
     const births = new Set<number>();
     const ahead = [0];
@@ -80,7 +80,7 @@ export class ExpiryQueue {
     return births.size;
   }
 
-  /** The item of an entry, if it still expires then. */
+  /** Returns the item of a heap entry, or undefined if the entry is stale. */
   #itemOf(at: number): Item | undefined {
     const item = this.#table.at(this.#places[at] as number, this.#births[at] as number);
     return item?.expiresMs === this.#times[at] ? item : undefined;
@@ -98,14 +98,14 @@ export class ExpiryQueue {
     this.#put(at, time, birth, place);
   }
 
-  /** Removes the first entry. */
+  /** Removes the root of the heap. */
   #pop(): void {
     this.#length--;
     const last = this.#length;
     if (last > 0) this.#sink(0, last);
   }
 
-  /** Puts the entry that stands at `from` in at `at`, or below it. */
+  /** Sifts the entry at `from` down from position `top`. */
   #sink(top: number, from: number): void {
     const time = this.#times[from] as number;
     const birth = this.#births[from] as number;
@@ -122,7 +122,7 @@ export class ExpiryQueue {
     this.#put(at, time, birth, place);
   }
 
-  /** Keeps what is still true, and makes a heap of it from below. */
+  /** If there are too many stale entries, removes them and rebuilds the heap. */
   #clearStale(): void {
     if (this.#length <= 2 * this.#size + STALE_MIN) return;
     let kept = 0;

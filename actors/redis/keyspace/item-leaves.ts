@@ -1,34 +1,37 @@
 /**
- * Where the records of items are, in the order of their births: leaves with some hundred places
- * each. A deleted item leaves a hole; a leaf that has mostly holes closes them, and an empty one is
- * let go.
+ * The addresses of all records in creation order, stored in leaves of up to 512 slots. An item's
+ * "place" identifies its leaf and slot. Deleting an item leaves a hole. A leaf that consists mostly
+ * of holes is compacted, and an empty leaf is freed.
  *
- * A walk sees all as it was when it began. A leaf that is about to change is copied for the walks
- * that have not come to it yet, and the records that they need are left as they are.
+ * A walk is a point-in-time iteration, used for snapshots. Leaves are copy-on-write: before a leaf
+ * changes, its old contents are saved for every walk that has not passed it yet, and the records
+ * that those walks need are not overwritten.
  */
 import { NOTHING } from './slabs.js';
 
-/** Places in a leaf. A place in the table is the leaf's id times this, and the offset in it. */
+/** A place is `leaf id × PLACES + slot offset`. */
 const PLACE_BITS = 9;
 const PLACES = 2 ** PLACE_BITS;
 const OFFSET = PLACES - 1;
 const PLACES_FIRST = 8;
-/** A leaf closes its holes when it has so many times more places than items. */
+/** A leaf is compacted when it has more than this many slots per item. */
 const PLACES_PER_ITEM_MAX = 4;
 
 interface Leaf {
   readonly id: number;
-  /** Births are counted from here. */
+  /** The creation number of the leaf's first item. The per-slot numbers are relative to it. */
   readonly first: number;
   births: Uint32Array;
-  /** Where the records are; `NOTHING` is a hole. */
+  /** The address of each slot's record. `NOTHING` marks a hole. */
   addresses: Float64Array;
-  /** Places that are taken, holes among them. */
+  /** The number of slots in use, including holes. `count` excludes them. */
   size: number;
   count: number;
-  /** The walks that have been begun when it was copied last. */
+  /** The era in which the leaf was created or last copied. Each walk starts a new era. */
   era: number;
-  /** Not 0: the record was written since, so that no walk has it. */
+  /**
+   * Non-zero for slots whose record was written after the last copy, so no earlier walk needs it.
+   */
   fresh: Uint8Array | undefined;
 }
 
@@ -37,16 +40,16 @@ type Kept = Pick<Leaf, 'births' | 'addresses' | 'size'>;
 export interface Walk {
   readonly leaves: readonly Leaf[];
   readonly era: number;
-  /** Leaves that begin before that are behind it. */
+  /** The walk has passed all leaves that start below this creation number. */
   from: number;
-  /** What was born later is not for it. */
+  /** The highest creation number that the walk includes. */
   readonly to: number;
-  /** Leaves that have changed since, as they were. */
+  /** The original contents of the leaves that have changed since the walk began. */
   readonly kept: Map<Leaf, Kept>;
 }
 
 export class Leaves {
-  /** By births. */
+  /** The leaves in creation order. */
   readonly #inOrder: Leaf[] = [];
   readonly #byId: (Leaf | undefined)[] = [];
   readonly #freeIds: number[] = [];
@@ -66,7 +69,7 @@ export class Leaves {
     return first + (births[place & OFFSET] as number);
   }
 
-  /** `birth` is above all others. Returns the place. */
+  /** Appends an item, whose creation number must be the highest so far. Returns its place. */
   add(address: number, birth: number): number {
     let leaf = this.#inOrder.at(-1);
     const isFull = leaf === undefined || leaf.size === PLACES || birth - leaf.first >= 2 ** 32;
@@ -80,7 +83,7 @@ export class Leaves {
     return leaf.id * PLACES + offset;
   }
 
-  /** Whether no walk needs the record at that place. */
+  /** Returns true if no walk needs the record at this place, so it may be overwritten. */
   isOpen(place: number): boolean {
     if (this.#walks.length === 0) return true;
     const leaf = this.#leafOf(place);
@@ -90,7 +93,7 @@ export class Leaves {
     });
   }
 
-  /** The record has been written anew. */
+  /** Points a place at a newly written record. */
   set(place: number, address: number): void {
     const leaf = this.#leafOf(place);
     this.#keep(leaf);
@@ -98,7 +101,7 @@ export class Leaves {
     if (leaf.fresh !== undefined) leaf.fresh[place & OFFSET] = 1;
   }
 
-  /** `moved` hears of the items that have another place then. */
+  /** Deletes an item. If the leaf is compacted, calls `moved` for each item whose place changes. */
   delete(place: number, moved: (from: number, to: number) => void): void {
     const leaf = this.#leafOf(place);
     this.#keep(leaf);
@@ -108,7 +111,7 @@ export class Leaves {
     else if (leaf.size > PLACES_PER_ITEM_MAX * leaf.count) this.#closeHoles(leaf, moved);
   }
 
-  /** Places of items that are there, of births from `from` on and below `end`, the oldest first. */
+  /** Yields the places of the items with creation numbers in [`from`, `end`), oldest first. */
   *places(from = 0, end = Number.POSITIVE_INFINITY): Generator<number> {
     for (let at = this.#indexOf(from); at < this.#inOrder.length; at++) {
       const { id, first, births, addresses, size } = this.#inOrder[at] as Leaf;
@@ -119,7 +122,7 @@ export class Leaves {
     }
   }
 
-  /** Places of items that are there, of births below `end`, the youngest first. */
+  /** Yields the places of the items with creation numbers below `end`, newest first. */
   *placesBefore(end: number): Generator<number> {
     for (let at = this.#indexOf(end); at >= 0; at--) {
       const leaf = this.#inOrder[at];
@@ -137,7 +140,7 @@ export class Leaves {
     return walk;
   }
 
-  /** What there was when the walk began. */
+  /** Yields the items as they were when the walk began. */
   *walked(walk: Walk): Generator<readonly [address: number, birth: number]> {
     for (const leaf of walk.leaves) {
       walk.from = leaf.first;
@@ -183,7 +186,7 @@ export class Leaves {
     this.#freeIds.push(leaf.id);
   }
 
-  /** The leaf is about to change. */
+  /** Called before a leaf changes. Saves its contents for the walks that still need them. */
   #keep(leaf: Leaf): void {
     let isNeeded = false;
     for (const walk of this.#walks) {
@@ -214,7 +217,7 @@ export class Leaves {
     for (const [from, to] of places) moved(from, to);
   }
 
-  /** In `#inOrder`: the last leaf that begins with that birth or an older one, or the first. */
+  /** Returns the index of the last leaf that starts at or before this creation number, or 0. */
   #indexOf(birth: number): number {
     let low = 0;
     let high = this.#inOrder.length;
@@ -227,12 +230,12 @@ export class Leaves {
   }
 }
 
-/** Whether the walk is not past that leaf. */
+/** Returns true if the walk has yet to finish this leaf. */
 function isAhead({ from, to }: Walk, { first }: Leaf): boolean {
   return first >= from && first <= to;
 }
 
-/** The first place of that birth or a younger one; it may be a hole. */
+/** Returns the first slot with this creation number or a higher one. It may be a hole. */
 function offsetOf({ first, births, size }: Leaf, birth: number): number {
   let low = 0;
   let high = size;

@@ -1,12 +1,11 @@
 /**
- * The keys of a keyspace and what they hold: records in slabs (`item.ts`, `slabs.ts`), found by the
- * hash of a key (`key-index.ts`), and in the order in which the keys came to be there
- * (`item-leaves.ts`). That order is the same on every replica and in every copy, and each item has
- * a number in it, its birth. A cursor of SCAN is such a number.
+ * The keys and values of a keyspace. Records are stored in slabs (`item.ts`, `slabs.ts`), and are
+ * indexed by key hash (`key-index.ts`) and by creation order (`item-leaves.ts`). Each new key gets
+ * the next creation number, which is the same on every replica and in every snapshot. A `SCAN`
+ * cursor is a creation number.
  *
- * An item is changed where it stands, so that a write costs no more than its bytes; but not while a
- * walk needs it as it was. However large the table is, no call takes long: nothing in it is moved
- * as a whole.
+ * Items are updated in place, unless a snapshot still needs the old record. No operation copies or
+ * rehashes the whole table, so latency stays low at any size.
  */
 import { type ClosingIterator, closing } from '../../rsm/closing.js';
 import { Item, type ItemState, NEVER, STRING, unitsOf } from './item.js';
@@ -20,11 +19,11 @@ export interface ItemTableOptions {
   /** See `key-hash.ts`. */
   readonly hashSeed?: HashSeed | undefined;
   readonly warm?: WarmMemory | undefined;
-  /** Hears that an item has another place. */
+  /** Called when an item moves to another place. */
   readonly moved?: (item: Item) => void;
 }
 
-/** A large value that grows gets so much more room, as a share: an append then costs its bytes. */
+/** A growing large value gets this fraction of extra capacity, so appends are amortized. */
 const SPARE_SHARE = 1 / 2;
 
 export class ItemTable {
@@ -52,7 +51,7 @@ export class ItemTable {
     return this.#lastBirth;
   }
 
-  /** What the records take, with gaps and what is free. */
+  /** The total size of all slabs, including gaps and unused space. */
   get memoryBytes(): number {
     return this.#slabs.sizeBytes;
   }
@@ -67,13 +66,13 @@ export class ItemTable {
     return undefined;
   }
 
-  /** The item at a place, if it is the one of that birth. */
+  /** Returns the item at a place, if it still has this creation number. */
   at(place: number, birth: number): Item | undefined {
     const isThere = this.#leaves.addressAt(place) !== NOTHING;
     return isThere && this.#leaves.birthAt(place) === birth ? this.#itemAt(place) : undefined;
   }
 
-  /** An item for a key that is not there; its value is yet to be written. */
+  /** Adds an item for a key that does not exist. The caller must then write its value. */
   add(key: Uint8Array, state: ItemState, birth = this.#lastBirth + 1): Item {
     const address = this.#slabs.allocate(unitsOf(key.length, state));
     const place = this.#leaves.add(address, birth);
@@ -86,7 +85,7 @@ export class ItemTable {
     return item;
   }
 
-  /** The first `kept` bytes of the value stay; what is behind them is yet to be written. */
+  /** Updates an item and keeps the first `kept` bytes of its value. The caller writes the rest. */
   change(item: Item, state: ItemState, kept: number): void {
     const { place, type, keyLength, roomUnits } = item;
     const units = unitsOf(keyLength, state);
@@ -108,7 +107,7 @@ export class ItemTable {
     this.#leaves.set(place, address);
   }
 
-  /** Other items may have another place then: what is held of them is to be asked for again. */
+  /** Deletes an item. Other items may move, so the caller must look them up again. */
   delete({ place, key, roomUnits }: Item): void {
     this.#index.remove(this.#hashOf(key), place);
     this.#letGo(place, roomUnits, this.#leaves.isOpen(place));
@@ -120,17 +119,17 @@ export class ItemTable {
     });
   }
 
-  /** The next birth comes after that one, and after all that there are. */
+  /** Ensures that future creation numbers are higher than this one. */
   bearAfter(birth: number): void {
     this.#lastBirth = Math.max(this.#lastBirth, birth);
   }
 
-  /** The table is empty, and births begin with 1. */
+  /** Restarts creation numbers at 1. The table must be empty. */
   bearAnew(): void {
     this.#lastBirth = 0;
   }
 
-  /** Births go on from where they were. Walks that are under way go on with what was there. */
+  /** Removes all items. Creation numbers continue, and running walks keep their view. */
   clear(): void {
     this.#slabs = new Slabs(this.#warm);
     this.#leaves = new Leaves();
@@ -138,7 +137,7 @@ export class ItemTable {
     this.#size = 0;
   }
 
-  /** Closes gaps in the memory, if there are many: those of one slab, which does not take long. */
+  /** If there are many gaps, compacts one slab. This bounds the time that a call takes. */
   tidy(): void {
     const slabs = this.#slabs;
     const slab = slabs.worst(this.#leaves.isWalked);
@@ -154,8 +153,7 @@ export class ItemTable {
   }
 
   /**
-   * All items as they are now, whenever they are asked for. Must be walked to its end, or given up
-   * by `return()`.
+   * Returns a point-in-time iterator over all items. The caller must exhaust it or call `return()`.
    */
   freeze(): ClosingIterator<Item> {
     const [leaves, slabs] = [this.#leaves, this.#slabs];
@@ -167,22 +165,22 @@ export class ItemTable {
     });
   }
 
-  /** Items as they stand; not to be changed meanwhile. */
+  /** Yields all items, oldest first. The table must not change during the iteration. */
   *items(): Generator<Item> {
     for (const place of this.#leaves.places()) yield this.#itemAt(place);
   }
 
   /**
-   * Items of a smaller birth, the youngest first: what comes to be there later is not among them,
-   * so that a scan ends.
+   * Yields the items with a lower creation number, newest first. New keys are never included, so a
+   * scan always terminates.
    */
   *before(birth: number): Generator<Item> {
     for (const place of this.#leaves.placesBefore(birth)) yield this.#itemAt(place);
   }
 
   /**
-   * All items once, from one that `random` (below 2^32) chooses. By its birth: where an item stands
-   * depends on what was deleted since this replica began.
+   * Yields every item once, starting at one selected by `random`, an unsigned 32-bit integer. The
+   * selection uses creation numbers, because places differ between replicas.
    */
   *from(random: number): Generator<Item> {
     const first = 1 + (random % Math.max(1, this.#lastBirth));
@@ -200,7 +198,7 @@ export class ItemTable {
     return new Item(place, birth, this.#slabs.slabOf(address), unitAt(address));
   }
 
-  /** Where the key has its record at that address; nowhere if that is an old one. */
+  /** Returns the place that points to this address, or `NOWHERE` if the record is obsolete. */
   #placeOf(key: Uint8Array, address: number): number {
     const index = this.#index;
     let place = index.first(this.#hashOf(key));
@@ -208,7 +206,7 @@ export class ItemTable {
     return place;
   }
 
-  /** The record at that place is not needed any more, but by walks that have it. */
+  /** Releases the record at a place. If a walk still needs it, freeing is deferred. */
   #letGo(place: number, units: number, isOpen: boolean): void {
     const address = this.#leaves.addressAt(place);
     if (isOpen) this.#slabs.free(address, units);

@@ -1,18 +1,19 @@
 /**
- * An item of a keyspace, a key with all that it has, as a record in a slab:
+ * An item is a key with its value and metadata, stored as one record in a slab. The layout, with
+ * sizes in bytes:
  *
- *     value length 4 · key length, type and a flag 4 · version 8 · [time of expiry 8] · key · value
+ *     value length 4 · key length, type, flag 4 · version 8 · [expiry time 8] · key · value
  */
 import { type Slab, UNIT_BYTES, UNIT_WORDS } from './slabs.js';
 
-/** What the value is. */
+/** The type code of a string value. */
 export const STRING = 0;
-/** As the command `TYPE` has them. */
+/** The names that `TYPE` returns, by type code. */
 export const TYPE_NAMES = ['string'] as const;
 
 export const NEVER = Number.POSITIVE_INFINITY;
 
-/** Where the fields are, in words. */
+/** The offsets of the fields, in 32-bit words. */
 const VALUE_LENGTH = 0;
 const KEY_LENGTH = 1;
 const VERSION = 2;
@@ -20,43 +21,43 @@ const TIME = 4;
 const HEAD_BYTES = 16;
 const TIMED_HEAD_BYTES = 24;
 
-/** What shares a word with the key's length. */
+/** The bit fields of the word that holds the key length. */
 const KEY_LENGTH_MASK = 0xf_ffff;
 const IS_TIMED = 0x10_0000;
 const TYPE_SHIFT = 24;
 
 const WORD = 2 ** 32;
-/** For one time on its way: any number has its place in two words. */
+/** A scratch buffer that converts between a double and two 32-bit words. */
 const NUMBER = new Float64Array(1);
 const NUMBER_WORDS = new Uint32Array(NUMBER.buffer);
 
-/** What changes of an item, beside the bytes of its value. */
+/** The mutable metadata of an item. */
 export interface ItemState {
-  /** Grows with every change; see `Keyspace`. */
+  /** Increases with every change; see `Keyspace`. */
   readonly version: number;
-  /** The last Unix time in milliseconds at which it is there; `NEVER`: it does not expire. */
+  /** The last millisecond of log time in which the key exists, or `NEVER`. */
   readonly expiresMs: number;
-  /** The value's length. */
+  /** The length of the value in bytes. */
   readonly length: number;
 }
 
-/** How many units of a slab it takes. */
+/** Returns the size of a record in slab units. */
 export function unitsOf(keyLength: number, { length, expiresMs }: ItemState): number {
   const headBytes = expiresMs === NEVER ? HEAD_BYTES : TIMED_HEAD_BYTES;
   return Math.ceil((headBytes + keyLength + length) / UNIT_BYTES);
 }
 
 /**
- * What is read of an item. It is made for whoever asks, and soon forgotten; the keyspace has the
- * record alone. It holds until another one has changed the item, or the keyspace is tidied up.
+ * A short-lived accessor for a record. The keyspace stores only records, not `Item` objects. An
+ * accessor becomes invalid when another one changes the item, or when the keyspace is compacted.
  */
 export class Item implements ItemState {
-  /** Where the table has it. */
+  /** The item's position in the table; see `item-leaves.ts`. */
   readonly place: number;
-  /** Grows with every new key of the keyspace. */
+  /** The creation number. Each new key of the keyspace gets a higher one. */
   readonly birth: number;
   #slab: Slab;
-  /** The record's first word. */
+  /** The index of the record's first word in the slab. */
   #at: number;
 
   constructor(place: number, birth: number, slab: Slab, unit: number) {
@@ -66,13 +67,13 @@ export class Item implements ItemState {
     this.#at = unit * UNIT_WORDS;
   }
 
-  /** It stands there now. */
+  /** Points this accessor at the item's new record. */
   point(slab: Slab, unit: number): void {
     this.#slab = slab;
     this.#at = unit * UNIT_WORDS;
   }
 
-  /** A view, for as long as nothing is changed. */
+  /** A view of the key, valid until the keyspace changes. */
   get key(): Uint8Array {
     const start = this.#keyStart();
     return this.#slab.bytes.subarray(start, start + this.keyLength);
@@ -86,7 +87,7 @@ export class Item implements ItemState {
     return this.#word(KEY_LENGTH) >>> TYPE_SHIFT;
   }
 
-  /** A view, for as long as nothing is changed. */
+  /** A view of the value, valid until the keyspace changes. */
   get value(): Uint8Array {
     const start = this.#keyStart() + this.keyLength;
     return this.#slab.bytes.subarray(start, start + this.length);
@@ -111,12 +112,12 @@ export class Item implements ItemState {
     return NUMBER[0] as number;
   }
 
-  /** What the record may take of its slab, in units. */
+  /** The capacity of the record, in slab units. */
   get roomUnits(): number {
     return this.isLarge ? this.#slab.used : unitsOf(this.keyLength, this);
   }
 
-  /** It has a slab for itself. */
+  /** True if the record has a dedicated slab. */
   get isLarge(): boolean {
     return this.#slab.isOwn;
   }
@@ -130,17 +131,17 @@ export class Item implements ItemState {
     return true;
   }
 
-  /** As `key.set`, without the view, which would cost more than the copy. */
+  /** Writes the key without creating a view, which would cost more than the copy. */
   setKey(key: Uint8Array): void {
     this.#slab.bytes.set(key, this.#keyStart());
   }
 
-  /** Likewise; no more than `length` bytes. */
+  /** Writes the value, which must not be longer than `length`. */
   setValue(value: Uint8Array): void {
     this.#slab.bytes.set(value, this.#keyStart() + this.keyLength);
   }
 
-  /** All but key and value. */
+  /** Writes the header: all fields except the key and the value. */
   write(type: number, keyLength: number, { version, expiresMs, length }: ItemState): void {
     const { words } = this.#slab;
     const at = this.#at;

@@ -1,15 +1,15 @@
 /**
- * HalfSipHash-1-3: a hash of a key that nobody can foresee who does not know the seed, so that no
- * client can choose keys that all fall on one place. (Aumasson, Bernstein, "SipHash: a fast
- * short-input PRF", 2012; the half is their variant for 32 bits.)
+ * HalfSipHash-1-3, a keyed hash. Clients do not know the seed, so they cannot choose keys that
+ * collide (hash flooding). See Aumasson and Bernstein, "SipHash: a fast short-input PRF", 2012;
+ * HalfSipHash is the 32-bit variant.
  */
 
-/** Two integers of 32 bits. No answer depends on them: each replica may have its own. */
+/** Two 32-bit integers. No reply depends on the seed, so each replica may have its own. */
 export type HashSeed = readonly [number, number];
 
 const FINAL_ROUNDS = 3;
 
-/** An integer of 32 bits, with its sign. */
+/** Returns a signed 32-bit hash. */
 export function hashOf(key: Uint8Array, [low, high]: HashSeed): number {
   const wordCount = (key.length >>> 2) + 1;
   let v0 = low | 0;
@@ -35,7 +35,7 @@ export function hashOf(key: Uint8Array, [low, high]: HashSeed): number {
   return v1 ^ v3;
 }
 
-/** Four bytes; the last word has the rest of them, and the length. */
+/** Returns the nth little-endian word. The last holds the remaining bytes and the key length. */
 function wordOf(key: Uint8Array, number: number): number {
   const at = 4 * number;
   const left = key.length - at;

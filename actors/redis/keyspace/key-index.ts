@@ -1,23 +1,23 @@
 /**
- * Where the key of a hash is: a hash table in typed arrays, twelve bytes a key or so. It grows and
- * shrinks in small steps: many tables hold a part each, and one after the other is split in two, or
- * joined with the one that it was split from (linear hashing). No call takes a millisecond.
+ * A hash index from key hashes to places, stored in typed arrays at about 12 bytes per key. It uses
+ * linear hashing: the index consists of many small partitions, and grows or shrinks by splitting or
+ * merging one at a time. No operation rehashes the whole index.
  *
- * It knows hashes and places. Whose key it is that stands at a place, its user must look.
+ * The index does not store keys. The caller must compare the key at each candidate place.
  */
 
-/** Places in `first` and `next`: there is no further one. */
+/** Returned by `first` and `next` when there are no more candidates. */
 export const NOWHERE = -1;
 
-/** One table: open addressing, linear probing. */
+/** One partition: a hash table with open addressing and linear probing. */
 interface Part {
   /**
-   * Two words a slot: the hash, and the place plus `PLACE_MIN`, or `EMPTY`, or `DELETED`. With the
-   * whole hash a part is made anew without a look at its keys, which lie all over the memory.
+   * Two words per slot: the hash, then `place + PLACE_MIN`, `EMPTY` or `DELETED`. Storing the full
+   * hash allows a partition to be rebuilt without reading its keys, which would miss the cache.
    */
   words: Int32Array;
   count: number;
-  /** Slots that are not empty. */
+  /** The number of slots that are not empty, including deleted ones. */
   used: number;
 }
 
@@ -26,27 +26,27 @@ const DELETED = 1;
 const PLACE_MIN = 2;
 const SLOT_WORDS = 2;
 
-/** Keys in a part, on average, from which on the next one is split. */
+/** A partition is split when the average number of keys per partition exceeds this. */
 const PART_KEYS = 1024;
-/** Parts are joined when they would have fewer than this share of that. */
+/** Partitions are merged when the average would stay below this fraction of `PART_KEYS`. */
 const JOIN_SHARE = 1 / 4;
 
 const SLOTS_MIN = 8;
-/** So many slots a key a part has when it is made. It is made anew when seven of eight are used. */
+/** The slots per key in a new partition. It is rebuilt when more than 7/8 of them are used. */
 const SLOTS_PER_KEY = 1.5;
 const USED_MAX = 7 / 8;
 
 export class KeyIndex {
   #parts: Part[] = [newPart(0)];
-  /** The lowest bits of a hash that number all parts, and maybe some that are not there yet. */
+  /** Selects the low hash bits that number the partitions. Some numbers may not exist yet. */
   #mask = 0;
   #size = 0;
-  /** Where `next` goes on. */
+  /** The state of the current lookup, from which `next` continues. */
   #part = this.#parts[0] as Part;
   #hash = 0;
   #at = 0;
 
-  /** The first place at which a key of that hash may be. */
+  /** Starts a lookup and returns the first place with this hash. */
   first(hash: number): number {
     const part = this.#parts[this.#numberOf(hash)] as Part;
     this.#part = part;
@@ -55,7 +55,7 @@ export class KeyIndex {
     return this.next();
   }
 
-  /** The next one. Nothing may have changed since `first`. */
+  /** Returns the next place with the same hash. The index must not have changed since `first`. */
   next(): number {
     const { words } = this.#part;
     for (let at = this.#at; ; ) {
@@ -69,7 +69,7 @@ export class KeyIndex {
     }
   }
 
-  /** The key at that place must not be there yet. */
+  /** Adds a key, which must not be in the index yet. */
   add(hash: number, place: number): void {
     const number = this.#numberOf(hash);
     const part = this.#parts[number] as Part;
@@ -90,13 +90,13 @@ export class KeyIndex {
     if (this.#size < JOIN_SHARE * PART_KEYS * (this.#parts.length - 1)) this.#join();
   }
 
-  /** The key has another place now. */
+  /** Updates the place of a key. */
   move(hash: number, from: number, to: number): void {
     const at = this.#find(hash, from);
     this.#part.words[at] = to + PLACE_MIN;
   }
 
-  /** The word of the place, in `#part`. */
+  /** Returns the index of the word that holds this place, in `#part`. */
   #find(hash: number, place: number): number {
     for (let found = this.first(hash); found !== NOWHERE; found = this.next()) {
       if (found === place) return (this.#at || this.#part.words.length) - 1;
@@ -104,7 +104,7 @@ export class KeyIndex {
     throw new Error(`no key of this hash is at ${place}`);
   }
 
-  /** What belongs to a part that is not there yet is in the one that will be split for it. */
+  /** Returns a hash's partition. If that does not exist yet, uses the one it will be split from. */
   #numberOf(hash: number): number {
     const number = hash & this.#mask;
     return number < this.#parts.length ? number : number & (this.#mask >>> 1);
@@ -125,7 +125,7 @@ export class KeyIndex {
     this.#spread(part);
   }
 
-  /** The last part goes back to the one that it was split from. */
+  /** Merges the last partition back into the one that it was split from. */
   #join(): void {
     const last = this.#parts.pop() as Part;
     const number = this.#parts.length & (this.#mask >>> 1);
@@ -136,7 +136,7 @@ export class KeyIndex {
     this.#spread(last);
   }
 
-  /** What a former part had goes to those that have taken its place. */
+  /** Reinserts the entries of a replaced partition. */
   #spread({ words }: Part): void {
     for (let at = 0; at < words.length; at += SLOT_WORDS) {
       if (!isTaken(words, at)) continue;
@@ -165,7 +165,7 @@ function isTaken(words: Int32Array, at: number): boolean {
   return (words[at + 1] as number) >>> 0 >= PLACE_MIN;
 }
 
-/** The slot at which the search begins: by the highest 16 bits, for the lowest number the part. */
+/** Returns the first slot to probe. Uses the high 16 bits, as the low bits pick the partition. */
 function homeOf(hash: number, { words }: Part): number {
   return SLOT_WORDS * (((hash >>> 16) * (words.length / SLOT_WORDS)) >>> 16);
 }

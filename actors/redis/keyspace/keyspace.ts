@@ -1,14 +1,12 @@
 /**
- * A keyspace of Redis as replicas hold it: keys with their values, versions and times of expiry,
- * and the sessions of clients. It knows no commands. Time is the log's; what has expired by it is
- * not there, whether or not it has been deleted yet.
+ * One Redis database of one shard (see `databases.ts`): keys with their values, versions and expiry
+ * times, plus client sessions. It contains no command logic. Times are log times. Commands treat an
+ * expired key as absent even before it has been deleted.
  *
- * A key's version grows by one with every change, of its time of expiry too, and none is ever used
- * twice for a key, however often it is deleted: a key that comes to be there goes on from the
- * largest version deleted of a key of the same hash. Whoever has seen a version knows whether the
- * key has changed.
- *
- * Each database of a shard is one (`databases.ts`).
+ * A key's version increases by one with every change, including a change of its expiry. A version
+ * is never reused for a key, even after deletion. For each hash bucket the keyspace remembers the
+ * highest deleted version, called its floor, and a new key continues from there. Comparing versions
+ * therefore always reveals a change.
  */
 import { type ByteReader, ByteWriter } from '../../codec/bytes.js';
 import { MalformedMessage } from '../../codec/fields.js';
@@ -29,38 +27,38 @@ import {
 import type { WarmMemory } from './warm-memory.js';
 
 export interface KeyspaceOptions extends SessionTableOptions {
-  /** How large a chunk of a snapshot is, about; default 64 KiB. */
+  /** The approximate size of a snapshot chunk. Default: 64 KiB. */
   readonly chunkBytes?: number;
-  /** Chance, which is to be known to this replica alone; see `key-hash.ts`. */
+  /** A random seed that is private to this replica; see `key-hash.ts`. */
   readonly hashSeed?: HashSeed;
-  /** For long values. */
+  /** Pre-faulted memory for large values. */
   readonly warm?: WarmMemory;
-  /** Who is told that a key has come to be there, or has expired. */
+  /** Receives the `new` and `expired` key events. */
   readonly events?: KeyEvents | undefined;
 }
 
 const CHUNK_BYTES = 64 * 1024;
-/** Beyond that a value is in several chunks, of so many bytes. */
+/** In a snapshot, a value above this size is split into chunks of `PIECE_BYTES`. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 const PIECE_BYTES = 256 * 1024;
-/** What an item takes in a snapshot beside its key and value. */
+/** The overhead of an item in a snapshot, excluding its key and value. */
 const ITEM_BYTES = 33;
-/** What it takes in memory beside that, about: it is found by its key, and by its birth. */
+/** The approximate additional memory per item, for the two indexes. */
 const INDEX_BYTES = 12;
-/** What a key adds to `memoryUse`, apart from the bytes of its name and value. */
+/** The bytes that a key adds to `memoryUse`, excluding its name and value. */
 export const KEY_OVERHEAD_BYTES = ITEM_BYTES + INDEX_BYTES;
 
-/** When more keys than this are deleted at once, one floor for all keys replaces theirs. */
+/** When more keys than this are deleted at once, one global floor replaces the per-bucket ones. */
 const FLOORS_MAX = 10_000;
 
 const SNAPSHOT_VERSION = 1;
-/** The kinds of parts in a chunk. */
+/** The record kinds of a snapshot. */
 const HEAD = 1;
 const FLOOR = 2;
 const ITEM = 3;
 const SESSION = 4;
 const LIFT = 5;
-/** What a larger number begins is no part of a keyspace. */
+/** Record kinds from this number upwards are reserved for the enclosing snapshot. */
 export const PARTS = 32;
 
 export class Keyspace {
@@ -69,16 +67,16 @@ export class Keyspace {
   readonly #expiring: ExpiryQueue;
   readonly #chunkBytes: number;
   readonly #events: KeyEvents;
-  /** The largest version deleted, by a hash of the key. */
+  /** The highest deleted version in each hash bucket. */
   #floors = new Map<number, number>();
-  /** The largest version when all keys were deleted at once; it holds for every key. */
+  /** The global floor: the highest version at the last bulk deletion. It applies to every key. */
   #floor = 0;
   #versionMax = 0;
-  /** Versions are by so much larger than items have them. */
+  /** Added to every stored version, so that `SWAPDB` can raise all versions at once. */
   #lift = 0;
-  /** The number of the database. */
+  /** The database index. */
   index = 0;
-  /** The size of all items in a snapshot. */
+  /** The total size of all items, as encoded in a snapshot. */
   #sizeBytes = 0;
 
   constructor(options: KeyspaceOptions = {}) {
@@ -91,7 +89,7 @@ export class Keyspace {
     this.sessions = new SessionTable(options);
   }
 
-  /** The number of keys, with those that have expired and are not deleted yet. */
+  /** The number of keys, including expired ones that have not been deleted yet. */
   get size(): number {
     return this.#table.size;
   }
@@ -100,18 +98,18 @@ export class Keyspace {
     return this.#expiring.size;
   }
 
-  /** About the size of keys, values and what stands beside them. */
+  /** The approximate size of all keys, values and their metadata. */
   get sizeBytes(): number {
     return this.#sizeBytes;
   }
 
-  /** The memory of keys and values, and of the replies that sessions keep. */
+  /** The memory used by keys and values, and by the replies stored in sessions. */
   get memoryUse(): MemoryUse {
     const dataBytes = this.#sizeBytes + INDEX_BYTES * this.size;
     return { keys: this.size, heapBytes: 0, bufferBytes: dataBytes + this.sessions.replyBytes };
   }
 
-  /** Nothing was ever written here. */
+  /** True if nothing has ever been written to this keyspace. */
   get isBlank(): boolean {
     return this.#versionMax === 0 && this.#floor === 0 && this.sessions.size === 0;
   }
@@ -120,26 +118,26 @@ export class Keyspace {
     return item.version + this.#lift;
   }
 
-  /** The item, even of a key that has expired. */
+  /** Returns the item for a key, even if it has expired. */
   get(key: Uint8Array): Item | undefined {
     return this.#table.get(key);
   }
 
-  /** How many keys' last time is before `nowMs`, though they have not been deleted. */
+  /** Counts the keys that expired before `nowMs` but have not been deleted yet. */
   overdueCount(nowMs: number): number {
     const next = this.#expiring.next();
     if (next === undefined || next.expiresMs >= nowMs) return 0;
     return this.#expiring.countBefore(nowMs);
   }
 
-  /** The next time of expiry, in milliseconds. */
+  /** The earliest expiry time of any key, in milliseconds. */
   get nextExpiryMs(): number | undefined {
     return this.#expiring.next()?.expiresMs;
   }
 
   /**
-   * A number that differs after every change of the key: its version, or a negative number while
-   * there is no such key, another one after each deletion.
+   * Returns a number for `WATCH` that changes whenever the key does. It is the key's version, or
+   * for a missing key a negative number that differs after each deletion.
    */
   watchVersion(key: Uint8Array, nowMs: number): number {
     const item = this.#table.get(key);
@@ -152,12 +150,12 @@ export class Keyspace {
     return this.#table.items();
   }
 
-  /** Those behind a cursor; 0: all. See `ItemTable.before`. */
+  /** Yields the items after a `SCAN` cursor, or all items for cursor 0. See `ItemTable.before`. */
   scan(cursor: number): Iterable<Item> {
     return this.#table.before(cursor === 0 ? this.#table.lastBirth + 1 : cursor);
   }
 
-  /** A scan goes on from there behind that item. */
+  /** Returns the cursor that resumes a scan after this item. */
   cursorAt({ birth }: Item): number {
     return birth;
   }
@@ -168,8 +166,8 @@ export class Keyspace {
   }
 
   /**
-   * Sets the value, and the time of expiry. The bytes are copied: they are a view of the log.
-   * `before`: the key's item, where it has just been found.
+   * Sets the value and expiry time of a key, and copies the bytes. Pass `before` to save a lookup
+   * if the key's item is already known.
    */
   put(key: Uint8Array, value: Uint8Array, expiresMs: number, before = this.#table.get(key)): Item {
     const item = this.#write(before, key, { expiresMs, length: value.length }, 0);
@@ -177,12 +175,12 @@ export class Keyspace {
     return item;
   }
 
-  /** Makes room for a value that is yet to be written. */
+  /** Allocates an uninitialized value, which the caller fills with `overwrite`. */
   reserve(key: Uint8Array, length: number, expiresMs: number): void {
     this.#write(this.#table.get(key), key, { expiresMs, length }, 0);
   }
 
-  /** Puts bytes at `offset`, which may be behind the end: zeros fill what is between. */
+  /** Writes bytes at `offset`. If that is past the end of the value, the gap is zero-filled. */
   overwrite(key: Uint8Array, offset: number, bytes: Uint8Array): Item {
     const before = this.#table.get(key);
     const kept = before?.length ?? 0;
@@ -194,13 +192,13 @@ export class Keyspace {
     return item;
   }
 
-  /** `NEVER`: it does not expire. */
+  /** Sets the expiry time. `NEVER` removes it. */
   expire(item: Item, expiresMs: number): void {
     const { length } = item;
     this.#write(item, item.key, { expiresMs, length }, length);
   }
 
-  /** What is held of other items must be asked for again. */
+  /** Deletes an item. Other items may move, so the caller must look them up again. */
   remove(item: Item): void {
     this.#raiseFloor(item);
     this.#sizeBytes -= item.length + item.keyLength + ITEM_BYTES;
@@ -208,26 +206,26 @@ export class Keyspace {
     this.#table.delete(item);
   }
 
-  /** Its time has come. */
+  /** Deletes an expired item and emits the `expired` event. */
   removeExpired(item: Item): void {
     this.#tell(EVENT.expired, 'expired', item.key);
     this.remove(item);
   }
 
-  /** Deletes all keys; sessions stay. */
+  /** Deletes all keys but keeps the sessions. */
   flush(): void {
     this.#raiseFloors();
     this.#dropItems();
   }
 
   /**
-   * The keys of two databases change places. What belongs to the place stays: sessions, and what is
-   * known of keys that are not there. All keys have new versions, which no key of either had.
+   * Implements `SWAPDB` by swapping the roles of two keyspaces. Sessions and version floors stay
+   * with the database index. All keys get versions higher than any that either database has used.
    */
   changePlaces(other: Keyspace, nowMs: number): void {
     const versionMax = Math.max(this.#versionMax, other.#versionMax);
     for (const space of [this, other]) {
-      // Nobody can tell a key that has expired from one that is not there.
+      // Delete expired keys first, so that they leave the same floors as deleted keys.
       space.sweep(nowMs, Number.POSITIVE_INFINITY);
       space.#raiseFloors();
     }
@@ -241,7 +239,7 @@ export class Keyspace {
     [this.#floors, other.#floors] = [other.#floors, this.#floors];
   }
 
-  /** Deletes what has expired, at most so many, and tidies up. */
+  /** Deletes up to `countMax` expired keys, expires sessions and compacts memory. */
   sweep(nowMs: number, countMax: number): void {
     this.sessions.sweep(nowMs);
     this.#table.tidy();
@@ -252,7 +250,7 @@ export class Keyspace {
     }
   }
 
-  /** The whole state as it is now, whatever changes before the chunks are taken. */
+  /** Returns a point-in-time snapshot. Later changes do not affect the chunks. */
   snapshot(): Iterable<Uint8Array> {
     const head = new ByteWriter(4096).u8(HEAD).u8(SNAPSHOT_VERSION);
     head.number(this.#table.lastBirth).number(this.#floor).number(this.#versionMax);
@@ -284,7 +282,7 @@ export class Keyspace {
       const { value } = item;
       const rest = value.length <= WHOLE_BYTES_MAX ? undefined : writer.u32(value.length);
       if (rest === undefined) writer.bytes(value);
-      // A long value is more than one turn has time for.
+      // Split a large value, because copying it at once would block the thread for too long.
       else
         for (let at = 0; at < value.length; at += PIECE_BYTES) {
           writer.raw(value.subarray(at, at + PIECE_BYTES));
@@ -298,7 +296,7 @@ export class Keyspace {
     if (writer.sizeBytes > 0) yield writer.finish();
   }
 
-  /** The next part of a snapshot, behind its kind; none of its keys may be there yet. */
+  /** Loads one snapshot record, whose kind has already been read. Its key must not exist yet. */
   loadPart(kind: number, reader: ByteReader): void {
     switch (kind) {
       case HEAD: {
@@ -329,7 +327,7 @@ export class Keyspace {
     }
   }
 
-  /** Read first, then added: it may be cut off, and come again. */
+  /** Reads all fields before adding the item, because a truncated record is retried later. */
   #loadItem(reader: ByteReader): void {
     const [key, birth, version] = [reader.bytes(), reader.count(), reader.count()];
     const expiresMs = reader.number();
@@ -347,8 +345,8 @@ export class Keyspace {
   }
 
   /**
-   * The item of a key in its next version, new if there was none. Of its value the first `kept`
-   * bytes stay.
+   * Creates or updates an item with the next version. The first `kept` bytes of its value are
+   * preserved.
    */
   #write(
     before: Item | undefined,
@@ -380,7 +378,7 @@ export class Keyspace {
     this.#events.tell({ type, name, key, database: this.index });
   }
 
-  /** All keys are about to go. */
+  /** Records the version floors before all keys are deleted or swapped. */
   #raiseFloors(): void {
     if (this.size <= FLOORS_MAX) for (const item of this.#table.items()) this.#raiseFloor(item);
     else {

@@ -1,11 +1,10 @@
 /**
- * Sessions of Redis clients: for each the number of its last command and the reply to it, so that a
- * command that is sent again is answered and not executed again, over which connection it may come
- * (`CONCLAVE.SESSION`). Part of the replicated state: what was executed is known wherever its
- * effects are, and moves with them.
+ * The deduplication table for `CONCLAVE.SESSION`. For each session it stores the latest sequence
+ * number and its reply, so that a retry on any connection is answered without executing again. The
+ * table is replicated state and moves with its shard.
  *
- * A client names its session itself. One that was not used for a long time by the log is forgotten,
- * and so is then what was executed in it.
+ * Clients choose their own session IDs. A session expires after it has been idle for too long in
+ * log time, and a later retry is then executed again.
  */
 import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../../codec/bytes.js';
@@ -13,25 +12,25 @@ import type { ClosingIterator } from '../../rsm/closing.js';
 import { FrozenTable } from '../../rsm/frozen-table.js';
 
 export interface SessionTableOptions {
-  /** A session that is not used for so long is forgotten; default an hour. */
+  /** How long an idle session is kept. Default: one hour. */
   readonly sessionTtlMs?: number;
-  /** Another one is refused when there are so many; default 65 536. */
+  /** The maximum number of sessions. Further ones are rejected. Default: 65,536. */
   readonly sessionsMax?: number;
 }
 
-/** Never changed where it stands: snapshots hold it. */
+/** The latest command of a session. Immutable, because snapshots hold references to it. */
 export interface KeptReply {
   readonly sequence: number;
-  /** As `encodeReply` writes it. */
+  /** The reply, encoded by `encodeReply`. */
   readonly reply: Uint8Array;
   readonly usedMs: number;
 }
 
 const SESSION_TTL_MS = 3_600_000;
 const SESSIONS_MAX = 65_536;
-/** What all replies may take together, but for the last. */
+/** The limit on the total size of stored replies. The last one added may exceed it. */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
-/** How often the table is looked through, as a share of how long an idle session is kept. */
+/** The number of scans for expired sessions per TTL period. */
 const SWEEPS_PER_TTL = 16;
 
 export class SessionTable {
@@ -39,7 +38,7 @@ export class SessionTable {
   readonly #ttlMs: number;
   readonly #sessionsMax: number;
   #replyBytes = 0;
-  /** When it was looked through last. Part of the state: all replicas forget the same. */
+  /** The time of the last scan. It is replicated, so all replicas expire the same sessions. */
   sweptMs = 0;
 
   constructor({
@@ -54,18 +53,18 @@ export class SessionTable {
     return this.#table.size;
   }
 
-  /** What all replies take that are kept. */
+  /** The total size of the stored replies. */
   get replyBytes(): number {
     return this.#replyBytes;
   }
 
-  /** What is known of the session at that time. */
+  /** Returns the latest command of a session, or undefined if the session is unknown or expired. */
   find(id: string, nowMs: number): KeptReply | undefined {
     const kept = this.#table.get(id);
     return kept === undefined || kept.usedMs + this.#ttlMs <= nowMs ? undefined : kept;
   }
 
-  /** Whether there is room for another reply in this session. */
+  /** Returns true if the table has capacity for another reply of this session. */
   hasRoom(id: string): boolean {
     const kept = this.#table.get(id);
     if (kept === undefined && this.#table.size >= this.#sessionsMax) return false;
@@ -77,7 +76,7 @@ export class SessionTable {
     this.#table.set(id, kept);
   }
 
-  /** Drops what is forgotten; called for every entry of the log. */
+  /** Deletes expired sessions if a scan is due. Called for every log entry. */
   sweep(nowMs: number): void {
     if (nowMs < this.sweptMs + this.#ttlMs / SWEEPS_PER_TTL || this.#table.size === 0) return;
     this.sweptMs = nowMs;

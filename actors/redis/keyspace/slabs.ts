@@ -1,67 +1,66 @@
 /**
- * Memory for records of any length, one behind the other in slabs, so that none costs an object or
- * a buffer of its own. A large one has a slab for itself.
+ * A bump allocator for variable-length records. Records are packed into slabs, so they need no
+ * object or buffer of their own. A large record gets a dedicated slab.
  *
- * What is let go leaves a gap. When gaps are an eighth of it all, the slab with the most of them is
- * to be emptied: its user moves what is still needed, and frees it (`worst`).
- *
- * A walk may need records as they were when it began: those are held, not freed, until it is over.
+ * Freeing a record leaves a gap. When gaps reach an eighth of the used space, the owner compacts
+ * the slab with the most gaps (see `worst`). Records that a running walk (a snapshot) still needs
+ * are held, and are freed when all walks have ended.
  */
 
 import type { WarmMemory } from './warm-memory.js';
 
 export interface Slab {
   readonly id: number;
-  /** It has one record, which is large. */
+  /** True if the slab is dedicated to one large record. */
   readonly isOwn: boolean;
   words: Uint32Array;
-  /** The same memory. */
+  /** A byte view of the same memory as `words`. */
   bytes: Uint8Array;
-  /** In units: from the beginning up to the last record; of them those that nobody needs. */
+  /** The number of units allocated so far. `gaps` counts those that have been freed. */
   used: number;
   gaps: number;
-  /** Units of records that only walks need. */
+  /** The units of obsolete records that are held for running walks. */
   held: number;
-  /** How many walks had been begun when it was made. */
+  /** The number of walks that had been started when the slab was created. */
   readonly era: number;
 }
 
-/** Records begin at multiples of so many bytes, and have as many. */
+/** Records are aligned to this size, and their lengths are multiples of it. */
 export const UNIT_BYTES = 8;
 const WORD_BYTES = 4;
 export const UNIT_WORDS = UNIT_BYTES / WORD_BYTES;
 
-/** No record is there. */
+/** The null address. */
 export const NOTHING = 0;
 
-/** An address is the slab's id times this, and the unit in it. */
+/** An address is `slab id × UNITS_PER_SLAB + unit offset`. */
 const UNITS_PER_SLAB = 2 ** 15;
-/** With what an allocator adds: some of them would take a page more each. */
+/** Slightly below 256 KiB, so that the system allocator's header does not cost an extra page. */
 const SLAB_UNITS = UNITS_PER_SLAB - 8;
-/** The first slab begins with so many: most keyspaces of a simulated run have a few keys. */
+/** The first slab starts this small, because most keyspaces in a simulation hold few keys. */
 const SLAB_UNITS_FIRST = 64;
-/** A longer record has a slab for itself. */
+/** A record with more units than this gets a dedicated slab. */
 const SHARED_UNITS_MAX = 2048;
 
 const GAPS_SHARE_MAX = 1 / 8;
 
 export class Slabs {
-  /** By id, from 1 on. */
+  /** The slabs by ID. IDs start at 1, so that no record has the null address. */
   readonly #slabs: (Slab | undefined)[] = [undefined];
   readonly #freeIds: number[] = [];
   readonly #warm: WarmMemory | undefined;
-  /** Where the next record goes. */
+  /** The slab that receives new records. */
   #open: Slab | undefined;
-  /** Memory of a slab that was emptied. */
+  /** The buffer of a freed slab, kept for reuse. */
   #spare: Uint8Array | undefined;
   #era = 0;
-  /** In slabs that records share. */
+  /** The totals over all shared slabs, in units. */
   #used = 0;
   #gaps = 0;
-  /** It pays to look for the worst slab when there are more gaps than this. */
+  /** After a search found no slab to compact, the next one waits until gaps reach this total. */
   #gapsSeen = 0;
 
-  /** `warm`: for large records, if it has any. */
+  /** `warm` supplies pre-faulted memory for large records. */
   constructor(warm?: WarmMemory) {
     this.#warm = warm;
   }
@@ -74,7 +73,7 @@ export class Slabs {
     return this.#slabs[Math.floor(address / UNITS_PER_SLAB)] as Slab;
   }
 
-  /** Memory for so many units, not cleared. A large record gets `spare` units more. */
+  /** Allocates uninitialized memory and returns its address. Large records get `spare` extra. */
   allocate(units: number, spare = 0): number {
     if (units > SHARED_UNITS_MAX) {
       const sizeBytes = (units + spare) * UNIT_BYTES;
@@ -89,7 +88,7 @@ export class Slabs {
     return address;
   }
 
-  /** Nobody needs the record any more. */
+  /** Frees a record. */
   free(address: number, units: number): void {
     const slab = this.slabOf(address);
     if (slab.isOwn) {
@@ -101,18 +100,18 @@ export class Slabs {
     this.#dropIfEmpty(slab);
   }
 
-  /** Only walks need the record. */
+  /** Marks a record as obsolete but still needed by a walk. `endWalks` frees it. */
   hold(address: number, units: number): void {
     const slab = this.slabOf(address);
     slab.held += slab.isOwn ? slab.used : units;
   }
 
-  /** A walk begins: what is there now is not moved before it has ended. */
+  /** Starts a walk. Existing slabs are not compacted until it ends. */
   beginWalk(): number {
     return ++this.#era;
   }
 
-  /** No walk is under way any more. */
+  /** Frees the held records. Called when the last walk has ended. */
   endWalks(): void {
     for (const slab of this.#slabs) {
       if (slab === undefined || slab.held === 0) continue;
@@ -125,8 +124,8 @@ export class Slabs {
   }
 
   /**
-   * The slab with the most gaps, when there are too many altogether: what is needed of it is to be
-   * moved, and then it is to be freed. `isWalked`: only one that no walk reads.
+   * Returns the slab to compact, if there are too many gaps in total. The caller moves its live
+   * records and then calls `empty`. With `isWalked`, skips the slabs that a walk may read.
    */
   worst(isWalked: boolean): Slab | undefined {
     const enough = Math.max(SLAB_UNITS, GAPS_SHARE_MAX * this.#used);
@@ -137,12 +136,12 @@ export class Slabs {
       if (isWalked && slab.era < this.#era) continue;
       if (slab.gaps > (worst?.gaps ?? 0)) worst = slab;
     }
-    // All that is there may be read by a walk: another look is worth it when much has changed.
+    // If walks pin every candidate, do not search again until many more gaps have appeared.
     this.#gapsSeen = worst === undefined ? this.#gaps + SLAB_UNITS : 0;
     return worst;
   }
 
-  /** Puts a record elsewhere, and returns where. */
+  /** Copies a record to a new allocation and returns its address. */
   copy({ bytes }: Slab, unit: number, units: number): number {
     const address = this.allocate(units);
     const start = unit * UNIT_BYTES;
@@ -151,7 +150,7 @@ export class Slabs {
     return address;
   }
 
-  /** All that was needed has been moved. */
+  /** Frees a slab whose live records have all been moved. */
   empty(slab: Slab): void {
     this.#drop(slab);
   }
@@ -202,7 +201,7 @@ export class Slabs {
   }
 }
 
-/** Records keep their addresses. */
+/** Enlarges a slab. Its records keep their addresses. */
 function grown(slab: Slab, needed: number): Slab {
   const bytes = new Uint8Array(sizeFor(needed) * UNIT_BYTES);
   bytes.set(slab.bytes);
@@ -217,7 +216,7 @@ function sizeFor(units: number): number {
   return Math.min(size, SLAB_UNITS);
 }
 
-/** Where the record is that begins at that unit of the slab. */
+/** Returns the address of the record that starts at this unit of the slab. */
 export function addressIn({ id }: Slab, unit: number): number {
   return id * UNITS_PER_SLAB + unit;
 }

@@ -1,7 +1,7 @@
 /**
- * Memory for one long value that is about to be written. What is new is given by the system a page
- * at a time, when it is first touched: for 32 MiB at once that takes as long as an election may. So
- * it is touched bit by bit before, while the value still comes.
+ * Pre-faults the memory for one large value. The operating system maps new memory on first access,
+ * and doing so for 32 MiB at once can take as long as an election timeout. The pages are therefore
+ * touched gradually while the value is being uploaded.
  */
 const PAGE_BYTES = 4096;
 
@@ -9,9 +9,9 @@ export class WarmMemory {
   #bytes: Uint8Array | undefined;
   #touchedBytes = 0;
 
-  /** From now on, or further, up to so many of its bytes. */
+  /** Allocates a buffer of `neededBytes` if necessary, and touches its pages up to `untilBytes`. */
   prepare(neededBytes: number, untilBytes: number): void {
-    // Whoever takes it looks at it as words, too.
+    // Round up to whole pages, which also allows the buffer to be viewed as 32-bit words.
     const sizeBytes = Math.ceil(neededBytes / PAGE_BYTES) * PAGE_BYTES;
     if (this.#bytes?.length !== sizeBytes) {
       this.#bytes = new Uint8Array(sizeBytes);
@@ -23,7 +23,7 @@ export class WarmMemory {
     }
   }
 
-  /** Undefined: there is none of about that size. It is not cleared. */
+  /** Hands over the buffer, or returns undefined if its size does not match closely. */
   take(sizeBytes: number): Uint8Array | undefined {
     const bytes = this.#bytes;
     const spareBytes = (bytes?.length ?? 0) - sizeBytes;
@@ -32,7 +32,7 @@ export class WarmMemory {
     return bytes;
   }
 
-  /** Nobody has needed it. */
+  /** Releases an unused buffer. */
   drop(): void {
     this.#bytes = undefined;
   }

@@ -1,10 +1,10 @@
 /**
- * Executes scripts in Lua. Each begins with the same memory, which has the compiled script and
- * nothing of any run before: so all replicas come to the same result, whatever they executed, and
- * one engine serves all keyspaces of a thread. It is made when the first script comes.
+ * Executes Lua scripts deterministically. Every run starts from a memory image that contains the
+ * compiled script and no trace of earlier runs. All replicas therefore compute the same result, and
+ * one engine can serve all keyspaces of a thread.
  *
- * That memory, to the byte, and what counts as a step are part of the log's format: they decide the
- * order of `pairs`, and what a script has written when it meets its bound.
+ * The exact bytes of that image and the step accounting are part of the log format. They determine
+ * the order of `pairs`, and how far a script gets before it hits the step limit.
  */
 import { sha1 } from '../../codec/sha1.js';
 import { openBit } from '../../lua/bit.js';
@@ -27,15 +27,15 @@ import { SourceCache } from './source-cache.js';
 import { onOneLine, ReplyReader } from './values.js';
 
 /**
- * A few nanoseconds each: a replica stands still meanwhile, for less than an election's time.
- * Libraries such as `cmsgpack` have as many again, which a test of Redis's needs. But no command is
- * called once both together have taken so many.
+ * The step limit of a script. A step takes a few nanoseconds, so a script blocks its replica for
+ * less than an election timeout. Libraries such as `cmsgpack` get a second budget of the same size,
+ * which one of Redis's tests needs. Once both together exceed this limit, commands are refused.
  */
 const STEPS_MAX = 50_000_000;
 /** The size of the cache of scripts, and of that of libraries. A short script takes about 60 KB. */
 const CACHE_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Each call of a function begins with a copy of it. */
+/** The maximum heap of a loaded library. Every function call starts by copying it. */
 const LIBRARY_HEAP_BYTES_MAX = 4 * 1024 * 1024;
 
 const CHUNK = '@user_script';
@@ -45,7 +45,7 @@ const WRITING_SCRIPT: ErrorReply = {
   error: 'ERR Can not execute a script with write flag using *_ro command.',
 };
 
-/** Says where in the script an error was raised: in what called the function that raised it. */
+/** Adds the source and line to an error. If a C function raised it, its caller's are used. */
 const ERROR_HANDLER = `
 local getinfo = debug.getinfo
 return function(failure)
@@ -60,9 +60,9 @@ return function(failure)
 end`;
 
 interface Compiled {
-  /** What Redis calls it by. */
+  /** The name in error messages: the SHA-1 of a script, or the name of a function. */
   readonly name: string;
-  /** Its function, in the registry. */
+  /** The registry reference of the Lua function. */
   readonly number: number;
   readonly image: Image;
   /** See `Shebang`. */
@@ -72,7 +72,7 @@ interface Compiled {
 export interface Library {
   readonly name: string;
   readonly source: Uint8Array;
-  /** By name, in lower case. */
+  /** The library's functions, by lower-case name. */
   readonly functions: ReadonlyMap<string, Registered>;
 }
 
@@ -80,18 +80,18 @@ type Loaded = Omit<Library, 'source'> & { readonly image: Image };
 
 export interface ScriptRun {
   readonly source: Uint8Array;
-  /** The source is a library, and this one of its functions is called. */
+  /** If set, `source` is a library and this function of it is called. */
   readonly functionName?: string | undefined;
-  /** The store has no room: what it says to whoever would add data. */
+  /** Set while memory or disk is low: the error for commands that would add data. */
   readonly lack?: ErrorReply | undefined;
   readonly keys: Argv;
   readonly args: Argv;
-  /** Below 2^32: what `math.random` begins with. */
+  /** The seed of `math.random`, an unsigned 32-bit integer. */
   readonly random: number;
   readonly calls: ScriptCalls;
-  /** It may not write. */
+  /** True if the script is not allowed to write. */
   readonly isReading: boolean;
-  /** The steps that a trial may take, which is no entry of the log; default: the bound. */
+  /** The step limit of a trial run. Defaults to the engine's limit. */
   readonly steps?: number | undefined;
 }
 
@@ -101,7 +101,7 @@ export class ScriptEngine {
   readonly #json = new Json();
   readonly #random = new ScriptRandom();
   readonly #redis: RedisApi;
-  /** In the registry: the table of globals, and the handler of errors. */
+  /** The registry references of the globals table and of the error handler. */
   readonly #globals: number;
   readonly #handler: number;
   readonly #base: Image;
@@ -111,7 +111,7 @@ export class ScriptEngine {
   readonly #tables: ReadOnlyTables;
   readonly #registration: Registration;
 
-  /** `module` is the interpreter; see `lua/module.ts`. */
+  /** `module` is the WebAssembly binary of the interpreter; see `lua/module.ts`. */
   constructor(module: Uint8Array, stepsMax = STEPS_MAX) {
     this.#stepsMax = stepsMax;
     const lua = new Lua(compileModule(module));
@@ -134,18 +134,18 @@ export class ScriptEngine {
     this.#libraryBase = lua.capture();
   }
 
-  /** The memory that compiled scripts and libraries take. */
+  /** The memory used by cached scripts and libraries. */
   get cachedBytes(): number {
     return this.#compiled.sizeBytes + this.#loaded.sizeBytes;
   }
 
-  /** The name that Redis gives the script, or why it cannot be compiled. */
+  /** Compiles a script. Returns its SHA-1, or the compile error. */
   load(source: Uint8Array): string | ErrorReply {
     const compiled = this.#compile(source);
     return 'error' in compiled ? compiled : compiled.name;
   }
 
-  /** What the library registers, or why it cannot be loaded. */
+  /** Loads a library. Returns the functions that it registers, or the error. */
   library(source: Uint8Array): Library | ErrorReply {
     const loaded = this.#load(source);
     return 'error' in loaded ? loaded : { name: loaded.name, functions: loaded.functions, source };
@@ -158,7 +158,7 @@ export class ScriptEngine {
     const isReading = flags?.has('no-writes') ?? script.isReading;
     if (script.isReading && !isReading) return WRITING_SCRIPT;
     const lack = isReading || flags?.has('allow-oom') ? undefined : script.lack;
-    // With flags it has said that it writes.
+    // A script that declares flags without `no-writes` or `allow-oom` is rejected up front.
     if (lack !== undefined && flags !== undefined) return lack;
     const lua = this.#lua;
     this.#json.reset();
@@ -179,7 +179,7 @@ export class ScriptEngine {
   #execute({ name, number }: Compiled, { keys, args, functionName }: ScriptRun): Reply {
     const lua = this.#lua;
     const { api, state } = lua;
-    // A function is given what a script finds among the globals.
+    // A script gets `KEYS` and `ARGV` as globals. A function gets them as arguments.
     const isScript = functionName === undefined;
     if (isScript) {
       api.lua_rawgeti(state, REGISTRY, this.#globals);
@@ -205,7 +205,7 @@ export class ScriptEngine {
     }
   }
 
-  /** The error that the script failed with. */
+  /** Converts the Lua error on top of the stack to an error reply. */
   #errorOf(name: string): ErrorReply {
     const lua = this.#lua;
     if (lua.type(-1) !== TYPE.table) {
@@ -296,7 +296,7 @@ function notRegistered(words: string): ErrorReply {
   return { error: onOneLine(`ERR Error registering functions: ${words}`) };
 }
 
-/** Its number in the registry. */
+/** Compiles the error handler and returns its registry reference. */
 function makeHandler(lua: Lua): number {
   const { api, state } = lua;
   openLibrary(lua, 'debug', api.luaopen_debug);

@@ -1,7 +1,7 @@
 /**
- * `EVAL` and its kin: which commands a script may call, on which keys, and what it is told of time
- * and chance. All of that comes from the entry of the log, or from the query, that the script came
- * with.
+ * `EVAL`, `FCALL` and their variants. This module decides which commands a script may call and on
+ * which keys. A script's time and random seed come from its log entry or query, so execution is
+ * deterministic.
  */
 import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import type { Call } from '../call.js';
@@ -24,16 +24,16 @@ import { executeFunctionCommand } from './function-command.js';
 import { Libraries } from './libraries.js';
 import type { Caller, ScriptCalls } from './redis-api.js';
 
-/** What a state machine has for scripts. */
+/** The scripting configuration of a state machine. */
 export interface Scripts {
-  /** Made when the first script comes; undefined: there is none here. */
+  /** Returns the engine, creating it on first use. Undefined means that scripts are unsupported. */
   readonly engine: () => ScriptEngine | undefined;
-  /** The keys that a script can reach, unless it may reach the whole store: those of this shard. */
+  /** This machine's shard. A script is confined to it unless it runs on the whole store. */
   readonly shard: number;
   readonly shards: number;
 }
 
-/** What `redis.call` needs of the execution that the script is a part of. */
+/** The services that `redis.call` needs from the enclosing request. */
 export interface Surroundings {
   readonly scripts: Scripts | undefined;
   readonly unixMicros: number;
@@ -41,9 +41,9 @@ export interface Surroundings {
   readonly lack: ErrorReply | undefined;
   /** See `ScriptRun.steps`. */
   readonly steps?: number | undefined;
-  /** An error that is to be replied, when it is too much. */
+  /** Buffers a published message. Returns an error if the script has published too much. */
   readonly publish: (publication: Publication) => ErrorReply | undefined;
-  /** `count`: another number for each command. */
+  /** Executes a command. `count` differs for each call, which varies the random number. */
   readonly run: (argv: Argv, count: number) => Reply;
 }
 
@@ -63,27 +63,27 @@ const OTHER_SHARD = refusal(
     'script reaches the shard of its KEYS: keys with the same {tag} in their names are in one',
 );
 
-/** The words before the keys: the command, the script, and how many there are. */
+/** The number of arguments before the keys: the command, the script and the key count. */
 const WORDS_BEFORE_KEYS = 3;
 
-/** Commands of Redis that wait: no script may call them, whichever types a server has. */
+/** Redis's blocking commands. They get its "not allowed" error although we do not support them. */
 const BLOCKING = /^b(lpop|rpop|rpoplpush|lmove|zpopmin|zpopmax)$/i;
 
 const PUBLISHES = new Set(['publish', 'spublish']);
 
-/** For each key that a command looks at, if it looks at all. */
+/** The cost per key of a command that visits all keys. */
 const STEPS_OF_KEY = 20;
 
-/** These may copy the value of their first key, without adding anything to the store. */
+/** Commands that may copy the value of their first key without growing the store. */
 const COPYING = /^(copy|move|rename|renamenx|p?expire(at)?|persist)$/;
 const COPIERS = new Set([...COMMANDS.values()].filter(({ name }) => COPYING.test(name)));
-/** The steps of each command pay for a shorter value. */
+/** Copying a smaller value is covered by the base cost of a command. */
 const COPIED_BYTES_MIN = 4096;
 const BYTES_OF_STEP = 16;
 const STRLEN = bytesOf('STRLEN');
 
 export function evaluate(call: Call, spec: CommandSpec, surroundings: Surroundings): Reply {
-  // The port knows the script and sends its text, unless it has never heard of it.
+  // The server rewrites `EVALSHA` to `EVAL` if it has the script, so this one is unknown.
   if (spec.name.startsWith('evalsha')) return NO_SCRIPT;
   if (spec.name === 'function') {
     return executeFunctionCommand(call, (source) => {
@@ -120,7 +120,7 @@ function loaded(engine: ScriptEngine, source: Uint8Array): Reply {
   return typeof name === 'string' ? bytesOf(name) : name;
 }
 
-/** One step for each byte that is added: no script fills the memory at one go. */
+/** Runs a script's commands. Each byte added costs a step, which bounds a script's growth. */
 class KeyspaceCalls implements ScriptCalls {
   readonly #databases: Databases;
   readonly #surroundings: Surroundings;
@@ -141,17 +141,17 @@ class KeyspaceCalls implements ScriptCalls {
     }
     if (!hasArity(spec, argv)) return WRONG_WORDS;
     const inner = spec.name === 'conclave.session' ? commandOf(argv.slice(SESSION_WORDS)) : spec;
-    // The engine is in the middle of this script.
+    // The engine is not reentrant, so a script cannot run another script.
     if (spec.flags.includes('noscript') || inner?.group === 'scripting') return NOT_ALLOWED;
     if (PUBLISHES.has(spec.name)) return this.#publish(spec, argv, caller);
     if (spec.kind !== 'read' && spec.kind !== 'write') return this.#answer(spec, argv);
     if (spec.kind === 'write' && caller.isReading) return NO_WRITES;
     if (!this.#isHere(spec, argv)) return OTHER_SHARD;
-    // As in Redis: to stop a script that has written would leave half of it.
+    // As in Redis, a script that has already written is not stopped halfway.
     const lack = this.#hasWritten ? undefined : caller.lack;
     if (lack !== undefined && inner?.flags.includes('denyoom')) return lack;
     if (spec.kind === 'write') this.#hasWritten = true;
-    // These look at all keys.
+    // A command without key arguments may visit all keys.
     if (spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);
     if (spec.kind === 'read') return this.#surroundings.run(argv, ++this.#count);
     if (COPIERS.has(inner ?? spec)) this.#chargeCopy(keysOf(argv, spec)[0], caller);
@@ -167,7 +167,7 @@ class KeyspaceCalls implements ScriptCalls {
     caller.charge(Math.floor(length / BYTES_OF_STEP));
   }
 
-  /** Nobody here knows who will hear it, and all replicas must answer the same. */
+  /** `PUBLISH` in a script returns 0: replicas do not know the subscribers and must all agree. */
   #publish({ name }: CommandSpec, argv: Argv, caller: Caller): Reply {
     if (caller.isReading) return NO_WRITES;
     const [, channel, message] = argv as readonly [Uint8Array, Uint8Array, Uint8Array];
@@ -183,7 +183,7 @@ class KeyspaceCalls implements ScriptCalls {
     return keysOf(argv).every((key) => shardOf(slotOf(key), shards) === shard);
   }
 
-  /** What else Redis lets scripts do, and has a meaning here. */
+  /** Answers the commands without keys that scripts may call. */
   #answer({ name }: CommandSpec, argv: Argv): Reply {
     const [, word] = argv;
     switch (name) {

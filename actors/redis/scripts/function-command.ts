@@ -1,4 +1,4 @@
-/** `FUNCTION`: libraries are loaded, listed and deleted. `FCALL` is in `evaluate.ts`. */
+/** `FUNCTION`: loads, lists and deletes libraries. `FCALL` is in `evaluate.ts`. */
 import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import type { Call } from '../call.js';
 import { commandOf, refusalOfWords } from '../commands.js';
@@ -59,7 +59,7 @@ const restore: Subcommand = (call, libraries, compile) => {
     compiled.push(library);
   }
   const refused = libraries.add(compiled, policy);
-  // Here Redis names a library without quotes.
+  // In this error, Redis does not quote the library name.
   return refused === undefined ? 'OK' : { error: refused.error.replaceAll("'", '') };
 };
 
@@ -124,7 +124,7 @@ const SUBCOMMANDS = new Map<string, readonly [Effect, Subcommand]>([
   ['kill', ['reads', () => NOT_BUSY]],
 ]);
 
-/** Undefined: it is no `FUNCTION` that a replica executes. */
+/** Classifies a `FUNCTION` subcommand that replicas execute. Returns undefined for others. */
 export function effectOnLibraries(argv: Argv, spec = commandOf(argv)): Effect | undefined {
   if (spec?.name !== 'function' || argv[1] === undefined) return undefined;
   return SUBCOMMANDS.get(quoted(argv[1]).toLowerCase())?.[0];

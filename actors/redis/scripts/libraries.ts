@@ -1,6 +1,6 @@
 /**
- * The libraries of functions that a store has. Every shard has all of them, as keys of a database
- * that no client can select: they are in its snapshots, and move with it to another group.
+ * Stores function libraries. Every shard keeps all libraries as keys in a hidden database, so they
+ * are included in its snapshots and move with it to another group.
  */
 import { bytesOf, stringOf } from '../../codec/byte-strings.js';
 import type { Databases, Space } from '../databases.js';
@@ -9,13 +9,13 @@ import { decodeReply, type ErrorReply, encodeReply } from '../reply.js';
 import type { Library } from './engine.js';
 import { FLAGS } from './shebang.js';
 
-/** What all libraries may take together: each shard has a copy. */
+/** The maximum total size of all libraries. It is small because every shard has a copy. */
 export const LIBRARY_BYTES_MAX = 1024 * 1024;
 export const LIBRARIES_TOO_LONG = {
   error: `ERR libraries are too long, at most ${LIBRARY_BYTES_MAX} bytes together`,
 };
 
-/** What keys begin with: the source of a library, and the `FunctionFacts` of a function. */
+/** Key prefixes: for the source of a library, and for the `FunctionFacts` of a function. */
 const [LIBRARY, FUNCTION] = ['l', 'f'];
 
 export type FunctionFacts = readonly [
@@ -25,10 +25,10 @@ export type FunctionFacts = readonly [
   flags: readonly string[],
 ];
 
-/** What becomes of the libraries that are there: all stay, those of other names do, or none. */
+/** How to treat existing libraries: keep all, replace those of the same name, or delete all. */
 export type Policy = 'append' | 'replace' | 'flush';
 
-/** Values by key. */
+/** The contents of the hidden database. */
 type Records = Map<string, Uint8Array>;
 
 export class Libraries {
@@ -41,7 +41,7 @@ export class Libraries {
     this.#own = own as Space;
   }
 
-  /** The source of the library that has the function, as a view. */
+  /** Returns a view of the source of the library that defines this function. */
   sourceOf(name: string): Uint8Array | undefined {
     const facts = this.#own.get(bytesOf(FUNCTION + name.toLowerCase()));
     return facts && this.#own.get(bytesOf(LIBRARY + factsIn(facts.value)[0]))?.value;
@@ -57,7 +57,7 @@ export class Libraries {
     return found.map(([, facts]) => factsIn(facts));
   }
 
-  /** All of them, or none. */
+  /** Adds the libraries atomically. On an error, nothing changes. */
   add(libraries: readonly Library[], policy: Policy): ErrorReply | undefined {
     const records: Records = policy === 'flush' ? new Map() : recordsIn(this.#own);
     if (policy === 'replace') for (const { name } of libraries) drop(records, name);
@@ -71,7 +71,7 @@ export class Libraries {
     return undefined;
   }
 
-  /** False: there is none of that name. */
+  /** Deletes a library. Returns false if it does not exist. */
   delete(name: string): boolean {
     const records = recordsIn(this.#own);
     if (!drop(records, name)) return false;
@@ -79,7 +79,7 @@ export class Libraries {
     return true;
   }
 
-  /** Shards that had missed a change, while they were in other groups, are alike after it. */
+  /** Writes the full set to every accessible shard, which repairs any that missed a change. */
   #store(records: Records): void {
     for (const space of this.#databases.libraries()) {
       const keys = Array.from(space.items(), ({ key }) => stringOf(key));
@@ -92,7 +92,7 @@ export class Libraries {
   }
 }
 
-/** Copies: a view would not outlive the first change. */
+/** Copies all records, because views would become invalid on the first change. */
 function recordsIn(space: Space): Records {
   return new Map(Array.from(space.items(), ({ key, value }) => [stringOf(key), value.slice()]));
 }
@@ -101,7 +101,7 @@ function factsIn(value: Uint8Array): FunctionFacts {
   return decodeReply(value) as FunctionFacts;
 }
 
-/** Gives what is in its way, if anything is. */
+/** Adds a library's records. On a name conflict, returns a description of the existing name. */
 function enter(records: Records, library: Library): string | undefined {
   if (records.has(LIBRARY + library.name)) return `Library '${library.name}'`;
   records.set(LIBRARY + library.name, library.source);

@@ -1,4 +1,4 @@
-/** The table `redis` that scripts have: commands, and what is said of errors. */
+/** The `redis` table that scripts use: `redis.call`, `redis.error_reply` and so on. */
 import { bytesOf } from '../../codec/byte-strings.js';
 import { sha1 } from '../../codec/sha1.js';
 import type { Lua, LuaFunction } from '../../lua/lua.js';
@@ -10,19 +10,19 @@ import type { ErrorReply, Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import { pushError, pushReply } from './values.js';
 
-/** The script that calls. */
+/** The script that is calling a command. */
 export interface Caller {
-  /** It may not write. */
+  /** True if the script is not allowed to write. */
   readonly isReading: boolean;
-  /** The reply to a command that adds data, unless the script has written already. */
+  /** If set, the error for a command that adds data, unless the script has already written. */
   readonly lack: ErrorReply | undefined;
-  /** Takes so many of its steps. */
+  /** Consumes steps from the script's budget. */
   charge(steps: number): void;
 }
 
-/** What a script may do to its keyspace. */
+/** Executes the commands that a script calls. */
 export interface ScriptCalls {
-  /** Words and bulk strings are views, for as long as nothing is changed. */
+  /** Arguments and bulk strings in the reply are views, valid only until the next change. */
   execute(argv: Argv, caller: Caller): Reply;
 }
 
@@ -32,7 +32,7 @@ const CONSTANTS: Readonly<Record<string, number | string>> = {
   ...{ REDIS_VERSION: '7.0.15', REDIS_VERSION_NUM: 0x070_00f },
 };
 
-/** What every command costs, whatever it does. */
+/** The base cost of a command, in steps. */
 const STEPS_OF_CALL = 200;
 const BYTES_OF_STEP = 16;
 const STEPS_OF_HASH = 500;
@@ -41,20 +41,20 @@ export class RedisApi implements Caller {
   isReading = false;
   lack: ErrorReply | undefined;
   #calls: ScriptCalls | undefined;
-  /** The protocol's, for what `redis.call` gives and the script returns. */
+  /** The RESP version for converting replies and return values (`redis.setresp`). */
   version = 2;
-  /** The place of `string.format`. */
+  /** The function table index of `string.format`. */
   #format = 0;
   readonly #lua: Lua;
   readonly #reserve: number;
 
-  /** `reserve`: the last steps of a script, in which it calls no command. */
+  /** A script cannot call commands once it has fewer than `reserve` steps left. */
   constructor(lua: Lua, reserve: number) {
     this.#reserve = reserve;
     this.#lua = lua;
   }
 
-  /** Before each script. */
+  /** Resets the per-script state. Called before each run. */
   begin(calls: ScriptCalls, isReading: boolean, lack: ErrorReply | undefined): void {
     this.lack = lack;
     this.#calls = calls;
@@ -110,7 +110,7 @@ export class RedisApi implements Caller {
     return (this.#calls as ScriptCalls).execute(argv, this);
   }
 
-  /** Or the words of an error. */
+  /** Reads the command from the Lua stack. Returns an error text if an argument is invalid. */
   #wordsOf(lua: Lua): Argv | string {
     const count = lua.top;
     if (count === 0) return 'ERR Please specify at least one argument for this redis lib call';
@@ -134,7 +134,7 @@ export class RedisApi implements Caller {
   }
 }
 
-/** What the table on top of the stack has for scripts and for libraries that are being loaded. */
+/** Adds constants such as `LOG_DEBUG` to the table on top of the stack. */
 export function setConstants(lua: Lua): void {
   for (const [name, value] of Object.entries(CONSTANTS)) {
     if (typeof value === 'number') lua.pushNumber(value);
@@ -153,7 +153,7 @@ const pushTrue: LuaFunction = (lua) => {
   return 1;
 };
 
-/** Whoever may execute scripts may execute all commands. */
+/** `redis.acl_check_cmd`. There are no ACLs, so every known command is allowed. */
 const mayCall: LuaFunction = (lua) => {
   const name = lua.api.lua_isstring(lua.state, 1) === 0 ? new Uint8Array() : lua.bytes(1);
   if (nestedCommandOf([name]) !== undefined) return pushTrue(lua);
@@ -166,7 +166,7 @@ function isOneString(lua: Lua): boolean {
   return lua.top === 1 && lua.type(1) === TYPE.string;
 }
 
-/** The first word is the error's code; a single word has none. */
+/** `redis.error_reply`. The first word is the prefix. A single word gets the prefix `ERR`. */
 const errorReply: LuaFunction = (lua) => {
   if (!isOneString(lua)) pushError(lua, WRONG_ARGUMENTS);
   else {
@@ -198,7 +198,7 @@ const sha1hex: LuaFunction = (lua) => {
   return 1;
 };
 
-/** All replicas execute a script, and again after a restart: it writes to no log. */
+/** `redis.log` only validates its arguments. Scripts run on every replica and again on replay. */
 export const log: LuaFunction = (lua) => {
   if (lua.top < 2) return raise(lua, 'ERR redis.log() requires two arguments or more.');
   if (lua.api.lua_isnumber(lua.state, 1) === 0) {
@@ -208,7 +208,7 @@ export const log: LuaFunction = (lua) => {
   return level < 0 || level > 3 ? raise(lua, 'ERR Invalid debug level.') : 0;
 };
 
-/** What a script writes is always replicated. */
+/** `redis.set_repl` only validates its argument. Writes are always replicated. */
 const setReplication: LuaFunction = (lua) => {
   if (lua.top !== 1) return raise(lua, 'ERR redis.set_repl() requires two arguments.');
   const isKnown = (Math.trunc(lua.number(1)) & ~3) === 0;

@@ -1,6 +1,6 @@
 /**
- * What a library of functions finds while it is loaded: `redis.register_function`, and nothing that
- * has keys, time or chance. So every replica that loads it, whenever, comes to the same memory.
+ * The environment in which a function library is loaded. It offers `redis.register_function` but no
+ * access to keys, time or randomness, so loading gives the same memory image on every replica.
  */
 import type { Lua } from '../../lua/lua.js';
 import { REGISTRY, TYPE } from '../../lua/lua-api.js';
@@ -10,7 +10,7 @@ import { BAD_NAME, FLAGS, isName } from './shebang.js';
 
 export interface Registered {
   readonly name: string;
-  /** Its function, in the registry. */
+  /** The registry reference of the Lua function. */
   readonly number: number;
   readonly description: string | undefined;
   readonly flags: ReadonlySet<string>;
@@ -21,9 +21,9 @@ type Given = { -readonly [Field in keyof Registered]?: Registered[Field] };
 const REGISTER = 'redis.register_function';
 
 export class Registration {
-  /** In the registry: the globals of a library that is being loaded. */
+  /** The registry reference of the globals that a library sees while it loads. */
   readonly globals: number;
-  /** By name, in lower case; undefined: no library is being loaded. */
+  /** The functions registered so far, by lower-case name. Undefined unless a library is loading. */
   #functions: Map<string, Registered> | undefined;
 
   constructor(lua: Lua, tables: ReadOnlyTables) {
@@ -38,7 +38,7 @@ export class Registration {
     this.globals = api.luaL_ref(state, REGISTRY);
   }
 
-  /** What is registered while `load` runs goes into `functions`. */
+  /** Calls `load` and collects the functions that it registers in `functions`. */
   collect<T>(functions: Map<string, Registered>, load: () => T): T {
     this.#functions = functions;
     try {
@@ -95,7 +95,7 @@ function textAt(lua: Lua, at: number, what: string): string {
   return isText ? lua.text(at) : raise(lua, `ERR ${what} to ${REGISTER} must be a string`);
 }
 
-/** The one on top of the stack; gives its number in the registry. */
+/** Stores the function on top of the stack in the registry and returns its reference. */
 function keepFunction(lua: Lua, what: string): number {
   if (lua.type(-1) !== TYPE.function) raise(lua, `ERR ${what} to ${REGISTER} must be a function`);
   lua.api.lua_pushvalue(lua.state, -1);

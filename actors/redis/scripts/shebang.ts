@@ -1,13 +1,13 @@
 /**
- * The first line of a script may say what it does: `#!lua flags=no-writes`. That of a library says
- * its name: `#!lua name=locks`.
+ * Parses the `#!` line. A script may use it to declare flags (`#!lua flags=no-writes`), and a
+ * library must use it to declare its name (`#!lua name=locks`).
  */
 import { stringOf } from '../../codec/byte-strings.js';
 
 export interface Shebang {
-  /** Without the line, and with its end, so that lines keep their numbers. */
+  /** The source without the `#!` line. The line break is kept, so line numbers do not change. */
   readonly source: Uint8Array;
-  /** Undefined: there is no such line, and the script may do what its command may. */
+  /** Undefined if there is no `#!` line. The command then decides whether the script may write. */
   readonly flags: ReadonlySet<string> | undefined;
 }
 
@@ -17,7 +17,7 @@ export const FLAGS = new Set([
 ]);
 const LINE_FEED = 0x0a;
 
-/** A text is what is wrong with it. */
+/** Parses the `#!` line of a script. Returns an error message if it is invalid. */
 export function readShebang(script: Uint8Array): Shebang | string {
   if (stringOf(script.subarray(0, 2)) !== '#!') return { source: script, flags: undefined };
   const end = script.indexOf(LINE_FEED);
@@ -40,12 +40,12 @@ export const BAD_NAME =
   'Library names can only contain letters, numbers, or underscores(_) and must be at least one ' +
   'character long';
 
-/** The name of a library or a function becomes a key, and so has a bound. */
+/** Validates a library or function name. Its length is limited because it becomes a key. */
 export function isName(text: string): boolean {
   return /^\w{1,1024}$/.test(text);
 }
 
-/** A text is what is wrong with it. */
+/** Parses the `#!` line of a library. Returns an error message if it is invalid. */
 export function readLibraryHead(
   library: Uint8Array,
 ): { name: string; source: Uint8Array } | string {

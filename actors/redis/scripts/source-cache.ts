@@ -17,7 +17,7 @@ export class SourceCache<T extends { readonly image: Image }> {
   readonly #sizeBytesMax: number;
   /** The most recently used entry is the last. */
   readonly #bySource = new Map<string, T>();
-  /** That entry again: the same script usually comes next, and comparing is faster than hashing. */
+  /** A shortcut to that entry: scripts often repeat, and comparing is faster than hashing. */
   #last: { readonly source: Uint8Array; readonly compiled: T } | undefined;
   #sizeBytes = 0;
 

@@ -1,24 +1,24 @@
-/** Replies as values of Lua's, and values of Lua's as replies, as Redis converts them. */
+/** Converts between replies and Lua values, following Redis's rules. */
 import type { Lua } from '../../lua/lua.js';
 import { TYPE } from '../../lua/lua-api.js';
 import { REPLY_BYTES_MAX, REPLY_TOO_LONG } from '../errors.js';
 import { type ErrorReply, isError, type Reply } from '../reply.js';
 
-/** How deep tables may be within tables; Redis ends where its stack does. */
+/** The maximum nesting depth of a returned table. Redis is limited by its stack instead. */
 const DEPTH_MAX = 500;
 const TOO_DEEP: ErrorReply = { error: 'ERR reached lua stack limit' };
-/** Tables that share their parts make a reply of any size out of little memory. */
+/** Items cost steps, because shared subtables can expand a small value into a huge reply. */
 const STEPS_OF_ITEM = 50;
 const SHORT_ITEMS = 8;
 
-/** An error is a table with the field `err`. */
+/** Pushes an error, which is a table with an `err` field. */
 export function pushError(lua: Lua, words: string): void {
   lua.api.lua_createtable(lua.state, 0, 1);
   lua.pushText(words);
   lua.setField(-2, 'err');
 }
 
-/** `version` is that of the protocol: a script may ask for the shapes that RESP3 has. */
+/** Pushes a reply as a Lua value. `version` is the RESP version that the script selected. */
 export function pushReply(lua: Lua, reply: Reply, version: number): void {
   const { api, state } = lua;
   if (reply instanceof Uint8Array) lua.pushBytes(reply);
@@ -34,7 +34,7 @@ export function pushReply(lua: Lua, reply: Reply, version: number): void {
   else pushItems(lua, itemsOf(reply), version);
 }
 
-/** No command on keys replies with anything but an array, so far. */
+/** Arrays are the only aggregate type that key commands return. */
 function itemsOf(reply: object): readonly Reply[] {
   return Array.isArray(reply) ? reply : [];
 }
@@ -52,19 +52,19 @@ function pushItems(lua: Lua, items: readonly Reply[], version: number): void {
 
 const LINE_ENDS = /[\r\n]/g;
 
-/** As Redis sends the words of an error. */
+/** Removes line breaks from an error text, as Redis does. */
 export function onOneLine(words: string): string {
   return words.replace(/[\r\n]+$/, '').replaceAll(LINE_ENDS, ' ');
 }
 
-/** As C casts a number to an integer of 64 bits. */
+/** Casts a number to a 64-bit integer, as C does on x86-64. */
 function integerOf(value: number): number | bigint {
   if (Number.isNaN(value) || Math.abs(value) >= 2 ** 63) return -(2n ** 63n);
   const whole = Math.trunc(value) + 0;
   return Number.isSafeInteger(whole) ? whole : BigInt(whole);
 }
 
-/** Makes the reply of what a script returned: the value on top of the stack, which stays. */
+/** Converts a script's return value, on top of the stack, to a reply. Does not pop it. */
 export class ReplyReader {
   readonly #lua: Lua;
   readonly #version: number;
@@ -107,7 +107,7 @@ export class ReplyReader {
     return this.#sizeBytes > REPLY_BYTES_MAX ? new Uint8Array() : bytes.slice();
   }
 
-  /** Most tables are, and to see that costs less than to ask for each field with a meaning. */
+  /** A fast path: checking for a short list is cheaper than looking up each special field. */
   #isShortList(): boolean {
     const lua = this.#lua;
     lua.api.lua_pushnil(lua.state);
@@ -134,7 +134,7 @@ export class ReplyReader {
     return this.#text() ?? this.#items(depth + 1);
   }
 
-  /** Kinds of texts that RESP2 does not tell apart. */
+  /** Converts `big_number` and `verbatim_string` tables to bulk strings. */
   #text(): Uint8Array | undefined {
     const number = this.#field('big_number', TYPE.string, () => this.#string());
     if (number !== undefined) return number;
@@ -143,7 +143,7 @@ export class ReplyReader {
     });
   }
 
-  /** What the field has, if it is of that type. */
+  /** Reads a field of the table on top of the stack. Returns undefined if its type differs. */
   #field<T>(name: string, type: number, read: () => T): T | undefined {
     const lua = this.#lua;
     lua.pushRawField(-1, name);
@@ -152,7 +152,7 @@ export class ReplyReader {
     return value;
   }
 
-  /** They end at the first nil. */
+  /** Converts the array part of a table, up to the first nil. */
   #items(depth: number): Reply {
     const lua = this.#lua;
     const items: Reply[] = [];
@@ -175,7 +175,7 @@ export class ReplyReader {
       lua.charge(STEPS_OF_ITEM);
       const value = this.#value(depth);
       lua.pop();
-      // To read a number as text would change the key that `next` needs.
+      // The key is converted without modifying it, because `lua_next` still needs it.
       pairs.push([this.#value(depth), value]);
     }
     return pairs;

@@ -1,4 +1,4 @@
-/** Commands that take a string for a number. */
+/** Commands that treat a string as a number: `INCR`, `DECR` and their variants. */
 import { stringOf } from '../../codec/byte-strings.js';
 import { type Call, type Executors, isRefusal } from '../call.js';
 import { NOT_A_FLOAT, NOT_AN_INTEGER, NOT_FINITE, OVERFLOW, UNDERFLOW } from '../errors.js';
@@ -46,7 +46,7 @@ function incrByFloat(call: Call): Reply {
   return sum === undefined ? NOT_FINITE : replace(call, item, formatLongDouble(sum), 'incrbyfloat');
 }
 
-/** The time of expiry stays. */
+/** Replaces the value and keeps the expiry time. */
 function replace(call: Call, item: Item | undefined, text: string, name: string): Uint8Array {
   const value = Uint8Array.from(text, (digit) => digit.charCodeAt(0));
   call.space.put(call.word(1), value, item?.expiresMs ?? NEVER);

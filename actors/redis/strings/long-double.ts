@@ -1,7 +1,7 @@
 /**
- * Numbers with the precision that Redis computes `INCRBYFLOAT` in: the x87's long double, 64 bits
- * of mantissa, and its decimal text as C's `%.17Lf` writes it. Exact integers do the work, so that
- * every replica comes to the same digits, and to those of Redis.
+ * Emulates the x87 `long double` (64-bit mantissa) that Redis uses for `INCRBYFLOAT`, and its
+ * `%.17Lf` formatting. The arithmetic uses bigints, so every replica produces the same digits as
+ * Redis on x86-64.
  */
 
 /** `mantissa * 2^exponent`; the mantissa has at most 64 bits. */
@@ -11,12 +11,12 @@ export interface LongDouble {
 }
 
 const MANTISSA_BITS = 64;
-/** The exponents of the last bit of the largest and of the smallest number. */
+/** The exponent of the lowest mantissa bit, for the largest and for the smallest number. */
 const EXPONENT_MAX = 16_383 - 63;
 const EXPONENT_MIN = -16_445;
-/** As Redis has room for. */
+/** The size of Redis's buffer for the text of a number. */
 export const TEXT_LENGTH_MAX = 5 * 1024;
-/** A decimal exponent beyond is one of no number, whatever the digits. */
+/** Beyond this exponent a number is out of range, whatever its digits are. */
 const DECIMAL_EXPONENT_MAX = 20_000;
 const FRACTION_DIGITS = 17;
 
@@ -24,7 +24,7 @@ const DECIMAL = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const HEXADECIMAL = /^([+-]?)0x([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i;
 const INFINITE = /^[+-]?inf(?:inity)?$/i;
 
-/** Infinity is a number here; undefined: it is none, or too small or too large for one. */
+/** Parses a number, including infinity. Returns undefined if it is invalid or out of range. */
 export function parseLongDouble(text: string): LongDouble | 'infinite' | undefined {
   if (text.length === 0 || text.length >= TEXT_LENGTH_MAX) return undefined;
   if (INFINITE.test(text)) return 'infinite';
@@ -44,7 +44,7 @@ export function parseLongDouble(text: string): LongDouble | 'infinite' | undefin
   return sign === '-' ? { ...value, mantissa: -value.mantissa } : value;
 }
 
-/** Undefined: the sum is too large. */
+/** Returns undefined if the sum overflows. */
 export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undefined {
   const exponent = Math.min(a.exponent, b.exponent);
   const sum =
@@ -57,7 +57,7 @@ export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undef
   return { ...value, mantissa: -value.mantissa };
 }
 
-/** Up to 17 digits behind the point, without zeros at their end. */
+/** Formats with up to 17 decimal places and no trailing zeros. */
 export function formatLongDouble({ mantissa, exponent }: LongDouble): string {
   const isNegative = mantissa < 0n;
   const scaled = (isNegative ? -mantissa : mantissa) * 10n ** BigInt(FRACTION_DIGITS);
@@ -70,7 +70,7 @@ export function formatLongDouble({ mantissa, exponent }: LongDouble): string {
   return isNegative && text !== '0' ? `-${text}` : text;
 }
 
-/** The nearest number; undefined: it is too large. */
+/** Rounds a fraction to the nearest long double. Returns undefined on overflow. */
 function rounded(numerator: bigint, denominator: bigint): LongDouble | undefined {
   if (numerator === 0n) return { mantissa: 0n, exponent: 0 };
   let exponent = bitsOf(numerator) - bitsOf(denominator) - MANTISSA_BITS;
@@ -80,7 +80,7 @@ function rounded(numerator: bigint, denominator: bigint): LongDouble | undefined
       exponent < 0
         ? roundedQuotient(numerator << BigInt(-exponent), denominator)
         : roundedQuotient(numerator, denominator << BigInt(exponent));
-    // One bit too many, by the estimate or by the rounding.
+    // The estimate or the rounding may yield one bit too many. If so, retry with the next exponent.
     if (mantissa >> BigInt(MANTISSA_BITS) === 0n) {
       return exponent > EXPONENT_MAX ? undefined : { mantissa, exponent };
     }
@@ -88,7 +88,7 @@ function rounded(numerator: bigint, denominator: bigint): LongDouble | undefined
   }
 }
 
-/** Half goes to even. */
+/** Divides, rounding half to even. */
 function roundedQuotient(numerator: bigint, denominator: bigint): bigint {
   const quotient = numerator / denominator;
   const twice = 2n * (numerator % denominator);

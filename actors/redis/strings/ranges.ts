@@ -1,4 +1,4 @@
-/** Commands on parts of a string. */
+/** Commands on substrings: `GETRANGE` and `SETRANGE`. */
 import { type Call, type Executors, isRefusal } from '../call.js';
 import { OFFSET_OUT_OF_RANGE, stringTooLong } from '../errors.js';
 import { EVENT } from '../key-events.js';
@@ -30,7 +30,7 @@ function setRange(call: Call): Reply {
   return bytes.length === 0 ? (item?.length ?? 0) : extend(call, Number(offset), bytes, 'setrange');
 }
 
-/** Puts bytes into what is there, or behind it; the time of expiry stays. */
+/** Writes bytes at an offset, extending the value if necessary. Keeps the expiry time. */
 export function extend(call: Call, offset: number, bytes: Uint8Array, name: string): Reply {
   const { limits } = call;
   if (offset + bytes.length > limits.valueBytes) return stringTooLong(limits);

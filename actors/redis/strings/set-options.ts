@@ -1,15 +1,15 @@
-/** The options of SET and GETEX, as Redis reads them: which exclude which; the last time wins. */
+/** Parses the options of `SET` and `GETEX`. As in Redis, a repeated option overrides itself. */
 import type { Call } from '../call.js';
 import { type TimeUnit, UNITS } from '../keys/expire-time.js';
 
 export interface SetOptions {
-  /** Options without a time: `nx`, `xx`, `get`, `keepttl`, `persist`. */
+  /** The options that were given, in lower case, such as `nx` or `keepttl`. */
   readonly has: ReadonlySet<string>;
-  /** The word that is the time of expiry, and its unit. */
+  /** The position of the expiry argument, and its unit. */
   readonly time: { readonly at: number; readonly unit: TimeUnit } | undefined;
 }
 
-/** What an option cannot stand beside; the same one may come again. */
+/** For each option, the options that conflict with it. Repeating an option is allowed. */
 const EXCLUDES: Readonly<Record<'set' | 'getex', ReadonlyMap<string, readonly string[]>>> = {
   set: new Map([
     ['nx', ['xx']],
@@ -23,7 +23,7 @@ const EXCLUDES: Readonly<Record<'set' | 'getex', ReadonlyMap<string, readonly st
 
 const NO_OPTIONS: SetOptions = { has: new Set(), time: undefined };
 
-/** The words from `first` on. Undefined: a syntax error. */
+/** Parses the arguments from position `first`. Returns undefined on a syntax error. */
 export function parseOptions(
   call: Call,
   first: number,

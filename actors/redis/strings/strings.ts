@@ -1,4 +1,4 @@
-/** Commands that read and write strings as wholes. */
+/** Commands that read or write whole string values. */
 import { bulk, bulkBefore, type Call, type Executors } from '../call.js';
 import { BATCH_BYTES_MAX, SYNTAX_ERROR, VALUES_TOO_LONG, wrongArity } from '../errors.js';
 import { EVENT } from '../key-events.js';
@@ -8,7 +8,7 @@ import type { Reply } from '../reply.js';
 import { extend } from './ranges.js';
 import { parseOptions } from './set-options.js';
 
-/** A key that is set to a time that has passed is not there. */
+/** Sets a key, and deletes it again at once if its expiry time is in the past. */
 function store(call: Call, at: number, value: Uint8Array, expiresMs = NEVER, before?: Item): void {
   const item = call.space.put(call.word(at), value, expiresMs, before);
   call.tell(EVENT.string, 'set', at);

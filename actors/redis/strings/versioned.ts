@@ -1,4 +1,4 @@
-/** Commands of ours: values with versions. */
+/** `CONCLAVE.GET` and `CONCLAVE.PUT`: compare-and-set on key versions. */
 import { type Call, type Executors, isRefusal } from '../call.js';
 import { NO_KEY, NOT_AN_INTEGER, wrongVersion } from '../errors.js';
 import { EVENT } from '../key-events.js';
@@ -10,7 +10,7 @@ function get(call: Call): Reply {
   return item === undefined ? null : [item.value, call.space.versionOf(item)];
 }
 
-/** Judged when it is executed, never before (I15). Version 0: there is no such key. */
+/** The version is checked when the entry is applied (I15). Version 0 means a missing key. */
 function put(call: Call): Reply {
   const expected = call.integer(3);
   if (isRefusal(expected)) return expected;
