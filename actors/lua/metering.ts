@@ -76,7 +76,7 @@ export function metered(module: Uint8Array, depthMax: number): Uint8Array {
     const content = changed.get(id) ?? [module.subarray(start, end)];
     parts.push(Uint8Array.of(id, ...unsigned(sizeOf(content))), ...content);
   }
-  return joined(parts);
+  return concatSections(parts);
 }
 
 /** A mutable i32 global with the initial value 0. */
@@ -87,7 +87,7 @@ function sizeOf(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, { byteLength }) => sum + byteLength, 0);
 }
 
-function joined(parts: readonly Uint8Array[]): Uint8Array {
+function concatSections(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(sizeOf(parts));
   let at = 0;
   for (const part of parts) {

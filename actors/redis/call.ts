@@ -12,7 +12,7 @@ import {
   type SizeLimits,
 } from './errors.js';
 import { type Integer, parseInteger } from './integers.js';
-import { type KeyEvents, UNHEARD } from './key-events.js';
+import { type KeyEvents, NO_LISTENERS } from './key-events.js';
 import type { Item } from './keyspace/item.js';
 import type { ErrorReply, Reply } from './reply.js';
 import { type Argv, DATABASES } from './request.js';
@@ -67,7 +67,7 @@ export class Call {
     this.offsetMs = times.offsetMs;
     this.#logMs = times.logMs;
     this.#isLogged = times.isLogged;
-    this.#events = times.events ?? UNHEARD;
+    this.#events = times.events ?? NO_LISTENERS;
     this.random = random;
     this.limits = times.limits ?? LIMITS;
   }
@@ -110,9 +110,9 @@ export class Call {
   }
 
   /** Emits a key event of class `type` (see `EVENT`) for the key in argument `at`. */
-  tell(type: number, name: string, at = 1, database = this.index): void {
+  emit(type: number, name: string, at = 1, database = this.index): void {
     if ((this.#events.wanted & type) === 0) return;
-    this.#events.tell({ type, name, key: this.word(at), database });
+    this.#events.emit({ type, name, key: this.word(at), database });
   }
 
   /** True if the first two arguments are the same key. */

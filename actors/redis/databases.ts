@@ -36,7 +36,7 @@ export type Space = Pick<
 >;
 
 /** A session command split by shard. Each part comes with the databases of its shard. */
-export interface AloneSplit {
+export interface SessionSplit {
   readonly parts: readonly { readonly databases: Databases; readonly argv: Argv }[];
   readonly join: Join;
 }
@@ -58,7 +58,7 @@ export interface Databases {
   /** Returns the session tables that record a `CONCLAVE.SESSION` command on these keys. */
   sessionsOf(keys: Argv): readonly SessionTable[];
   /** Splits a `CONCLAVE.SESSION` command into parts that each shard deduplicates by itself. */
-  split(argv: Argv): AloneSplit | undefined;
+  split(argv: Argv): SessionSplit | undefined;
 }
 
 /** The snapshot record that selects a database. Records before the first belong to database 0. */

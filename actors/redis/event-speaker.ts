@@ -42,7 +42,7 @@ export class EventSpeaker implements KeyEvents {
     return this.#wanted;
   }
 
-  tell(event: KeyEvent): void {
+  emit(event: KeyEvent): void {
     this.#events.push({ ...event, key: event.key.slice() });
   }
 

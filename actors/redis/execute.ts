@@ -64,7 +64,7 @@ export class RequestExecution {
   readonly #databases: Databases;
   readonly #times: CallTimes;
   readonly #random: number;
-  readonly #lack: ErrorReply | undefined;
+  readonly #shortage: ErrorReply | undefined;
   readonly #scripts: Scripts | undefined;
   /** The selected database. `SELECT` inside a transaction or script changes it. */
   #index: number;
@@ -75,13 +75,13 @@ export class RequestExecution {
   constructor(
     databases: Databases,
     times: CallTimes,
-    { random = 0, database = 0, lack }: Pick<Request, 'random' | 'database' | 'lack'> = {},
+    { random = 0, database = 0, shortage }: Pick<Request, 'random' | 'database' | 'shortage'> = {},
     scripts?: Scripts,
   ) {
     this.#databases = databases;
     this.#times = times;
     this.#random = random;
-    this.#lack = lack && NO_ROOM[lack];
+    this.#shortage = shortage && NO_ROOM[shortage];
     this.#index = database;
     this.#scripts = scripts;
   }
@@ -145,8 +145,8 @@ export class RequestExecution {
     const place = { databases: this.#databases, index: this.#index };
     const call = new Call(argv, place, this.#times, this.#random);
     const { unixMicros } = this.#times;
-    const surroundings = { scripts: this.#scripts, lack: undefined, unixMicros, run, publish };
-    const reply = evaluate(call, spec, { ...surroundings, steps });
+    const scriptContext = { scripts: this.#scripts, shortage: undefined, unixMicros, run, publish };
+    const reply = evaluate(call, spec, { ...scriptContext, steps });
     return isWriting ? null : [reply];
   }
 
@@ -166,8 +166,14 @@ export class RequestExecution {
     if (!isLogged && (effectOnLibraries(call.argv, spec) ?? 'reads') !== 'reads') return WRITES;
     const run = (argv: Argv, count: number): Reply => this.run(argv, draw + count);
     const publish = (publication: Publication) => this.#publish(publication);
-    const surroundings = { scripts: this.#scripts, lack: this.#lack, unixMicros, run, publish };
-    const reply = evaluate(call, spec, surroundings);
+    const scriptContext = {
+      scripts: this.#scripts,
+      shortage: this.#shortage,
+      unixMicros,
+      run,
+      publish,
+    };
+    const reply = evaluate(call, spec, scriptContext);
     this.#index = call.index;
     return reply;
   }

@@ -74,10 +74,10 @@ export interface KeyEvents {
   /** The classes that at least one listener needs. */
   readonly wanted: number;
   /** Emits an event. Its key is a view, so the receiver must copy it to keep it. */
-  tell(event: KeyEvent): void;
+  emit(event: KeyEvent): void;
 }
 
-export const UNHEARD: KeyEvents = { wanted: 0, tell: () => {} };
+export const NO_LISTENERS: KeyEvents = { wanted: 0, emit: () => {} };
 
 export function encodeEvents(events: readonly KeyEvent[]): Uint8Array {
   const writer = new ByteWriter();

@@ -17,10 +17,10 @@ import type { Reply } from './reply.js';
 import {
   type Argv,
   PARTS_DATABASE,
-  type Part,
   type Parted,
   type Range,
   type Request,
+  type UploadChunk,
 } from './request.js';
 
 const KEPT_MS = 600_000;
@@ -36,7 +36,7 @@ const WARM_SPARE_BYTES = 2 * KEY_BYTES_MAX;
 /** Stores one chunk. The chunks of an upload must arrive in order. */
 export function takePart(
   databases: ShardDatabases,
-  { id, length, offset, bytes }: Part,
+  { id, length, offset, bytes }: UploadChunk,
   nowMs: number,
 ): Reply {
   const space = databases.at(PARTS_DATABASE);

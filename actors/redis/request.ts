@@ -14,8 +14,8 @@ export const PARTS_DATABASE = DATABASES;
 export const LIBRARIES_DATABASE = DATABASES + 1;
 
 /** The resources that can run out. The index is stored in the log, so keep the order. */
-const LACKS = ['memory', 'disk'] as const;
-export type Lack = (typeof LACKS)[number];
+const SCARCE_RESOURCES = ['memory', 'disk'] as const;
+export type ScarceResource = (typeof SCARCE_RESOURCES)[number];
 
 export type Argv = readonly Uint8Array[];
 
@@ -43,7 +43,7 @@ export interface Range {
 }
 
 /** One chunk of an argument that is too large for a single log entry. */
-export interface Part {
+export interface UploadChunk {
   /** The unique ID of the upload. */
   readonly id: Uint8Array;
   /** The total length of the argument. */
@@ -65,7 +65,7 @@ export interface Transaction {
 export type Request = (
   | Pick<Command, 'argv' | 'parted'>
   | { readonly uploaded: Uint8Array }
-  | { readonly part: Part }
+  | { readonly part: UploadChunk }
   | { readonly range: Range }
   | { readonly trial: Argv; readonly steps: number }
   | Transaction
@@ -79,7 +79,7 @@ export type Request = (
   /** See `Command.isWide`. */
   readonly isWide?: boolean;
   /** For scripts, the resource that the server found exhausted. Replicas must not decide this. */
-  readonly lack?: Lack;
+  readonly shortage?: ScarceResource;
 };
 
 const COMMAND = 0;
@@ -93,7 +93,7 @@ const VERSIONS_IN = 6;
 const PART = 7;
 const WIDE_COMMAND = 8;
 const RANGE = 9;
-const LACKING_COMMAND = 10;
+const COMMAND_UNDER_SHORTAGE = 10;
 const TRIAL = 11;
 const WIDE_TRANSACTION = 12;
 const UPLOADED = 13;
@@ -125,9 +125,12 @@ export function commandBytes(command: Omit<Command, 'random'>): number {
 }
 
 /** Encodes a script that runs while memory or disk space is low. */
-export function encodeLacking({ argv, random, database = 0 }: Command, lack: Lack): Uint8Array {
-  const writer = new ByteWriter(7 + argvBytes(argv)).u8(LACKING_COMMAND).u32(random);
-  writer.u8(database).u8(LACKS.indexOf(lack));
+export function encodeUnderShortage(
+  { argv, random, database = 0 }: Command,
+  shortage: ScarceResource,
+): Uint8Array {
+  const writer = new ByteWriter(7 + argvBytes(argv)).u8(COMMAND_UNDER_SHORTAGE).u32(random);
+  writer.u8(database).u8(SCARCE_RESOURCES.indexOf(shortage));
   for (const word of argv) writer.bytes(word);
   return writer.finish();
 }
@@ -146,7 +149,7 @@ export function encodeRange({ key, database, version, offset }: Range): Uint8Arr
   return writer.number(version).u32(offset).bytes(key).finish();
 }
 
-export function encodePart({ id, length, offset, bytes }: Part): Uint8Array {
+export function encodePart({ id, length, offset, bytes }: UploadChunk): Uint8Array {
   const writer = new ByteWriter(21 + id.length + bytes.length).u8(PART).u32(0);
   return writer.bytes(id).u32(length).u32(offset).bytes(bytes).finish();
 }
@@ -217,10 +220,10 @@ export function decodeRequest(bytes: Uint8Array): Request {
       const database = databaseIn(reader);
       return { argv: wordsOf(reader), random, database };
     }
-    case LACKING_COMMAND: {
-      const [database, lack] = [databaseIn(reader), LACKS[reader.u8()]];
-      if (lack === undefined) throw new MalformedMessage('a lack of no known kind');
-      return { argv: wordsOf(reader), random, database, lack };
+    case COMMAND_UNDER_SHORTAGE: {
+      const [database, shortage] = [databaseIn(reader), SCARCE_RESOURCES[reader.u8()]];
+      if (shortage === undefined) throw new MalformedMessage('a lack of no known kind');
+      return { argv: wordsOf(reader), random, database, shortage };
     }
     case TRIAL: {
       const [database, steps] = [databaseIn(reader), reader.u32()];

@@ -3,7 +3,7 @@
  * `PipelineMachine`). Each key is still stored in its own shard, so shards can move independently.
  */
 import { commandOf, SESSION_WORDS } from './commands.js';
-import type { AloneSplit, Databases, ShardDatabases, Space } from './databases.js';
+import type { Databases, SessionSplit, ShardDatabases, Space } from './databases.js';
 import type { Item } from './keyspace/item.js';
 import type { SessionTable } from './keyspace/session-table.js';
 import type { Argv } from './request.js';
@@ -100,9 +100,9 @@ class WholeSpace implements Space {
     }
   }
 
-  cursorAt({ birth, key }: Item): number {
+  cursorAt({ creationNumber, key }: Item): number {
     const count = this.#shards.length;
-    return birth * count + shardOf(slotOf(key), count);
+    return creationNumber * count + shardOf(slotOf(key), count);
   }
 
   #of(key: Uint8Array): Space {
@@ -168,7 +168,7 @@ export class WholeStore implements Databases {
    * groups. Shards may move between a command and its retry, so both must deduplicate the same
    * parts.
    */
-  split(argv: Argv): AloneSplit | undefined {
+  split(argv: Argv): SessionSplit | undefined {
     const spec = commandOf(argv.slice(SESSION_WORDS));
     const split =
       spec !== undefined && isOfAllKeys(spec)

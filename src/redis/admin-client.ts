@@ -117,16 +117,16 @@ class Line {
       this.#replies.push(chunk);
       reply = this.#replies.next();
     } catch (cause) {
-      this.#asked?.reject(this.#stranger(cause));
+      this.#asked?.reject(this.#notConclaveError(cause));
       return;
     }
     if (reply === undefined) return;
-    const answer = answerIn(reply) ?? this.#stranger();
+    const answer = answerIn(reply) ?? this.#notConclaveError();
     if (typeof answer === 'string') this.#asked?.resolve(answer);
     else this.#asked?.reject(answer);
   }
 
-  #stranger(cause?: unknown): ConclaveError {
+  #notConclaveError(cause?: unknown): ConclaveError {
     const where = hostAndPort(this.#address.host, this.#address.port);
     const message = `the program at ${where} is not a Conclave server; check --host and --port`;
     return new ConclaveError('UNREACHABLE', message, { cause });

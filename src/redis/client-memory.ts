@@ -2,7 +2,7 @@
 import type { ClientState } from './client-state.js';
 import type { ConnectedClient } from './port-services.js';
 
-interface Keeping extends Pick<ConnectedClient, 'inputBytes' | 'outputBytes'> {
+interface MemoryHolder extends Pick<ConnectedClient, 'inputBytes' | 'outputBytes'> {
   readonly state: Pick<
     ClientState,
     'collected' | 'watched' | 'subscribed' | 'uploadBytes' | 'textBytes'
@@ -22,7 +22,10 @@ export function clientBytesMax(maxMemoryBytes: number): number {
 }
 
 /** Returns the fewest clients to disconnect to get within `maxBytes`, largest first. */
-export function heaviest<C extends Keeping>(clients: Iterable<C>, maxBytes: number): readonly C[] {
+export function clientsToEvict<C extends MemoryHolder>(
+  clients: Iterable<C>,
+  maxBytes: number,
+): readonly C[] {
   const keeping: C[] = [];
   let excessBytes = -maxBytes;
   for (const client of clients) {
@@ -40,7 +43,7 @@ export function heaviest<C extends Keeping>(clients: Iterable<C>, maxBytes: numb
 }
 
 /** A client's memory: buffers, uploads, names, queued commands, watches and subscriptions. */
-function keptBy({ inputBytes, outputBytes, state }: Keeping): number {
+function keptBy({ inputBytes, outputBytes, state }: MemoryHolder): number {
   const { collected, subscribed } = state;
   let sizeBytes = inputBytes + outputBytes + state.uploadBytes + state.textBytes;
   sizeBytes += (collected?.sizeBytes ?? 0) + (subscribed?.sizeBytes ?? 0);

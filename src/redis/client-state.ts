@@ -16,7 +16,7 @@ export interface Collected {
   /** A queued command is not a key command, so it may read or change the connection's state. */
   usesConnection: boolean;
   /** A queued command may subscribe or publish: it is a pub/sub command or a script. */
-  isHeard: boolean;
+  hasSideEffects: boolean;
 }
 
 export class ClientState {

@@ -23,7 +23,7 @@ interface ClusterNode {
   readonly host: string;
   readonly port: number;
   readonly isMyself: boolean;
-  readonly isAway?: boolean;
+  readonly isUnreachable?: boolean;
   readonly ranges: readonly SlotRange[];
 }
 
@@ -37,12 +37,12 @@ function nodesFor({ client, services }: LocalCall): readonly ClusterNode[] {
   }
   const { groups, leaders } = cluster;
   if (leaders !== undefined) {
-    const own = { address: addressFor(client, services), isAway: false };
+    const own = { address: addressFor(client, services), isUnreachable: false };
     return [[leaders.own, own] as const, ...leaders.others].map(([server, port]) => ({
       id: clusterNodeId(server),
       ...port.address,
       isMyself: port === own,
-      isAway: port.isAway,
+      isUnreachable: port.isUnreachable,
       ranges: cluster.rangesOf(server),
     }));
   }
@@ -82,9 +82,9 @@ const info: LocalCommand = async (call) => {
 
 const nodes: LocalCommand = (call) => {
   const epoch = Math.max(1, call.services.cluster?.number ?? 1);
-  const lines = nodesFor(call).map(({ id, host, port, isMyself, isAway, ranges }) => {
-    const flags = isMyself ? 'myself,master' : isAway ? 'master,fail' : 'master';
-    const link = isAway ? 'disconnected' : 'connected';
+  const lines = nodesFor(call).map(({ id, host, port, isMyself, isUnreachable, ranges }) => {
+    const flags = isMyself ? 'myself,master' : isUnreachable ? 'master,fail' : 'master';
+    const link = isUnreachable ? 'disconnected' : 'connected';
     const slots = ranges.map(([from, to]) => (from === to ? ` ${from}` : ` ${from}-${to}`));
     return `${id} ${host}:${port}@${port} ${flags} - 0 0 ${epoch} ${link}${slots.join('')}\n`;
   });
@@ -99,7 +99,7 @@ const slots: LocalCommand = (call) => {
 };
 
 const shards: LocalCommand = (call) => {
-  return nodesFor(call).map(({ id, host, port, isAway, ranges }): Reply => {
+  return nodesFor(call).map(({ id, host, port, isUnreachable, ranges }): Reply => {
     const node: Reply = {
       map: [
         [bulk('id'), bulk(id)],
@@ -108,7 +108,7 @@ const shards: LocalCommand = (call) => {
         [bulk('endpoint'), bulk(host)],
         [bulk('role'), bulk('master')],
         [bulk('replication-offset'), 0],
-        [bulk('health'), bulk(isAway ? 'fail' : 'online')],
+        [bulk('health'), bulk(isUnreachable ? 'fail' : 'online')],
       ],
     };
     return {

@@ -5,6 +5,7 @@ import { parseInteger } from '../../actors/redis/integers.js';
 import type { Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { ClientState } from './client-state.js';
+import { stopAllPushes } from './command-observers.js';
 import {
   bulk,
   bySubcommand,
@@ -15,7 +16,6 @@ import {
   refusal,
   wordAt,
 } from './local-command.js';
-import { leaveAll } from './onlookers.js';
 import type { ClientServices, ConnectedClient } from './port-services.js';
 import { TRACKING_COMMANDS } from './tracking-commands.js';
 
@@ -339,7 +339,7 @@ export const CONNECTION_COMMANDS: PlainCommands = {
   quit: () => 'OK',
   reset: ({ client, services }) => {
     const own = services.clients.get(client.id);
-    if (own !== undefined) leaveAll(own, services);
+    if (own !== undefined) stopAllPushes(own, services);
     client.reset(services.input.passwordDigest === undefined);
     return 'RESET';
   },

@@ -11,8 +11,9 @@ import { commandOf } from '../../actors/redis/commands.js';
 import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import type { ClientSocket } from './client-socket.js';
 import type { ClientState } from './client-state.js';
+import { stopAllPushes } from './command-observers.js';
+import { DeferredReply, NOT_EXECUTED, OrderedReply } from './deferred-reply.js';
 import type { Execution } from './execution.js';
-import { InTurn, Later, NOT_EXECUTED } from './later.js';
 import {
   INPUT_BYTES_HIGH,
   OUTPUT_BYTES_HIGH,
@@ -20,7 +21,6 @@ import {
   PASSWORD_FAILURES_MAX,
   TURN_COMMANDS_MAX,
 } from './limits.js';
-import { leaveAll } from './onlookers.js';
 import type { ClientServices, ConnectedClient } from './port-services.js';
 import { Pushes } from './pushes.js';
 import { ReplyWriter } from './reply-writer.js';
@@ -61,7 +61,7 @@ export class Connection implements ConnectedClient {
   readonly #loop: EventLoop;
   readonly #parser = new RequestParser();
   /** A parsed command that must wait until the current run is complete. */
-  #held: Arguments | AnyRequest | Later | undefined;
+  #held: Arguments | AnyRequest | DeferredReply | undefined;
   #run: Run | undefined;
   /** For the slow log: the unanswered commands, and the time at which the first one arrived. */
   #pending: Arguments[] = [];
@@ -92,7 +92,7 @@ export class Connection implements ConnectedClient {
     this.#socket = socket;
     this.#loop = options.loop ?? THREAD_LOOP;
     this.state = state;
-    this.#parser.isStranger = !state.isAuthenticated;
+    this.#parser.isUnauthenticated = !state.isAuthenticated;
     socket.on('data', (chunk) => this.#receive(chunk));
     socket.on('drain', () => this.#drained());
     socket.on('end', () => {
@@ -261,7 +261,7 @@ export class Connection implements ConnectedClient {
         run.reply({ error: found.message });
         if (found.isFatal) this.#isEnding = true;
         if (found.isFatal) return false;
-      } else if (found instanceof Later) {
+      } else if (found instanceof DeferredReply) {
         this.#await(found);
         return true;
       } else if (isRequest(found)) run.ask(found);
@@ -296,7 +296,7 @@ export class Connection implements ConnectedClient {
     }
     const step = execution.execute(state, spec, argv);
     if (isReply(step)) run.reply(step);
-    else if (step instanceof InTurn) run.reply(step);
+    else if (step instanceof OrderedReply) run.reply(step);
     else if (isRequest(step)) {
       if (!run.takes(step)) {
         this.#held = step;
@@ -316,14 +316,14 @@ export class Connection implements ConnectedClient {
 
   #checkPassword(): void {
     const { state } = this;
-    this.#parser.isStranger = !state.isAuthenticated;
+    this.#parser.isUnauthenticated = !state.isAuthenticated;
     if (state.passwordFailures < PASSWORD_FAILURES_MAX) return;
     this.#isEnding = true;
     this.#loop.after(PASSWORD_DELAY_MS, () => this.#socket.destroy());
   }
 
   /** Waits for a deferred reply, in a run of its own. */
-  #await(later: Later): void {
+  #await(later: DeferredReply): void {
     const run = new Run();
     this.#run = run;
     later.begin((reply) => {
@@ -346,7 +346,7 @@ export class Connection implements ConnectedClient {
   }
 
   #answered(run: Run): void {
-    if (this.#isClosed && !run.isHeard) return;
+    if (this.#isClosed && !run.hasSideEffects) return;
     this.#write(run);
     if (run.isAsking) {
       this.#flush();
@@ -426,8 +426,8 @@ export class Connection implements ConnectedClient {
 
   #close(): void {
     this.#isClosed = true;
-    leaveAll(this, this.#options.services);
-    if (this.#run?.isHeard !== true) this.#giveUp?.();
+    stopAllPushes(this, this.#options.services);
+    if (this.#run?.hasSideEffects !== true) this.#giveUp?.();
     this.#options.onClose(this);
   }
 }

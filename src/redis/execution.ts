@@ -17,20 +17,20 @@ import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
 import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
-import { Asking } from './asking.js';
 import type { ClientState, Collected } from './client-state.js';
+import { noteCommand, noteReads, noteUntrackedReads } from './command-observers.js';
+import { DeferredReply, OrderedReply } from './deferred-reply.js';
 import { helpOf, isHelp } from './help.js';
-import { isGrowing, isLeftToScript, lackOf } from './lack.js';
-import { InTurn, Later } from './later.js';
 import { LONG_TRANSACTION_BYTES, TRANSACTION_BYTES_MAX } from './limits.js';
 import { type LocalCall, numberAt, type PortCommands, refusal, wordAt } from './local-command.js';
 import { isMemoryUsage, usageReads, usageReply } from './memory-usage.js';
 import { unknownWithHint } from './missing-types.js';
 import { normalized } from './normalize.js';
 import { refusalInCluster, refusalWithoutCluster } from './not-in-cluster.js';
-import { noteCommand, noteReads, noteUntrackedReads } from './onlookers.js';
 import { Placement } from './placement.js';
 import type { ClientServices, PortServices } from './port-services.js';
+import { RequestBuilder } from './request-builder.js';
+import { exhaustedResource, isGrowing, mayRunScriptUnderShortage } from './resource-checks.js';
 import { isLoad } from './script-texts.js';
 import { isKill, SlowScripts } from './slow-scripts.js';
 import { isRequest, type Step, StoreRequest } from './store-request.js';
@@ -125,7 +125,7 @@ export class Execution<D extends ClientServices = PortServices> {
   /** The commands that the server answers without the store. */
   readonly #commands: PortCommands<D>;
   readonly #loop: EventLoop;
-  readonly #asking: Asking;
+  readonly #requests: RequestBuilder;
   readonly #slow: SlowScripts;
 
   constructor(services: D, commands: PortCommands<D>, loop = THREAD_LOOP) {
@@ -134,7 +134,7 @@ export class Execution<D extends ClientServices = PortServices> {
     this.#loop = loop;
     this.#placement = new Placement(services);
     this.#slow = new SlowScripts(services, loop);
-    this.#asking = new Asking(services, this.#slow, loop);
+    this.#requests = new RequestBuilder(services, this.#slow, loop);
   }
 
   /** Returns true if the command must run alone, with no other command of the client in flight. */
@@ -144,7 +144,7 @@ export class Execution<D extends ClientServices = PortServices> {
     if (spec.name === 'client') return CLIENT_ALONE.has(wordAt(argv, 1).toLowerCase());
     // Connection commands in a transaction take effect when the store has answered.
     if (spec.name === 'exec' && collected !== undefined) {
-      return collected.isHeard || collected.usesConnection || isLongTransaction(collected);
+      return collected.hasSideEffects || collected.usesConnection || isLongTransaction(collected);
     }
     return ALONE.has(spec.name) || (spec.name === 'scan' && this.#services.shards > 1);
   }
@@ -175,7 +175,7 @@ export class Execution<D extends ClientServices = PortServices> {
       return this.#collect(client, client.collected, argv);
     }
     if (spec.kind === 'read' || spec.kind === 'write')
-      return this.#asking.command(client, spec, argv);
+      return this.#requests.command(client, spec, argv);
     if (spec.kind === 'transaction') return this.#transaction(client, spec.name, argv);
     return this.#local(client, spec, argv);
   }
@@ -198,18 +198,21 @@ export class Execution<D extends ClientServices = PortServices> {
     const { cluster } = this.#services;
     const notInCluster = cluster === undefined ? undefined : refusalInCluster(spec, argv);
     if (notInCluster !== undefined || !isGrowing(argv, spec)) return notInCluster;
-    const lack = this.#lack(client);
-    if (lack === undefined) this.#services.growth.add(spec, argv, this.#services.memory);
-    else if (client.collected === undefined && isLeftToScript(this.#services, spec, argv)) {
+    const shortage = this.#shortage(client);
+    if (shortage === undefined) this.#services.growth.add(spec, argv, this.#services.memory);
+    else if (
+      client.collected === undefined &&
+      mayRunScriptUnderShortage(this.#services, spec, argv)
+    ) {
       return undefined;
     }
-    return lack;
+    return shortage;
   }
 
   /** Returns the `OOM` or `DISKFULL` error if the store has no capacity for new data. */
-  #lack({ lastUsedMs }: ClientState): ErrorReply | undefined {
-    const lack = lackOf(this.#services, lastUsedMs);
-    return lack && NO_ROOM[lack];
+  #shortage({ lastUsedMs }: ClientState): ErrorReply | undefined {
+    const shortage = exhaustedResource(this.#services, lastUsedMs);
+    return shortage && NO_ROOM[shortage];
   }
 
   /** Handles commands that are not plain reads or writes. A few of them still need the store. */
@@ -218,10 +221,10 @@ export class Execution<D extends ClientServices = PortServices> {
     if (refused !== undefined) return refused;
     if (isHelp(spec, wordAt(argv, 1))) return helpOf(spec);
     if (isKill(spec, argv)) return this.#slow.kill(spec);
-    if (isMemoryUsage(argv, spec)) return this.#asking.memoryUsage(client, argv);
+    if (isMemoryUsage(argv, spec)) return this.#requests.memoryUsage(client, argv);
     if (spec.name === 'script') return this.#services.scripts.execute(argv);
     if (spec.name === 'function') {
-      return this.#slow.withRunning(spec, argv, this.#asking.libraries(spec, argv));
+      return this.#slow.withRunning(spec, argv, this.#requests.libraries(spec, argv));
     }
     if (isOfSlot(spec, argv)) {
       // An invalid slot goes to shard 0, which returns the error.
@@ -234,11 +237,11 @@ export class Execution<D extends ClientServices = PortServices> {
         shard,
       });
     }
-    const command = this.#commands.get(spec.name) as (call: LocalCall<D>) => Reply | Later;
+    const command = this.#commands.get(spec.name) as (call: LocalCall<D>) => Reply | DeferredReply;
     const call = { argv, client, services: this.#services, loop: this.#loop };
     if (spec.group !== 'pubsub' || spec.name === 'pubsub') return command(call);
     const place = this.#services.cluster && this.#placement.of(client, keysOf(argv, spec));
-    return typeof place === 'object' ? place : new InTurn(() => command(call) as Reply);
+    return typeof place === 'object' ? place : new OrderedReply(() => command(call) as Reply);
   }
 
   // ---- transactions
@@ -264,7 +267,7 @@ export class Execution<D extends ClientServices = PortServices> {
           commands: [],
           sizeBytes: 0,
           isAborted: false,
-          isHeard: false,
+          hasSideEffects: false,
           usesConnection: false,
         };
         return 'OK';
@@ -275,7 +278,7 @@ export class Execution<D extends ClientServices = PortServices> {
         return 'OK';
       case 'watch':
         if (collected !== undefined) return refusal('ERR WATCH inside MULTI is not allowed');
-        return this.#asking.watch(client, argv);
+        return this.#requests.watch(client, argv);
       case 'unwatch':
         client.watched = [];
         return 'OK';
@@ -286,7 +289,7 @@ export class Execution<D extends ClientServices = PortServices> {
   }
 
   #exec(client: ClientState, collected: Collected): Step {
-    const { commands, isAborted, isHeard } = collected;
+    const { commands, isAborted, hasSideEffects } = collected;
     const { watched } = client;
     client.collected = undefined;
     client.watched = [];
@@ -296,17 +299,21 @@ export class Execution<D extends ClientServices = PortServices> {
     for (const argv of commands) {
       this.#services.growth.add(commandOf(argv), argv, this.#services.memory);
     }
-    const lack = this.#lack(client);
-    if (lack !== undefined && commands.some((argv) => isGrowing(argv))) {
-      return refusal(`EXECABORT Transaction discarded because of: ${lack.error}`);
+    const shortage = this.#shortage(client);
+    if (shortage !== undefined && commands.some((argv) => isGrowing(argv))) {
+      return refusal(`EXECABORT Transaction discarded because of: ${shortage.error}`);
     }
     const multi = commands.flatMap(storeCommandsOf);
     if (multi.length === 0 && watched.length === 0) {
       const all = (): Reply => this.#all(client, commands, []);
-      return isHeard ? new InTurn(all) : all();
+      return hasSideEffects ? new OrderedReply(all) : all();
     }
     const all = (stored: readonly Reply[]): Reply => this.#all(client, commands, stored);
-    const step = this.#asking.transaction(client, { multi, watch: watched }, { all, isHeard });
+    const step = this.#requests.transaction(
+      client,
+      { multi, watch: watched },
+      { all, hasSideEffects },
+    );
     if (!isLongTransaction(collected) || !(step instanceof StoreRequest)) return step;
     return Upload.later(this.#services.store, client, step, this.#loop);
   }
@@ -341,8 +348,8 @@ export class Execution<D extends ClientServices = PortServices> {
       spec.kind === 'transaction'
         ? this.#transaction(client, spec.name, argv)
         : this.#local(client, spec, argv);
-    if (step instanceof InTurn) return step.make();
-    if (step instanceof Later || isRequest(step)) {
+    if (step instanceof OrderedReply) return step.make();
+    if (step instanceof DeferredReply || isRequest(step)) {
       return refusal(`ERR '${spec.name}' cannot be part of a transaction`);
     }
     return step;
@@ -363,7 +370,7 @@ function collect(collected: Collected, argv: Argv): Reply {
     return commandTooLong({ commandBytes: TRANSACTION_BYTES_MAX });
   }
   const { group, kind } = commandOf(argv) as CommandSpec;
-  if (group === 'pubsub' || group === 'scripting') collected.isHeard = true;
+  if (group === 'pubsub' || group === 'scripting') collected.hasSideEffects = true;
   if (kind !== 'read' && kind !== 'write') collected.usesConnection = true;
   // Copy the arguments, because a view would keep the whole input chunk in memory.
   collected.commands.push(argv.map((word) => word.slice()));

@@ -15,7 +15,7 @@ export function copied(bytes: Uint8Array, sizeBytes: number): Uint8Array {
 }
 
 /** Concatenates the pieces into a new array. */
-export function joined(pieces: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   const whole = freshBytes(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const piece of pieces) {

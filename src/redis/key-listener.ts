@@ -82,7 +82,7 @@ export class KeyListener {
   #begin(isNew: boolean): void {
     this.#loop.cancel(this.#timer);
     this.#timer = undefined;
-    this.#tell(this.#options.known(), isNew);
+    this.#register(this.#options.known(), isNew);
     if (this.#wanted === 0) return;
     this.#timer = this.#loop.every(AGAIN_MS, () => {
       this.#checkHeartbeats();
@@ -102,18 +102,20 @@ export class KeyListener {
   repeat(): void {
     if (this.#wanted === 0) return;
     void this.#options.newest().then((configuration) => {
-      if (this.#timer !== undefined) this.#tell(configuration, false);
+      if (this.#timer !== undefined) this.#register(configuration, false);
     });
   }
 
   take({ kind, payload, from }: Envelope): void {
     try {
-      if (kind === 'keyEvents') for (const event of decodeEvents(payload)) this.#hear(event, from);
+      if (kind === 'keyEvents')
+        for (const event of decodeEvents(payload)) this.#handleEvent(event, from);
       if (kind !== 'keyWatch') return;
       const { wanted, madeAt } = decodeWanted(payload);
       if (madeAt > this.#madeAt) this.#set(wanted, madeAt);
       // The sender missed the latest change, so send it the current setting.
-      else if (madeAt < this.#madeAt) this.#tellAll([from], this.#options.settings.keyEvents);
+      else if (madeAt < this.#madeAt)
+        this.#sendRegistration([from], this.#options.settings.keyEvents);
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
     }
@@ -124,7 +126,7 @@ export class KeyListener {
     this.#timer = undefined;
   }
 
-  #hear(event: KeyEvent, from: Address): void {
+  #handleEvent(event: KeyEvent, from: Address): void {
     const { tracking } = this.#options;
     if (event.type === EVENT.numbered) {
       if (this.#gaps.receive(from, batchNumberOf(event))) tracking.changedAll();
@@ -150,13 +152,13 @@ export class KeyListener {
     }
   }
 
-  #tell(configuration: ShardConfiguration | undefined, isNew: boolean): void {
+  #register(configuration: ShardConfiguration | undefined, isNew: boolean): void {
     const replicas = configuration?.groups.flatMap(({ servers }) => servers) ?? [];
-    this.#tellAll(replicas, this.#wanted, isNew);
-    this.#tellAll(this.#options.ports(), this.#options.settings.keyEvents);
+    this.#sendRegistration(replicas, this.#wanted, isNew);
+    this.#sendRegistration(this.#options.ports(), this.#options.settings.keyEvents);
   }
 
-  #tellAll(addresses: readonly Address[], wanted: number, isNew = false): void {
+  #sendRegistration(addresses: readonly Address[], wanted: number, isNew = false): void {
     const { endpoint } = this.#options;
     const payload = encodeWanted({ wanted, madeAt: this.#madeAt, isNew });
     for (const to of addresses) endpoint.send({ to, kind: 'keyWatch', payload });

@@ -20,14 +20,14 @@ export interface Claim {
 }
 
 /** A server's answer to a poll: its advertised address and all claims that it knows. */
-export interface PortNews {
+export interface LeaderReport {
   readonly address: PortAddress;
   readonly claims: readonly Claim[];
 }
 
 export interface OtherPort {
   readonly address: PortAddress;
-  readonly isAway: boolean;
+  readonly isUnreachable: boolean;
 }
 
 export class LeaderPorts {
@@ -49,14 +49,14 @@ export class LeaderPorts {
     if (claim.term > (this.#claims.get(claim.gid)?.term ?? 0)) this.#claims.set(claim.gid, claim);
   }
 
-  hear(server: string, { address, claims }: PortNews): void {
-    this.others.set(server, { address, isAway: false });
+  hear(server: string, { address, claims }: LeaderReport): void {
+    this.others.set(server, { address, isUnreachable: false });
     for (const claim of claims) this.claim(claim);
   }
 
   lose(server: string): void {
     const known = this.others.get(server);
-    if (known !== undefined) this.others.set(server, { ...known, isAway: true });
+    if (known !== undefined) this.others.set(server, { ...known, isUnreachable: true });
   }
 
   /** Drops servers and groups that are not listed. A group that rejoins restarts its terms. */
@@ -70,7 +70,7 @@ export class LeaderPorts {
   /** Returns the redirect target for a group, or undefined to serve its commands here. */
   elsewhere(gid: GroupId): PortAddress | undefined {
     const port = this.others.get(this.#claims.get(gid)?.server ?? this.own);
-    return port === undefined || port.isAway ? undefined : port.address;
+    return port === undefined || port.isUnreachable ? undefined : port.address;
   }
 
   /**
@@ -78,7 +78,9 @@ export class LeaderPorts {
    * or unreachable, all servers report the same fallback: the first live one by name.
    */
   serverOf(gid: GroupId): string {
-    const others = [...this.others].flatMap(([server, { isAway }]) => (isAway ? [] : [server]));
+    const others = [...this.others].flatMap(([server, { isUnreachable }]) =>
+      isUnreachable ? [] : [server],
+    );
     const living = [this.own, ...others].sort();
     const claimed = this.#claims.get(gid)?.server;
     return living.find((server) => server === claimed) ?? (living[0] as string);

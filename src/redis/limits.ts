@@ -16,8 +16,8 @@ export const PART_BYTES = 256 * 1024;
 export const SKIPPED_BYTES_MAX = 512 * 1024 * 1024;
 
 /** Stricter limits for clients that have not authenticated yet. */
-export const STRANGER_ARGUMENTS_MAX = 10;
-export const STRANGER_ARGUMENT_BYTES_MAX = 16 * 1024;
+export const UNAUTHENTICATED_ARGUMENTS_MAX = 10;
+export const UNAUTHENTICATED_ARGUMENT_BYTES_MAX = 16 * 1024;
 
 /** The maximum length of a RESP line that holds an argument count or a byte count. */
 export const LENGTH_LINE_BYTES_MAX = 64;

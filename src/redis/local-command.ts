@@ -4,7 +4,7 @@ import type { ErrorReply, Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { EventLoop } from '../event-loop.js';
 import type { ClientState } from './client-state.js';
-import type { Later } from './later.js';
+import type { DeferredReply } from './deferred-reply.js';
 import type { ClientServices, PortServices } from './port-services.js';
 
 export interface LocalCall<D extends ClientServices = PortServices> {
@@ -27,7 +27,7 @@ export type PlainCommands = Readonly<Record<string, PlainCommand>>;
 /** The local commands by name, in the form that `Execution` calls them. */
 export type PortCommands<D extends ClientServices> = ReadonlyMap<
   string,
-  (call: LocalCall<D>) => Reply | Later
+  (call: LocalCall<D>) => Reply | DeferredReply
 >;
 
 const encoder = new TextEncoder();

@@ -2,7 +2,7 @@
 import { CLUSTER_COMMANDS } from './cluster-commands.js';
 import { CONCLAVE_COMMANDS } from './conclave-commands.js';
 import { CONNECTION_COMMANDS } from './connection-commands.js';
-import { Later } from './later.js';
+import { DeferredReply } from './deferred-reply.js';
 import type { LocalCommand, PortCommands } from './local-command.js';
 import type { PortServices } from './port-services.js';
 import { SENTINEL_COMMANDS } from './sentinel-commands.js';
@@ -23,8 +23,8 @@ export const LOCAL_COMMANDS: PortCommands<PortServices> = new Map(
 function withoutPromise(command: LocalCommand): (...given: Parameters<LocalCommand>) => Given {
   return (call) => {
     const reply = command(call);
-    return reply instanceof Promise ? new Later((done) => void reply.then(done)) : reply;
+    return reply instanceof Promise ? new DeferredReply((done) => void reply.then(done)) : reply;
   };
 }
 
-type Given = Exclude<ReturnType<LocalCommand>, Promise<unknown>> | Later;
+type Given = Exclude<ReturnType<LocalCommand>, Promise<unknown>> | DeferredReply;

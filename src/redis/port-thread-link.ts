@@ -72,25 +72,25 @@ export class PortThreadLink {
   async open(): Promise<void> {
     const ready = this.#message('ready');
     this.#isOpen = true;
-    this.#tell({ type: 'open', ports: this.#ports });
+    this.#post({ type: 'open', ports: this.#ports });
     await ready;
   }
 
   /** Opens a port for a group that is about to join. Rejects with `LISTEN`. */
   async add(port: PortOfGroup): Promise<void> {
     const opened = this.#message('opened');
-    this.#tell({ type: 'open', ports: [port] });
+    this.#post({ type: 'open', ports: [port] });
     await opened;
   }
 
   /** Reports the free space in the data directory. */
-  tellSpace(space: DiskSpace): void {
-    this.#tell({ type: 'space', space });
+  reportSpace(space: DiskSpace): void {
+    this.#post({ type: 'space', space });
   }
 
   /** Reports the memory usage of the replicas, and the sync latency of the slowest disk. */
-  tellMemory(memory: MemorySpace, syncMicros: Micros): void {
-    this.#tell({ type: 'memory', memory, syncMicros });
+  reportMemory(memory: MemorySpace, syncMicros: Micros): void {
+    this.#post({ type: 'memory', memory, syncMicros });
   }
 
   /** Handles an actor lifecycle event. */
@@ -98,7 +98,7 @@ export class PortThreadLink {
     if (event.type === 'log') return;
     const { type, actor } = event;
     if (actor !== PORT_THREAD_NAME) {
-      this.#tell({ type: type === 'exited' ? 'died' : 'lives', node: actor });
+      this.#post({ type: type === 'exited' ? 'died' : 'lives', node: actor });
     } else if (type === 'spawned') {
       // Each incarnation of the Redis thread needs a new channel.
       setImmediate(() => this.#connect());
@@ -108,24 +108,24 @@ export class PortThreadLink {
   /** Updates the controller's replicas. The list is sent again if the thread restarts. */
   readdress(controllers: readonly string[]): void {
     this.#controllers = controllers;
-    this.#tell({ type: 'controllers', nodes: controllers });
+    this.#post({ type: 'controllers', nodes: controllers });
   }
 
   /** Reports that a replica on another server has become reachable or unreachable. */
   turned(node: string, isAlive: boolean): void {
-    this.#tell({ type: isAlive ? 'lives' : 'died', node });
+    this.#post({ type: isAlive ? 'lives' : 'died', node });
   }
 
   /** Reports why this server cannot serve clients. Undefined means that it has recovered. */
   cutOff(why: string | undefined): void {
-    this.#tell({ type: 'cutOff', why });
+    this.#post({ type: 'cutOff', why });
   }
 
   /** Drains the server. Resolves when all accepted requests are answered, or after a timeout. */
   async close(): Promise<void> {
     this.#isClosing = true;
     const drained = this.#message('drained');
-    this.#tell({ type: 'drain' });
+    this.#post({ type: 'drain' });
     const late = new Promise((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
     await Promise.race([drained, late]).catch(() => {});
     this.#channel?.close();
@@ -137,13 +137,13 @@ export class PortThreadLink {
     this.#channel?.close();
     const channel = this.#options.system.channel(PORT_THREAD_NAME);
     this.#channel = channel;
-    channel.on('message', (message: FromPortThread) => this.#hear(message));
-    this.#tell({ type: 'controllers', nodes: this.#controllers });
-    for (const node of this.#options.dead()) this.#tell({ type: 'died', node });
-    if (this.#isOpen) this.#tell({ type: 'open', ports: this.#ports });
+    channel.on('message', (message: FromPortThread) => this.#handleMessage(message));
+    this.#post({ type: 'controllers', nodes: this.#controllers });
+    for (const node of this.#options.dead()) this.#post({ type: 'died', node });
+    if (this.#isOpen) this.#post({ type: 'open', ports: this.#ports });
   }
 
-  #hear(message: FromPortThread): void {
+  #handleMessage(message: FromPortThread): void {
     if (message.type === 'opened') {
       const others = this.#ports.filter(({ gid }) => message.ports.every((it) => it.gid !== gid));
       this.#ports = [...others, ...message.ports];
@@ -159,10 +159,10 @@ export class PortThreadLink {
       const isTyped = error instanceof ConclaveError && error.code !== 'USAGE';
       outcome = { error: `${isTyped ? error.code : 'ERR'} ${messageOf(error)}` };
     }
-    this.#tell({ type: 'administered', id, outcome });
+    this.#post({ type: 'administered', id, outcome });
   }
 
-  #tell(message: ToPortThread): void {
+  #post(message: ToPortThread): void {
     this.#channel?.postMessage(message);
   }
 

@@ -22,14 +22,14 @@ import { ShardEndpoint } from '../shards/shard-endpoint.js';
 import { clearInterval, setInterval, setTimeout, unixMs } from '../timers.js';
 import { isTokenProof, TOKEN_USER } from './admin-token.js';
 import { type Announced, addressFor } from './announced.js';
-import { clientBytesMax, heaviest } from './client-memory.js';
+import { clientBytesMax, clientsToEvict } from './client-memory.js';
 import type { ClientState } from './client-state.js';
 import { ClusterMap } from './cluster-map.js';
 import type { Connection } from './connection.js';
 import { ErrorCounts } from './error-counts.js';
 import { HiddenGrowth } from './hidden-growth.js';
 import { KeyListener } from './key-listener.js';
-import { LeaderNews } from './leader-news.js';
+import { LeaderPoller } from './leader-poller.js';
 import { LeaderPorts } from './leader-ports.js';
 import { bulk } from './local-command.js';
 import { Monitors } from './monitors.js';
@@ -44,7 +44,7 @@ import type {
 import { RespServer } from './resp-server.js';
 import { ScriptTexts } from './script-texts.js';
 import { PROBE_MS, Sentinel } from './sentinel.js';
-import { sendAway } from './sentinel-commands.js';
+import { triggerClientFailover } from './sentinel-commands.js';
 import { Settings } from './settings.js';
 import { SlowLog } from './slow-log.js';
 import { StoreLink } from './store-link.js';
@@ -57,7 +57,7 @@ const AGAIN_MS = 20;
 /** How often the slot map is refreshed in cluster mode. */
 const FOLLOW_MS = 100;
 /** How often the total client memory is checked against its limit. */
-const WEIGH_MS = 100;
+const CLIENT_MEMORY_CHECK_MS = 100;
 
 export const portThread: EndpointBinding = {
   serve: (endpoint, context) => {
@@ -103,13 +103,16 @@ class PortThread implements PortServices {
   readonly #changes = new Map<number, (outcome: Administered) => void>();
   readonly #keys: KeyListener;
   readonly #others: OtherPorts;
-  readonly #news: LeaderNews | undefined;
+  readonly #leaderPoller: LeaderPoller | undefined;
   #known: ShardConfiguration | undefined;
   #changeCount = 0;
   #clientCount = 0;
   #prober: NodeJS.Timeout | undefined;
   #follower: NodeJS.Timeout | undefined;
-  readonly #weigher = setInterval(() => this.#weigh(), WEIGH_MS);
+  readonly #clientMemoryTimer = setInterval(
+    () => this.#enforceClientMemory(),
+    CLIENT_MEMORY_CHECK_MS,
+  );
   #owner: MessagePort | undefined;
   #isDraining = false;
   #isClosed = false;
@@ -147,9 +150,9 @@ class PortThread implements PortServices {
         subscriptions.publish({ channel: bytesOf(name), message: bytesOf(text), isOfShard: false });
       },
     });
-    this.#news =
+    this.#leaderPoller =
       leaders &&
-      new LeaderNews(leaders, {
+      new LeaderPoller(leaders, {
         ...{ endpoint, servers },
         status: (node) => this.status(node),
         address: () => (this.port === 0 || this.#isDraining ? undefined : address()),
@@ -162,7 +165,7 @@ class PortThread implements PortServices {
     });
     endpoint.onMessage = (envelope) => {
       if (envelope.kind === 'portAddress') this.sentinel.noteAlive(envelope.from);
-      if (this.#news?.take(envelope) === true) return;
+      if (this.#leaderPoller?.take(envelope) === true) return;
       if (!this.#others.take(envelope)) this.#keys.take(envelope);
     };
   }
@@ -170,7 +173,7 @@ class PortThread implements PortServices {
   /** Accepts the main thread's control channel. The `open` message arrives on it later. */
   connect(port: MessagePort): void {
     this.#owner = port;
-    port.on('message', (message: ToPortThread) => this.#hear(message));
+    port.on('message', (message: ToPortThread) => this.#handleMessage(message));
   }
 
   nextClientId(): number {
@@ -236,7 +239,7 @@ class PortThread implements PortServices {
     return new Promise((resolve) => {
       const id = ++this.#changeCount;
       this.#changes.set(id, resolve);
-      this.#tell({ type: 'administer', id, words });
+      this.#post({ type: 'administer', id, words });
     });
   }
 
@@ -244,7 +247,7 @@ class PortThread implements PortServices {
     this.#isClosed = true;
     clearInterval(this.#prober);
     clearInterval(this.#follower);
-    clearInterval(this.#weigher);
+    clearInterval(this.#clientMemoryTimer);
     this.#keys.close();
     for (const server of this.#servers.values()) server.close();
     this.store.close();
@@ -259,7 +262,7 @@ class PortThread implements PortServices {
         opened.push({ gid, port: await server.listen(port) });
       } catch (error) {
         const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
-        this.#tell({ type: 'refused', port, code, message: messageOf(error) });
+        this.#post({ type: 'refused', port, code, message: messageOf(error) });
         return;
       }
       this.#servers.set(gid, server);
@@ -271,7 +274,7 @@ class PortThread implements PortServices {
       this.port = opened[0]?.port ?? 0;
       void this.#awaitStore();
     }
-    this.#tell({ type: 'opened', ports: opened });
+    this.#post({ type: 'opened', ports: opened });
   }
 
   /** Probes each shard with a read, which succeeds once its leader has committed in its term. */
@@ -299,15 +302,18 @@ class PortThread implements PortServices {
       void this.sentinel.check();
       this.#prober = setInterval(() => void this.sentinel.check(), PROBE_MS);
     }
-    this.#tell({ type: 'ready' });
+    this.#post({ type: 'ready' });
   }
 
   /** Refreshes the slot map. Leaders are polled even while the controller is unavailable. */
   async #follow(): Promise<void> {
-    await Promise.all([this.configuration(), this.#known && this.#news?.gather(this.#known)]);
+    await Promise.all([
+      this.configuration(),
+      this.#known && this.#leaderPoller?.gather(this.#known),
+    ]);
   }
 
-  #hear(message: ToPortThread): void {
+  #handleMessage(message: ToPortThread): void {
     switch (message.type) {
       case 'open':
         void this.#open(message.ports);
@@ -315,7 +321,7 @@ class PortThread implements PortServices {
       case 'died':
         this.#dead.add(message.node);
         this.#shards.nodeDied(message.node);
-        this.#news?.nodeDied(message.node);
+        this.#leaderPoller?.nodeDied(message.node);
         break;
       case 'controllers':
         this.#shards.readdress(message.nodes);
@@ -333,11 +339,11 @@ class PortThread implements PortServices {
         break;
       case 'memory':
         this.memory = message.memory;
-        if (this.input.waitsForDisks) this.store.hearOfDisks(message.syncMicros);
+        if (this.input.waitsForDisks) this.store.setSyncLatency(message.syncMicros);
         break;
       case 'cutOff':
         this.whyCutOff = message.why;
-        if (message.why !== undefined) sendAway(this, this.clients.values());
+        if (message.why !== undefined) triggerClientFailover(this, this.clients.values());
         break;
       case 'drain':
         void this.#drain();
@@ -345,9 +351,9 @@ class PortThread implements PortServices {
     }
   }
 
-  #weigh(): void {
+  #enforceClientMemory(): void {
     const maxBytes = clientBytesMax(this.input.about.maxMemoryBytes);
-    for (const client of heaviest(this.clients.values(), maxBytes)) {
+    for (const client of clientsToEvict(this.clients.values(), maxBytes)) {
       client.cut();
       this.counters.cutConnections++;
     }
@@ -356,10 +362,10 @@ class PortThread implements PortServices {
   async #drain(): Promise<void> {
     this.#isDraining = true;
     await Promise.all([...this.#servers.values()].map((server) => server.drain()));
-    this.#tell({ type: 'drained' });
+    this.#post({ type: 'drained' });
   }
 
-  #tell(message: FromPortThread): void {
+  #post(message: FromPortThread): void {
     this.#owner?.postMessage(message);
   }
 }

@@ -3,7 +3,7 @@
  * `PUBLISH` commands would cost 1,000 socket writes per subscriber.
  */
 
-import { joined } from './fresh-bytes.js';
+import { concatBytes } from './fresh-bytes.js';
 import { OutputWatch } from './output-limit.js';
 
 /** Larger messages are written separately, because copying them costs more than a write. */
@@ -50,6 +50,6 @@ export class Pushes {
   #writeAll(pieces: readonly Uint8Array[]): void {
     const [first] = pieces;
     if (first === undefined) return;
-    this.#write(pieces.length === 1 ? first : joined(pieces));
+    this.#write(pieces.length === 1 ? first : concatBytes(pieces));
   }
 }

@@ -6,7 +6,7 @@
 import { bytesOf } from '../../actors/codec/byte-strings.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
 import type { ErrorCounts } from './error-counts.js';
-import { copied, freshBytes, joined } from './fresh-bytes.js';
+import { concatBytes, copied, freshBytes } from './fresh-bytes.js';
 
 /** The version of RESP. */
 export type ProtocolVersion = 2 | 3;
@@ -55,7 +55,7 @@ export class ReplyWriter {
 
   /** Returns the output, which the caller then owns, and empties the writer. */
   take(): Uint8Array {
-    if (this.#long.length > 0) return joined(this.takeAll());
+    if (this.#long.length > 0) return concatBytes(this.takeAll());
     const taken = copied(this.#bytes, this.#at);
     this.#at = 0;
     if (this.#bytes.length > SCRATCH_BYTES_MAX) {

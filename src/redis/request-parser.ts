@@ -15,8 +15,8 @@ import {
   INLINE_BYTES_MAX,
   LENGTH_LINE_BYTES_MAX,
   SKIPPED_BYTES_MAX,
-  STRANGER_ARGUMENT_BYTES_MAX,
-  STRANGER_ARGUMENTS_MAX,
+  UNAUTHENTICATED_ARGUMENT_BYTES_MAX,
+  UNAUTHENTICATED_ARGUMENTS_MAX,
   VALUE_BYTES_MAX,
 } from './limits.js';
 
@@ -57,7 +57,7 @@ const PARSED: SizeLimits = { valueBytes: VALUE_BYTES_MAX, commandBytes: COMMAND_
 
 export class RequestParser {
   /** True until the client has authenticated. Much smaller limits apply meanwhile. */
-  isStranger = false;
+  isUnauthenticated = false;
   readonly #limits: SizeLimits;
   #chunk: Uint8Array = NOTHING;
   #at = 0;
@@ -145,7 +145,7 @@ export class RequestParser {
     if (count === undefined || count > ARGUMENTS_MAX) {
       return broken(`invalid multibulk length (at most ${ARGUMENTS_MAX} arguments)`);
     }
-    if (this.isStranger && count > STRANGER_ARGUMENTS_MAX) {
+    if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX) {
       return broken('unauthenticated multibulk length');
     }
     if (count <= 0) return undefined;
@@ -159,7 +159,7 @@ export class RequestParser {
 
   #inline(): Arguments | Refusal | typeof MORE | undefined {
     const end = this.#chunk.indexOf(LF, this.#at);
-    const limit = this.isStranger ? STRANGER_ARGUMENT_BYTES_MAX : INLINE_BYTES_MAX;
+    const limit = this.isUnauthenticated ? UNAUTHENTICATED_ARGUMENT_BYTES_MAX : INLINE_BYTES_MAX;
     const until = end < 0 ? this.#chunk.length : end;
     const length = this.#gatheredLine + until - this.#at;
     if (length > limit) return broken('too big inline request');
@@ -265,7 +265,7 @@ export class RequestParser {
     if (length === undefined || length < 0 || length > SKIPPED_BYTES_MAX) {
       return broken('invalid bulk length');
     }
-    if (this.isStranger && length > STRANGER_ARGUMENT_BYTES_MAX) {
+    if (this.isUnauthenticated && length > UNAUTHENTICATED_ARGUMENT_BYTES_MAX) {
       return broken('unauthenticated bulk length');
     }
     this.#bulkLength = length;

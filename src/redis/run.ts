@@ -9,10 +9,10 @@
  */
 import { decodeReply, isError, type Reply } from '../../actors/redis/reply.js';
 import type { ClientState } from './client-state.js';
-import { InTurn, NOT_EXECUTED } from './later.js';
+import { NOT_EXECUTED, OrderedReply } from './deferred-reply.js';
 import { RUN_BYTES_MAX, RUN_COMMANDS_MAX, RUN_SHARDS_MAX } from './limits.js';
 import type { ProtocolVersion, ReplyWriter } from './reply-writer.js';
-import { type Replied, ShardPart } from './shard-part.js';
+import { type Replied, ShardBatch } from './shard-batch.js';
 import type { StoreLink } from './store-link.js';
 import { type AnyRequest, isRequest, SpreadRequest, StoreRequest } from './store-request.js';
 
@@ -20,24 +20,24 @@ import { type AnyRequest, isRequest, SpreadRequest, StoreRequest } from './store
 const ROOM_BYTES = 6 * 1024 * 1024;
 
 type Audience = Pick<ClientState, 'version' | 'muted'>;
-type Item = Reply | InTurn | AnyRequest;
+type Item = Reply | OrderedReply | AnyRequest;
 
 export class Run {
   /** The commands whose replies have not been written yet, in order. */
   #items: Item[] = [];
   /** The run affects other clients, so it must complete even if this client disconnects. */
-  #isHeard = false;
+  #hasSideEffects = false;
   #sizeBytes = 0;
   /** All requests so far target one shard. In this common case `#only` is built incrementally. */
   #isPlain = true;
   /** If the run is split by shard, the number of items that have been assigned to a shard. */
   #partedCount = 0;
   /** The run must be split by shard, because no single group can execute all of it. */
-  #isApart = false;
+  #isSplitByShard = false;
   /** The batch for each shard, if the run is split. */
-  #parts: Map<number, ShardPart> | undefined;
+  #parts: Map<number, ShardBatch> | undefined;
   /** The single batch that holds all requests, if the run is not split. */
-  #only: ShardPart | undefined;
+  #only: ShardBatch | undefined;
 
   get isEmpty(): boolean {
     return this.#items.length === 0;
@@ -55,8 +55,8 @@ export class Run {
     return this.#openParts().reduce((sum, { heldBytes }) => sum + heldBytes, 0);
   }
 
-  get isHeard(): boolean {
-    return this.#isHeard;
+  get hasSideEffects(): boolean {
+    return this.#hasSideEffects;
   }
 
   get isFull(): boolean {
@@ -68,18 +68,18 @@ export class Run {
     return this.#sizeBytes === 0 || this.#sizeBytes + request.sizeBytes < ROOM_BYTES;
   }
 
-  reply(reply: Reply | InTurn): void {
-    if (reply instanceof InTurn) this.#isHeard = true;
+  reply(reply: Reply | OrderedReply): void {
+    if (reply instanceof OrderedReply) this.#hasSideEffects = true;
     this.#items.push(reply);
   }
 
   ask(request: AnyRequest): void {
     this.#items.push(request);
     this.#sizeBytes += request.sizeBytes;
-    if (request instanceof StoreRequest && request.isHeard) this.#isHeard = true;
+    if (request instanceof StoreRequest && request.hasSideEffects) this.#hasSideEffects = true;
     if (!this.#isPlain) return;
-    if (request instanceof StoreRequest && request.apart === undefined) {
-      this.#only ??= new ShardPart(request.shard);
+    if (request instanceof StoreRequest && request.fallback === undefined) {
+      this.#only ??= new ShardBatch(request.shard);
       if (this.#only.shard === request.shard) {
         this.#only.add(request.request, request.isRead);
         return;
@@ -95,7 +95,7 @@ export class Run {
     const only = this.#only;
     if (only !== undefined) {
       return only.send(store, () => {
-        if (!this.#isPlain) this.#hear(store, only);
+        if (!this.#isPlain) this.#handleCrossShardAnswer(store, only);
         done();
       });
     }
@@ -123,7 +123,7 @@ export class Run {
     for (; at < items.length; at++) {
       const item = items[at] as Item;
       const { sizeBytes } = writer;
-      if (item instanceof InTurn) {
+      if (item instanceof OrderedReply) {
         // The command executes only now, because it may change subscriptions or publish.
         const reply = item.make();
         if (item === NOT_EXECUTED) writer.writeNullArray(version);
@@ -151,25 +151,25 @@ export class Run {
     const parts = request.parts.map(({ shard }) => this.#parts?.get(shard));
     if (!parts.every((part) => part?.hasReply === true)) return false;
     const replied = parts.map((part) => part?.take() as Replied);
-    writer.write(joined(request, replied), version);
+    writer.write(combineShardReplies(request, replied), version);
     return true;
   }
 
   /** Assigns the remaining requests to one cross-shard batch, or else to one batch per shard. */
   #divide(store: StoreLink): void {
     const requests = this.#items.filter(isRequest);
-    const isWhole = requests.every((it) => it instanceof StoreRequest) && !this.#isApart;
-    if (isWhole && store.mayAskWhole(requests.some((it) => it.isWhole))) {
-      const only = new ShardPart((requests[0] as StoreRequest).shard, true);
+    const isWhole = requests.every((it) => it instanceof StoreRequest) && !this.#isSplitByShard;
+    if (isWhole && store.mayTryCrossShard(requests.some((it) => it.isWhole))) {
+      const only = new ShardBatch((requests[0] as StoreRequest).shard, true);
       for (const { request, isRead } of requests) only.add(request, isRead);
       this.#only = only;
       return;
     }
-    this.#isApart = true;
+    this.#isSplitByShard = true;
     this.#parts = new Map();
     for (const [at, item] of this.#items.entries()) {
       if (this.#parts.size >= RUN_SHARDS_MAX) return;
-      const own = item instanceof StoreRequest ? (item.apart?.() ?? item) : item;
+      const own = item instanceof StoreRequest ? (item.fallback?.() ?? item) : item;
       this.#items[at] = own;
       this.#partedCount = at + 1;
       if (own instanceof SpreadRequest) {
@@ -181,23 +181,23 @@ export class Run {
   }
 
   /** Handles the answer to a cross-shard batch. If it was refused, nothing was executed. */
-  #hear(store: StoreLink, { isRefused }: ShardPart): void {
-    if (isRefused !== undefined) store.heardOfWhole(isRefused);
+  #handleCrossShardAnswer(store: StoreLink, { isRefused }: ShardBatch): void {
+    if (isRefused !== undefined) store.recordCrossShardResult(isRefused);
     if (isRefused !== true) return;
-    this.#isApart = true;
+    this.#isSplitByShard = true;
     this.#only = undefined;
   }
 
-  #partOf(shard: number): ShardPart {
+  #partOf(shard: number): ShardBatch {
     this.#parts ??= new Map();
     const known = this.#parts.get(shard);
     if (known !== undefined) return known;
-    const part = new ShardPart(shard);
+    const part = new ShardBatch(shard);
     this.#parts.set(shard, part);
     return part;
   }
 
-  #openParts(): readonly ShardPart[] {
+  #openParts(): readonly ShardBatch[] {
     if (this.#parts === undefined) return [];
     return [...this.#parts.values()].filter(({ isOpen }) => isOpen);
   }
@@ -228,7 +228,7 @@ function writeFinished(
  * Combines the replies of several shards. A write that only some shards executed must not return
  * `TRYAGAIN`, which promises that the command had no effect.
  */
-function joined({ isRead, join }: SpreadRequest, replied: readonly Replied[]): Reply {
+function combineShardReplies({ isRead, join }: SpreadRequest, replied: readonly Replied[]): Reply {
   const failed = replied.filter((it) => typeof it === 'string');
   if (failed[0] !== undefined) {
     const isDefinite = isRead || failed.length === replied.length;

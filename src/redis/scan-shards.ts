@@ -6,7 +6,7 @@ import { stringOf } from '../../actors/codec/byte-strings.js';
 import { encodePipeline, repliesIn } from '../../actors/redis/pipeline.js';
 import { decodeReply, heldReply, type Reply } from '../../actors/redis/reply.js';
 import { type Argv, encodeCommand } from '../../actors/redis/request.js';
-import { Later } from './later.js';
+import { DeferredReply } from './deferred-reply.js';
 import { bulk, wordAt } from './local-command.js';
 import type { StoreLink } from './store-link.js';
 
@@ -26,10 +26,10 @@ const KEYS_WANTED = 10;
 
 type Done = (reply: Reply) => void;
 
-export function scanShards(store: StoreLink, plan: ScanPlan): Later {
+export function scanShards(store: StoreLink, plan: ScanPlan): DeferredReply {
   const { argv, shards } = plan;
   const cursor = /^\d{1,15}$/.test(wordAt(argv, 1)) ? Number(wordAt(argv, 1)) : undefined;
-  return new Later((done) => {
+  return new DeferredReply((done) => {
     // An invalid cursor goes to the first shard, which returns the error.
     if (cursor === undefined) scanOne(store, shards[0] ?? 0, plan, done);
     else new Scan(store, plan, cursor, done).next();

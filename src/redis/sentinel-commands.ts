@@ -114,7 +114,7 @@ function unlessCutOff(command: LocalCommand): LocalCommand {
  * Makes the clients of a cut-off server fail over. Some clients query Sentinel again when their
  * connection closes, and others only after a `+sdown` event, so this does both.
  */
-export function sendAway(services: PortServices, clients: Iterable<Connection>): void {
+export function triggerClientFailover(services: PortServices, clients: Iterable<Connection>): void {
   services.sentinel.publishDown();
   const latestMs = unixMs() - NEW_MS;
   for (const client of clients) if (client.state.connectedMs < latestMs) client.end();

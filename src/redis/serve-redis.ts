@@ -360,7 +360,7 @@ export class RedisServer {
       maxBytes: maxMemory,
       groups: () => this.groups.map(({ nodes }) => nodes.filter(this.#store.isHere)),
       channel: (node) => this.system.channel(node),
-      tell: (memory, syncMicros) => this.#portThread.tellMemory(memory, syncMicros),
+      tell: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
       turned: (memory) => this.#tellOwner(memoryAdviceOn(memory)),
     });
     this.#store.memory = this.#memory;
@@ -370,7 +370,7 @@ export class RedisServer {
     if (read === undefined) return;
     this.#space = new SpaceWatch({
       read,
-      tell: (space) => this.#portThread.tellSpace(space),
+      tell: (space) => this.#portThread.reportSpace(space),
       turned: (space) => this.#tellOwner(adviceOn(space)),
       compact: () => this.#compact(),
     });

@@ -8,8 +8,8 @@ import { commandOf } from '../../actors/redis/commands.js';
 import type { Reply } from '../../actors/redis/reply.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { ClientState } from './client-state.js';
+import { withoutPassword } from './command-observers.js';
 import { bySubcommand, type LocalCommand, numberAt, refusal, wordAt } from './local-command.js';
-import { withoutPassword } from './onlookers.js';
 
 /** An entry keeps this much of a command, as in Redis: about 5 KB at most. */
 const WORDS_MAX = 32;

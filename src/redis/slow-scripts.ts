@@ -12,10 +12,10 @@ import { NOT_BUSY } from '../../actors/redis/errors.js';
 import { type ErrorReply, isError, type Reply } from '../../actors/redis/reply.js';
 import { type Argv, type Command, encodeTrial } from '../../actors/redis/request.js';
 import type { EventLoop } from '../event-loop.js';
-import { askAlone } from './ask-alone.js';
-import { Later } from './later.js';
+import { DeferredReply } from './deferred-reply.js';
 import { bulk, refusal, wordAt } from './local-command.js';
 import { CROSS_SLOT } from './placement.js';
+import { sendSingle } from './send-single.js';
 import type { Settings } from './settings.js';
 import type { StoreLink } from './store-link.js';
 import { type Step, StoreRequest } from './store-request.js';
@@ -31,7 +31,7 @@ const STEPS_LAST = 2 ** 29;
 /** The command whose `KILL` subcommand stops the script. */
 type Killer = 'script' | 'function';
 
-interface Tried {
+interface ScriptTrial {
   readonly killer: Killer;
   readonly argv: Argv;
   readonly beganMs: number;
@@ -40,7 +40,7 @@ interface Tried {
   readonly done: (reply: Reply) => void;
 }
 
-function busy({ killer }: Tried): ErrorReply {
+function busy({ killer }: ScriptTrial): ErrorReply {
   const way = `${killer.toUpperCase()} KILL`;
   return refusal(`BUSY Redis is busy running a script. You can only call ${way}.`);
 }
@@ -59,7 +59,7 @@ export class SlowScripts {
   readonly #store: Pick<StoreLink, 'ask'>;
   readonly #settings: Pick<Settings, 'busyThresholdMs'>;
   readonly #loop: EventLoop;
-  readonly #tried = new Set<Tried>();
+  readonly #tried = new Set<ScriptTrial>();
 
   constructor(
     services: {
@@ -122,27 +122,27 @@ export class SlowScripts {
   }
 
   /** Runs a script with trials. `asked.request` must be an unencoded `Command`. */
-  execute({ name }: CommandSpec, asked: StoreRequest): Later {
-    return new Later((done) => {
+  execute({ name }: CommandSpec, asked: StoreRequest): DeferredReply {
+    return new DeferredReply((done) => {
       const killer = name.startsWith('fcall') ? 'function' : 'script';
       const { argv } = asked.request as Command;
       const beganMs = this.#loop.elapsedMs();
-      const tried: Tried = { killer, argv, beganMs, isRepeated: false, done };
+      const tried: ScriptTrial = { killer, argv, beganMs, isRepeated: false, done };
       this.#tried.add(tried);
       this.#try(tried, asked, STEPS_FIRST);
     });
   }
 
-  #slow(): readonly Tried[] {
+  #slow(): readonly ScriptTrial[] {
     const nowMs = this.#loop.elapsedMs();
     return [...this.#tried].filter(({ isRepeated, beganMs }) => {
       return nowMs - beganMs >= Math.max(this.#settings.busyThresholdMs, isRepeated ? 0 : WAY_MS);
     });
   }
 
-  #try(tried: Tried, asked: StoreRequest, steps: number): void {
+  #try(tried: ScriptTrial, asked: StoreRequest, steps: number): void {
     const request = encodeTrial(asked.request as Command, steps);
-    askAlone(this.#store, { asked, kind: 'read', request }, (outcome = CROSS_SLOT) => {
+    sendSingle(this.#store, { asked, kind: 'read', request }, (outcome = CROSS_SLOT) => {
       if (!this.#tried.has(tried)) return;
       const reply = Array.isArray(outcome) ? (outcome[0] as Reply) : outcome;
       if (isError(reply) && reply.error.includes(TOO_MANY_STEPS) && steps < STEPS_LAST) {
@@ -158,7 +158,7 @@ export class SlowScripts {
 
   #log(asked: StoreRequest, done: (reply: Reply) => void): void {
     const { request, finish } = asked;
-    askAlone(this.#store, { asked, kind: 'write', request }, (reply = CROSS_SLOT) => {
+    sendSingle(this.#store, { asked, kind: 'write', request }, (reply = CROSS_SLOT) => {
       done(finish === undefined ? reply : finish(reply));
     });
   }

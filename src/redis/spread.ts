@@ -67,7 +67,7 @@ function randomKey(argv: Argv, { shards, random, database, isDirect }: Scope): S
 }
 
 /** Validates a command before it is split, so that an invalid one is not partly executed. */
-export function isSound(argv: Argv): boolean {
+export function isValidForSplit(argv: Argv): boolean {
   if (tooLong(argv) !== undefined) return false;
   const command = commandOf(argv)?.name === 'conclave.session' ? argv.slice(SESSION_WORDS) : argv;
   return commandOf(command)?.name !== 'mset' || command.length % 2 === 1;

@@ -8,8 +8,8 @@ import type { Outcome } from '../../actors/rsm/requests.js';
 import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import { timeWithDisk } from '../rsm/disk-time.js';
 import type { ShardEndpoint } from '../shards/shard-endpoint.js';
+import { CrossShardHint } from './cross-shard-hint.js';
 import { STORE_BYTES_MAX } from './limits.js';
-import { WholeTries } from './whole-tries.js';
 
 export type AskKind = 'read' | 'write';
 
@@ -37,7 +37,7 @@ export class StoreLink {
   readonly #options: StoreLinkOptions;
   readonly #loop: EventLoop;
   readonly #bytesMax: number;
-  readonly #tries = new WholeTries();
+  readonly #tries = new CrossShardHint();
   #openCount = 0;
   #openBytes = 0;
   /** The callbacks of the connections that wait for capacity, in FIFO order. */
@@ -73,7 +73,7 @@ export class StoreLink {
   }
 
   /** Adjusts the request timeout to the sync latency of the slowest disk. */
-  hearOfDisks(syncMicros: Micros): void {
+  setSyncLatency(syncMicros: Micros): void {
     this.#limit.micros = 1000 * timeWithDisk(this.#options.requestMs, syncMicros);
   }
 
@@ -81,13 +81,13 @@ export class StoreLink {
     this.#waiting.push(go);
   }
 
-  /** See `WholeTries`. */
-  mayAskWhole(isNeeded: boolean): boolean {
+  /** See `CrossShardHint`. */
+  mayTryCrossShard(isNeeded: boolean): boolean {
     const { isWhole = true } = this.#options;
     return isWhole && this.#tries.mayTry(isNeeded, this.#loop.elapsedMs());
   }
 
-  heardOfWhole(isRefused: boolean): void {
+  recordCrossShardResult(isRefused: boolean): void {
     this.#tries.learn(isRefused, this.#loop.elapsedMs());
   }
 

@@ -1,7 +1,7 @@
 /** The requests that the Redis server sends to the store for one command. */
 import { type Pipelined, pipelinedBytes } from '../../actors/redis/pipeline.js';
 import type { Reply } from '../../actors/redis/reply.js';
-import { InTurn, Later } from './later.js';
+import { DeferredReply, OrderedReply } from './deferred-reply.js';
 
 export interface StoreRequestOptions {
   /** The command or its encoding. Arguments are views of the connection's input. */
@@ -13,7 +13,7 @@ export interface StoreRequestOptions {
    * Set if the request may span shards. It then executes atomically if one group owns all shards.
    * Otherwise this callback returns the fallback: another request, or an error reply.
    */
-  readonly apart?: (() => AnyRequest | Reply) | undefined;
+  readonly fallback?: (() => AnyRequest | Reply) | undefined;
   /** The fallback is an error, so atomic execution must always be attempted. */
   readonly isWhole?: boolean;
   /** Converts the store's reply into the client's reply. */
@@ -21,7 +21,7 @@ export interface StoreRequestOptions {
   /** The reply is that of `EXEC`, so null is encoded as a null array. */
   readonly isTransaction?: boolean;
   /** `finish` affects other clients, so it must run even if this client disconnects. */
-  readonly isHeard?: boolean;
+  readonly hasSideEffects?: boolean;
 }
 
 /** A request that executes atomically. See `StoreRequestOptions` for the fields. */
@@ -29,21 +29,21 @@ export class StoreRequest {
   readonly request: Pipelined;
   readonly isRead: boolean;
   readonly shard: number;
-  readonly apart: (() => AnyRequest | Reply) | undefined;
+  readonly fallback: (() => AnyRequest | Reply) | undefined;
   readonly isWhole: boolean;
   readonly finish: ((reply: Reply) => Reply) | undefined;
   readonly isTransaction: boolean;
-  readonly isHeard: boolean;
+  readonly hasSideEffects: boolean;
 
   constructor(options: StoreRequestOptions) {
     this.request = options.request;
     this.isRead = options.isRead;
     this.shard = options.shard;
-    this.apart = options.apart;
+    this.fallback = options.fallback;
     this.isWhole = options.isWhole ?? false;
     this.finish = options.finish;
     this.isTransaction = options.isTransaction ?? false;
-    this.isHeard = options.isHeard ?? false;
+    this.hasSideEffects = options.hasSideEffects ?? false;
   }
 
   get sizeBytes(): number {
@@ -80,7 +80,7 @@ export class SpreadRequest {
 export type AnyRequest = StoreRequest | SpreadRequest;
 
 /** The result of dispatching a command: a reply, a store request or a deferred reply. */
-export type Step = Reply | AnyRequest | InTurn | Later;
+export type Step = Reply | AnyRequest | OrderedReply | DeferredReply;
 
 export function isRequest(step: Step): step is AnyRequest {
   return step instanceof StoreRequest || step instanceof SpreadRequest;
@@ -88,5 +88,5 @@ export function isRequest(step: Step): step is AnyRequest {
 
 /** Returns true if the step is an immediate reply. */
 export function isReply(step: Step): step is Reply {
-  return !(isRequest(step) || step instanceof InTurn || step instanceof Later);
+  return !(isRequest(step) || step instanceof OrderedReply || step instanceof DeferredReply);
 }

@@ -93,12 +93,12 @@ export class Subscriptions {
   publish({ channel, message, isOfShard }: Publication): number {
     const topic = isOfShard ? 'shard' : 'channel';
     const listening = this.#subscribers[topic].get(stringOf(channel));
-    let count = this.#tell(listening, [bytesOf(KINDS[topic]), channel, message]);
+    let count = this.#deliver(listening, [bytesOf(KINDS[topic]), channel, message]);
     if (isOfShard) return count;
     for (const [text, subscribers] of this.#subscribers.pattern) {
       const pattern = this.#patterns.get(text) as Uint8Array;
       if (!matches(pattern, channel)) continue;
-      count += this.#tell(subscribers, [bytesOf(KINDS.pattern), pattern, channel, message]);
+      count += this.#deliver(subscribers, [bytesOf(KINDS.pattern), pattern, channel, message]);
     }
     return count;
   }
@@ -115,7 +115,7 @@ export class Subscriptions {
   }
 
   /** Encodes the message once per protocol version and shares the bytes among subscribers. */
-  #tell(subscribers: ReadonlySet<Subscriber> | undefined, parts: readonly Reply[]): number {
+  #deliver(subscribers: ReadonlySet<Subscriber> | undefined, parts: readonly Reply[]): number {
     if (subscribers === undefined) return 0;
     const encoded: Partial<Record<ProtocolVersion, Uint8Array>> = {};
     for (const subscriber of subscribers) {

@@ -123,7 +123,7 @@ export class Tracking {
       for (const client of clients) {
         this.#forget(client, key);
         if (client === reader || client.isWaiting) client.state.tracked?.late.add(key);
-        else this.#tell(client, [bytesOf(key)]);
+        else this.#invalidate(client, [bytesOf(key)]);
       }
     }
   }
@@ -134,13 +134,13 @@ export class Tracking {
       // A pending reply may hold the old value, so invalidate the key again after it.
       if (client.isWaiting) client.state.tracked?.late.add(key);
       else this.#forget(client, key);
-      this.#tell(client, [bytes]);
+      this.#invalidate(client, [bytes]);
     }
     for (const client of this.#clients) {
       const { isBroadcast, prefixes } = client.state.tracked?.options ?? {};
       if (isBroadcast !== true) continue;
       const isMeant = prefixes?.length === 0 || prefixes?.some((it) => key.startsWith(it));
-      if (isMeant) this.#tell(client, [bytes]);
+      if (isMeant) this.#invalidate(client, [bytes]);
     }
   }
 
@@ -154,7 +154,7 @@ export class Tracking {
         if (client.isWaiting) tracked.late.add(key);
         else this.#forget(client, key);
       }
-      this.#tell(client, null);
+      this.#invalidate(client, null);
     }
   }
 
@@ -165,7 +165,7 @@ export class Tracking {
     const late = [...tracked.late];
     tracked.late.clear();
     for (const key of late) this.#forget(client, key);
-    this.#tell(client, late.map(bytesOf));
+    this.#invalidate(client, late.map(bytesOf));
   }
 
   #forget(client: Client, key: string): void {
@@ -177,7 +177,7 @@ export class Tracking {
   }
 
   /** Sends an invalidation; null means all keys. A RESP2 client must subscribe to the channel. */
-  #tell(client: Client, keys: readonly Uint8Array[] | null): void {
+  #invalidate(client: Client, keys: readonly Uint8Array[] | null): void {
     const redirect = client.state.tracked?.options.redirect ?? 0;
     const to = redirect === 0 ? client : this.#clientOf(redirect);
     if (to === undefined) {

@@ -7,12 +7,12 @@ import type { Pipelined } from '../../actors/redis/pipeline.js';
 import { isError, type Reply } from '../../actors/redis/reply.js';
 import { type Argv, encodePart, encodeUploaded, type Parted } from '../../actors/redis/request.js';
 import type { EventLoop } from '../event-loop.js';
-import { askAlone } from './ask-alone.js';
 import type { ClientState } from './client-state.js';
-import { Later } from './later.js';
+import { DeferredReply } from './deferred-reply.js';
 import { LONG_WORD_BYTES, PART_BYTES } from './limits.js';
 import { refusal } from './local-command.js';
 import { CROSS_SLOT } from './placement.js';
+import { sendSingle } from './send-single.js';
 import type { StoreLink } from './store-link.js';
 import type { StoreRequest } from './store-request.js';
 
@@ -56,9 +56,9 @@ export class Upload {
     client: ClientState,
     asked: StoreRequest,
     loop: EventLoop,
-  ): Later {
+  ): DeferredReply {
     const upload = new Upload(store, client, asked, loop);
-    return new Later((done) => upload.#begin(done), asked.isTransaction);
+    return new DeferredReply((done) => upload.#begin(done), asked.isTransaction);
   }
 
   private constructor(
@@ -107,8 +107,8 @@ export class Upload {
     const { byteLength: length } = word.bytes;
     const beganMs = this.#loop.elapsedMs();
     const request = encodePart({ id: word.id, length, offset, bytes });
-    const asked = { shard: this.#asked.shard, apart: undefined };
-    askAlone(this.#store, { asked, kind: 'write', request }, (reply) => {
+    const asked = { shard: this.#asked.shard, fallback: undefined };
+    sendSingle(this.#store, { asked, kind: 'write', request }, (reply) => {
       const next = offset + bytes.length;
       const pauseMs = Math.min(PAUSE_MS_MAX, this.#loop.elapsedMs() - beganMs);
       if (reply !== undefined && isError(reply)) this.#done(withoutEffect(reply.error));
@@ -119,7 +119,7 @@ export class Upload {
 
   #execute(): void {
     const asked = this.#asked;
-    askAlone(this.#store, { asked, kind: 'write', request: this.#command }, (reply) => {
+    sendSingle(this.#store, { asked, kind: 'write', request: this.#command }, (reply) => {
       if (reply === undefined) this.#done(asked.isTransaction ? CROSS_SLOT : SEVERAL_SHARDS);
       else this.#done(asked.finish === undefined ? reply : asked.finish(reply));
     });

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { clientBytesMax, heaviest } from '../../src/redis/client-memory.js';
+import { clientBytesMax, clientsToEvict } from '../../src/redis/client-memory.js';
 
 test('clients: while all together keep too much, those that keep the most have to go', (t) => {
   const state = {
@@ -13,7 +13,7 @@ test('clients: while all together keep too much, those that keep the most have t
     return { inputBytes: 1, outputBytes, state };
   });
   const gone = (maxBytes: number): readonly number[] => {
-    return heaviest(clients, maxBytes).map(({ outputBytes }) => outputBytes);
+    return clientsToEvict(clients, maxBytes).map(({ outputBytes }) => outputBytes);
   };
   t.same(gone(100), []);
   t.same(gone(99), [40]);
@@ -22,7 +22,7 @@ test('clients: while all together keep too much, those that keep the most have t
     commands: [],
     sizeBytes: 100,
     isAborted: false,
-    isHeard: false,
+    hasSideEffects: false,
     usesConnection: false,
   };
   const collecting = {
@@ -32,10 +32,10 @@ test('clients: while all together keep too much, those that keep the most have t
   };
   const key = new Uint8Array(1000);
   const watching = { ...collecting, state: { ...state, watched: [[key, 1]] as [Uint8Array, 1][] } };
-  t.same(heaviest([...clients, collecting, watching], 200), [watching], 'watched keys count');
-  t.same(heaviest([...clients, collecting], 199), [collecting], 'so does a transaction');
+  t.same(clientsToEvict([...clients, collecting, watching], 200), [watching], 'watched keys count');
+  t.same(clientsToEvict([...clients, collecting], 199), [collecting], 'so does a transaction');
   const named = { ...collecting, state: { ...state, textBytes: 1000 } };
-  t.same(heaviest([...clients, named], 200), [named], 'and names and tracking prefixes');
+  t.same(clientsToEvict([...clients, named], 200), [named], 'and names and tracking prefixes');
   t.equal(clientBytesMax(1), 64 * 2 ** 20);
   t.equal(clientBytesMax(2 ** 30), 2 ** 28);
   t.end();

@@ -63,7 +63,7 @@ class Link {
   write(): void {
     this.isStale = true;
     if (this.#speaker.wanted === 0) return;
-    this.#speaker.tell({ type: EVENT.string, name: 'set', key: Uint8Array.of(1), database: 0 });
+    this.#speaker.emit({ type: EVENT.string, name: 'set', key: Uint8Array.of(1), database: 0 });
     this.#speaker.flush();
   }
 

@@ -5,7 +5,7 @@ import { PipelineMachine } from '../../actors/redis/pipeline.js';
 import { RedisMachine } from '../../actors/redis/redis-machine.js';
 import { decodeReply } from '../../actors/redis/reply.js';
 import { encodeCommand } from '../../actors/redis/request.js';
-import { ShardPart } from '../../src/redis/shard-part.js';
+import { ShardBatch } from '../../src/redis/shard-batch.js';
 import type { StoreLink } from '../../src/redis/store-link.js';
 
 const CONTEXT = { index: 1, timeMicros: 1, nowMicros: 1 };
@@ -31,7 +31,7 @@ function read(change: readonly string[], asks: number): readonly string[] {
     done({ result: pipelines.read(query, CONTEXT) as Uint8Array });
     return () => {};
   };
-  const part = new ShardPart(0);
+  const part = new ShardBatch(0);
   for (const line of ['GET long', 'GET short']) part.add(commandOf(line), true);
   while (part.isOpen) part.send({ ask } as StoreLink, () => {});
   return [part.take(), part.take()].map((reply) => {

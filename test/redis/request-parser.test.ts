@@ -33,9 +33,9 @@ class Reader {
   }
 }
 
-function parse(chunks: Iterable<Uint8Array>, isStranger = false): Reader['got'] {
+function parse(chunks: Iterable<Uint8Array>, isUnauthenticated = false): Reader['got'] {
   const reader = new Reader();
-  reader.parser.isStranger = isStranger;
+  reader.parser.isUnauthenticated = isUnauthenticated;
   for (const chunk of chunks) {
     reader.parser.push(chunk);
     reader.take(Number.POSITIVE_INFINITY);

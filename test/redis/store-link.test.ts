@@ -73,7 +73,7 @@ test('port: a request has the time that disks need, and no more', (t) => {
     link.ask(0, 'write', result, (answer) => answers.push(answer));
     wait(shortest / 2);
     // The first slow sync is known only when it is over: the request is under way.
-    link.hearOfDisks(syncMicros);
+    link.setSyncLatency(syncMicros);
     wait(limitMs - shortest / 2 - 1);
     t.same(answers, [], `not within ${limitMs} ms`);
     wait(1);

@@ -21,7 +21,7 @@ function flush(clear: (call: Call) => void) {
       return SYNTAX_ERROR;
     }
     clear(call);
-    call.tell(EVENT.flushed, 'flushed', 0);
+    call.emit(EVENT.flushed, 'flushed', 0);
     return 'OK';
   };
 }
@@ -33,7 +33,7 @@ function swapDatabases(call: Call): Reply {
   if (isRefusal(a)) return a;
   if (isRefusal(b)) return b;
   call.databases.swap(a, b, call.nowMs);
-  call.tell(EVENT.flushed, 'flushed', 0);
+  call.emit(EVENT.flushed, 'flushed', 0);
   return 'OK';
 }
 
@@ -52,8 +52,8 @@ function move(call: Call): Reply {
   if (item === undefined || isTaken) return 0;
   space.put(call.word(1), item.value, item.expiresMs);
   call.space.remove(item);
-  call.tell(EVENT.generic, 'move_from');
-  call.tell(EVENT.generic, 'move_to', 1, index);
+  call.emit(EVENT.generic, 'move_from');
+  call.emit(EVENT.generic, 'move_to', 1, index);
   return 1;
 }
 
@@ -76,7 +76,7 @@ function copy(call: Call): Reply {
   const item = call.find(1);
   if (item === undefined || (isTaken && !isReplacing)) return 0;
   replace(call, item, index);
-  call.tell(EVENT.generic, 'copy_to', 2, index);
+  call.emit(EVENT.generic, 'copy_to', 2, index);
   return 1;
 }
 

@@ -63,13 +63,13 @@ function restore(call: Call): Reply {
   if (expiresMs <= call.nowMs) {
     if (item !== undefined) {
       call.space.remove(item);
-      call.tell(EVENT.generic, 'del');
+      call.emit(EVENT.generic, 'del');
     }
     return 'OK';
   }
-  if (item !== undefined) call.tell(EVENT.new, 'new');
+  if (item !== undefined) call.emit(EVENT.new, 'new');
   call.space.put(call.word(1), value, expiresMs);
-  call.tell(EVENT.generic, 'restore');
+  call.emit(EVENT.generic, 'restore');
   return 'OK';
 }
 

@@ -23,7 +23,7 @@ function expire(name: string, unit: TimeUnit) {
     const isOver = expiresMs <= call.nowMs;
     if (isOver) call.space.remove(item);
     else call.space.expire(item, expiresMs);
-    call.tell(EVENT.generic, isOver ? 'del' : 'expire');
+    call.emit(EVENT.generic, isOver ? 'del' : 'expire');
     return 1;
   };
 }
@@ -51,7 +51,7 @@ function persist(call: Call): Reply {
   const item = call.find(1);
   if (item === undefined || item.expiresMs === NEVER) return 0;
   call.space.expire(item, NEVER);
-  call.tell(EVENT.generic, 'persist');
+  call.emit(EVENT.generic, 'persist');
   return 1;
 }
 

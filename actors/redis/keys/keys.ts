@@ -11,7 +11,7 @@ function del(call: Call): Reply {
     const item = call.find(at);
     if (item === undefined) continue;
     call.space.remove(item);
-    call.tell(EVENT.generic, 'del', at);
+    call.emit(EVENT.generic, 'del', at);
     count++;
   }
   return count;
@@ -44,14 +44,14 @@ function renameNx(call: Call): Reply {
 function move(call: Call, item: Item): void {
   replace(call, item);
   call.space.remove(item);
-  call.tell(EVENT.generic, 'rename_from');
-  call.tell(EVENT.generic, 'rename_to', 2);
+  call.emit(EVENT.generic, 'rename_from');
+  call.emit(EVENT.generic, 'rename_to', 2);
 }
 
 /** Copies an item to the key in argument 2. As in Redis, an overwrite also emits `new`. */
 export function replace(call: Call, item: Item, index = call.index): void {
   const space = call.databases.at(index);
-  if (space.get(call.word(2)) !== undefined) call.tell(EVENT.new, 'new', 2, index);
+  if (space.get(call.word(2)) !== undefined) call.emit(EVENT.new, 'new', 2, index);
   space.put(call.word(2), item.value, item.expiresMs);
 }
 

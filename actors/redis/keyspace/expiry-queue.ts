@@ -14,7 +14,7 @@ export class ExpiryQueue {
   readonly #table: Pick<ItemTable, 'at'>;
   /** Ordered by time and then by creation number, so all replicas delete keys in the same order. */
   #times = new Float64Array(0);
-  #births = new Float64Array(0);
+  #creationNumbers = new Float64Array(0);
   #places = new Uint32Array(0);
   #length = 0;
   /** The number of items that have an expiry time. */
@@ -34,14 +34,14 @@ export class ExpiryQueue {
     if (expiresMs === beforeMs) return;
     if (beforeMs === NEVER) this.#size++;
     if (expiresMs === NEVER) this.#size--;
-    else this.#push(expiresMs, item.birth, item.place);
+    else this.#push(expiresMs, item.creationNumber, item.place);
     this.#clearStale();
   }
 
   /** Records that the item has moved to another place. */
-  moved({ expiresMs, birth, place }: Item): void {
+  moved({ expiresMs, creationNumber, place }: Item): void {
     if (expiresMs === NEVER) return;
-    this.#push(expiresMs, birth, place);
+    this.#push(expiresMs, creationNumber, place);
     this.#clearStale();
   }
 
@@ -52,7 +52,7 @@ export class ExpiryQueue {
 
   clear(): void {
     this.#times = new Float64Array(0);
-    this.#births = new Float64Array(0);
+    this.#creationNumbers = new Float64Array(0);
     this.#places = new Uint32Array(0);
     this.#length = 0;
     this.#size = 0;
@@ -70,32 +70,32 @@ export class ExpiryQueue {
 
   /** Counts the items whose expiry time is before `nowMs`. */
   countBefore(nowMs: number): number {
-    const births = new Set<number>();
+    const creationNumbers = new Set<number>();
     const ahead = [0];
     for (let at = ahead.pop(); at !== undefined; at = ahead.pop()) {
       if (at >= this.#length || (this.#times[at] as number) >= nowMs) continue;
-      if (this.#itemOf(at) !== undefined) births.add(this.#births[at] as number);
+      if (this.#itemOf(at) !== undefined) creationNumbers.add(this.#creationNumbers[at] as number);
       ahead.push(2 * at + 1, 2 * at + 2);
     }
-    return births.size;
+    return creationNumbers.size;
   }
 
   /** Returns the item of a heap entry, or undefined if the entry is stale. */
   #itemOf(at: number): Item | undefined {
-    const item = this.#table.at(this.#places[at] as number, this.#births[at] as number);
+    const item = this.#table.at(this.#places[at] as number, this.#creationNumbers[at] as number);
     return item?.expiresMs === this.#times[at] ? item : undefined;
   }
 
-  #push(time: number, birth: number, place: number): void {
+  #push(time: number, creationNumber: number, place: number): void {
     if (this.#length === this.#times.length) this.#grow();
     let at = this.#length++;
     while (at > 0) {
       const parent = (at - 1) >> 1;
-      if (!this.#isBefore(time, birth, parent)) break;
+      if (!this.#isBefore(time, creationNumber, parent)) break;
       this.#move(parent, at);
       at = parent;
     }
-    this.#put(at, time, birth, place);
+    this.#put(at, time, creationNumber, place);
   }
 
   /** Removes the root of the heap. */
@@ -108,18 +108,18 @@ export class ExpiryQueue {
   /** Sifts the entry at `from` down from position `top`. */
   #sink(top: number, from: number): void {
     const time = this.#times[from] as number;
-    const birth = this.#births[from] as number;
+    const creationNumber = this.#creationNumbers[from] as number;
     const place = this.#places[from] as number;
     let at = top;
     for (let below = 2 * at + 1; below < this.#length; below = 2 * at + 1) {
       const other = below + 1;
       const isOther = other < this.#length && this.#isEntryBefore(other, below);
       const least = isOther ? other : below;
-      if (this.#isBefore(time, birth, least)) break;
+      if (this.#isBefore(time, creationNumber, least)) break;
       this.#move(least, at);
       at = least;
     }
-    this.#put(at, time, birth, place);
+    this.#put(at, time, creationNumber, place);
   }
 
   /** If there are too many stale entries, removes them and rebuilds the heap. */
@@ -133,38 +133,41 @@ export class ExpiryQueue {
     for (let at = (kept >> 1) - 1; at >= 0; at--) this.#sink(at, at);
   }
 
-  #isBefore(time: number, birth: number, other: number): boolean {
+  #isBefore(time: number, creationNumber: number, other: number): boolean {
     const otherTime = this.#times[other] as number;
-    return time < otherTime || (time === otherTime && birth < (this.#births[other] as number));
+    return (
+      time < otherTime ||
+      (time === otherTime && creationNumber < (this.#creationNumbers[other] as number))
+    );
   }
 
   #isEntryBefore(at: number, other: number): boolean {
-    return this.#isBefore(this.#times[at] as number, this.#births[at] as number, other);
+    return this.#isBefore(this.#times[at] as number, this.#creationNumbers[at] as number, other);
   }
 
   #move(from: number, to: number): void {
     this.#put(
       to,
       this.#times[from] as number,
-      this.#births[from] as number,
+      this.#creationNumbers[from] as number,
       this.#places[from] as number,
     );
   }
 
-  #put(at: number, time: number, birth: number, place: number): void {
+  #put(at: number, time: number, creationNumber: number, place: number): void {
     this.#times[at] = time;
-    this.#births[at] = birth;
+    this.#creationNumbers[at] = creationNumber;
     this.#places[at] = place;
   }
 
   #grow(): void {
     const entries = Math.max(ENTRIES_FIRST, 2 * this.#length);
-    const [times, births, places] = [this.#times, this.#births, this.#places];
+    const [times, creationNumbers, places] = [this.#times, this.#creationNumbers, this.#places];
     this.#times = new Float64Array(entries);
-    this.#births = new Float64Array(entries);
+    this.#creationNumbers = new Float64Array(entries);
     this.#places = new Uint32Array(entries);
     this.#times.set(times);
-    this.#births.set(births);
+    this.#creationNumbers.set(creationNumbers);
     this.#places.set(places);
   }
 }

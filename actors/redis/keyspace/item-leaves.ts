@@ -21,7 +21,7 @@ interface Leaf {
   readonly id: number;
   /** The creation number of the leaf's first item. The per-slot numbers are relative to it. */
   readonly first: number;
-  births: Uint32Array;
+  creationNumbers: Uint32Array;
   /** The address of each slot's record. `NOTHING` marks a hole. */
   addresses: Float64Array;
   /** The number of slots in use, including holes. `count` excludes them. */
@@ -35,7 +35,7 @@ interface Leaf {
   fresh: Uint8Array | undefined;
 }
 
-type Kept = Pick<Leaf, 'births' | 'addresses' | 'size'>;
+type Kept = Pick<Leaf, 'creationNumbers' | 'addresses' | 'size'>;
 
 export interface Walk {
   readonly leaves: readonly Leaf[];
@@ -64,21 +64,22 @@ export class Leaves {
     return this.#byId[place >>> PLACE_BITS]?.addresses[place & OFFSET] ?? NOTHING;
   }
 
-  birthAt(place: number): number {
-    const { first, births } = this.#leafOf(place);
-    return first + (births[place & OFFSET] as number);
+  creationNumberAt(place: number): number {
+    const { first, creationNumbers } = this.#leafOf(place);
+    return first + (creationNumbers[place & OFFSET] as number);
   }
 
   /** Appends an item, whose creation number must be the highest so far. Returns its place. */
-  add(address: number, birth: number): number {
+  add(address: number, creationNumber: number): number {
     let leaf = this.#inOrder.at(-1);
-    const isFull = leaf === undefined || leaf.size === PLACES || birth - leaf.first >= 2 ** 32;
-    if (leaf === undefined || isFull) leaf = this.#begin(birth);
+    const isFull =
+      leaf === undefined || leaf.size === PLACES || creationNumber - leaf.first >= 2 ** 32;
+    if (leaf === undefined || isFull) leaf = this.#begin(creationNumber);
     if (leaf.size === leaf.addresses.length) resize(leaf, Math.min(PLACES, 2 * leaf.size));
     const offset = leaf.size++;
     leaf.count++;
     leaf.addresses[offset] = address;
-    leaf.births[offset] = birth - leaf.first;
+    leaf.creationNumbers[offset] = creationNumber - leaf.first;
     if (leaf.fresh !== undefined) leaf.fresh[offset] = 1;
     return leaf.id * PLACES + offset;
   }
@@ -89,7 +90,7 @@ export class Leaves {
     const leaf = this.#leafOf(place);
     return this.#walks.every((walk) => {
       const isSince = leaf.era >= walk.era && leaf.fresh?.[place & OFFSET] !== 0;
-      return isSince || !isAhead(walk, leaf) || this.birthAt(place) > walk.to;
+      return isSince || !isAhead(walk, leaf) || this.creationNumberAt(place) > walk.to;
     });
   }
 
@@ -114,9 +115,9 @@ export class Leaves {
   /** Yields the places of the items with creation numbers in [`from`, `end`), oldest first. */
   *places(from = 0, end = Number.POSITIVE_INFINITY): Generator<number> {
     for (let at = this.#indexOf(from); at < this.#inOrder.length; at++) {
-      const { id, first, births, addresses, size } = this.#inOrder[at] as Leaf;
+      const { id, first, creationNumbers, addresses, size } = this.#inOrder[at] as Leaf;
       for (let offset = offsetOf(this.#inOrder[at] as Leaf, from); offset < size; offset++) {
-        if (first + (births[offset] as number) >= end) return;
+        if (first + (creationNumbers[offset] as number) >= end) return;
         if (addresses[offset] !== NOTHING) yield id * PLACES + offset;
       }
     }
@@ -141,15 +142,15 @@ export class Leaves {
   }
 
   /** Yields the items as they were when the walk began. */
-  *walked(walk: Walk): Generator<readonly [address: number, birth: number]> {
+  *walked(walk: Walk): Generator<readonly [address: number, creationNumber: number]> {
     for (const leaf of walk.leaves) {
       walk.from = leaf.first;
-      const { births, addresses, size } = walk.kept.get(leaf) ?? leaf;
+      const { creationNumbers, addresses, size } = walk.kept.get(leaf) ?? leaf;
       for (let offset = 0; offset < size; offset++) {
-        const birth = leaf.first + (births[offset] as number);
-        if (birth > walk.to) break;
+        const creationNumber = leaf.first + (creationNumbers[offset] as number);
+        if (creationNumber > walk.to) break;
         const address = addresses[offset] as number;
-        if (address !== NOTHING) yield [address, birth];
+        if (address !== NOTHING) yield [address, creationNumber];
       }
       walk.kept.delete(leaf);
     }
@@ -163,12 +164,12 @@ export class Leaves {
     return this.#byId[place >>> PLACE_BITS] as Leaf;
   }
 
-  #begin(birth: number): Leaf {
+  #begin(creationNumber: number): Leaf {
     const id = this.#freeIds.pop() ?? this.#byId.length;
     const leaf: Leaf = {
       id,
-      first: birth,
-      births: new Uint32Array(PLACES_FIRST),
+      first: creationNumber,
+      creationNumbers: new Uint32Array(PLACES_FIRST),
       addresses: new Float64Array(PLACES_FIRST),
       size: 0,
       count: 0,
@@ -191,8 +192,8 @@ export class Leaves {
     let isNeeded = false;
     for (const walk of this.#walks) {
       if (leaf.era >= walk.era || !isAhead(walk, leaf)) continue;
-      const { births, addresses, size } = leaf;
-      walk.kept.set(leaf, { births, addresses, size });
+      const { creationNumbers, addresses, size } = leaf;
+      walk.kept.set(leaf, { creationNumbers, addresses, size });
       isNeeded = true;
     }
     if (!isNeeded) return;
@@ -202,7 +203,7 @@ export class Leaves {
   }
 
   #closeHoles(leaf: Leaf, moved: (from: number, to: number) => void): void {
-    const { id, births, addresses, size, fresh } = leaf;
+    const { id, creationNumbers, addresses, size, fresh } = leaf;
     resize(leaf, leaf.count);
     leaf.size = 0;
     const places: [number, number][] = [];
@@ -210,7 +211,7 @@ export class Leaves {
       if (addresses[offset] === NOTHING) continue;
       const to = leaf.size++;
       leaf.addresses[to] = addresses[offset] as number;
-      leaf.births[to] = births[offset] as number;
+      leaf.creationNumbers[to] = creationNumbers[offset] as number;
       if (fresh !== undefined) fresh[to] = fresh[offset] as number;
       if (to !== offset) places.push([id * PLACES + offset, id * PLACES + to]);
     }
@@ -218,12 +219,12 @@ export class Leaves {
   }
 
   /** Returns the index of the last leaf that starts at or before this creation number, or 0. */
-  #indexOf(birth: number): number {
+  #indexOf(creationNumber: number): number {
     let low = 0;
     let high = this.#inOrder.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#inOrder[middle] as Leaf).first <= birth) low = middle + 1;
+      if ((this.#inOrder[middle] as Leaf).first <= creationNumber) low = middle + 1;
       else high = middle;
     }
     return Math.max(0, low - 1);
@@ -236,12 +237,12 @@ function isAhead({ from, to }: Walk, { first }: Leaf): boolean {
 }
 
 /** Returns the first slot with this creation number or a higher one. It may be a hole. */
-function offsetOf({ first, births, size }: Leaf, birth: number): number {
+function offsetOf({ first, creationNumbers, size }: Leaf, creationNumber: number): number {
   let low = 0;
   let high = size;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (first + (births[middle] as number) < birth) low = middle + 1;
+    if (first + (creationNumbers[middle] as number) < creationNumber) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -249,9 +250,9 @@ function offsetOf({ first, births, size }: Leaf, birth: number): number {
 
 function resize(leaf: Leaf, places: number): void {
   const size = Math.min(leaf.size, places);
-  const [births, addresses] = [new Uint32Array(places), new Float64Array(places)];
-  births.set(leaf.births.subarray(0, size));
+  const [creationNumbers, addresses] = [new Uint32Array(places), new Float64Array(places)];
+  creationNumbers.set(leaf.creationNumbers.subarray(0, size));
   addresses.set(leaf.addresses.subarray(0, size));
-  leaf.births = births;
+  leaf.creationNumbers = creationNumbers;
   leaf.addresses = addresses;
 }

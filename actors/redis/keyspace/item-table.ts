@@ -34,7 +34,7 @@ export class ItemTable {
   #leaves = new Leaves();
   #index = new KeyIndex();
   #size = 0;
-  #lastBirth = 0;
+  #lastCreationNumber = 0;
 
   constructor({ hashSeed = [0, 0], moved = () => {}, warm }: ItemTableOptions = {}) {
     this.#warm = warm;
@@ -47,8 +47,8 @@ export class ItemTable {
     return this.#size;
   }
 
-  get lastBirth(): number {
-    return this.#lastBirth;
+  get lastCreationNumber(): number {
+    return this.#lastCreationNumber;
   }
 
   /** The total size of all slabs, including gaps and unused space. */
@@ -67,21 +67,23 @@ export class ItemTable {
   }
 
   /** Returns the item at a place, if it still has this creation number. */
-  at(place: number, birth: number): Item | undefined {
+  at(place: number, creationNumber: number): Item | undefined {
     const isThere = this.#leaves.addressAt(place) !== NOTHING;
-    return isThere && this.#leaves.birthAt(place) === birth ? this.#itemAt(place) : undefined;
+    return isThere && this.#leaves.creationNumberAt(place) === creationNumber
+      ? this.#itemAt(place)
+      : undefined;
   }
 
   /** Adds an item for a key that does not exist. The caller must then write its value. */
-  add(key: Uint8Array, state: ItemState, birth = this.#lastBirth + 1): Item {
+  add(key: Uint8Array, state: ItemState, creationNumber = this.#lastCreationNumber + 1): Item {
     const address = this.#slabs.allocate(unitsOf(key.length, state));
-    const place = this.#leaves.add(address, birth);
-    const item = new Item(place, birth, this.#slabs.slabOf(address), unitAt(address));
+    const place = this.#leaves.add(address, creationNumber);
+    const item = new Item(place, creationNumber, this.#slabs.slabOf(address), unitAt(address));
     item.write(STRING, key.length, state);
     item.setKey(key);
     this.#index.add(this.#hashOf(key), place);
     this.#size++;
-    this.#lastBirth = Math.max(this.#lastBirth, birth);
+    this.#lastCreationNumber = Math.max(this.#lastCreationNumber, creationNumber);
     return item;
   }
 
@@ -120,13 +122,13 @@ export class ItemTable {
   }
 
   /** Ensures that future creation numbers are higher than this one. */
-  bearAfter(birth: number): void {
-    this.#lastBirth = Math.max(this.#lastBirth, birth);
+  skipCreationNumbersTo(creationNumber: number): void {
+    this.#lastCreationNumber = Math.max(this.#lastCreationNumber, creationNumber);
   }
 
   /** Restarts creation numbers at 1. The table must be empty. */
-  bearAnew(): void {
-    this.#lastBirth = 0;
+  resetCreationNumbers(): void {
+    this.#lastCreationNumber = 0;
   }
 
   /** Removes all items. Creation numbers continue, and running walks keep their view. */
@@ -138,7 +140,7 @@ export class ItemTable {
   }
 
   /** If there are many gaps, compacts one slab. This bounds the time that a call takes. */
-  tidy(): void {
+  compact(): void {
     const slabs = this.#slabs;
     const slab = slabs.worst(this.#leaves.isWalked);
     if (slab === undefined) return;
@@ -157,7 +159,7 @@ export class ItemTable {
    */
   freeze(): ClosingIterator<Item> {
     const [leaves, slabs] = [this.#leaves, this.#slabs];
-    const walk = leaves.beginWalk(this.#lastBirth);
+    const walk = leaves.beginWalk(this.#lastCreationNumber);
     slabs.beginWalk();
     return closing(walked(walk, leaves, slabs), () => {
       leaves.endWalk(walk);
@@ -174,8 +176,8 @@ export class ItemTable {
    * Yields the items with a lower creation number, newest first. New keys are never included, so a
    * scan always terminates.
    */
-  *before(birth: number): Generator<Item> {
-    for (const place of this.#leaves.placesBefore(birth)) yield this.#itemAt(place);
+  *before(creationNumber: number): Generator<Item> {
+    for (const place of this.#leaves.placesBefore(creationNumber)) yield this.#itemAt(place);
   }
 
   /**
@@ -183,7 +185,7 @@ export class ItemTable {
    * selection uses creation numbers, because places differ between replicas.
    */
   *from(random: number): Generator<Item> {
-    const first = 1 + (random % Math.max(1, this.#lastBirth));
+    const first = 1 + (random % Math.max(1, this.#lastCreationNumber));
     for (const place of this.#leaves.places(first)) yield this.#itemAt(place);
     for (const place of this.#leaves.places(0, first)) yield this.#itemAt(place);
   }
@@ -194,8 +196,8 @@ export class ItemTable {
 
   #itemAt(place: number): Item {
     const address = this.#leaves.addressAt(place);
-    const birth = this.#leaves.birthAt(place);
-    return new Item(place, birth, this.#slabs.slabOf(address), unitAt(address));
+    const creationNumber = this.#leaves.creationNumberAt(place);
+    return new Item(place, creationNumber, this.#slabs.slabOf(address), unitAt(address));
   }
 
   /** Returns the place that points to this address, or `NOWHERE` if the record is obsolete. */
@@ -215,7 +217,7 @@ export class ItemTable {
 }
 
 function* walked(walk: Walk, leaves: Leaves, slabs: Slabs): Generator<Item> {
-  for (const [address, birth] of leaves.walked(walk)) {
-    yield new Item(NOWHERE, birth, slabs.slabOf(address), unitAt(address));
+  for (const [address, creationNumber] of leaves.walked(walk)) {
+    yield new Item(NOWHERE, creationNumber, slabs.slabOf(address), unitAt(address));
   }
 }

@@ -55,14 +55,14 @@ export class Item implements ItemState {
   /** The item's position in the table; see `item-leaves.ts`. */
   readonly place: number;
   /** The creation number. Each new key of the keyspace gets a higher one. */
-  readonly birth: number;
+  readonly creationNumber: number;
   #slab: Slab;
   /** The index of the record's first word in the slab. */
   #at: number;
 
-  constructor(place: number, birth: number, slab: Slab, unit: number) {
+  constructor(place: number, creationNumber: number, slab: Slab, unit: number) {
     this.place = place;
-    this.birth = birth;
+    this.creationNumber = creationNumber;
     this.#slab = slab;
     this.#at = unit * UNIT_WORDS;
   }

@@ -10,7 +10,7 @@
 export const NOWHERE = -1;
 
 /** One partition: a hash table with open addressing and linear probing. */
-interface Part {
+interface Partition {
   /**
    * Two words per slot: the hash, then `place + PLACE_MIN`, `EMPTY` or `DELETED`. Storing the full
    * hash allows a partition to be rebuilt without reading its keys, which would miss the cache.
@@ -37,21 +37,21 @@ const SLOTS_PER_KEY = 1.5;
 const USED_MAX = 7 / 8;
 
 export class KeyIndex {
-  #parts: Part[] = [newPart(0)];
+  #parts: Partition[] = [newPartition(0)];
   /** Selects the low hash bits that number the partitions. Some numbers may not exist yet. */
   #mask = 0;
   #size = 0;
   /** The state of the current lookup, from which `next` continues. */
-  #part = this.#parts[0] as Part;
+  #part = this.#parts[0] as Partition;
   #hash = 0;
   #at = 0;
 
   /** Starts a lookup and returns the first place with this hash. */
   first(hash: number): number {
-    const part = this.#parts[this.#numberOf(hash)] as Part;
+    const part = this.#parts[this.#numberOf(hash)] as Partition;
     this.#part = part;
     this.#hash = hash | 0;
-    this.#at = homeOf(hash, part);
+    this.#at = firstSlotOf(hash, part);
     return this.next();
   }
 
@@ -62,7 +62,7 @@ export class KeyIndex {
       const held = words[at + 1] as number;
       if (held === EMPTY) return NOWHERE;
       const isFound = words[at] === this.#hash && held !== DELETED;
-      at = behind(at, words);
+      at = nextSlot(at, words);
       if (!isFound) continue;
       this.#at = at;
       return (held - PLACE_MIN) >>> 0;
@@ -72,10 +72,10 @@ export class KeyIndex {
   /** Adds a key, which must not be in the index yet. */
   add(hash: number, place: number): void {
     const number = this.#numberOf(hash);
-    const part = this.#parts[number] as Part;
+    const part = this.#parts[number] as Partition;
     put(part, hash, place + PLACE_MIN);
     if (SLOT_WORDS * part.used > USED_MAX * part.words.length) {
-      this.#parts[number] = newPart(part.count);
+      this.#parts[number] = newPartition(part.count);
       this.#spread(part);
     }
     this.#size++;
@@ -114,47 +114,47 @@ export class KeyIndex {
     const added = this.#parts.length;
     if (added > this.#mask) this.#mask = 2 * this.#mask + 1;
     const number = added & (this.#mask >>> 1);
-    const part = this.#parts[number] as Part;
+    const part = this.#parts[number] as Partition;
     const { words } = part;
     let going = 0;
     for (let at = 0; at < words.length; at += SLOT_WORDS) {
       if (isTaken(words, at) && ((words[at] as number) & this.#mask) === added) going++;
     }
-    this.#parts[number] = newPart(part.count - going);
-    this.#parts.push(newPart(going));
+    this.#parts[number] = newPartition(part.count - going);
+    this.#parts.push(newPartition(going));
     this.#spread(part);
   }
 
   /** Merges the last partition back into the one that it was split from. */
   #join(): void {
-    const last = this.#parts.pop() as Part;
+    const last = this.#parts.pop() as Partition;
     const number = this.#parts.length & (this.#mask >>> 1);
-    const part = this.#parts[number] as Part;
+    const part = this.#parts[number] as Partition;
     if (number === 0) this.#mask >>>= 1;
-    this.#parts[number] = newPart(part.count + last.count);
+    this.#parts[number] = newPartition(part.count + last.count);
     this.#spread(part);
     this.#spread(last);
   }
 
   /** Reinserts the entries of a replaced partition. */
-  #spread({ words }: Part): void {
+  #spread({ words }: Partition): void {
     for (let at = 0; at < words.length; at += SLOT_WORDS) {
       if (!isTaken(words, at)) continue;
       const hash = words[at] as number;
-      put(this.#parts[this.#numberOf(hash)] as Part, hash, words[at + 1] as number);
+      put(this.#parts[this.#numberOf(hash)] as Partition, hash, words[at + 1] as number);
     }
   }
 }
 
-function newPart(keys: number): Part {
+function newPartition(keys: number): Partition {
   const slots = Math.max(SLOTS_MIN, Math.ceil(SLOTS_PER_KEY * keys));
   return { words: new Int32Array(SLOT_WORDS * slots), count: 0, used: 0 };
 }
 
-function put(part: Part, hash: number, held: number): void {
+function put(part: Partition, hash: number, held: number): void {
   const { words } = part;
-  let at = homeOf(hash, part);
-  while (isTaken(words, at)) at = behind(at, words);
+  let at = firstSlotOf(hash, part);
+  while (isTaken(words, at)) at = nextSlot(at, words);
   if (words[at + 1] === EMPTY) part.used++;
   words[at] = hash;
   words[at + 1] = held;
@@ -166,10 +166,10 @@ function isTaken(words: Int32Array, at: number): boolean {
 }
 
 /** Returns the first slot to probe. Uses the high 16 bits, as the low bits pick the partition. */
-function homeOf(hash: number, { words }: Part): number {
+function firstSlotOf(hash: number, { words }: Partition): number {
   return SLOT_WORDS * (((hash >>> 16) * (words.length / SLOT_WORDS)) >>> 16);
 }
 
-function behind(at: number, { length }: Int32Array): number {
+function nextSlot(at: number, { length }: Int32Array): number {
   return at + SLOT_WORDS === length ? 0 : at + SLOT_WORDS;
 }

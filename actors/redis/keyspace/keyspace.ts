@@ -12,7 +12,7 @@ import { type ByteReader, ByteWriter } from '../../codec/bytes.js';
 import { MalformedMessage } from '../../codec/fields.js';
 import { closing } from '../../rsm/closing.js';
 import type { MemoryUse } from '../../rsm/state-machine.js';
-import { EVENT, type KeyEvents, UNHEARD } from '../key-events.js';
+import { EVENT, type KeyEvents, NO_LISTENERS } from '../key-events.js';
 import { bucketOf } from '../slots.js';
 import { ExpiryQueue } from './expiry-queue.js';
 import { type Item, type ItemState, NEVER } from './item.js';
@@ -82,7 +82,7 @@ export class Keyspace {
   constructor(options: KeyspaceOptions = {}) {
     const { chunkBytes = CHUNK_BYTES, hashSeed, warm } = options;
     this.#chunkBytes = chunkBytes;
-    this.#events = options.events ?? UNHEARD;
+    this.#events = options.events ?? NO_LISTENERS;
     const moved = (item: Item): void => this.#expiring.moved(item);
     this.#table = new ItemTable({ hashSeed, moved, warm });
     this.#expiring = new ExpiryQueue(this.#table);
@@ -152,12 +152,12 @@ export class Keyspace {
 
   /** Yields the items after a `SCAN` cursor, or all items for cursor 0. See `ItemTable.before`. */
   scan(cursor: number): Iterable<Item> {
-    return this.#table.before(cursor === 0 ? this.#table.lastBirth + 1 : cursor);
+    return this.#table.before(cursor === 0 ? this.#table.lastCreationNumber + 1 : cursor);
   }
 
   /** Returns the cursor that resumes a scan after this item. */
-  cursorAt({ birth }: Item): number {
-    return birth;
+  cursorAt({ creationNumber }: Item): number {
+    return creationNumber;
   }
 
   /** See `ItemTable.from`. */
@@ -208,7 +208,7 @@ export class Keyspace {
 
   /** Deletes an expired item and emits the `expired` event. */
   removeExpired(item: Item): void {
-    this.#tell(EVENT.expired, 'expired', item.key);
+    this.#emit(EVENT.expired, 'expired', item.key);
     this.remove(item);
   }
 
@@ -242,7 +242,7 @@ export class Keyspace {
   /** Deletes up to `countMax` expired keys, expires sessions and compacts memory. */
   sweep(nowMs: number, countMax: number): void {
     this.sessions.sweep(nowMs);
-    this.#table.tidy();
+    this.#table.compact();
     for (let count = 0; count < countMax; count++) {
       const item = this.#expiring.next();
       if (item === undefined || item.expiresMs >= nowMs) return;
@@ -253,7 +253,7 @@ export class Keyspace {
   /** Returns a point-in-time snapshot. Later changes do not affect the chunks. */
   snapshot(): Iterable<Uint8Array> {
     const head = new ByteWriter(4096).u8(HEAD).u8(SNAPSHOT_VERSION);
-    head.number(this.#table.lastBirth).number(this.#floor).number(this.#versionMax);
+    head.number(this.#table.lastCreationNumber).number(this.#floor).number(this.#versionMax);
     head.number(this.sessions.sweptMs);
     if (this.#lift > 0) head.u8(LIFT).number(this.#lift);
     for (const [bucket, floor] of this.#floors) head.u8(FLOOR).u32(bucket).number(floor);
@@ -277,7 +277,7 @@ export class Keyspace {
       writer = ByteWriter.in(free, 1.25 * this.#chunkBytes);
     }
     for (const item of items) {
-      writer.u8(ITEM).bytes(item.key).number(item.birth).number(item.version);
+      writer.u8(ITEM).bytes(item.key).number(item.creationNumber).number(item.version);
       writer.number(item.expiresMs);
       const { value } = item;
       const rest = value.length <= WHOLE_BYTES_MAX ? undefined : writer.u32(value.length);
@@ -304,7 +304,7 @@ export class Keyspace {
         if (version !== SNAPSHOT_VERSION) {
           throw new MalformedMessage(`a snapshot of version ${version}`);
         }
-        this.#table.bearAfter(reader.count());
+        this.#table.skipCreationNumbersTo(reader.count());
         this.#floor = reader.count();
         this.#versionMax = reader.count();
         this.sessions.sweptMs = reader.number();
@@ -329,10 +329,10 @@ export class Keyspace {
 
   /** Reads all fields before adding the item, because a truncated record is retried later. */
   #loadItem(reader: ByteReader): void {
-    const [key, birth, version] = [reader.bytes(), reader.count(), reader.count()];
+    const [key, creationNumber, version] = [reader.bytes(), reader.count(), reader.count()];
     const expiresMs = reader.number();
     const value = reader.bytes();
-    const item = this.#table.add(key, { version, expiresMs, length: value.length }, birth);
+    const item = this.#table.add(key, { version, expiresMs, length: value.length }, creationNumber);
     item.setValue(value);
     this.#sizeBytes += key.length + value.length + ITEM_BYTES;
     this.#expiring.changed(item, NEVER);
@@ -363,7 +363,7 @@ export class Keyspace {
       const item = this.#table.add(key, state);
       this.#sizeBytes += key.length + length + ITEM_BYTES;
       this.#expiring.changed(item, NEVER);
-      this.#tell(EVENT.new, 'new', key);
+      this.#emit(EVENT.new, 'new', key);
       return item;
     }
     this.#sizeBytes += length - before.length;
@@ -373,9 +373,9 @@ export class Keyspace {
     return before;
   }
 
-  #tell(type: number, name: string, key: Uint8Array): void {
+  #emit(type: number, name: string, key: Uint8Array): void {
     if ((this.#events.wanted & type) === 0) return;
-    this.#events.tell({ type, name, key, database: this.index });
+    this.#events.emit({ type, name, key, database: this.index });
   }
 
   /** Records the version floors before all keys are deleted or swapped. */

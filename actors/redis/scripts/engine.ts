@@ -83,7 +83,7 @@ export interface ScriptRun {
   /** If set, `source` is a library and this function of it is called. */
   readonly functionName?: string | undefined;
   /** Set while memory or disk is low: the error for commands that would add data. */
-  readonly lack?: ErrorReply | undefined;
+  readonly shortage?: ErrorReply | undefined;
   readonly keys: Argv;
   readonly args: Argv;
   /** The seed of `math.random`, an unsigned 32-bit integer. */
@@ -157,13 +157,13 @@ export class ScriptEngine {
     const { flags } = compiled;
     const isReading = flags?.has('no-writes') ?? script.isReading;
     if (script.isReading && !isReading) return WRITING_SCRIPT;
-    const lack = isReading || flags?.has('allow-oom') ? undefined : script.lack;
+    const shortage = isReading || flags?.has('allow-oom') ? undefined : script.shortage;
     // A script that declares flags without `no-writes` or `allow-oom` is rejected up front.
-    if (lack !== undefined && flags !== undefined) return lack;
+    if (shortage !== undefined && flags !== undefined) return shortage;
     const lua = this.#lua;
     this.#json.reset();
     this.#random.seed(script.random);
-    this.#redis.begin(script.calls, isReading, lack);
+    this.#redis.begin(script.calls, isReading, shortage);
     this.#tables.hasSealed = script.functionName !== undefined;
     lua.restore(compiled.image);
     lua.steps = script.steps ?? this.#stepsMax;

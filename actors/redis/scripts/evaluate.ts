@@ -34,11 +34,11 @@ export interface Scripts {
 }
 
 /** The services that `redis.call` needs from the enclosing request. */
-export interface Surroundings {
+export interface ScriptContext {
   readonly scripts: Scripts | undefined;
   readonly unixMicros: number;
-  /** See `ScriptRun.lack`. */
-  readonly lack: ErrorReply | undefined;
+  /** See `ScriptRun.shortage`. */
+  readonly shortage: ErrorReply | undefined;
   /** See `ScriptRun.steps`. */
   readonly steps?: number | undefined;
   /** Buffers a published message. Returns an error if the script has published too much. */
@@ -82,15 +82,15 @@ const COPIED_BYTES_MIN = 4096;
 const BYTES_OF_STEP = 16;
 const STRLEN = bytesOf('STRLEN');
 
-export function evaluate(call: Call, spec: CommandSpec, surroundings: Surroundings): Reply {
+export function evaluate(call: Call, spec: CommandSpec, scriptContext: ScriptContext): Reply {
   // The server rewrites `EVALSHA` to `EVAL` if it has the script, so this one is unknown.
   if (spec.name.startsWith('evalsha')) return NO_SCRIPT;
   if (spec.name === 'function') {
     return executeFunctionCommand(call, (source) => {
-      return surroundings.scripts?.engine()?.library(source) ?? NO_ENGINE;
+      return scriptContext.scripts?.engine()?.library(source) ?? NO_ENGINE;
     });
   }
-  const engine = surroundings.scripts?.engine();
+  const engine = scriptContext.scripts?.engine();
   if (engine === undefined) return NO_ENGINE;
   if (spec.name === 'script') return loaded(engine, call.word(2));
   const functionName = spec.name.startsWith('fcall') ? stringOf(call.word(1)) : undefined;
@@ -105,13 +105,13 @@ export function evaluate(call: Call, spec: CommandSpec, surroundings: Surroundin
   return engine.run({
     source,
     functionName,
-    lack: surroundings.lack,
-    steps: surroundings.steps,
+    shortage: scriptContext.shortage,
+    steps: scriptContext.steps,
     keys: call.argv.slice(WORDS_BEFORE_KEYS, end),
     args: call.argv.slice(end),
     random: call.random,
     isReading: spec.kind === 'read',
-    calls: new KeyspaceCalls(call.databases, surroundings),
+    calls: new KeyspaceCalls(call.databases, scriptContext),
   });
 }
 
@@ -123,13 +123,13 @@ function loaded(engine: ScriptEngine, source: Uint8Array): Reply {
 /** Runs a script's commands. Each byte added costs a step, which bounds a script's growth. */
 class KeyspaceCalls implements ScriptCalls {
   readonly #databases: Databases;
-  readonly #surroundings: Surroundings;
+  readonly #scriptContext: ScriptContext;
   #count = 0;
   #hasWritten = false;
 
-  constructor(databases: Databases, surroundings: Surroundings) {
+  constructor(databases: Databases, scriptContext: ScriptContext) {
     this.#databases = databases;
-    this.#surroundings = surroundings;
+    this.#scriptContext = scriptContext;
   }
 
   execute(argv: Argv, caller: Caller): Reply {
@@ -148,21 +148,21 @@ class KeyspaceCalls implements ScriptCalls {
     if (spec.kind === 'write' && caller.isReading) return NO_WRITES;
     if (!this.#isHere(spec, argv)) return OTHER_SHARD;
     // As in Redis, a script that has already written is not stopped halfway.
-    const lack = this.#hasWritten ? undefined : caller.lack;
-    if (lack !== undefined && inner?.flags.includes('denyoom')) return lack;
+    const shortage = this.#hasWritten ? undefined : caller.shortage;
+    if (shortage !== undefined && inner?.flags.includes('denyoom')) return shortage;
     if (spec.kind === 'write') this.#hasWritten = true;
     // A command without key arguments may visit all keys.
     if (spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);
-    if (spec.kind === 'read') return this.#surroundings.run(argv, ++this.#count);
+    if (spec.kind === 'read') return this.#scriptContext.run(argv, ++this.#count);
     if (COPIERS.has(inner ?? spec)) this.#chargeCopy(keysOf(argv, spec)[0], caller);
     const { sizeBytes } = this.#databases;
-    const reply = this.#surroundings.run(argv, ++this.#count);
+    const reply = this.#scriptContext.run(argv, ++this.#count);
     caller.charge(Math.max(0, this.#databases.sizeBytes - sizeBytes));
     return reply;
   }
 
   #chargeCopy(key: Uint8Array | undefined, caller: Caller): void {
-    const length = key && this.#surroundings.run([STRLEN, key], this.#count);
+    const length = key && this.#scriptContext.run([STRLEN, key], this.#count);
     if (typeof length !== 'number' || length < COPIED_BYTES_MIN) return;
     caller.charge(Math.floor(length / BYTES_OF_STEP));
   }
@@ -173,11 +173,11 @@ class KeyspaceCalls implements ScriptCalls {
     const [, channel, message] = argv as readonly [Uint8Array, Uint8Array, Uint8Array];
     caller.charge(channel.byteLength + message.byteLength);
     const publication = { channel: channel.slice(), message: message.slice() };
-    return this.#surroundings.publish({ ...publication, isOfShard: name === 'spublish' }) ?? 0;
+    return this.#scriptContext.publish({ ...publication, isOfShard: name === 'spublish' }) ?? 0;
   }
 
   #isHere(spec: CommandSpec, argv: Argv): boolean {
-    const { shard, shards } = this.#surroundings.scripts as Scripts;
+    const { shard, shards } = this.#scriptContext.scripts as Scripts;
     if (shards === 1 || this.#databases.isWhole) return true;
     if (spec.firstKey === 0) return false;
     return keysOf(argv).every((key) => shardOf(slotOf(key), shards) === shard);
@@ -193,11 +193,11 @@ class KeyspaceCalls implements ScriptCalls {
       case 'echo':
         return (word as Uint8Array).slice();
       case 'time': {
-        const { unixMicros } = this.#surroundings;
+        const { unixMicros } = this.#scriptContext;
         return [Math.floor(unixMicros / 1e6), unixMicros % 1e6].map((it) => bytesOf(String(it)));
       }
       case 'select':
-        return this.#surroundings.run(argv, ++this.#count);
+        return this.#scriptContext.run(argv, ++this.#count);
       default:
         return NOT_ALLOWED;
     }

@@ -15,7 +15,7 @@ export interface Caller {
   /** True if the script is not allowed to write. */
   readonly isReading: boolean;
   /** If set, the error for a command that adds data, unless the script has already written. */
-  readonly lack: ErrorReply | undefined;
+  readonly shortage: ErrorReply | undefined;
   /** Consumes steps from the script's budget. */
   charge(steps: number): void;
 }
@@ -39,7 +39,7 @@ const STEPS_OF_HASH = 500;
 
 export class RedisApi implements Caller {
   isReading = false;
-  lack: ErrorReply | undefined;
+  shortage: ErrorReply | undefined;
   #calls: ScriptCalls | undefined;
   /** The RESP version for converting replies and return values (`redis.setresp`). */
   version = 2;
@@ -55,8 +55,8 @@ export class RedisApi implements Caller {
   }
 
   /** Resets the per-script state. Called before each run. */
-  begin(calls: ScriptCalls, isReading: boolean, lack: ErrorReply | undefined): void {
-    this.lack = lack;
+  begin(calls: ScriptCalls, isReading: boolean, shortage: ErrorReply | undefined): void {
+    this.shortage = shortage;
     this.#calls = calls;
     this.isReading = isReading;
     this.version = 2;

@@ -50,7 +50,7 @@ function incrByFloat(call: Call): Reply {
 function replace(call: Call, item: Item | undefined, text: string, name: string): Uint8Array {
   const value = Uint8Array.from(text, (digit) => digit.charCodeAt(0));
   call.space.put(call.word(1), value, item?.expiresMs ?? NEVER);
-  call.tell(EVENT.string, name);
+  call.emit(EVENT.string, name);
   return value;
 }
 

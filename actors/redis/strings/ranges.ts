@@ -35,7 +35,7 @@ export function extend(call: Call, offset: number, bytes: Uint8Array, name: stri
   const { limits } = call;
   if (offset + bytes.length > limits.valueBytes) return stringTooLong(limits);
   const { length } = call.space.overwrite(call.word(1), offset, bytes);
-  call.tell(EVENT.string, name);
+  call.emit(EVENT.string, name);
   return length;
 }
 

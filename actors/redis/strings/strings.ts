@@ -11,7 +11,7 @@ import { parseOptions } from './set-options.js';
 /** Sets a key, and deletes it again at once if its expiry time is in the past. */
 function store(call: Call, at: number, value: Uint8Array, expiresMs = NEVER, before?: Item): void {
   const item = call.space.put(call.word(at), value, expiresMs, before);
-  call.tell(EVENT.string, 'set', at);
+  call.emit(EVENT.string, 'set', at);
   if (expiresMs < call.nowMs) call.space.remove(item);
 }
 
@@ -25,7 +25,7 @@ function set(call: Call): Reply {
   const before = has.has('get') ? bulkBefore(item) : undefined;
   if (item === undefined ? has.has('xx') : has.has('nx')) return before ?? null;
   store(call, 1, call.word(2), has.has('keepttl') && item ? item.expiresMs : expiresMs, item);
-  if (time !== undefined) call.tell(EVENT.generic, 'expire');
+  if (time !== undefined) call.emit(EVENT.generic, 'expire');
   return before === undefined ? 'OK' : before;
 }
 
@@ -40,7 +40,7 @@ function setWithTime(name: string, unit: TimeUnit) {
     const expiresMs = futureTime(call, 2, unit, name);
     if (typeof expiresMs !== 'number') return expiresMs;
     store(call, 1, call.word(3), expiresMs);
-    call.tell(EVENT.generic, 'expire');
+    call.emit(EVENT.generic, 'expire');
     return 'OK';
   };
 }
@@ -56,7 +56,7 @@ function getDel(call: Call): Reply {
   if (item === undefined) return null;
   const value = bulk(item);
   call.space.remove(item);
-  call.tell(EVENT.generic, 'del');
+  call.emit(EVENT.generic, 'del');
   return value;
 }
 
@@ -73,10 +73,10 @@ function getEx(call: Call): Reply {
     call.space.expire(item, expiresMs);
     const isOver = expiresMs <= call.nowMs;
     if (isOver) call.space.remove(item);
-    call.tell(EVENT.generic, isOver ? 'del' : 'expire');
+    call.emit(EVENT.generic, isOver ? 'del' : 'expire');
   } else if (has.has('persist') && item.expiresMs !== NEVER) {
     call.space.expire(item, NEVER);
-    call.tell(EVENT.generic, 'persist');
+    call.emit(EVENT.generic, 'persist');
   }
   return value;
 }

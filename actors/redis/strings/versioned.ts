@@ -20,7 +20,7 @@ function put(call: Call): Reply {
   const version = item === undefined ? 0 : call.space.versionOf(item);
   if (version !== expected) return wrongVersion(version);
   const written = call.space.put(call.word(1), call.word(2), NEVER);
-  call.tell(EVENT.string, 'set');
+  call.emit(EVENT.string, 'set');
   return call.space.versionOf(written);
 }
 

@@ -70,7 +70,7 @@ class Pair {
     if (it.type === 'clear') {
       this.table.clear();
       this.model.clear();
-    } else if (it.type === 'tidy') this.table.tidy();
+    } else if (it.type === 'tidy') this.table.compact();
     else if (it.type === 'freeze') {
       const items = this.table.freeze()[Symbol.iterator]();
       this.walks.push({ expected: [...this.model], items, at: 0 });
@@ -120,7 +120,7 @@ test('item table: it is as a map, and walks see it as it was, whatever changes m
       if (!operations.every((it) => pair.do(it))) return false;
       if (!walks.every((walk) => walkOn(walk, Number.POSITIVE_INFINITY))) return false;
       const known = [...model];
-      const [items, back] = [[...table.items()], [...table.before(table.lastBirth + 1)]];
+      const [items, back] = [[...table.items()], [...table.before(table.lastCreationNumber + 1)]];
       return (
         table.size === model.size &&
         items.length === model.size &&
@@ -143,7 +143,7 @@ test('item table: gaps are closed, so that it takes little more than what is in 
     const item = table.get(key);
     if (item === undefined) table.add(key, state);
     else table.change(item, state, 0);
-    table.tidy();
+    table.compact();
   };
   for (let at = 0; at < 10_000; at++) write(at, 500);
   // Each is written ten times, at another length each time, in no order that the memory has.
@@ -187,13 +187,13 @@ test('item table: compaction leaves alone the slabs that a snapshot still reads'
   t.ok(walkOn(walk, 10));
   // New records would reuse the memory and the id of a slab that was freed.
   for (let at = 1; at <= 4000; at++) {
-    table.tidy();
+    table.compact();
     put(`new-${at}`, 1);
     if (at % 4 === 0) remove(`new-${at - 1}`);
   }
   t.ok(walkOn(walk, Number.POSITIVE_INFINITY), 'the snapshot has every item as it was');
   const before = table.memoryBytes;
-  for (let round = 0; round < 20; round++) table.tidy();
+  for (let round = 0; round < 20; round++) table.compact();
   t.ok(table.memoryBytes < before, 'the postponed compaction happens afterwards');
   t.end();
 });

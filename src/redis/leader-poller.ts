@@ -6,12 +6,12 @@ import type { ShardConfiguration } from '../../machines/shards/configuration.js'
 import type { Endpoint } from '../host/endpoint.js';
 import { splitAddress } from '../router/server-address.js';
 import type { PortAddress } from './announced.js';
-import type { Claim, LeaderPorts, PortNews } from './leader-ports.js';
+import type { Claim, LeaderPorts, LeaderReport } from './leader-ports.js';
 
 const ANSWER_MS_MAX = 1_000;
 const NOTHING = new Uint8Array();
 
-export interface LeaderNewsOptions {
+export interface LeaderPollerOptions {
   readonly endpoint: Pick<Endpoint, 'name' | 'request' | 'reply'>;
   /** See `EndpointContext.servers`. */
   readonly servers: () => readonly Address[];
@@ -20,13 +20,13 @@ export interface LeaderNewsOptions {
   readonly address: () => PortAddress | undefined;
 }
 
-export class LeaderNews {
+export class LeaderPoller {
   readonly #ports: LeaderPorts;
-  readonly #options: LeaderNewsOptions;
+  readonly #options: LeaderPollerOptions;
   /** Servers with a poll in flight. One at a time, so a timeout cannot undo a later answer. */
   readonly #asked = new Set<Address>();
 
-  constructor(ports: LeaderPorts, options: LeaderNewsOptions) {
+  constructor(ports: LeaderPorts, options: LeaderPollerOptions) {
     this.#ports = ports;
     this.#options = options;
   }
@@ -57,7 +57,7 @@ export class LeaderNews {
     if (envelope.kind !== 'portLeaders') return false;
     const address = this.#options.address();
     const { claims } = this.#ports;
-    const payload = address === undefined ? NOTHING : encodeNews({ address, claims });
+    const payload = address === undefined ? NOTHING : encodeLeaderReport({ address, claims });
     this.#options.endpoint.reply(envelope, { kind: 'portLeadersResult', payload });
     return true;
   }
@@ -69,7 +69,7 @@ export class LeaderNews {
     const request = { to: endpoint.name + server, kind: 'portLeaders', payload: NOTHING } as const;
     try {
       const { payload } = await endpoint.request({ ...request, timeoutMs: ANSWER_MS_MAX });
-      const { address, claims } = decodeNews(payload);
+      const { address, claims } = decodeLeaderReport(payload);
       this.#ports.hear(server, { address, claims: claims.filter(({ gid }) => gids.includes(gid)) });
     } catch {
       // The server timed out, or sent an empty answer because it does not accept clients.
@@ -79,13 +79,13 @@ export class LeaderNews {
   }
 }
 
-function encodeNews({ address, claims }: PortNews): Uint8Array {
+function encodeLeaderReport({ address, claims }: LeaderReport): Uint8Array {
   const writer = new ByteWriter().text(address.host).u32(address.port);
   for (const { gid, term, server } of claims) writer.u32(gid).u32(term).text(server);
   return writer.finish();
 }
 
-function decodeNews(bytes: Uint8Array): PortNews {
+function decodeLeaderReport(bytes: Uint8Array): LeaderReport {
   const reader = new ByteReader(bytes);
   const address = { host: reader.text(), port: reader.u32() };
   const claims: Claim[] = [];

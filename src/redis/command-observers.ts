@@ -65,7 +65,7 @@ export function withoutPassword({ name }: CommandSpec, argv: Argv): Argv {
 }
 
 /** Ends the client's subscriptions, tracking and monitoring. */
-export function leaveAll(client: ConnectedClient, services: ClientServices): void {
+export function stopAllPushes(client: ConnectedClient, services: ClientServices): void {
   services.subscriptions.leave(client);
   services.tracking.stop(client);
   services.monitors.delete(client);

@@ -2,7 +2,7 @@
 import type { Reply } from '../../actors/redis/reply.js';
 
 /** A reply that is computed asynchronously. The client's later commands wait for it. */
-export class Later {
+export class DeferredReply {
   readonly #begin: (done: (reply: Reply) => void) => void;
   /** See `StoreRequest.isTransaction`. */
   readonly isTransaction: boolean;
@@ -22,7 +22,7 @@ export class Later {
  * A reply that is computed only after all earlier replies. Used for commands such as `PUBLISH`: a
  * subscriber that receives the message must see the publisher's earlier writes.
  */
-export class InTurn {
+export class OrderedReply {
   readonly make: () => Reply;
 
   constructor(make: () => Reply) {
@@ -31,4 +31,4 @@ export class InTurn {
 }
 
 /** The reply to `EXEC` when a watched key has changed: a null array. */
-export const NOT_EXECUTED = new InTurn(() => null);
+export const NOT_EXECUTED = new OrderedReply(() => null);

@@ -10,20 +10,20 @@ import { refusal } from './local-command.js';
 import type { AskKind, StoreLink } from './store-link.js';
 import { StoreRequest } from './store-request.js';
 
-export interface Alone {
+export interface SingleRequest {
   /** The target shard, and the fallback to use if no single group owns all shards. */
-  readonly asked: Pick<StoreRequest, 'shard' | 'apart'>;
+  readonly asked: Pick<StoreRequest, 'shard' | 'fallback'>;
   readonly kind: AskKind;
   readonly request: Pipelined;
 }
 
 /** Calls `done` with undefined if the keys span several groups. Nothing was executed then. */
-export function askAlone(
+export function sendSingle(
   store: Pick<StoreLink, 'ask'>,
-  { asked: { shard, apart }, kind, request }: Alone,
+  { asked: { shard, fallback }, kind, request }: SingleRequest,
   done: (reply: Reply | undefined) => void,
 ): void {
-  const pipeline = apart === undefined ? [request] : [ON_ALL_SHARDS, request];
+  const pipeline = fallback === undefined ? [request] : [ON_ALL_SHARDS, request];
   store.ask(shard, kind, encodePipeline(pipeline), (answer) => {
     if ('error' in answer) {
       done(refusal(answer.error));
@@ -31,8 +31,8 @@ export function askAlone(
     }
     const [reply] = repliesIn(answer.result);
     if (reply !== undefined) done(decodeReply(reply));
-    else if (apart?.() instanceof StoreRequest) {
-      askAlone(store, { asked: { shard, apart: undefined }, kind, request }, done);
+    else if (fallback?.() instanceof StoreRequest) {
+      sendSingle(store, { asked: { shard, fallback: undefined }, kind, request }, done);
     } else done(undefined);
   });
 }

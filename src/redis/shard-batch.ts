@@ -22,7 +22,7 @@ export type Replied = Uint8Array | string;
 
 const NOTHING = new Uint8Array(0);
 
-export class ShardPart {
+export class ShardBatch {
   readonly shard: number;
   readonly #isOnAllShards: boolean;
   #isRefused: boolean | undefined;

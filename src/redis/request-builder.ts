@@ -2,8 +2,8 @@
  * Builds the store request for a command, a transaction or a `WATCH`. A request targets one shard,
  * all shards atomically, or several shards independently (see `run.ts`).
  *
- * `apart` callbacks run after later commands of the same pipeline have been parsed. They must use
- * the connection state that was captured with the command, never the client's current state.
+ * `fallback` callbacks run after later commands of the same pipeline have been parsed. They must
+ * use the connection state that was captured with the command, never the client's current state.
  */
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { type CommandSpec, commandOf, keysOf, SESSION_WORDS } from '../../actors/redis/commands.js';
@@ -13,8 +13,8 @@ import { isPublishing, type Reply } from '../../actors/redis/reply.js';
 import {
   type Argv,
   type Command,
-  encodeLacking,
   encodeTransaction,
+  encodeUnderShortage,
   encodeVersions,
   type Transaction,
   type Watched,
@@ -23,18 +23,18 @@ import { effectOnLibraries } from '../../actors/redis/scripts/function-command.j
 import { isOfAllKeys, isSplit } from '../../actors/redis/splitting.js';
 import type { EventLoop } from '../event-loop.js';
 import type { ClientState } from './client-state.js';
-import { lackOf } from './lack.js';
 import { usageReads, usageReply } from './memory-usage.js';
 import { ALL_SHARDS, CROSS_SLOT, Placement, SEVERAL } from './placement.js';
 import type { ClientServices } from './port-services.js';
+import { exhaustedResource } from './resource-checks.js';
 import { scanShards } from './scan-shards.js';
 import type { SlowScripts } from './slow-scripts.js';
-import { isSound, spreadOverAll, spreadOverKeys } from './spread.js';
+import { isValidForSplit, spreadOverAll, spreadOverKeys } from './spread.js';
 import { type AnyRequest, type Step, StoreRequest } from './store-request.js';
 import { isLong, plainBytes, Upload } from './upload.js';
 
 /** Commands that need a random number, or that can run such a command. */
-const DRAWING = new Set([
+const NEEDS_RANDOM = new Set([
   'randomkey',
   'conclave.session',
   'eval',
@@ -52,7 +52,7 @@ function mayHaveScript({ group, name }: CommandSpec): boolean {
   return group === 'scripting' || name === 'conclave.session';
 }
 
-export class Asking {
+export class RequestBuilder {
   readonly #services: ClientServices;
   readonly #placement: Placement;
   readonly #slow: SlowScripts;
@@ -84,14 +84,16 @@ export class Asking {
     const sizeBytes = plainBytes(argv);
     if (sizeBytes > WIDE_LIMITS.commandBytes) return commandTooLong(WIDE_LIMITS);
     const isWide = hasScript || WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
-    const command = { argv, random: this.#drawFor(spec), database: client.database, isWide };
-    const mayLack = spec.group === 'scripting' && !isRead && !isLong(argv);
-    const lack = mayLack ? lackOf(this.#services, client.lastUsedMs) : undefined;
-    const request = lack === undefined ? command : encodeLacking(command, lack);
-    const isHeard = hasScript && !isRead;
-    const finish = isHeard ? this.#sendOn : undefined;
+    const command = { argv, random: this.#randomFor(spec), database: client.database, isWide };
+    const mayRunUnderShortage = spec.group === 'scripting' && !isRead && !isLong(argv);
+    const shortage = mayRunUnderShortage
+      ? exhaustedResource(this.#services, client.lastUsedMs)
+      : undefined;
+    const request = shortage === undefined ? command : encodeUnderShortage(command, shortage);
+    const hasSideEffects = hasScript && !isRead;
+    const finish = hasSideEffects ? this.#sendOn : undefined;
     if (placement.isTrivial)
-      return new StoreRequest({ request, isRead, shard: 0, finish, isHeard });
+      return new StoreRequest({ request, isRead, shard: 0, finish, hasSideEffects });
     const keyed = spec.name === 'conclave.session' ? commandOf(argv.slice(SESSION_WORDS)) : spec;
     if (keyed !== undefined && isOfAllKeys(keyed)) return this.#ofAllKeys(client, keyed, command);
     const keys = keysOf(argv, spec);
@@ -99,16 +101,16 @@ export class Asking {
     if (typeof shard !== 'number') return shard;
     const isAlone = shard !== SEVERAL;
     if (isAlone && !this.#mayReachAll(keyed)) {
-      return new StoreRequest({ request, isRead, shard, finish, isHeard });
+      return new StoreRequest({ request, isRead, shard, finish, hasSideEffects });
     }
-    const options = { request, isRead, finish, isHeard };
+    const options = { request, isRead, finish, hasSideEffects };
     const home = isAlone ? shard : placement.shardOf(keys[0] as Uint8Array);
-    const apart = (): AnyRequest | Reply => {
-      if (isAlone || !isSound(argv)) return new StoreRequest({ ...options, shard: home });
+    const fallback = (): AnyRequest | Reply => {
+      if (isAlone || !isValidForSplit(argv)) return new StoreRequest({ ...options, shard: home });
       return spreadOverKeys(argv, command.database, placement.shardOf) ?? CROSS_SLOT;
     };
     const isWhole = !isAlone && !isSplit(keyed);
-    return new StoreRequest({ ...options, shard: home, apart, isWhole });
+    return new StoreRequest({ ...options, shard: home, fallback, isWhole });
   }
 
   /** Builds a `FUNCTION` request. Every shard stores all libraries, so writes go to all shards. */
@@ -118,13 +120,13 @@ export class Asking {
     const isRead = effectOnLibraries(argv, spec) === 'reads';
     const options = { request: { argv, random: 0 }, isRead, shard: 0 };
     if (isRead || this.#placement.isTrivial) return new StoreRequest(options);
-    const apart = (): AnyRequest | Reply => {
+    const fallback = (): AnyRequest | Reply => {
       const shards = Array.from({ length: this.#services.shards }, (_, shard) => shard);
       const scope = { shards, random: 0, isDirect: true, database: 0 };
       return spreadOverAll(spec, argv, scope) ?? ALL_SHARDS;
     };
-    if (this.#services.cluster !== undefined) return apart();
-    return new StoreRequest({ ...options, apart });
+    if (this.#services.cluster !== undefined) return fallback();
+    return new StoreRequest({ ...options, fallback });
   }
 
   /** Builds the request for `EXEC`. `all` turns the store's replies into the client's reply. */
@@ -133,8 +135,8 @@ export class Asking {
     transaction: Transaction,
     {
       all,
-      isHeard,
-    }: { readonly all: (stored: readonly Reply[]) => Reply; readonly isHeard: boolean },
+      hasSideEffects,
+    }: { readonly all: (stored: readonly Reply[]) => Reply; readonly hasSideEffects: boolean },
   ): Step {
     const { multi, watch } = transaction;
     const place = this.#placement.ofAll(multi, watch);
@@ -146,11 +148,11 @@ export class Asking {
     };
     const request = encodeTransaction(transaction, this.#loop.random(), client.database, true);
     const shard = isSeveral ? 0 : place;
-    const options = { request, isRead: false, shard, finish, isHeard, isTransaction: true };
+    const options = { request, isRead: false, shard, finish, hasSideEffects, isTransaction: true };
     const hasScripts = multi.some((argv) => this.#mayReachAll(commandOf(argv)));
     if (this.#placement.isTrivial || (!isSeveral && !hasScripts)) return new StoreRequest(options);
-    const apart = (): AnyRequest | Reply => (isSeveral ? place : new StoreRequest(options));
-    return new StoreRequest({ ...options, apart, isWhole: isSeveral });
+    const fallback = (): AnyRequest | Reply => (isSeveral ? place : new StoreRequest(options));
+    return new StoreRequest({ ...options, fallback, isWhole: isSeveral });
   }
 
   memoryUsage(client: ClientState, argv: Argv): Step {
@@ -182,7 +184,7 @@ export class Asking {
     const options = { request: encodeVersions(keys, database), isRead: true, finish };
     if (place !== SEVERAL) return new StoreRequest({ ...options, shard: place });
     const shard = this.#placement.shardOf(keys[0] as Uint8Array);
-    return new StoreRequest({ ...options, shard, apart: () => CROSS_SLOT, isWhole: true });
+    return new StoreRequest({ ...options, shard, fallback: () => CROSS_SLOT, isWhole: true });
   }
 
   /** A script can access undeclared keys, so outside cluster mode it may reach any shard. */
@@ -201,13 +203,13 @@ export class Asking {
       const shards = this.#placement.shardsOf(client);
       return scanShards(store, { argv, shards, count, database });
     }
-    const apart = (): AnyRequest | Reply => {
+    const fallback = (): AnyRequest | Reply => {
       const shards = this.#placement.shardsOf(client);
       return spreadOverAll(spec, argv, { shards, random, isDirect, database }) ?? ALL_SHARDS;
     };
-    if (cluster !== undefined) return apart();
+    if (cluster !== undefined) return fallback();
     const isRead = spec.kind === 'read' && isDirect;
-    return new StoreRequest({ request, isRead, shard: 0, apart, isWhole: !isSplit(spec) });
+    return new StoreRequest({ request, isRead, shard: 0, fallback, isWhole: !isSplit(spec) });
   }
 
   /** Delivers the messages that a script published, and returns the script's own reply. */
@@ -218,7 +220,7 @@ export class Asking {
   };
 
   /** Random numbers travel in the request, so that all replicas compute the same result. */
-  #drawFor({ name }: CommandSpec): number {
-    return DRAWING.has(name) ? this.#loop.random() : 0;
+  #randomFor({ name }: CommandSpec): number {
+    return NEEDS_RANDOM.has(name) ? this.#loop.random() : 0;
   }
 }

@@ -1,6 +1,6 @@
 /** Decides which commands to reject when the store is low on memory or disk space. */
 import { type CommandSpec, commandOf, SESSION_WORDS } from '../../actors/redis/commands.js';
-import type { Argv, Lack } from '../../actors/redis/request.js';
+import type { Argv, ScarceResource } from '../../actors/redis/request.js';
 import { effectOnLibraries } from '../../actors/redis/scripts/function-command.js';
 import { isMemoryShort, isShort } from '../rsm/shortage.js';
 import type { ClientServices } from './port-services.js';
@@ -20,10 +20,10 @@ export function isGrowing(argv: Argv, spec = commandOf(argv)): boolean {
 }
 
 /** Returns the resource that is too low to accept new data, or undefined if there is none. */
-export function lackOf(
+export function exhaustedResource(
   { memory, space, growth, settings }: Room,
   unixMs: number,
-): Lack | undefined {
+): ScarceResource | undefined {
   if (isMemoryShort(memory, growth.bytesAt(unixMs))) return 'memory';
   if (settings.isBeyondMemory(memory?.usedBytes ?? 0)) return 'memory';
   return isShort(space) ? 'disk' : undefined;
@@ -35,7 +35,11 @@ export function lackOf(
  * already deleted a key is not stopped halfway and can still add data. No script therefore starts
  * beyond the hard limits above.
  */
-export function isLeftToScript({ memory, space }: Room, spec: CommandSpec, argv: Argv): boolean {
+export function mayRunScriptUnderShortage(
+  { memory, space }: Room,
+  spec: CommandSpec,
+  argv: Argv,
+): boolean {
   if (spec.group !== 'scripting' || spec.kind !== 'write' || isLong(argv)) return false;
   if (isMemoryShort(memory && { ...memory, maxBytes: MEMORY_SHARE_MAX * memory.maxBytes })) {
     return false;

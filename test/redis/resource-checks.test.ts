@@ -1,16 +1,20 @@
 import { test } from 'tap';
 import { type CommandSpec, commandOf } from '../../actors/redis/commands.js';
-import { isLeftToScript } from '../../src/redis/lack.js';
+import { mayRunScriptUnderShortage } from '../../src/redis/resource-checks.js';
 
 function isBegun(line: string, usedBytes: number, freeBytes: number): boolean {
   const argv = line.split(' ').map((word) => Buffer.from(word));
   const memory = { usedBytes, maxBytes: 100, copies: 3, heapBytes: 0, heapMaxBytes: 1 };
   const room = { memory, space: { freeBytes, reserveBytes: 100 } };
   const spec = commandOf(argv) as CommandSpec;
-  return isLeftToScript(room as Parameters<typeof isLeftToScript>[0], spec, argv);
+  return mayRunScriptUnderShortage(
+    room as Parameters<typeof mayRunScriptUnderShortage>[0],
+    spec,
+    argv,
+  );
 }
 
-test('lack: scripts are begun in a store that is full, up to a second bound', (t) => {
+test('resource checks: scripts still start in a full store, up to a hard limit', (t) => {
   t.ok(isBegun('EVAL x 0', 110, 90));
   t.notOk(isBegun('EVAL x 0', 130, 90));
   t.notOk(isBegun('EVAL x 0', 110, 40));

@@ -7,7 +7,7 @@
 /** After a refusal, requests that have a per-shard fallback skip the attempt for this long. */
 const AGAIN_MS = 1_000;
 
-export class WholeTries {
+export class CrossShardHint {
   #isRefused = false;
   #refusedMs = 0;
 
