@@ -20,14 +20,14 @@ export const TYPE = {
   thread: 8,
 } as const;
 
-/** Pseudo-indices: `LUA_REGISTRYINDEX` and `LUA_GLOBALSINDEX`. */
+/** The pseudo-indices of the registry and of the globals table. */
 export const REGISTRY = -10_000;
 export const GLOBALS = -10_002;
 
-/** `LUA_MULTRET`, for `lua_pcall`. */
+/** Makes `lua_pcall` keep all results. */
 export const ALL_RESULTS = -1;
 
-/** `LUA_GCCOLLECT`, for `lua_gc`. */
+/** Makes `lua_gc` run a full collection. */
 export const COLLECT = 2;
 
 export interface LuaApi {

@@ -18,7 +18,7 @@ export interface ErrorReply {
 export interface Publication {
   readonly channel: Uint8Array;
   readonly message: Uint8Array;
-  /** True for a shard channel (`SPUBLISH`), which is in a separate namespace. */
+  /** True for a shard channel, which is in a separate namespace. */
   readonly isOfShard: boolean;
 }
 

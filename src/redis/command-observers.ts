@@ -1,4 +1,4 @@
-/** Reports commands to the features that observe them: `MONITOR` and `CLIENT TRACKING`. */
+/** Reports commands to the features that observe them: monitors and client tracking. */
 import { type CommandSpec, commandOf, keysOf } from '../../actors/redis/commands.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { ClientState } from './client-state.js';

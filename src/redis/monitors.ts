@@ -1,4 +1,4 @@
-/** `MONITOR`: streams every command that this server receives to the monitoring clients. */
+/** Streams every command that this server receives to the monitoring clients. */
 import { bytesOf, stringOf } from '../../actors/codec/byte-strings.js';
 import type { Argv } from '../../actors/redis/request.js';
 import type { ClientState } from './client-state.js';

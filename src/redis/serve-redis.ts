@@ -49,7 +49,7 @@ export interface RedisServerOptions
     JoinOptions {
   /**
    * The number of replica groups that share the shards. An existing data directory keeps its
-   * groups. A new store has 1 by default; with `cluster` it has 2, or one per server in `join`.
+   * groups. Default: 1, or with `cluster` 2 or one per server in `join`.
    */
   readonly groups?: number;
   /**
@@ -88,7 +88,7 @@ export interface RedisServerOptions
   readonly times?: Partial<PortTimes>;
   /**
    * Measures free disk space; called about once per second. While space is low, commands that add
-   * data are rejected. Default: measures the file system of `dataDir`.
+   * data are rejected. Default: the file system of `dataDir`.
    */
   readonly diskSpace?: () => Promise<DiskSpace>;
 }

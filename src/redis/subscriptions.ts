@@ -8,7 +8,7 @@ import type { Publication, Reply } from '../../actors/redis/reply.js';
 import type { ConnectedClient } from './port-services.js';
 import { type ProtocolVersion, ReplyWriter } from './reply-writer.js';
 
-/** The kind of subscription. Shard channels (`SSUBSCRIBE`) are a separate namespace. */
+/** The kind of subscription. Shard channels are a separate namespace. */
 export type Topic = 'channel' | 'pattern' | 'shard';
 
 export type Subscriber = Pick<ConnectedClient, 'state' | 'push'>;
