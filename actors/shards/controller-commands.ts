@@ -269,7 +269,7 @@ export interface Found {
   readonly complete: number;
 }
 
-export interface Progress {
+export interface ControllerProgress {
   readonly newest: number;
   readonly complete: number;
   /** The oldest configuration that is still kept. */
@@ -344,14 +344,19 @@ export function decodeServers(result: Uint8Array): readonly string[] {
   return readTexts(reader);
 }
 
-export function encodeProgress({ newest, complete, oldest, settled }: Progress): Uint8Array {
+export function encodeProgress({
+  newest,
+  complete,
+  oldest,
+  settled,
+}: ControllerProgress): Uint8Array {
   const writer = new ByteWriter().u8(OK).number(newest).number(complete).number(oldest);
   writer.u32(settled.length);
   for (const [gid, number] of settled) writer.u32(gid).number(number);
   return writer.finish();
 }
 
-export function decodeProgress(result: Uint8Array): Progress {
+export function decodeProgress(result: Uint8Array): ControllerProgress {
   const reader = new ByteReader(result);
   if (reader.u8() !== OK) throw new MalformedMessage('no progress');
   const [newest, complete, oldest] = [reader.count(), reader.count(), reader.count()];

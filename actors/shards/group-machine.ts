@@ -7,7 +7,7 @@ import {
   emptyConfiguration,
   type GroupId,
   groupIn,
-  NOBODY,
+  NO_GROUP,
   type Shard,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
@@ -320,7 +320,7 @@ export class GroupMachine implements StateMachine {
     for (const [shard, slot] of this.slots.entries()) {
       const isServed = slot.serving !== undefined;
       const isFrozen = slot.state.value === 'frozen';
-      const isUndecided = owners[shard] === NOBODY;
+      const isUndecided = owners[shard] === NO_GROUP;
       if (isUndecided && isFrozen) continue;
       const isKept = isUndecided ? isServed : owners[shard] === this.gid;
       if (!isKept || !(isServed || isFrozen)) slot.drop();

@@ -12,7 +12,7 @@ import {
   writeCommandHead,
 } from '../rsm/wire.js';
 import { BatchPolicy } from './batch-policy.js';
-import type { Part, ShardQueue } from './shard-queue.js';
+import type { ShardBatch, ShardQueue } from './shard-queue.js';
 
 export class Group {
   readonly gid: GroupId;
@@ -60,18 +60,18 @@ export class GroupMessage implements Call {
   readonly isRead: boolean;
   readonly sentAt: Micros;
   /** In the order of their results. */
-  readonly parts: readonly Part[];
+  readonly parts: readonly ShardBatch[];
   /** The total number of requests in the parts. */
   readonly count: number = 0;
   /** The requests that have not timed out, plus the parts that open a session. */
   waiterCount = 0;
 
   /** The parts must be either all queries or all commands. */
-  constructor(sender: MessageSender, group: Group, parts: readonly Part[], sentAt: Micros) {
+  constructor(sender: MessageSender, group: Group, parts: readonly ShardBatch[], sentAt: Micros) {
     this.#sender = sender;
     this.group = group;
     this.to = group.route.target;
-    this.isRead = (parts[0] as Part).isRead;
+    this.isRead = (parts[0] as ShardBatch).isRead;
     this.sentAt = sentAt;
     this.parts = parts;
     for (const part of parts) {

@@ -2,7 +2,7 @@
  * A client's state for one shard: the group to send to, the queued requests, and the session.
  * Requests that are sent together form a _part_, which the group handles as one command or query.
  */
-import { type GroupId, NOBODY, type Shard } from '../../machines/shards/configuration.js';
+import { type GroupId, NO_GROUP, type Shard } from '../../machines/shards/configuration.js';
 import type { ByteWriter } from '../codec/bytes.js';
 import type { Micros } from '../ports.js';
 import {
@@ -34,7 +34,7 @@ export interface TimeLimit {
 export class ShardRequest extends Request {
   readonly shard: Shard;
   /** The part that the request was sent in; undefined until it is sent. */
-  part: Part | undefined;
+  part: ShardBatch | undefined;
   askedAt: Micros = 0;
   limit: TimeLimit | undefined;
 
@@ -45,7 +45,7 @@ export class ShardRequest extends Request {
 }
 
 /** A batch for one shard. It is resent to the shard's current owner until answered or abandoned. */
-export class Part {
+export class ShardBatch {
   readonly queue: ShardQueue;
   readonly kind: RequestKind | 'open';
   readonly session: ClientSession | undefined;
@@ -108,7 +108,7 @@ export class Part {
 export class ShardQueue {
   readonly shard: Shard;
   /** The group to send to. */
-  gid: GroupId = NOBODY;
+  gid: GroupId = NO_GROUP;
   /** The shard's owner is unknown, so the client must ask the controller. */
   isLost = true;
   /** Until this time, the shard is expected to arrive at `gid`, and redirects back are ignored. */
@@ -124,7 +124,7 @@ export class ShardQueue {
   /** Requests that have not been sent yet. */
   #waiting: Record<RequestKind, ShardRequest[]> = { once: [], plain: [], read: [] };
   /** Parts that must be resent. */
-  #again: Part[] = [];
+  #again: ShardBatch[] = [];
   /** An upper bound on the abandoned requests that are still queued. */
   #givenUpCount = 0;
 
@@ -156,7 +156,7 @@ export class ShardQueue {
   }
 
   /** Queues a part to be resent. */
-  hold(part: Part): void {
+  hold(part: ShardBatch): void {
     if (!part.isOver) this.#again.push(part);
   }
 
@@ -175,7 +175,7 @@ export class ShardQueue {
   }
 
   /** Moves the queued queries into `parts`. */
-  takeReads(parts: Part[]): void {
+  takeReads(parts: ShardBatch[]): void {
     this.#takeAgain(true, parts);
     this.#gather('read', undefined, parts);
   }
@@ -183,7 +183,7 @@ export class ShardQueue {
   /**
    * Moves the queued commands into `parts`. `once` commands need a session with window capacity.
    */
-  takeWrites(parts: Part[], now: Micros, sessionTtlMicros: number): void {
+  takeWrites(parts: ShardBatch[], now: Micros, sessionTtlMicros: number): void {
     this.#takeAgain(false, parts);
     this.#gather('plain', undefined, parts);
     if (this.#waiting.once.length === 0) return;
@@ -191,7 +191,7 @@ export class ShardQueue {
     if (this.session !== undefined) this.#gather('once', this.session, parts);
     else if (!this.#isOpening) {
       this.#isOpening = true;
-      parts.push(new Part(this, 'open'));
+      parts.push(new ShardBatch(this, 'open'));
     }
   }
 
@@ -200,7 +200,7 @@ export class ShardQueue {
     this.session = session;
   }
 
-  #takeAgain(isRead: boolean, parts: Part[]): void {
+  #takeAgain(isRead: boolean, parts: ShardBatch[]): void {
     if (this.#again.length === 0) return;
     const all = this.#again.filter(({ isOver }) => !isOver);
     this.#again = all.filter((part) => part.isRead !== isRead);
@@ -210,12 +210,12 @@ export class ShardQueue {
     }
   }
 
-  #gather(kind: RequestKind, session: ClientSession | undefined, parts: Part[]): void {
+  #gather(kind: RequestKind, session: ClientSession | undefined, parts: ShardBatch[]): void {
     while (this.#waiting[kind].length > 0) {
       const [requests, rest] = takeBatch(this.#waiting[kind], session);
       this.#waiting[kind] = rest;
       if (requests.length === 0) return;
-      const part = new Part(this, kind, session, requests);
+      const part = new ShardBatch(this, kind, session, requests);
       for (const request of requests) {
         request.part = part;
         session?.number(request);

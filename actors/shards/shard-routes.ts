@@ -6,7 +6,7 @@
 import { afterMove } from '../../machines/rsm/route.js';
 import {
   type GroupId,
-  NOBODY,
+  NO_GROUP,
   type Shard,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
@@ -81,9 +81,9 @@ export class ShardRoutes {
 
   /** Handles a `misrouted` reply. `hint` may name the group that has the shard. */
   follow(queue: ShardQueue, hint: string | null, now: Micros): void {
-    const { gid, isNew } = elsewhereIn(hint) ?? { gid: NOBODY, isNew: false };
+    const { gid, isNew } = elsewhereIn(hint) ?? { gid: NO_GROUP, isNew: false };
     // The old owner just redirected the client here, so the last chunk is about to arrive.
-    if (gid !== NOBODY && !isNew && now < queue.dueUntil) return;
+    if (gid !== NO_GROUP && !isNew && now < queue.dueUntil) return;
     if (this.#groupOf(gid) === undefined) {
       queue.isLost = true;
       this.#map.refresh();
@@ -104,7 +104,7 @@ export class ShardRoutes {
   #locate(queue: ShardQueue): void {
     const gid = this.#map.ownerOf(queue.shard);
     queue.isLost = this.#groupOf(gid) === undefined;
-    queue.gid = queue.isLost ? NOBODY : gid;
+    queue.gid = queue.isLost ? NO_GROUP : gid;
   }
 
   /** Returns undefined if the group's replicas are unknown. */

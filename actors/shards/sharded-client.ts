@@ -36,7 +36,7 @@ import {
 } from '../rsm/wire.js';
 import { Deadlines } from './deadlines.js';
 import { type Group, GroupMessage, type MessageSender } from './group-message.js';
-import { type Part, type ShardQueue, ShardRequest, type TimeLimit } from './shard-queue.js';
+import { type ShardBatch, type ShardQueue, ShardRequest, type TimeLimit } from './shard-queue.js';
 import { ShardRoutes } from './shard-routes.js';
 
 export interface ShardedClientSettings extends Pauses {
@@ -180,7 +180,7 @@ export class ShardedClient {
   #sendTo(group: Group): void {
     const now = this.#host.now();
     const queues = this.#routes.linedUp(group);
-    const [reads, writes]: [Part[], Part[]] = [[], []];
+    const [reads, writes]: [ShardBatch[], ShardBatch[]] = [[], []];
     if (group.reads.mayLeave(group.gathered(true))) {
       for (const queue of queues) queue.takeReads(reads);
     }
@@ -192,7 +192,7 @@ export class ShardedClient {
   }
 
   /** Sends the parts in as few messages as the size limit allows. */
-  #send(group: Group, parts: Part[], now: Micros): void {
+  #send(group: Group, parts: ShardBatch[], now: Micros): void {
     while (parts.length > 0) {
       let [count, sizeBytes] = [0, 0];
       for (const part of parts) {
@@ -230,11 +230,11 @@ export class ShardedClient {
     }
     this.#reopen(group);
     let at = 0;
-    for (const part of message.parts) this.#hear(part, answer.results[at++], sentAt);
+    for (const part of message.parts) this.#handleResult(part, answer.results[at++], sentAt);
   }
 
   /** Handles the group's result for one part. */
-  #hear(part: Part, result: CommandResult, sentAt: Micros): void {
+  #handleResult(part: ShardBatch, result: CommandResult, sentAt: Micros): void {
     const { requests, queue } = part;
     const answer = result === undefined ? undefined : answerIn(result);
     if (answer?.status === 'done') finish(part, answer.results, sentAt);
@@ -247,7 +247,7 @@ export class ShardedClient {
       this.#again(part, answer === undefined || part.kind === 'plain');
       if (answer?.status === 'misrouted') {
         this.follow(queue, answer.leader);
-        this.#rest(queue);
+        this.#backOff(queue);
       }
     }
     this.#want(queue);
@@ -289,7 +289,7 @@ export class ShardedClient {
     this.#reopen(group);
   }
 
-  #again(part: Part, isInDoubt: boolean): void {
+  #again(part: ShardBatch, isInDoubt: boolean): void {
     for (const request of part.requests) {
       request.isUnknown ||= isInDoubt;
       // The callback of an earlier part of this reply may have closed the client.
@@ -304,7 +304,7 @@ export class ShardedClient {
   }
 
   /** Backs off exponentially after a `misrouted` reply. */
-  #rest(queue: ShardQueue): void {
+  #backOff(queue: ShardQueue): void {
     // All parts in flight are rejected together, so count them as one miss.
     if (queue.isResting) return;
     queue.isResting = true;
@@ -340,7 +340,7 @@ export class ShardedClient {
   }
 }
 
-function finish(part: Part, results: readonly CommandResult[], sentAt: Micros): void {
+function finish(part: ShardBatch, results: readonly CommandResult[], sentAt: Micros): void {
   const { queue, session, requests } = part;
   queue.misses = 0;
   if (part.kind === 'open') queue.opened(new ClientSession(decodeSession(results[0]), sentAt));

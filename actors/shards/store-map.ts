@@ -5,7 +5,7 @@
  */
 import {
   type GroupId,
-  NOBODY,
+  NO_GROUP,
   type Shard,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
@@ -42,7 +42,7 @@ export class StoreMap {
   }
 
   ownerOf(shard: Shard): GroupId {
-    return this.#newest?.owners[shard] ?? NOBODY;
+    return this.#newest?.owners[shard] ?? NO_GROUP;
   }
 
   /** The group's replica addresses, or undefined if they are unknown. */

@@ -63,7 +63,7 @@ export function draftOfProgress(progress: Progress): Draft<Progress> {
     nextIndex: progress.nextIndex,
     mode: progress.mode,
     isPaused: progress.isPaused,
-    heardAt: progress.heardAt,
+    lastReplyAt: progress.lastReplyAt,
     round: progress.round,
     transfer: progress.transfer,
   };

@@ -33,7 +33,7 @@ export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): strin
   const { log, leader } = context;
   const was = before?.context;
   const isSameLog = was?.log === log && was.currentTerm === context.currentTerm;
-  const isSameOffice = isSameLog && was?.leader === leader;
+  const isSameLeaderState = isSameLog && was?.leader === leader;
   return (
     checkOrder(context) ??
     checkIncoming(context) ??
@@ -42,7 +42,7 @@ export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): strin
       ? undefined
       : checkConfigurations(context)) ??
     checkRole(snapshot) ??
-    (leader === null || isSameOffice
+    (leader === null || isSameLeaderState
       ? undefined
       : (checkProgressNames(context, leader, was) ?? checkLeader(context, leader, was)))
   );

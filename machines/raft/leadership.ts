@@ -140,7 +140,7 @@ export function lacksQuorum(context: RaftContext, now: Micros): boolean {
   const oldest = unsynced[0];
   if (oldest !== undefined && oldest.at < since) return true;
   return !isQuorum(configurationOf(context), (it) => {
-    return it === id || (progressOf(leader, it)?.heardAt ?? since) > since;
+    return it === id || (progressOf(leader, it)?.lastReplyAt ?? since) > since;
   });
 }
 
@@ -170,10 +170,10 @@ export function recordReply(
   before: Progress,
   { now, round }: EventOf<'appendResult' | 'snapshotResult'>,
 ): Draft<Progress> {
-  const heard = draftOfProgress(before);
-  heard.heardAt = now;
-  heard.round = Math.max(before.round, round);
-  return heard;
+  const progress = draftOfProgress(before);
+  progress.lastReplyAt = now;
+  progress.round = Math.max(before.round, round);
+  return progress;
 }
 
 /** Does the work that a reply can unblock: reads, commits, replication and admin requests. */

@@ -44,7 +44,7 @@ export function freshProgress(lastIndex: Index, now: Micros): Progress {
     nextIndex: lastIndex + 1,
     mode: 'probe',
     isPaused: false,
-    heardAt: now,
+    lastReplyAt: now,
     round: 0,
     transfer: null,
   };
@@ -250,7 +250,7 @@ export function renewTransfers(context: RaftContext, now: Micros): Result {
   let next = context;
   for (const { 0: to, 1: it } of leaderOf(context).progress) {
     if (it.transfer === null || it.transfer.lastIndex === lastIndex) continue;
-    if (now - it.heardAt < SILENT_TIMEOUTS * shortestTimeout(context, now)) continue;
+    if (now - it.lastReplyAt < SILENT_TIMEOUTS * shortestTimeout(context, now)) continue;
     next = withProgress(next, to, changeProgress(it, { transfer: { lastIndex, offset: 0 } }));
     effects.push({ type: 'releaseSnapshot', to });
   }

@@ -102,7 +102,7 @@ export interface Progress {
   /** A probe is in flight. Until its reply arrives, the follower gets only heartbeats. */
   readonly isPaused: boolean;
   /** The time of the follower's last reply, or of when tracking began. Used by CheckQuorum. */
-  readonly heardAt: Micros;
+  readonly lastReplyAt: Micros;
   /** The latest heartbeat round that the follower replied to. */
   readonly round: number;
   /** The snapshot being sent and the bytes acknowledged so far. Set only in `snapshot` mode. */

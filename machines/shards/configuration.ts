@@ -8,7 +8,7 @@ export type GroupId = number;
 export type Shard = number;
 
 /** The owner of an unassigned shard. */
-export const NOBODY: GroupId = 0;
+export const NO_GROUP: GroupId = 0;
 
 export interface GroupSpec {
   readonly gid: GroupId;
@@ -35,7 +35,7 @@ export const GROUP_ID_MAX = 0xffff_ffff;
 
 /** Configuration 0, which has no groups. Every controller starts with it. */
 export function emptyConfiguration(shards: number): ShardConfiguration {
-  return { number: 0, owners: Array.from({ length: shards }, () => NOBODY), groups: [] };
+  return { number: 0, owners: Array.from({ length: shards }, () => NO_GROUP), groups: [] };
 }
 
 export function groupIn(
@@ -62,8 +62,8 @@ export function flawOf({ owners, groups }: ShardConfiguration): string | undefin
     if (new Set(servers).size < servers.length) return `group ${gid} names a server twice`;
   }
   for (const [shard, owner] of owners.entries()) {
-    if (owner === NOBODY && groups.length > 0) return `shard ${shard} has no owner`;
-    if (owner !== NOBODY && !groups.some(({ gid }) => gid === owner)) {
+    if (owner === NO_GROUP && groups.length > 0) return `shard ${shard} has no owner`;
+    if (owner !== NO_GROUP && !groups.some(({ gid }) => gid === owner)) {
       return `shard ${shard} belongs to group ${owner}, which is not there`;
     }
   }

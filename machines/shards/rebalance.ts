@@ -2,7 +2,7 @@
  * Assigns shards to groups in proportion to their weights, with the fewest moves. The result is
  * deterministic, so every controller replica computes the same assignment.
  */
-import { type GroupId, type GroupSpec, NOBODY, type Shard } from './configuration.js';
+import { type GroupId, type GroupSpec, NO_GROUP, type Shard } from './configuration.js';
 
 /** A group's current shards, and the number that it should have (`target`). */
 interface GroupShare {
@@ -24,7 +24,7 @@ export function rebalance(
   owners: readonly GroupId[],
   groups: readonly GroupSpec[],
 ): readonly GroupId[] {
-  if (groups.length === 0) return owners.map(() => NOBODY);
+  if (groups.length === 0) return owners.map(() => NO_GROUP);
   const parts = partsOf(owners, groups);
   const next = [...owners];
   const unassigned = owners.flatMap((owner, shard) => {

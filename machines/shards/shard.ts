@@ -12,7 +12,7 @@
 import { setup } from 'xstate';
 import { type Reduced, reducerFor } from '../reducer.js';
 import { createResolver, createStepper } from '../step.js';
-import { type GroupId, NOBODY } from './configuration.js';
+import { type GroupId, NO_GROUP } from './configuration.js';
 
 export interface ShardContext {
   /** The configuration in which the shard arrives or leaves; 0 if it was never here. */
@@ -78,7 +78,7 @@ const on = reducerFor<ShardContext, ShardEvent, ShardEffect>();
 const NOTHING_CAME = { copy: 0, chunks: 0 } as const;
 
 function gain(_: ShardContext, { number, from }: EventOf<'gained'>): Result {
-  const isNew = from === NOBODY;
+  const isNew = from === NO_GROUP;
   return [{ number, peer: from, ...NOTHING_CAME }, isNew ? [{ type: 'create' }] : []];
 }
 
@@ -132,8 +132,8 @@ export const shardMachine = setup({
     isCurrent,
     isNextChunk,
     isLastChunk,
-    isFromNobody: ({ event }: Guarded) => event.type === 'gained' && event.from === NOBODY,
-    isToNobody: ({ event }: Guarded) => event.type === 'lost' && event.to === NOBODY,
+    hasNoSource: ({ event }: Guarded) => event.type === 'gained' && event.from === NO_GROUP,
+    hasNoDestination: ({ event }: Guarded) => event.type === 'lost' && event.to === NO_GROUP,
   },
   actions: {
     gain: on('gained', gain),
@@ -145,7 +145,7 @@ export const shardMachine = setup({
 }).createMachine({
   id: 'shard',
   description: 'One shard in one group, from its arrival to its deletion.',
-  context: { number: 0, peer: NOBODY, ...NOTHING_CAME },
+  context: { number: 0, peer: NO_GROUP, ...NOTHING_CAME },
   initial: 'absent',
   states: {
     absent: {
@@ -154,7 +154,7 @@ export const shardMachine = setup({
       tags: ['settled'],
       on: {
         gained: [
-          { guard: 'isFromNobody', target: 'serving', actions: 'gain' },
+          { guard: 'hasNoSource', target: 'serving', actions: 'gain' },
           { target: 'pulling', actions: 'gain' },
         ],
       },
@@ -181,7 +181,7 @@ export const shardMachine = setup({
       tags: ['serves', 'settled'],
       on: {
         lost: [
-          { guard: 'isToNobody', target: 'absent', actions: ['lose', 'drop'] },
+          { guard: 'hasNoDestination', target: 'absent', actions: ['lose', 'drop'] },
           { target: 'offered', actions: 'lose' },
         ],
       },
@@ -231,7 +231,7 @@ const resolve = createResolver(shardMachine);
 
 export const ABSENT: ShardState = {
   value: 'absent',
-  context: { number: 0, peer: NOBODY, ...NOTHING_CAME },
+  context: { number: 0, peer: NO_GROUP, ...NOTHING_CAME },
 };
 
 /** Applies one event to one shard. An event that the state does not handle has no effect. */

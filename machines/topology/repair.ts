@@ -7,7 +7,7 @@
  * 2. `resetting`: each shard goes to the group that holds it. A shard that no group holds is lost,
  *    and starts again empty.
  */
-import { type GroupId, NOBODY, type ShardConfiguration } from '../shards/configuration.js';
+import { type GroupId, NO_GROUP, type ShardConfiguration } from '../shards/configuration.js';
 import { rebalance } from '../shards/rebalance.js';
 import { type LiveConfigurations, specOf } from './advance.js';
 import { withGroup } from './edits.js';
@@ -25,7 +25,7 @@ import {
 } from './layout.js';
 
 export type RepairCommand =
-  /** All groups have halted. `holders` has the group that holds each shard, or `NOBODY`. */
+  /** All groups have halted. `holders` has the group that holds each shard, or `NO_GROUP`. */
   | { readonly type: 'groupsHalted'; readonly holders: readonly GroupId[] }
   | { readonly type: 'groupsReset' };
 
@@ -74,7 +74,7 @@ export function resetConfiguration(layout: StoreLayout, damage: Damage): ShardCo
   if (damage.phase !== 'halting') {
     return { number: damage.configuration + 2, owners: damage.owners, groups };
   }
-  const owners = Array.from({ length: layout.shards }, () => NOBODY);
+  const owners = Array.from({ length: layout.shards }, () => NO_GROUP);
   return { number: damage.configuration + 1, owners, groups };
 }
 
@@ -88,7 +88,7 @@ export function afterRepairStep(layout: StoreLayout, command: RepairCommand): St
   if (damage?.phase !== 'halting') return layout;
   const { holders } = command;
   const spread = rebalance(holders, resetConfiguration(layout, damage).groups);
-  const owners = holders.map((gid, shard) => (gid === NOBODY ? (spread[shard] as GroupId) : gid));
-  const lostShards = holders.flatMap((gid, shard) => (gid === NOBODY ? [shard] : []));
+  const owners = holders.map((gid, shard) => (gid === NO_GROUP ? (spread[shard] as GroupId) : gid));
+  const lostShards = holders.flatMap((gid, shard) => (gid === NO_GROUP ? [shard] : []));
   return { ...layout, damage: { ...damage, phase: 'resetting', owners, lostShards } };
 }

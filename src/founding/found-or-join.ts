@@ -21,11 +21,11 @@ import { clusterOf, type Membership, readClusterFile, writeClusterFile } from '.
 import { type AddressFlags, assertSameName, checkAddressFlags } from './flag-check.js';
 import {
   decide,
-  type Heard,
   type Introduction,
   introductionIn,
   type Member,
-  type Wishes,
+  type PeerReply,
+  type StoreSize,
 } from './introduction.js';
 import { assertNamed } from './join-check.js';
 import { openLobby } from './lobby.js';
@@ -50,9 +50,9 @@ export interface JoinOptions {
   readonly advertise?: string;
 }
 
-export interface Seeker extends JoinOptions {
+export interface BootstrapOptions extends JoinOptions {
   readonly dataDir: string;
-  readonly wishes: Wishes;
+  readonly wishes: StoreSize;
   /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */
@@ -83,7 +83,7 @@ function isOnOneMachine({ certs, join = [], advertise }: JoinOptions): boolean {
  * Resolves once this server's membership in a cluster is on disk. Rejects with `USAGE`, `INPUT`,
  * `LISTEN` or the errors of `DataDirectory.open`.
  */
-export async function foundOrJoin(seeker: Seeker): Promise<Membership> {
+export async function foundOrJoin(seeker: BootstrapOptions): Promise<Membership> {
   const places = placesOf(seeker);
   const data = await DataDirectory.open(seeker.dataDir);
   try {
@@ -103,7 +103,7 @@ export async function foundOrJoin(seeker: Seeker): Promise<Membership> {
 }
 
 /** Throws `USAGE` if the options of a member contradict its data directory. */
-function checkRestart(seeker: Seeker, known: Membership): void {
+function checkRestart(seeker: BootstrapOptions, known: Membership): void {
   const { dataDir } = seeker;
   const { name, firstFlags: first } = known;
   const members = readStoreLayout(dataDir)?.servers ?? known.members;
@@ -157,7 +157,7 @@ function nameOf({ host, port }: Place): string {
 }
 
 class Search {
-  readonly #seeker: Seeker;
+  readonly #seeker: BootstrapOptions;
   readonly #places: ReadonlyMap<string, Place>;
   readonly #transport: Transport;
   #self: Introduction;
@@ -167,7 +167,7 @@ class Search {
   #waiting = { message: '', since: 0 };
 
   constructor(
-    seeker: Seeker,
+    seeker: BootstrapOptions,
     places: ReadonlyMap<string, Place>,
     transport: Transport,
     agreed: Membership | undefined,
@@ -208,8 +208,8 @@ class Search {
     try {
       for (;;) {
         signal?.throwIfAborted();
-        const heard = await this.#ask();
-        const membership = this.#alone(heard) ?? (await this.#step(heard));
+        const replies = await this.#ask();
+        const membership = this.#alone(replies) ?? (await this.#step(replies));
         if (membership !== undefined) return membership;
         await sleep(AGAIN_MS, { signal });
       }
@@ -219,9 +219,9 @@ class Search {
   }
 
   /** Queries all addresses in parallel. */
-  async #ask(): Promise<ReadonlyMap<string, Heard>> {
+  async #ask(): Promise<ReadonlyMap<string, PeerReply>> {
     this.#askedAt = performance.now();
-    const asked = [...this.#places].map(async ([name, place]): Promise<[string, Heard]> => {
+    const asked = [...this.#places].map(async ([name, place]): Promise<[string, PeerReply]> => {
       try {
         const answer = await askPlace(this.#transport, place, WHO, ASK_MS);
         return [name, introductionIn(answer) ?? { unheard: 'it runs an incompatible version' }];
@@ -229,22 +229,22 @@ class Search {
         return [name, { unheard: messageOf(error) }];
       }
     });
-    const heard = new Map(await Promise.all(asked));
-    const own = [...heard].find(([, it]) => {
+    const replies = new Map(await Promise.all(asked));
+    const own = [...replies].find(([, it]) => {
       return !('unheard' in it) && it.instance === this.#self.instance;
     });
     if (own !== undefined && this.#self.place === null) {
       const [place] = own;
       this.#find(place, this.#seeker.name ?? nameOf(this.#places.get(place) as Place));
     }
-    return heard;
+    return replies;
   }
 
   /** A server that already has a store becomes the only member of a new cluster immediately. */
-  #alone(heard: ReadonlyMap<string, Heard>): Membership | undefined {
+  #alone(replies: ReadonlyMap<string, PeerReply>): Membership | undefined {
     const { cluster, instance } = this.#self;
     if (cluster === null) return undefined;
-    for (const [place, it] of heard) {
+    for (const [place, it] of replies) {
       if ('unheard' in it || it.instance === instance || it.cluster === null) continue;
       const { dataDir } = this.#seeker;
       const remedy = 'a server joins others with an empty directory';
@@ -274,8 +274,8 @@ class Search {
   }
 
   /** Acts on one round of replies. Returns undefined if another round is needed. */
-  async #step(heard: ReadonlyMap<string, Heard>): Promise<Membership | undefined> {
-    const decision = decide(this.#self, heard, clusterOf);
+  async #step(replies: ReadonlyMap<string, PeerReply>): Promise<Membership | undefined> {
+    const decision = decide(this.#self, replies, clusterOf);
     switch (decision.type) {
       case 'wait':
         this.#tell(`waits for other servers: ${decision.reasons.join('; ')}`);

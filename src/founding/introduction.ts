@@ -15,7 +15,7 @@ export interface Member {
 }
 
 /** The requested size of a new store. All initial members must request the same. */
-export interface Wishes {
+export interface StoreSize {
   readonly groups: number;
   readonly replicas: number;
   readonly shards: number;
@@ -30,7 +30,7 @@ export interface Introduction {
   readonly place: string | null;
   /** The server's `--join` addresses, sorted. */
   readonly list: readonly string[];
-  readonly wishes: Wishes;
+  readonly wishes: StoreSize;
   /** The id of the cluster that the server has agreed to create, if any. */
   readonly consent: string | null;
   /** The id of the cluster that the server is a member of, if any. */
@@ -38,7 +38,7 @@ export interface Introduction {
 }
 
 /** A server's reply, or the reason why there was none. */
-export type Heard = Introduction | { readonly unheard: string };
+export type PeerReply = Introduction | { readonly unheard: string };
 
 export type Decision =
   /** Another server already belongs to a cluster. */
@@ -56,12 +56,12 @@ export type ClusterNamer = (founders: readonly Member[]) => string;
 /** `heard` has one result for each address in `--join`, including this server's own. */
 export function decide(
   self: Introduction,
-  heard: ReadonlyMap<string, Heard>,
+  replies: ReadonlyMap<string, PeerReply>,
   clusterOf: ClusterNamer,
 ): Decision {
   const others: [string, Introduction][] = [];
   const reasons: string[] = [];
-  for (const [place, it] of heard) {
+  for (const [place, it] of replies) {
     if ('unheard' in it) reasons.push(`${place}: ${it.unheard}`);
     else if (it.instance !== self.instance) others.push([place, it]);
   }

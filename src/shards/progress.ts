@@ -1,7 +1,7 @@
 /** Queries the controller and the groups, and waits for configurations to complete. */
 
 import {
-  type Progress as ControllerProgress,
+  type ControllerProgress,
   decodeFound,
   decodeProgress,
   encodeProgressQuery,
@@ -21,7 +21,7 @@ import type { ShardEndpoint } from './shard-endpoint.js';
 
 const AGAIN_MS = 10;
 
-export class Progress {
+export class ProgressClient {
   readonly #client: ShardEndpoint;
   readonly #makeClient: (nodes: readonly string[]) => RsmEndpoint;
   readonly #groups = new Map<GroupId, RsmEndpoint>();

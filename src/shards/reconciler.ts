@@ -17,7 +17,7 @@ import {
   type TopologyResult,
 } from '../../actors/shards/controller-commands.js';
 import { decodeGroupStatus, encodeReset } from '../../actors/shards/group-commands.js';
-import { NOBODY } from '../../machines/shards/configuration.js';
+import { NO_GROUP } from '../../machines/shards/configuration.js';
 import {
   allGroups,
   type Damage,
@@ -311,7 +311,7 @@ export class Reconciler {
     const layout = this.#layout;
     const configuration = resetConfiguration(layout, damage);
     const groups = dataGroups(layout);
-    const holders = Array.from({ length: layout.shards }, () => NOBODY);
+    const holders = Array.from({ length: layout.shards }, () => NO_GROUP);
     this.#task('repair', (finished) => {
       const next = (at: number): void => {
         const group = groups[at];
@@ -327,7 +327,7 @@ export class Reconciler {
           if (reply === undefined || !this.#isRunning) return finished();
           for (const [shard, state] of decodeGroupStatus(reply).shards) {
             // A copy that is being served is newer than the frozen copy that it came from.
-            if (state === 'serving' || holders[shard] === NOBODY) holders[shard] = group.gid;
+            if (state === 'serving' || holders[shard] === NO_GROUP) holders[shard] = group.gid;
           }
           next(at + 1);
         });

@@ -36,7 +36,7 @@ import { Fleet } from './fleet.js';
 import type { ContentSpec } from './group-replica.js';
 import { type Home, removalNotice, systemOptionsOf, withPortAdvice } from './home.js';
 import { LocalReplicas } from './local-replicas.js';
-import { Progress } from './progress.js';
+import { ProgressClient } from './progress.js';
 import { untilReady } from './readiness.js';
 import { Reconciler, type ReconcilerHost } from './reconciler.js';
 import { type AdminOptions, ShardAdmin } from './shard-admin.js';
@@ -74,7 +74,7 @@ export class ShardedSystem {
   #resolveRemoved = (): void => {};
   readonly system: ActorSystem;
   readonly replicas: Replicas;
-  readonly progress: Progress;
+  readonly progress: ProgressClient;
   readonly admin: ShardAdmin;
   /** Set by the memory monitor. Without it, admin commands skip their memory checks. */
   memory: Pick<MemoryWatch, 'space' | 'memoryOf'> | undefined;
@@ -183,7 +183,7 @@ export class ShardedSystem {
     });
     this.#client = this.client('shard-admin');
     this.placement = new Reconciler(this.#reconcilerHost(), layout.current);
-    this.progress = new Progress(this.#client, (nodes) => this.#groupClient(nodes));
+    this.progress = new ProgressClient(this.#client, (nodes) => this.#groupClient(nodes));
     this.admin = new ShardAdmin(this, this.#client);
     this.fleet = given.home && new Fleet(this, given.home, options.electionMaxMicros / 1000);
   }

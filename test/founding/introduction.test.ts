@@ -3,8 +3,8 @@ import { clusterOf } from '../../src/founding/cluster-file.js';
 import {
   type Decision,
   decide,
-  type Heard,
   type Introduction,
+  type PeerReply,
 } from '../../src/founding/introduction.js';
 
 const LIST = ['a:1', 'b:1', 'c:1'];
@@ -26,8 +26,8 @@ function introduction(name: string, also: Partial<Introduction> = {}): Introduct
 const ABC = ['a', 'b', 'c'].map((name) => introduction(name)) as [Introduction, ...Introduction[]];
 
 /** What the first of them decides when it has heard all. */
-function decided(heard: readonly Heard[], self = heard[0] as Introduction): Decision {
-  return decide(self, new Map(heard.map((it, at) => [LIST[at] as string, it])), clusterOf);
+function decided(replies: readonly PeerReply[], self = replies[0] as Introduction): Decision {
+  return decide(self, new Map(replies.map((it, at) => [LIST[at] as string, it])), clusterOf);
 }
 
 function reasonsOf(decision: Decision): string {
@@ -45,7 +45,11 @@ test('founding: all agree to the same cluster, and begin when all have agreed', 
   );
   for (const self of ABC) t.same(decided(ABC, self), first, 'whoever decides');
   const agreed = ABC.map((it) => ({ ...it, consent: cluster }));
-  t.same(decided([...agreed.slice(0, 2), ABC[2] as Heard], agreed[0]), first, 'one has not yet');
+  t.same(
+    decided([...agreed.slice(0, 2), ABC[2] as PeerReply], agreed[0]),
+    first,
+    'one has not yet',
+  );
   t.same(decided(agreed), { ...first, type: 'found' });
 });
 

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { NOBODY } from '../../machines/shards/configuration.js';
+import { NO_GROUP } from '../../machines/shards/configuration.js';
 import { ABSENT, stepShard } from '../../machines/shards/shard.js';
 import {
   ChartCoverage,
@@ -32,11 +32,11 @@ test('coverage: both sides of each guard that is asked, and nothing else', (t) =
   const [pulling] = stepShard(ABSENT, { type: 'gained', number: 1, from: 2 });
   t.equal(pulling.value, 'pulling');
   t.same(said(coverage.take(), 'shard'), [
-    'absent gained isFromNobody: refused',
+    'absent gained hasNoSource: refused',
     'absent gained: taken',
   ]);
-  stepShard(ABSENT, { type: 'gained', number: 1, from: NOBODY });
-  t.same(said(coverage.take(), 'shard'), ['absent gained isFromNobody: taken']);
+  stepShard(ABSENT, { type: 'gained', number: 1, from: NO_GROUP });
+  t.same(said(coverage.take(), 'shard'), ['absent gained hasNoSource: taken']);
   t.same(said(coverage.take(), 'shard'), [], 'once it is told it is forgotten');
   t.end();
 });

@@ -7,8 +7,8 @@ import type { Micros } from '../../../actors/ports.js';
 import {
   type ClusterNamer,
   decide,
-  type Heard,
   type Introduction,
+  type PeerReply,
 } from '../../founding/introduction.js';
 import type { Prng } from '../../random/prng.js';
 import type { Simulation } from '../simulation.js';
@@ -24,9 +24,9 @@ const UNHEARD = { unheard: 'it does not answer' };
 const byDisks: ClusterNamer = (founders) => founders.map(({ disk }) => disk).join('+');
 
 /** A bug: who hears most of its list does without the rest. */
-export const byMajority: FoundingRule = (self, heard, namer) => {
-  const present = new Map([...heard].filter(([, it]) => !('unheard' in it)));
-  return decide(self, 2 * present.size > heard.size ? present : heard, namer);
+export const byMajority: FoundingRule = (self, replies, namer) => {
+  const present = new Map([...replies].filter(([, it]) => !('unheard' in it)));
+  return decide(self, 2 * present.size > replies.size ? present : replies, namer);
 };
 
 /** A bug: who agrees begins, whether or not the others have agreed. */
@@ -96,25 +96,25 @@ export class Founders {
   #ask(place: string): void {
     const { list, instance, cluster } = this.#at(place);
     if (cluster !== null) return;
-    const heard = new Map<string, Heard>();
+    const replies = new Map<string, PeerReply>();
     const micros = this.#random.uniform(2, 2 * this.#roundMicros);
     for (const other of list) {
       this.#sim.after(this.#random.uniform(0, micros - 1), () => {
         const isLost = !this.#isHealed && this.#random.chance(1, 10);
         const isCut = this.#apart.has(place) !== this.#apart.has(other);
-        heard.set(other, isLost || isCut ? UNHEARD : this.#at(other));
+        replies.set(other, isLost || isCut ? UNHEARD : this.#at(other));
       });
     }
     this.#sim.after(micros, () => {
       if (this.#at(place).instance !== instance) return;
-      this.#act(place, heard);
+      this.#act(place, replies);
       if (!this.#isHealed || !this.#mayWait) this.#ask(place);
     });
   }
 
-  #act(place: string, heard: ReadonlyMap<string, Heard>): void {
+  #act(place: string, replies: ReadonlyMap<string, PeerReply>): void {
     const self = this.#at(place);
-    const decision = this.#rule(self, heard, byDisks);
+    const decision = this.#rule(self, replies, byDisks);
     if (decision.type === 'wait') return;
     const { type, cluster } = decision;
     // A cluster refuses a founder that comes with another disk.

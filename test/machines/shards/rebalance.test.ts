@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { type GroupSpec, NOBODY } from '../../../machines/shards/configuration.js';
+import { type GroupSpec, NO_GROUP } from '../../../machines/shards/configuration.js';
 import { rebalance } from '../../../machines/shards/rebalance.js';
 import { isBalanced } from '../../../src/sim/scenarios/shards/balance.js';
 
@@ -78,9 +78,9 @@ test('rebalance: what is balanced stays as it is', (t) => {
 });
 
 test('rebalance: without groups nobody has a shard; weights are shares', (t) => {
-  t.same(rebalance([1, 2], []), [NOBODY, NOBODY]);
+  t.same(rebalance([1, 2], []), [NO_GROUP, NO_GROUP]);
   const shares = rebalance(
-    Array.from({ length: 12 }, () => NOBODY),
+    Array.from({ length: 12 }, () => NO_GROUP),
     [group(1, 1), group(2, 3)],
   );
   t.equal(shares.filter((owner) => owner === 2).length, 9);

@@ -1,5 +1,9 @@
 /** S23: what it means that shards are balanced, and with the fewest moves. */
-import { type GroupId, type GroupSpec, NOBODY } from '../../../../machines/shards/configuration.js';
+import {
+  type GroupId,
+  type GroupSpec,
+  NO_GROUP,
+} from '../../../../machines/shards/configuration.js';
 
 /** Whether every group has its share, rounded down or up. */
 export function isBalanced(owners: readonly GroupId[], groups: readonly GroupSpec[]): boolean {
@@ -48,5 +52,5 @@ export function balanced(
   const kept = owners.map((it) =>
     places.includes(it) ? places.splice(places.indexOf(it), 1) : [],
   );
-  return kept.map(([owner]) => owner ?? places.shift() ?? NOBODY);
+  return kept.map(([owner]) => owner ?? places.shift() ?? NO_GROUP);
 }

@@ -19,7 +19,7 @@ import type { Change } from '../../../../machines/shards/changes.js';
 import {
   type GroupId,
   type GroupSpec,
-  NOBODY,
+  NO_GROUP,
   type ShardConfiguration,
   WEIGHT_MAX,
 } from '../../../../machines/shards/configuration.js';
@@ -227,7 +227,7 @@ function wantedOf(change: Change, newest: ShardConfiguration): Wanted {
     case 'set': {
       const made = change.configuration;
       if (made.number !== newest.number + 1) return 'superseded';
-      const gids = made.groups.length > 0 ? made.groups.map(({ gid }) => gid) : [NOBODY];
+      const gids = made.groups.length > 0 ? made.groups.map(({ gid }) => gid) : [NO_GROUP];
       const isWhole =
         made.owners.length === owners.length &&
         made.owners.every((owner) => gids.includes(owner)) &&

@@ -2,7 +2,7 @@
 import type { Change } from '../../../../machines/shards/changes.js';
 import {
   type GroupSpec,
-  NOBODY,
+  NO_GROUP,
   type ShardConfiguration,
   WEIGHT_MAX,
 } from '../../../../machines/shards/configuration.js';
@@ -10,7 +10,7 @@ import {
 /** No group of a run has its number. */
 const STRANGER: GroupSpec = { gid: 99, servers: ['nowhere'], weight: 1 };
 const UNSOUND: readonly GroupSpec[] = [
-  { ...STRANGER, gid: NOBODY },
+  { ...STRANGER, gid: NO_GROUP },
   { ...STRANGER, weight: 0 },
   { ...STRANGER, weight: WEIGHT_MAX + 1 },
   { ...STRANGER, servers: [] },
@@ -39,7 +39,7 @@ export function oddChanges(newest: ShardConfiguration): readonly Change[] {
     { type: 'readdress', gid: STRANGER.gid, servers: STRANGER.servers },
     set({ number }),
     set({ owners: owners.slice(1) }),
-    set({ owners: owners.with(0, NOBODY) }),
+    set({ owners: owners.with(0, NO_GROUP) }),
     set({ owners: owners.with(0, STRANGER.gid) }),
     set({ groups: [first, ...groups] }),
   ];

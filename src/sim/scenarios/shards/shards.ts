@@ -15,7 +15,7 @@ import {
   emptyConfiguration,
   type GroupId,
   type GroupSpec,
-  NOBODY,
+  NO_GROUP,
   type Shard,
 } from '../../../../machines/shards/configuration.js';
 import type { HistoryOperation } from '../../history.js';
@@ -295,7 +295,7 @@ class ShardsRun {
     this.#wallClocks.stop();
     for (const operator of this.#operators) operator.stop();
     // The faults may have outlasted every change: somebody must have the shards that clients want.
-    if (this.#overview.view.shards.every(({ owner }) => owner === NOBODY)) {
+    if (this.#overview.view.shards.every(({ owner }) => owner === NO_GROUP)) {
       this.#operators[0]?.joinSome();
     }
     this.#changer?.stop();

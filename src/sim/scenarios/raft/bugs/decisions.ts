@@ -10,7 +10,7 @@ import { postponeElection } from '../../../../../machines/raft/timing.js';
 import { inOffice, right, type Zoo } from './mutant.js';
 
 /** All followers as if each had answered as that one has. */
-function asOne(context: RaftContext, from: string, what: 'heardAt' | 'round'): RaftContext {
+function asOne(context: RaftContext, from: string, what: 'lastReplyAt' | 'round'): RaftContext {
   return inOffice(context, ({ progress }) => {
     const heard = progress.find(([id]) => id === from)?.[1];
     if (heard === undefined) return {};
@@ -142,7 +142,7 @@ export const DECISION_BUGS: Zoo = {
     reducers: {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
-        return [isLearner(next, e.from) ? asOne(next, e.from, 'heardAt') : next, effects];
+        return [isLearner(next, e.from) ? asOne(next, e.from, 'lastReplyAt') : next, effects];
       },
     },
   },

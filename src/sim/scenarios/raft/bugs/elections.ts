@@ -89,7 +89,7 @@ export const ELECTION_BUGS: Zoo = {
     reducers: {
       sendHeartbeats: (c, e) => {
         const heard = inOffice(c, ({ progress }) => ({
-          progress: progress.map(([id, it]) => [id, { ...it, heardAt: e.now }] as const),
+          progress: progress.map(([id, it]) => [id, { ...it, lastReplyAt: e.now }] as const),
         }));
         return right.sendHeartbeats(heard, e);
       },

@@ -32,13 +32,13 @@ export const WORLD_BUGS: Zoo = {
       sendHeartbeats: (c, e) => {
         // To this beat everybody has just been heard.
         const hopeful = inOffice(c, ({ progress }) => ({
-          progress: progress.map(([id, it]) => [id, { ...it, heardAt: e.now }] as const),
+          progress: progress.map(([id, it]) => [id, { ...it, lastReplyAt: e.now }] as const),
         }));
         const [next, effects] = right.sendHeartbeats(hopeful, e);
         const before = new Map(c.leader?.progress);
         const sober = inOffice(next, ({ progress }) => ({
           progress: progress.map(([id, it]) => {
-            return [id, { ...it, heardAt: (before.get(id) ?? it).heardAt }] as const;
+            return [id, { ...it, lastReplyAt: (before.get(id) ?? it).lastReplyAt }] as const;
           }),
         }));
         return [sober, effects];

@@ -72,7 +72,7 @@ export function checkAnswered(
     const known = `it has ${before.matchIndex} and says ${told}`;
     return `S27: ${event.from} is taken to have ${after.matchIndex}: ${known}`;
   }
-  if (after.heardAt !== now || after.round !== Math.max(before.round, event.round)) {
+  if (after.lastReplyAt !== now || after.round !== Math.max(before.round, event.round)) {
     return `S34: ${event.from} answered round ${event.round}, and ${after.round} was noted`;
   }
   if (before.mode === 'snapshot') return checkCaughtUp(was, event, before, after);

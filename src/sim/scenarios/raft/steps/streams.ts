@@ -28,12 +28,12 @@ function checkKnown(
   step: CheckedStep,
   id: NodeId,
   before: Progress | undefined,
-  { matchIndex, round, heardAt }: Progress,
+  { matchIndex, round, lastReplyAt }: Progress,
 ): string | undefined {
   let wrong: string | undefined;
   if (matchIndex !== (before?.matchIndex ?? 0)) wrong = 'S27: a match';
   else if (round !== (before?.round ?? 0)) wrong = 'S35: a round';
-  else if (heardAt !== (before?.heardAt ?? step.now)) wrong = 'S34: a sign of life';
+  else if (lastReplyAt !== (before?.lastReplyAt ?? step.now)) wrong = 'S34: a sign of life';
   if (wrong === undefined || answererIn(step) === id) return undefined;
   return `${wrong} is noted for ${id}, who has not answered`;
 }
