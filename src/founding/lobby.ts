@@ -1,6 +1,6 @@
 /**
- * The peer port of a server that belongs to no cluster yet: it answers questions, and tells whoever
- * wants to be connected to come later.
+ * Listens on the peer port while the server is bootstrapping. It answers bootstrap queries, and
+ * refuses gateway connections until the server belongs to a cluster.
  */
 
 import { BadFrame, FrameReader, frameOf, HELLO, QUESTION } from '../gateway/frames.js';
@@ -15,8 +15,8 @@ import type {
 } from '../gateway/transport.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 
-/** A connection that has asked nothing by then is ended, and so is one that takes no answer. */
-const PATIENCE_MS = 5_000;
+/** Every connection is closed after this long, even if it has not finished its query. */
+const CONNECTION_TIMEOUT_MS = 5_000;
 const REFUSED = 'it is about to found a cluster, or to join one';
 
 /** Rejects with `LISTEN`. */
@@ -29,7 +29,7 @@ export function openLobby(
 }
 
 function visitorOf({ connection, refusal }: Accepted, answerer: Answerer): ConnectionHandler {
-  const timer = setTimeout(() => connection.destroy(), PATIENCE_MS);
+  const timer = setTimeout(() => connection.destroy(), CONNECTION_TIMEOUT_MS);
   const reader = new FrameReader((body) => {
     const refused = refusal ?? REFUSED;
     if (body[0] === QUESTION) {
