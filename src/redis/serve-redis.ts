@@ -318,7 +318,7 @@ export class RedisServer {
    * undefined if it can serve all groups.
    *
    * @example
-   * const isReady = (await server.whyNotReady()) === undefined;
+   * console.log((await server.whyNotReady()) ?? 'ready');
    */
   async whyNotReady(): Promise<string | undefined> {
     return this.#closing === undefined ? await whyUnserved(this.#store) : 'it is stopping';
@@ -335,9 +335,10 @@ export class RedisServer {
   }
 
   /**
-   * Restarts a replica, which recovers from its stored state.
+   * Restarts a replica, which recovers from disk. Rejects with `USAGE` without a `dataDir`.
    *
    * @example
+   * const server = await startServer({ port: 0, dataDir: 'data' });
    * const node = await server.leader();
    * await server.kill(node);
    * await server.restart(node);

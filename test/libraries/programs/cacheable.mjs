@@ -4,7 +4,7 @@ import { createKeyv } from '@keyv/redis';
 import { Cacheable } from 'cacheable';
 
 export const packages = ['cacheable'];
-export const tried = 'two processes that share a cache: set, get, many at a time, deletion';
+export const tried = 'two processes that share a cache: set, get, batch operations, delete';
 
 export default async ({ url, hear }) => {
   const open = () => hear(new Cacheable({ secondary: hear(createKeyv(url)) }));

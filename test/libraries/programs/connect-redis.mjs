@@ -7,7 +7,7 @@ import session from 'express-session';
 import { createClient } from 'redis';
 
 export const packages = ['connect-redis'];
-export const tried = 'sessions of Express: made, read, renewed, ended, counted';
+export const tried = 'Express sessions: create, read, renew, destroy, count';
 
 export default async ({ url, hear }) => {
   const client = await hear(createClient({ url })).connect();

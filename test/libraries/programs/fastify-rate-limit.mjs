@@ -5,7 +5,7 @@ import Fastify from 'fastify';
 import { Redis } from 'ioredis';
 
 export const packages = ['@fastify/rate-limit'];
-export const tried = 'requests to Fastify beyond the limit';
+export const tried = 'rate limiting in Fastify';
 
 export default async ({ url, hear }) => {
   const server = Fastify();

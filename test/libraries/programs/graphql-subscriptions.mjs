@@ -4,7 +4,7 @@ import { RedisPubSub } from 'graphql-redis-subscriptions';
 import { Redis } from 'ioredis';
 
 export const packages = ['graphql-redis-subscriptions'];
-export const tried = 'an event published to who subscribed to it';
+export const tried = 'publishing an event to a subscriber';
 
 export default async ({ url, hear }) => {
   const open = () => hear(new Redis(url));

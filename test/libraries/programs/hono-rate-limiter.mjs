@@ -5,7 +5,7 @@ import { RedisStore, rateLimiter } from 'hono-rate-limiter';
 import { createClient } from 'redis';
 
 export const packages = ['hono-rate-limiter'];
-export const tried = 'requests to Hono beyond the limit';
+export const tried = 'rate limiting in Hono';
 
 export default async ({ url, hear }) => {
   const redis = await hear(createClient({ url })).connect();

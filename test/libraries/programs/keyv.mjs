@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createKeyv } from '@keyv/redis';
 
 export const packages = ['@keyv/redis'];
-export const tried = 'values alone and many at a time, also of 5 MB; deletion, `clear`';
+export const tried = 'single and batch operations, 5 MB values, delete, `clear`';
 
 export default async ({ url, hear }) => {
   const keyv = hear(createKeyv(url));

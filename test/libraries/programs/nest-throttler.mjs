@@ -4,7 +4,7 @@ import { ThrottlerStorageRedisService } from '@nest-lab/throttler-storage-redis'
 import { Redis } from 'ioredis';
 
 export const packages = ['@nest-lab/throttler-storage-redis'];
-export const tried = "the storage of NestJS's throttler: hits counted, blocked beyond the limit";
+export const tried = "NestJS's throttler storage: counting hits, blocking over the limit";
 
 export default async ({ url, hear }) => {
   const storage = new ThrottlerStorageRedisService(hear(new Redis(url)));

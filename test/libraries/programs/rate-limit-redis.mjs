@@ -7,7 +7,7 @@ import { RedisStore } from 'rate-limit-redis';
 import { createClient } from 'redis';
 
 export const packages = ['rate-limit-redis'];
-export const tried = 'requests to Express beyond the limit';
+export const tried = 'rate limiting in Express';
 
 export default async ({ url, hear }) => {
   const client = await hear(createClient({ url })).connect();

@@ -5,7 +5,7 @@ import { RateLimiterRedis } from 'rate-limiter-flexible';
 import { createClient } from 'redis';
 
 export const packages = ['rate-limiter-flexible'];
-export const tried = 'points used up, with ioredis and node-redis; `get`, `block`, `delete`';
+export const tried = 'consuming points with ioredis and node-redis; `get`, `block`, `delete`';
 
 export default async ({ url, hear }) => {
   const clients = [

@@ -3,7 +3,7 @@ import { Redis } from 'ioredis';
 import { Semaphore } from 'redis-semaphore';
 
 export const packages = ['redis-semaphore'];
-export const tried = '`Semaphore`: taken, given back';
+export const tried = '`Semaphore`: acquire, release';
 
 export default async ({ url, hear }) => {
   const semaphore = new Semaphore(hear(new Redis(url)), 'job', 2);

@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { Mutex } from 'redis-semaphore';
 
 export const packages = ['redis-semaphore'];
-export const tried = '`Mutex`: taken, refreshed, refused to another, given back';
+export const tried = '`Mutex`: acquire, refresh, contention, release';
 
 export default async ({ url, hear }) => {
   const client = hear(new Redis(url));

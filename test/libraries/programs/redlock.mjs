@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import Redlock from 'redlock';
 
 export const packages = ['redlock'];
-export const tried = 'a lock taken, extended, refused to another, given back';
+export const tried = 'locks: acquire, extend, contention, release';
 
 export default async ({ url, hear }) => {
   const client = hear(new Redis(url));

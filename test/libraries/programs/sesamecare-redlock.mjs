@@ -4,7 +4,7 @@ import { Redlock } from '@sesamecare-oss/redlock';
 import { Redis } from 'ioredis';
 
 export const packages = ['@sesamecare-oss/redlock'];
-export const tried = 'a lock taken, extended, refused to another, given back; `using`';
+export const tried = 'locks: acquire, extend, contention, release; `using`';
 
 export default async ({ url, hear }) => {
   const client = hear(new Redis(url));
