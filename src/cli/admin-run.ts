@@ -1,4 +1,4 @@
-/** Sends what an operator wants to a running server, and shows what it says. */
+/** Runs `conclave admin`: sends a command to a running server and prints the reply. */
 import { askServer } from '../redis/admin-client.js';
 import { parseAdminRequest } from '../redis/admin-request.js';
 import type { MeasuredServer } from '../shards/server-report.js';
@@ -10,7 +10,7 @@ import { renderTable } from './table.js';
 
 export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
-  // What makes no sense is told before anybody is asked.
+  // Report invalid arguments before connecting.
   const { verb } = parseAdminRequest(operands);
   const { host, port, passwordFile } = values;
   const password = passwordIn(passwordFile);
@@ -53,7 +53,7 @@ function showStatus(output: Output, status: Status): void {
     replicas.map((it, at) => [
       at === 0 ? String(group) : '',
       it.node,
-      it.isAlive ? (it.isLeader ? 'leads' : 'follows') : 'gone',
+      it.isAlive ? (it.isLeader ? 'leader' : 'follower') : 'down',
       String(it.commitIndex ?? ''),
       at === 0 ? rangesOf(shards) : '',
     ]),
@@ -66,16 +66,16 @@ function showStatus(output: Output, status: Status): void {
     { title: 'shards', align: 'left' },
   ] as const;
   output.print(renderTable(columns, rows, output.colours));
-  output.print(`configuration ${configuration ?? 'unknown: the controller does not answer'}`);
+  output.print(`configuration ${configuration ?? 'unknown: the controller is not responding'}`);
   for (const { group, replicas } of groups) {
     if (replicas.some(({ isAlive, isLeader }) => isAlive && isLeader)) continue;
     const aliveCount = replicas.filter(({ isAlive }) => isAlive).length;
-    const answering = `${aliveCount} of ${replicas.length} replicas answer`;
-    output.print(`no leader of group ${group} is in reach of this server: ${answering}`);
+    const answering = `${aliveCount} of ${replicas.length} replicas are up`;
+    output.print(`no leader of group ${group} is reachable from this server: ${answering}`);
   }
   if (lostShards !== undefined) {
     output.print(
-      `shards ${rangesOf(lostShards)} were deleted by an earlier release, and began again empty`,
+      `shards ${rangesOf(lostShards)} were deleted by an earlier release and were recreated empty`,
     );
   }
   if (disk?.isShort === true) {
@@ -90,30 +90,30 @@ function showStatus(output: Output, status: Status): void {
 function showServers(output: Output, servers: readonly MeasuredServer[]): void {
   const columns = [
     { title: 'server', align: 'left' },
-    { title: 'at', align: 'left' },
+    { title: 'address', align: 'left' },
     { title: 'state', align: 'left' },
     { title: 'round trip', align: 'right' },
-    { title: 'clock ahead', align: 'right' },
+    { title: 'clock offset', align: 'right' },
     { title: 'replicas', align: 'left' },
   ] as const;
   const ms = (value: number | null) => (value === null ? '' : `${value.toFixed(1)} ms`);
   const rows = servers.map(({ server, place, isConnected, isLeaving, ...it }) => {
-    const state = isConnected ? (isLeaving ? 'leaves' : 'serves') : 'away';
+    const state = isConnected ? (isLeaving ? 'draining' : 'up') : 'unreachable';
     return [server, place, state, ms(it.roundTripMs), ms(it.clockAheadMs), it.replicas.join(', ')];
   });
   output.print(renderTable(columns, rows, output.colours));
   for (const { server, reason, certificateEnd, isNeeded } of servers) {
-    if (isNeeded) output.print(`${server} must not stop: some group has no majority without it`);
+    if (isNeeded) output.print(`${server} must not stop: a group would lose its majority`);
     if (reason !== null) output.print(`${server} cannot be reached: ${reason}`);
     if (certificateEnd === null) continue;
-    output.print(`the certificate of ${server} is good until ${certificateEnd.slice(0, 10)}`);
+    output.print(`the certificate of ${server} expires on ${certificateEnd.slice(0, 10)}`);
   }
 }
 
 function showLanes(output: Output, servers: readonly MeasuredServer[]): void {
   const columns = [
     ...['to', 'lane', 'state'].map((title) => ({ title, align: 'left' }) as const),
-    ...['sent', 'dropped', 'bytes waiting'].map((title) => ({ title, align: 'right' }) as const),
+    ...['sent', 'dropped', 'bytes queued'].map((title) => ({ title, align: 'right' }) as const),
   ];
   const rows = servers.flatMap(({ server, lanes }) =>
     Object.entries(lanes ?? {}).map(([lane, it], at) => {
@@ -131,7 +131,7 @@ interface Configuration {
 }
 
 function showConfiguration(output: Output, { number, isComplete, groups }: Configuration): void {
-  output.print(`configuration ${number}${isComplete ? '' : ', shards are on their way'}`);
+  output.print(`configuration ${number}${isComplete ? '' : ', shards are still moving'}`);
   const columns = [
     { title: 'group', align: 'right' },
     { title: 'shards', align: 'left' },
@@ -140,7 +140,7 @@ function showConfiguration(output: Output, { number, isComplete, groups }: Confi
   output.print(renderTable(columns, rows, output.colours));
 }
 
-/** `0-3, 7`. */
+/** Formats sorted shard numbers as ranges, such as `0-3, 7`. */
 function rangesOf(shards: readonly number[]): string {
   const ranges: [number, number][] = [];
   for (const shard of shards) {

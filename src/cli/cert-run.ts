@@ -1,4 +1,4 @@
-/** Makes certificates, and says what to do with them. */
+/** Runs `conclave cert`: creates a CA or a server certificate, and prints the next step. */
 import { join } from 'node:path';
 import { ConclaveError } from '../errors.js';
 import { makeAuthority, makeServerCertificate } from '../gateway/make-certificates.js';
@@ -14,19 +14,19 @@ export async function runCert({ operands, values, output }: CertInvocation): Pro
   if (what === 'ca' && hosts.length === 0) {
     await makeAuthority(dir, days ?? AUTHORITY_DAYS);
     output.report({ folder: dir });
-    output.print(`${join(dir, 'ca.crt')} and ca.key; keep the key to yourself`);
+    output.print(`created ${join(dir, 'ca.crt')} and ca.key; keep ca.key secret`);
     return 0;
   }
   const [host] = hosts;
   if (what !== 'server' || host === undefined) {
     throw new ConclaveError(
       'USAGE',
-      `write 'cert ca', or 'cert server HOST', not '${operands.join(' ')}'`,
+      `invalid arguments '${operands.join(' ')}': use 'cert ca' or 'cert server HOST'`,
     );
   }
   const folder = join(dir, host.replace(/[^\w.-]/g, '_'));
   await makeServerCertificate(dir, folder, { hosts, days: days ?? SERVER_DAYS });
   output.report({ folder });
-  output.print(`${folder}: copy this folder to that machine`);
+  output.print(`created ${folder}; copy this folder to that server and pass it as --certs`);
   return 0;
 }

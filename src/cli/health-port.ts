@@ -1,7 +1,7 @@
 /**
- * `/livez` and `/readyz`, for whoever restarts servers or sends clients to them. The port has
- * nothing else, so it may be open where the page may not. A server that waits for others is alive:
- * a restart would not help it.
+ * Serves `/livez` and `/readyz` for supervisors and load balancers. Unlike the visualizer, this
+ * port exposes no data, so it may listen beyond loopback. A server that is waiting for its peers
+ * counts as alive, because a restart would not help it.
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { ConnectionLimit } from '../connection-limit.js';
@@ -18,7 +18,7 @@ const HEADERS = {
   Allow: 'GET, HEAD',
 };
 
-/** Resolves with undefined when the server is ready; rejects never. */
+/** Resolves with the reason, or with undefined if the server is ready. Never rejects. */
 type WhyNotReady = () => Promise<string | undefined>;
 
 export interface HealthPort {
@@ -32,7 +32,7 @@ export async function openHealthPort(
   port: number,
   whyNotReady: WhyNotReady,
 ): Promise<HealthPort> {
-  // However many ask, the replicas are asked one question at a time.
+  // Concurrent probes share one readiness check, which bounds the load on the replicas.
   let asking: ReturnType<WhyNotReady> | undefined;
   const ask: WhyNotReady = () => {
     asking ??= whyNotReady().finally(() => {
@@ -47,7 +47,7 @@ export async function openHealthPort(
       response.writeHead(status, HEADERS).end(`${text}\n`);
     });
     server.on('connection', (socket) => limit.add(socket));
-    // Out of descriptors: the next may be accepted again.
+    // Ignore accept errors, such as running out of file descriptors. A later accept may succeed.
     return server.on('error', () => {});
   };
   const servers = (await listenAt(host, port, make).catch((error: unknown) => {
@@ -67,8 +67,8 @@ async function answerTo(
   whyNotReady: WhyNotReady,
 ): Promise<readonly [status: number, text: string]> {
   const [path] = url.split('?');
-  if (path !== '/livez' && path !== '/readyz') return [404, 'there are /livez and /readyz'];
-  if (method !== 'GET' && method !== 'HEAD') return [405, 'ask with GET'];
+  if (path !== '/livez' && path !== '/readyz') return [404, 'not found: use /livez or /readyz'];
+  if (method !== 'GET' && method !== 'HEAD') return [405, 'method not allowed: use GET or HEAD'];
   const why = path === '/livez' ? undefined : await whyNotReady();
   return why === undefined ? [200, 'ok'] : [503, why];
 }

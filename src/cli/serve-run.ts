@@ -1,4 +1,4 @@
-/** Runs a server for `conclave serve` until it is told to stop. */
+/** Runs a server for `conclave serve` until a signal or an admin command stops it. */
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
@@ -28,18 +28,18 @@ import { serveOptions as options, type ServeInvocation } from './serve-options.j
 type Values = ServeInvocation['values'];
 
 const DATA = './conclave-data';
-const STARTING = 'it is starting, or waits for other servers';
+const STARTING = 'the server is starting or waiting for its peers';
 
 export async function runServer(invocation: ServeInvocation): Promise<ExitCode> {
   const { output, signal } = invocation;
   const values = withFile(invocation.values, invocation.given);
   const watch = new ReplicaWatch(output);
   const options = serverOptions(values);
-  // First, so that a port in use is told before anything else has begun.
+  // Check the port first, so that a conflict is reported before anything starts.
   const { http, httpPort = DEFAULT_HTTP_PORT, httpSocket } = values;
   if (http && httpSocket === undefined) await assertPortFree(httpPort);
   const opening = openPage(values, output);
-  // It starts beside the server.
+  // The visualizer starts in parallel with the server. Its error is thrown at a later `await`.
   opening.catch(() => {});
   if (httpSocket !== undefined) await opening;
   let server: RedisServer | undefined;
@@ -50,7 +50,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       const host = plainHost(values.host ?? DEFAULT_HOST);
       health = await openHealthPort(host, values.healthPort, whyNot);
     }
-    server = await startServer({ ...options, signal, onEvent: (event) => watch.hear(event) });
+    server = await startServer({ ...options, signal, onEvent: (event) => watch.handle(event) });
     feedPages(server.store, { password: options.password, allowFaults: values.allowFaults });
     const page = await opening;
     page?.show(exhibitOf(server, options.password));
@@ -79,18 +79,18 @@ async function openPage(values: Values, output: Output): Promise<LivePage | unde
     port,
     socket: httpSocket === undefined ? undefined : resolve(httpSocket),
     allowFaults,
-    onFailure: (error) => output.warn(`the page failed and starts again: ${error.message}`),
+    onFailure: (error) => output.warn(`the visualizer failed and is restarting: ${error.message}`),
   });
 }
 
-/** `ready resp=… http=…`, or the same as an object. */
+/** `ready resp=… http=…`, or the same addresses as JSON. */
 function readyLine(addresses: Readonly<Record<string, string>>, isJson: boolean): string {
   if (isJson) return `${JSON.stringify(addresses)}\n`;
   const words = Object.entries(addresses).map(([name, address]) => `${name}=${address}`);
   return `ready ${words.join(' ')}\n`;
 }
 
-/** What is not there yet is refused before anything is made. */
+/** Converts flags to server options. Throws `USAGE` for conflicts, before any file is created. */
 function serverOptions(values: Values): RedisServerOptions {
   const { groups, replicas, shards, host, port, memory, data, fsync, cluster } = values;
   const { balance: balanceMs, maxMemory, join, certs, peerPort, name } = values;
@@ -98,15 +98,16 @@ function serverOptions(values: Values): RedisServerOptions {
   const { http, httpPort, httpSocket, allowFaults } = values;
   if (!http && (httpPort !== undefined || httpSocket !== undefined || allowFaults)) {
     const which = '--http-port, --http-socket and --allow-faults';
-    throw usage(`${which} are for the page, which --no-http leaves out`);
+    throw usage(`${which} need the visualizer, which --no-http disables`);
   }
   if (httpPort !== undefined && httpSocket !== undefined) {
-    throw usage('--http-port and --http-socket exclude each other');
+    throw usage('--http-port and --http-socket cannot be combined; pass only one of them');
   }
-  if (memory && data !== undefined) throw usage('--memory and --data exclude each other');
+  if (memory && data !== undefined)
+    throw usage('--memory and --data cannot be combined; pass only one of them');
   const electionMs = election ?? (join === undefined ? ELECTION_MS : ELECTION_BETWEEN_MS)[0];
   if (heartbeat !== undefined && heartbeat >= electionMs) {
-    throw usage(`--heartbeat must be shorter than --election (${electionMs}): a third, or less`);
+    throw usage(`--heartbeat must be shorter than --election (${electionMs}); use a third or less`);
   }
   const password = passwordIn(values.passwordFile);
   const dataDir = memory ? undefined : (data ?? DATA);
@@ -135,7 +136,7 @@ function serverOptions(values: Values): RedisServerOptions {
   };
 }
 
-/** By an option of the file: which others leave it out when the command line has them. */
+/** For each option in the config file, the conflicting command-line options that override it. */
 const EXCLUDED: Readonly<Record<string, readonly (keyof Values)[]>> = {
   memory: ['data'],
   data: ['memory'],
@@ -152,7 +153,7 @@ const PATHS: ReadonlySet<string> = new Set<keyof Values>([
   'certs',
 ]);
 
-/** The values of the command line, which has those that are `given`, and below them the file's. */
+/** Merges the config file into `values`. Options `given` on the command line take precedence. */
 export function withFile(values: Values, given: ReadonlySet<string>): Values {
   const { config } = values;
   if (config === undefined) return values;
@@ -162,14 +163,14 @@ export function withFile(values: Values, given: ReadonlySet<string>): Values {
       return flags.some((it) => longFlag(it) === `--${name}`);
     });
     if (entry === undefined || name === 'config') {
-      throw usage(`'${config}' has the option '${name}', which there is not`);
+      throw usage(`'${config}' has an unknown option '${name}'; see 'conclave serve --help'`);
     }
     const [key, spec] = entry;
     const where = `${config}: ${name}`;
     const parsed = optionValue(where, spec, value);
     const fromFile = PATHS.has(key) ? pathValue(where, String(parsed)) : parsed;
-    const isOutranked = [key, ...(EXCLUDED[key] ?? [])].some((it) => given.has(it));
-    if (!isOutranked) merged[key] = fromFile;
+    const isOverridden = [key, ...(EXCLUDED[key] ?? [])].some((it) => given.has(it));
+    if (!isOverridden) merged[key] = fromFile;
   }
   return merged as unknown as Values;
 }
@@ -182,16 +183,16 @@ function optionValue(where: string, spec: AnyOption, value: unknown): unknown {
     return typeof spec.initial === 'boolean' && spec.initial ? !value : value;
   }
   if (typeof value !== 'string' && typeof value !== 'number') {
-    throw usage(`${where} must be a text or a number`);
+    throw usage(`${where} must be a string or a number`);
   }
   return spec.parse(String(value), undefined);
 }
 
-/** A path as a shell would have given it. */
+/** Expands a leading `~` as a shell would, and rejects control characters. */
 function pathValue(where: string, path: string): string {
-  // Versions that took each path as it stood made directories of such names: their data stays.
+  // Earlier releases used paths literally and may have stored data there. Keep using such a path.
   if (existsSync(path)) return path;
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match them.
   if (/[\0-\x1f\x7f]/.test(path)) {
     const shown = JSON.stringify(path);
     throw usage(`${where} has a control character: ${shown}; in JSON write each backslash twice`);
@@ -205,7 +206,7 @@ function readConfig(file: string): Record<string, unknown> {
   try {
     document = JSON.parse(text);
   } catch (cause) {
-    const message = `the file '${file}' cannot be read: ${messageOf(cause)}`;
+    const message = `the file '${file}' is not valid JSON: ${messageOf(cause)}`;
     throw new ConclaveError('INPUT', message, { cause });
   }
   if (typeof document === 'object' && document !== null && !Array.isArray(document)) {
@@ -221,11 +222,11 @@ function stopped(signal: AbortSignal): Promise<void> {
   });
 }
 
-/** Tells of threads that die. */
+/** Prints log events and thread failures. */
 class ReplicaWatch {
-  /** Rejects with the reason when there is no port any more. */
+  /** Rejects if the Redis front end's thread fails and will not be restarted. */
   readonly lost: Promise<never>;
-  /** What a server is at that does not serve yet. */
+  /** The reason that `/readyz` reports during startup. */
   starting = STARTING;
   readonly #output: Output;
   #reject: (error: unknown) => void = () => {};
@@ -238,15 +239,16 @@ class ReplicaWatch {
     this.lost.catch(() => {});
   }
 
-  hear(event: SystemEvent): void {
+  handle(event: SystemEvent): void {
     if (event.type === 'log') {
       const line = `${event.actor}: ${event.message}`;
-      if (event.actor === 'server') this.starting = `${STARTING}; it last said: ${event.message}`;
+      if (event.actor === 'server')
+        this.starting = `${STARTING}; last log message: ${event.message}`;
       if (event.level === 'warn' || event.level === 'error') this.#output.note(line);
       else this.#output.detail(line);
     } else if (event.type === 'exited' && event.death.cause === 'failed') {
       const { actor, death, restartInMs } = event;
-      const what = restartInMs === undefined ? 'stays dead' : `restarts in ${restartInMs} ms`;
+      const what = restartInMs === undefined ? 'will not restart' : `restarts in ${restartInMs} ms`;
       this.#output.warn(`'${actor}' failed and ${what}: ${messageOf(death.error)}`);
       if (restartInMs === undefined && actor === PORT_THREAD_NAME) this.#reject(death.error);
     }

@@ -109,7 +109,7 @@ test('input: a password is the first line of its file, whatever the file was sav
   t.throws(() => passwordIn(file), { code: 'USAGE', message: /is empty/ });
   for (const end of [' ', '\t\r\n', '\u00a0\n']) {
     writeFileSync(file, `sesam${end}`);
-    t.throws(() => passwordIn(file), { code: 'USAGE', message: /ends in white space: remove it/ });
+    t.throws(() => passwordIn(file), { code: 'USAGE', message: /ends in whitespace: remove it/ });
   }
   t.end();
 });

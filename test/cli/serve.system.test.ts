@@ -58,13 +58,13 @@ test('serve: what cannot be is refused with what to write instead', async (t) =>
   const at = (name: string): string => join(dir, name);
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
     [['--groups', '0'], /--groups must be a whole number from 1 to 64/],
-    [['--http-port', '0'], /which --no-http leaves out/],
-    [['--allow-faults'], /which --no-http leaves out/],
-    [['--memory', '--data', dir], /--memory and --data exclude each other/],
+    [['--http-port', '0'], /which --no-http disables/],
+    [['--allow-faults'], /which --no-http disables/],
+    [['--memory', '--data', dir], /--memory and --data cannot be combined/],
     [['--memory', '--host', '0.0.0.0'], /reached from other machines: give a password/],
     [['--memory', '--password-file', at('empty')], /first line of the password file .* is empty/],
     [['--memory', '--port', '65536'], /--port must be a whole number from 0 to 65535/],
-    [['--config', at('config')], /has the option 'prot', which there is not/],
+    [['--config', at('config')], /has an unknown option 'prot'/],
     [['--config', at('list')], /not a JSON object/],
     [['--config', at('bad')], /--port must be a whole number/],
   ];

@@ -30,9 +30,9 @@ test('serve --health-port: alive all the time, ready while it has a majority', a
   let status = '';
   await until(async () => {
     status = (await admin('status')).stdout;
-    return /^b .* serves +[\d.]+ ms +-?[\d.]+ ms +c\d@b/m.test(status);
+    return /^b .* up +[\d.]+ ms +-?[\d.]+ ms +c\d@b/m.test(status);
   });
-  t.match(status, /^c .* away .*\nc cannot be reached: /m);
+  t.match(status, /^c .* unreachable .*\nc cannot be reached: /m);
   t.match(status, /^b +control +up .*\n +log +up +[1-9].*\n +bulk +up .*\nc +control +down/m);
 
   await fleet.get('b').end('SIGKILL');

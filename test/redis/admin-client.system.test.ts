@@ -77,6 +77,6 @@ test('admin status: a group whose leader this server does not reach is named', a
   });
   const { stdout } = await conclave(['admin', '--port', `${await listening(t, server)}`, 'status']);
   t.same(stdout.match(/^no leader.*/gm), [
-    'no leader of group 2 is in reach of this server: 1 of 2 replicas answer',
+    'no leader of group 2 is reachable from this server: 1 of 2 replicas are up',
   ]);
 });

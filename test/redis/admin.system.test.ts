@@ -93,7 +93,7 @@ test('admin: the command line asks the same', async (t) => {
     conclave(['admin', ...port, 'mvoe', '1', '2']),
     conclave(['admin', '--port', '1', 'status']),
   ]);
-  t.match(status, { code: 0, stdout: /^group +replica +state .*\n +2 +g2n2 +leads/ });
+  t.match(status, { code: 0, stdout: /^group +replica +state .*\n +2 +g2n2 +leader/ });
   t.match(refused, { code: 1 });
   t.match(JSON.parse(refused.stdout), { error: { code: 'UNKNOWN_GROUP' } });
   t.match(wrong, { code: 2, stderr: /unknown verb 'mvoe'/ });

@@ -1,12 +1,12 @@
-/** `conclave admin`: changes a running server. */
+/** `conclave admin`: inspects or changes a running store. */
 import { ADMIN_VERBS } from '../../redis/admin-request.js';
 import { defineCommand, type Invocation } from '../command.js';
 import { integer, text, type ValuesOf } from '../options.js';
 
 const options = {
-  host: text('--host <host>', { text: 'where the server is', initial: '127.0.0.1' }),
+  host: text('--host <host>', { text: "the server's host name or address", initial: '127.0.0.1' }),
   port: integer('--port <port>', {
-    text: 'its Redis port, 1 to 65535; any of them, with --cluster',
+    text: "the server's Redis port, 1 to 65535; with --cluster, any of its ports",
     min: 1,
     max: 65_535,
     initial: 6380,
@@ -26,22 +26,24 @@ const verbs = ADMIN_VERBS.map(({ verb, operands, text }) => {
 
 export const admin = defineCommand({
   name: 'admin',
-  summary: 'change a running server: its groups, their replicas, and which shards they have',
+  summary: 'inspect or change the groups, replicas, shards and servers of a running store',
   usage: '[options] <verb> [words…]',
   operands: [
-    { name: 'verb', text: 'what to do, see below', isRequired: true, isVariadic: false },
-    { name: 'words', text: 'of the verb', isRequired: false, isVariadic: true },
+    { name: 'verb', text: 'the command to run; see below', isRequired: true, isVariadic: false },
+    { name: 'words', text: "the verb's arguments", isRequired: false, isVariadic: true },
   ],
   options,
   notes: [
     `Verbs:\n${verbs.join('\n')}`,
-    'It ends when the change is complete, with exit code 0. The server serves meanwhile; only a ' +
-      'shard that moves waits for a moment. Clients of Redis do the same with CONCLAVE.ADMIN.',
+    'The command exits with 0 when the change is complete. The store keeps serving, but a moving ' +
+      'shard pauses briefly. Redis clients can send the same verbs with CONCLAVE.ADMIN.',
+    'Ctrl-C does not cancel a change that has started. It is safe to repeat a change at any ' +
+      'server, except add-replica without COUNT, which may add a second replica.',
   ],
   examples: [
-    { line: 'admin status', does: 'who leads, and who has which shard' },
-    { line: 'admin join 3', does: 'another group, with its share of the shards' },
-    { line: 'admin move 4,5 1', does: 'shards 4 and 5 to group 1' },
+    { line: 'admin status', does: 'show leaders and shard assignments' },
+    { line: 'admin join 3', does: 'add group 3 and rebalance the shards' },
+    { line: 'admin move 4,5 1', does: 'move shards 4 and 5 to group 1' },
   ],
   run: async (invocation) => {
     const { runAdmin } = await import('../admin-run.js');

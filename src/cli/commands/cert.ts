@@ -1,15 +1,18 @@
-/** `conclave cert`: certificates by which servers know each other. */
+/** `conclave cert`: creates the TLS certificates that servers use to authenticate each other. */
 import { defineCommand, type Invocation } from '../command.js';
 import { integer, text, type ValuesOf } from '../options.js';
 
 const options = {
-  dir: text('--dir <folder>', { text: 'where the authority is', initial: 'certs' }),
+  dir: text('--dir <folder>', {
+    text: 'the folder of the certificate authority (CA)',
+    initial: 'certs',
+  }),
   days: integer('--days <n>', {
-    text: 'how long the certificate is good for, 1 to 36500 days',
+    text: 'validity period in days, 1 to 36500',
     min: 1,
     max: 36_500,
     initial: undefined,
-    shown: 'an authority 3650, a server 365',
+    shown: '3650 for a CA, 365 for a server',
   }),
 };
 
@@ -17,32 +20,32 @@ export type CertInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const cert = defineCommand({
   name: 'cert',
-  summary: 'make the certificates by which servers know each other',
+  summary: 'create the TLS certificates that servers use to authenticate each other',
   usage: '[options] ca | server <host…>',
   operands: [
     {
       name: 'what',
-      text: 'ca: an authority; server: for a server',
+      text: 'ca: create a certificate authority; server: create a server certificate',
       isRequired: true,
       isVariadic: false,
     },
     {
       name: 'hosts',
-      text: 'names and addresses by which the others reach that server',
+      text: 'the host names and IP addresses at which other servers reach this server',
       isRequired: false,
       isVariadic: true,
     },
   ],
   options,
   notes: [
-    'The authority is made once, for all servers. Whoever has its key, ca.key, can let servers ' +
-      'in: keep it to yourself, and copy to each machine only the folder that was made for it.',
-    'A certificate that is made again takes the place of the old one; a server that runs uses ' +
-      'the new files for its next connection.',
+    'Create one CA for the whole cluster. Keep ca.key secret, because anyone who has it can add ' +
+      "servers. Copy only a server's own folder to its machine.",
+    'To renew a server certificate, run the same command again and copy the folder. A running ' +
+      'server uses the new files for new connections.',
   ],
   examples: [
-    { line: 'cert ca', does: 'certs/ca.crt and certs/ca.key' },
-    { line: 'cert server a.example 10.0.0.7', does: 'certs/a.example, the folder for that server' },
+    { line: 'cert ca', does: 'create certs/ca.crt and certs/ca.key' },
+    { line: 'cert server a.example 10.0.0.7', does: 'create the folder certs/a.example' },
   ],
   run: async (invocation) => {
     const { runCert } = await import('../cert-run.js');

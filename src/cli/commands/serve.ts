@@ -1,30 +1,30 @@
-/** `conclave serve`: the replicated store behind a Redis port. */
+/** `conclave serve`: runs the replicated store as a Redis-compatible server. */
 import { defineCommand } from '../command.js';
 import { serveOptions as options } from '../serve-options.js';
 
 export const serve = defineCommand({
   name: 'serve',
-  summary: 'serve the sharded, replicated store to clients of Redis',
+  summary: 'run the sharded, replicated store as a Redis-compatible server',
   usage: '[options]',
   operands: [],
   options,
   notes: [
-    'When the store accepts writes it prints one line, ready resp=HOST:PORT http=ADDRESS. SIGINT ' +
-      'and SIGTERM stop it cleanly, with exit code 0. A data directory keeps what it was made ' +
-      'with; after a crash it opens at once.',
-    'The http address is a page of this machine that shows the running system. Whoever has the ' +
-      'address with its token sees all, and with --allow-faults may break it: keep it to yourself.',
-    'An option on the command line has precedence over the file of --config.',
+    'When the store accepts writes, the server prints: ready resp=HOST:PORT http=ADDRESS. SIGINT ' +
+      'and SIGTERM stop it cleanly, with exit code 0. An existing data directory keeps its ' +
+      'groups, replicas and shards. After a crash, just start the server again.',
+    'The http address opens the live visualizer on this machine. Keep it secret: its token gives ' +
+      'access to all data and, with --allow-faults, to fault injection.',
+    'Options on the command line override those in the --config file.',
   ],
   examples: [
     {
       line: 'serve',
-      does: 'groups of three replicas in ./conclave-data, for redis-cli -p 6380',
+      does: 'three replicas in ./conclave-data; connect with redis-cli -p 6380',
     },
-    { line: 'serve --allow-faults', does: 'the same; kill a leader from the page that it names' },
-    { line: 'serve --memory --port 0', does: 'for a test: any port, nothing kept' },
-    { line: 'serve --cluster --port 7000', does: 'for clients of Redis Cluster: 7000 and 7001' },
-    { line: 'serve --host 0.0.0.0 --password-file secret.txt', does: 'for other machines' },
+    { line: 'serve --allow-faults', does: 'allow fault injection from the visualizer' },
+    { line: 'serve --memory --port 0', does: 'for tests: any free port, no files' },
+    { line: 'serve --cluster --port 7000', does: 'Redis Cluster mode, on ports 7000 and 7001' },
+    { line: 'serve --host 0.0.0.0 --password-file secret.txt', does: 'accept remote clients' },
   ],
   run: async (invocation) => {
     const { runServer } = await import('../serve-run.js');
