@@ -8,7 +8,7 @@ const PORT_MAX = 65_535;
 const http: OptionSpec<boolean> = {
   flags: ['--no-http'],
   text: 'disable the live visualizer',
-  shown: 'enabled',
+  shown: 'the visualizer is on',
   initial: true,
 };
 

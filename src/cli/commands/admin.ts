@@ -20,8 +20,13 @@ const options = {
 
 export type AdminInvocation = Invocation<ValuesOf<typeof options>>;
 
+const VERB_COLUMNS = 28;
+/** Matches one line of a verb's description, so that the help fits in 80 columns. */
+const DESCRIPTION_LINE = /\S.{0,51}(?= |$)/g;
+
 const verbs = ADMIN_VERBS.map(({ verb, operands, text }) => {
-  return `  ${`${verb} ${operands}`.padEnd(26)}${text}`;
+  const description = text.match(DESCRIPTION_LINE)?.join(`\n${' '.repeat(VERB_COLUMNS)}`);
+  return `${`  ${verb} ${operands}`.padEnd(VERB_COLUMNS)}${description}`;
 });
 
 export const admin = defineCommand({
