@@ -175,9 +175,15 @@ export class Keyspace {
     return item;
   }
 
-  /** Allocates an uninitialized value, which the caller fills with `overwrite`. */
+  /**
+   * Allocates a value of zeros, which the caller fills with `overwrite`. The unwritten bytes are
+   * replicated state too, so they must not depend on what this replica kept in that memory before.
+   */
   reserve(key: Uint8Array, length: number, expiresMs: number): void {
-    this.#write(this.#table.get(key), key, { expiresMs, length }, 0);
+    const before = this.#table.get(key);
+    const item = this.#write(before, key, { expiresMs, length }, 0);
+    // A new large record has fresh memory. Filling it would fault in all its pages in one step.
+    if (before !== undefined || !item.isLarge) item.value.fill(0);
   }
 
   /** Writes bytes at `offset`. If that is past the end of the value, the gap is zero-filled. */

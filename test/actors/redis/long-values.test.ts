@@ -4,7 +4,12 @@ import { LIMITS } from '../../../actors/redis/errors.js';
 import { encodePipeline, PipelineMachine, repliesIn } from '../../../actors/redis/pipeline.js';
 import { RedisMachine } from '../../../actors/redis/redis-machine.js';
 import { decodeReply } from '../../../actors/redis/reply.js';
-import { encodePart, encodeTransaction, encodeUploaded } from '../../../actors/redis/request.js';
+import {
+  encodeCommand,
+  encodePart,
+  encodeTransaction,
+  encodeUploaded,
+} from '../../../actors/redis/request.js';
 
 const CONTEXT = { index: 1, timeMicros: 1 };
 const PART_BYTES = 256 * 1024;
@@ -16,6 +21,10 @@ function partsOf(whole: Uint8Array): Uint8Array[] {
     const bytes = whole.subarray(offset, offset + PART_BYTES);
     return encodePart({ id: ID, length: whole.length, offset, bytes });
   });
+}
+
+function snapshotOf(machine: RedisMachine): Buffer {
+  return Buffer.concat(Array.from(machine.snapshot(), (chunk) => Buffer.from(chunk)));
 }
 
 test('long values: any length of value and key comes in parts, and through a snapshot', (t) => {
@@ -34,10 +43,57 @@ test('long values: any length of value and key comes in parts, and through a sna
     const result = new PipelineMachine(machine).apply(encodePipeline(requests), CONTEXT);
     t.same(decodeReply(repliesIn(result).at(-1) as Uint8Array), isTransaction ? ['OK'] : 'OK');
     const copy = new RedisMachine();
-    copy.restore(Buffer.concat(Array.from(machine.snapshot(), (chunk) => Buffer.from(chunk))));
+    copy.restore(snapshotOf(machine));
     t.equal(copy.databases.size, 1, 'the parts are gone');
     t.ok(value.equals(copy.keyspace.get(key)?.value ?? ID));
   });
   fc.assert(property, { numRuns: 12 });
+  t.end();
+});
+
+/** The first `share` of an upload, as one part. */
+function upload(id: number, length: number, share: number): Uint8Array {
+  const bytes = Buffer.alloc(Math.ceil(share * length), 'uploaded');
+  return encodePart({ id: Uint8Array.of(id), length, offset: 0, bytes });
+}
+
+function setFromUpload(id: number): Uint8Array {
+  const argv = [Buffer.from('SET'), Buffer.from('a'), new Uint8Array()];
+  return encodePipeline([{ argv, random: 0, parted: [[2, Uint8Array.of(id)]] }]);
+}
+
+test('replicas agree on every byte, whatever their memory held before', (t) => {
+  const id = fc.constantFrom(1, 2);
+  // Records above 16 KiB have their own memory; smaller ones share and reuse it.
+  const length = fc.constantFrom(40, 3000, 16_000, 20_000);
+  const commands = fc.tuple(fc.constantFrom('a', 'b'), length).chain(([key, size]) => {
+    const value = 'v'.repeat(size);
+    const lines = [`SET ${key} ${value}`, `APPEND ${key} ${value}`, `SETRANGE ${key} ${size} v`];
+    return fc.constantFrom(...lines, `SETBIT ${key} ${8 * size} 1`, `DEL ${key}`, `GET ${key}`);
+  });
+  const entry = fc.oneof(
+    commands.map((line) =>
+      encodePipeline([encodeCommand(line.split(' ').map((word) => Buffer.from(word)))]),
+    ),
+    fc.tuple(id, length, fc.constantFrom(0.1, 1)).map((it) => encodePipeline([upload(...it)])),
+    id.map(setFromUpload),
+  );
+  const property = fc.property(fc.array(entry, { minLength: 10, maxLength: 20 }), (entries) => {
+    const [running, restored] = [new RedisMachine(), new RedisMachine()];
+    return entries.every((bytes) => {
+      // This replica restarts before each entry, and applies it with a snapshot in progress.
+      restored.restore(snapshotOf(restored));
+      const inProgress = restored.snapshot()[Symbol.iterator]();
+      const [a, b] = [running, restored].map((machine) => {
+        return Buffer.concat([
+          new PipelineMachine(machine).apply(bytes, CONTEXT),
+          snapshotOf(machine),
+        ]);
+      });
+      inProgress.return?.();
+      return a?.equals(b as Buffer);
+    });
+  });
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 60, seed: 1 }));
   t.end();
 });
