@@ -267,7 +267,7 @@ export class KvMachine implements StateMachine {
     const length = value.byteLength;
     const version = (item?.version ?? 0) + 1;
     // Reuse the buffer: allocating costs about 25 times as much as copying a few hundred bytes.
-    if (item !== undefined && this.#isRoomy(item, length) && this.#items.isOpen(key)) {
+    if (item !== undefined && this.#canReuseBuffer(item, length) && this.#items.isOpen(key)) {
       item.buffer.set(value);
       return this.#set(key, { buffer: item.buffer, length, version });
     }
@@ -275,7 +275,7 @@ export class KvMachine implements StateMachine {
     return this.#set(key, { buffer: value.slice(), length, version });
   }
 
-  #isRoomy({ buffer }: Item, length: number): boolean {
+  #canReuseBuffer({ buffer }: Item, length: number): boolean {
     return length <= buffer.byteLength && buffer.byteLength <= 2 * length;
   }
 

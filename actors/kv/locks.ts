@@ -87,7 +87,7 @@ export class Locks {
   leave(name: string, ticket: string, timeMicros: number): void {
     const wasFirst = this.#first(name)?.ticket === ticket;
     this.#queues.get(name)?.delete(ticket);
-    if (wasFirst) this.#callNext(name, timeMicros);
+    if (wasFirst) this.#notifyNext(name, timeMicros);
   }
 
   /** Returns false if the token does not hold the lock. */
@@ -101,7 +101,7 @@ export class Locks {
   release(name: string, token: number, timeMicros: number): boolean {
     if (this.holder(name, timeMicros)?.token !== token) return false;
     this.#held.delete(name);
-    this.#callNext(name, timeMicros);
+    this.#notifyNext(name, timeMicros);
     return true;
   }
 
@@ -124,10 +124,10 @@ export class Locks {
     for (const [name, { untilMicros }] of this.#held) {
       if (untilMicros > timeMicros) continue;
       this.#held.delete(name);
-      this.#callNext(name, timeMicros);
+      this.#notifyNext(name, timeMicros);
     }
     for (const name of this.#queues.keys()) {
-      if ((this.#first(name) as Waiter).untilMicros <= timeMicros) this.#callNext(name, timeMicros);
+      if ((this.#first(name) as Waiter).untilMicros <= timeMicros) this.#notifyNext(name, timeMicros);
     }
   }
 
@@ -172,7 +172,7 @@ export class Locks {
   }
 
   /** Drops expired waiters from the front of the queue, and notifies the first one that is left. */
-  #callNext(name: string, timeMicros: number): void {
+  #notifyNext(name: string, timeMicros: number): void {
     this.#due = null;
     const queue = this.#queues.get(name);
     if (queue === undefined) return;

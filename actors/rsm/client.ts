@@ -31,7 +31,7 @@ import {
 } from './requests.js';
 import {
   answerIn,
-  asHeardFrom,
+  qualifiedBySender,
   type BatchAnswer,
   COMMAND_BYTES_MAX,
   type CommandResult,
@@ -71,7 +71,7 @@ export class RsmClient {
   readonly #attempts = new NumberTable<Attempt>();
   #session: ClientSession | undefined;
   /** The number of queued requests that were cancelled since the queue was last pruned. */
-  #givenUpCount = 0;
+  #cancelledCount = 0;
   #batchCount = 0;
   #attemptCount = 0;
   #isClosed = false;
@@ -117,7 +117,7 @@ export class RsmClient {
     const { batch } = request;
     const wasSent = batch !== undefined;
     request.end({ ok: false, error: 'timeout', isUnknown: wasSent });
-    if (!wasSent) this.#sift(request.kind);
+    if (!wasSent) this.#pruneCancelled(request.kind);
     // The session window now has space for queued commands.
     if (wasSent && this.#waiting.once.length > 0) this.#wantFlush();
     if (batch === undefined || this.#batches.get(batch)?.requests.some((it) => !it.isOver)) return;
@@ -157,7 +157,7 @@ export class RsmClient {
       this.#dispatch({ type: 'answered', batch, from });
     } else {
       const { status } = answer;
-      const leader = asHeardFrom(from, answer.leader);
+      const leader = qualifiedBySender(from, answer.leader);
       // If the network duplicated the message, another copy may have been accepted.
       const wasTaken = status === 'lost' || status === 'shutDown';
       if (wasTaken || of.kind === 'plain') markUnknown(sent);
@@ -200,9 +200,9 @@ export class RsmClient {
   // ---- batches
 
   /** Prunes cancelled requests, so that the queue stays bounded while no session can be opened. */
-  #sift(kind: RequestKind): void {
-    if (2 * ++this.#givenUpCount < this.#waiting[kind].length) return;
-    this.#givenUpCount = 0;
+  #pruneCancelled(kind: RequestKind): void {
+    if (2 * ++this.#cancelledCount < this.#waiting[kind].length) return;
+    this.#cancelledCount = 0;
     this.#waiting[kind] = [...openAmong(this.#waiting[kind])];
   }
 

@@ -34,11 +34,11 @@ export const DEFAULT_PACE: Pace = {
 
 /**
  * When all replicas on a machine start together, clients wait only for the leaders. The other
- * replicas yield the CPU by pausing for `REST_MICROS` after each slice of their initial replay.
- * They stop pausing after `RESTS_FOR_MICROS`.
+ * replicas yield the CPU by pausing for `PAUSE_MICROS` after each slice of their initial replay.
+ * They stop pausing after `PAUSES_FOR_MICROS`.
  */
-const REST_MICROS = 30_000;
-const RESTS_FOR_MICROS = 20_000_000;
+const PAUSE_MICROS = 30_000;
+const PAUSES_FOR_MICROS = 20_000_000;
 const SLICE_TIMER = 'slice';
 
 const isSlice = (input: Input): boolean => {
@@ -53,12 +53,12 @@ export class PacedRsm extends Rsm {
   /** The slice that the next turn runs first. */
   #slice: (() => void) | undefined;
   /** The next slice is started by a timer instead of immediately. */
-  #isResting = false;
+  #isPausing = false;
   #isPatient: boolean;
   readonly #isAnswerFirst: boolean;
   readonly #log: RsmHost['log'];
   /** The time and log index at which pausing ends. Set in the first turn. */
-  #patience: { readonly until: Micros; readonly upTo: number } | undefined;
+  #pauseLimit: { readonly until: Micros; readonly upTo: number } | undefined;
   readonly #wake: () => void;
   /** Reads that wait until the state has caught up. */
   #confirmed: unknown[] = [];
@@ -99,7 +99,7 @@ export class PacedRsm extends Rsm {
       groupEntries: 1,
       later: (work) => {
         this.#slice = work;
-        if (!this.#isResting) this.#wake();
+        if (!this.#isPausing) this.#wake();
       },
       afterSlice: () => {},
     });
@@ -115,7 +115,7 @@ export class PacedRsm extends Rsm {
     ports: Pick<ActorPorts, 'logger' | 'timers'>,
     events: RaftEvent[],
   ): readonly Input[] {
-    this.#patience ??= { until: turn.now + RESTS_FOR_MICROS, upTo: this.#log.lastIndex };
+    this.#pauseLimit ??= { until: turn.now + PAUSES_FOR_MICROS, upTo: this.#log.lastIndex };
     let inputs = given;
     if (given.some(isSlice)) {
       inputs = given.filter(isNoSlice);
@@ -146,8 +146,8 @@ export class PacedRsm extends Rsm {
 
   override elected(term: number): void {
     this.#isPatient = false;
-    if (this.#isResting) this.#wake();
-    this.#isResting = false;
+    if (this.#isPausing) this.#wake();
+    this.#isPausing = false;
     super.elected(term);
   }
 
@@ -169,14 +169,14 @@ export class PacedRsm extends Rsm {
 
   #runSlice(work: () => void, { now }: Turn, timers: TimersPort): void {
     this.#slice = undefined;
-    const { until = 0, upTo = 0 } = this.#patience ?? {};
-    this.#isResting = this.#isPatient && now < until && this.replicated.lastApplied < upTo;
+    const { until = 0, upTo = 0 } = this.#pauseLimit ?? {};
+    this.#isPausing = this.#isPatient && now < until && this.replicated.lastApplied < upTo;
     work();
     if (!this.isCurrent) {
-      if (this.#isResting) timers.set(SLICE_TIMER, REST_MICROS);
+      if (this.#isPausing) timers.set(SLICE_TIMER, PAUSE_MICROS);
       return;
     }
-    this.#isResting = false;
+    this.#isPausing = false;
     const confirmed = this.#confirmed;
     this.#confirmed = [];
     if (confirmed.length > 0) super.readsConfirmed(confirmed);

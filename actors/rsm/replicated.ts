@@ -145,7 +145,7 @@ export class Replicated implements LogTime {
 
   /** Restores a snapshot in pieces. The state is inconsistent until `end` is called. */
   beginRestore(index: number): RestoreSink {
-    const state = this.machine.beginRestore?.() ?? wholly(this.machine);
+    const state = this.machine.beginRestore?.() ?? bufferedRestore(this.machine);
     const head = new UnitReader();
     let isHeadRead = false;
     const take = (bytes: Uint8Array): void => {
@@ -181,7 +181,7 @@ export class Replicated implements LogTime {
 }
 
 /** Buffers the pieces for a state machine that cannot restore incrementally. */
-function wholly(machine: StateMachine): RestoreSink {
+function bufferedRestore(machine: StateMachine): RestoreSink {
   const pieces: Uint8Array[] = [];
   return {
     take: (bytes) => pieces.push(bytes),

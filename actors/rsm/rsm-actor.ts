@@ -31,12 +31,12 @@ export function rsmPorts(
 ): Pick<RsmPorts, 'log' | 'snapshots' | 'service'> {
   const log = new LogCache();
   const replicated = new Replicated(machine, new Sessions(options.sessionTtlMicros));
-  const service = new Rsm(replicated, options, { log, complete, snapshot: wholly(complete) });
+  const service = new Rsm(replicated, options, { log, complete, snapshot: inMemorySnapshots(complete) });
   return { log, snapshots: new SnapshotStore(), service };
 }
 
 /** Takes snapshots synchronously and in memory, for a host without files. */
-export function wholly(
+export function inMemorySnapshots(
   complete: (port: string, event: unknown) => void,
 ): (index: number, take: () => Uint8Array | Iterable<Uint8Array>) => boolean {
   return (index, take) => {

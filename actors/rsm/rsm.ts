@@ -52,7 +52,7 @@ export const DEFAULT_RSM_OPTIONS: RsmOptions = {
 export const DUE_TIMER = 'due';
 const DUE_CHECK_MICROS = 100_000;
 /** While an expiry is scheduled, the leader writes the time to the log at least this often. */
-const SILENT_MICROS = 60_000_000;
+const TIME_ENTRY_INTERVAL_MICROS = 60_000_000;
 
 /** A new leader holds this many bytes of proposals until it can stamp them, then answers `busy`. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
@@ -76,18 +76,18 @@ export interface RsmHost {
 }
 
 /** A turn's inputs, sorted into proposals, reads and inputs for the Raft node. */
-interface Taken {
+interface SortedInputs {
   readonly rest: Input[];
   readonly proposals: Proposal[];
   readonly reads: ReadWaiter[];
 }
 
 /** Placeholder callers for the service's own entries: time entries and leader work. */
-const NOBODY: Caller = { client: '', correlation: 0 };
-const WORK: Caller = { client: '', correlation: 1 };
+const TIME_CALLER: Caller = { client: '', correlation: 0 };
+const WORK_CALLER: Caller = { client: '', correlation: 1 };
 
-const isSomebody = ({ client }: Caller): boolean => client !== '';
-const saysTime = (it: Caller): boolean => !isSomebody(it) && it.correlation === NOBODY.correlation;
+const isClient = ({ client }: Caller): boolean => client !== '';
+const isTimeEntry = (it: Caller): boolean => !isClient(it) && it.correlation === TIME_CALLER.correlation;
 
 export class Rsm implements RaftService {
   readonly replicated: Replicated;
@@ -157,19 +157,19 @@ export class Rsm implements RaftService {
     events: RaftEvent[],
   ): readonly Input[] {
     this.beginTurn(turn.now);
-    const taken: Taken = { rest: [], proposals: [], reads: [] };
+    const taken: SortedInputs = { rest: [], proposals: [], reads: [] };
     const { work } = this.#host;
     for (const input of inputs) {
       if (work?.take(input, turn.now) === true) continue;
       if (input.type === 'message') this.#takeMessage(input.envelope, input, logger, taken);
-      else if (input.type === 'timer' && input.timer === DUE_TIMER) this.#lookForDue(timers, taken);
+      else if (input.type === 'timer' && input.timer === DUE_TIMER) this.#checkExpiries(timers, taken);
       else if (input.type === 'completed' && input.port === 'rsm') this.#proposeTime(taken);
       else if (input.type === 'completed' && input.port === 'work') this.#isWorkWoken = false;
       else if (input.type !== 'completed' || input.port !== 'clock') taken.rest.push(input);
     }
     if (work !== undefined && this.#leads && this.isCurrent) {
       const entries = work.drive(turn.now, timers);
-      taken.proposals.push(...entries.map((entry) => ({ ...WORK, entry })));
+      taken.proposals.push(...entries.map((entry) => ({ ...WORK_CALLER, entry })));
     }
     const proposals = this.#leads ? this.#stampable(taken.proposals, logger) : taken.proposals;
     if (proposals.length > 0) events.push(...proposeEvents(proposals, this.#time.now(), turn.now));
@@ -184,8 +184,8 @@ export class Rsm implements RaftService {
   admitted({ first, term, waiters }: Extract<RaftEffect, { type: 'admit' }>): void {
     for (const [offset, waiter] of (waiters as readonly Caller[]).entries()) {
       const index = first + offset;
-      if (saysTime(waiter)) this.#time.admitted(index);
-      else if (isSomebody(waiter)) {
+      if (isTimeEntry(waiter)) this.#time.admitted(index);
+      else if (isClient(waiter)) {
         const before = this.#waiters.add(index, term, waiter);
         if (before !== undefined) this.#refuse([before], 'lost');
       }
@@ -200,7 +200,7 @@ export class Rsm implements RaftService {
     const reads = isRead ? this.#reads.drop(waiters as readonly ReadWaiter[]) : undefined;
     const callers = reads ?? (waiters as readonly Caller[]);
     this.#refuse(callers, status, leader);
-    if (callers.some(saysTime)) {
+    if (callers.some(isTimeEntry)) {
       this.#time.dropped();
       this.#refuse(this.#reads.takeOverdue(), status, leader);
     }
@@ -310,7 +310,7 @@ export class Rsm implements RaftService {
     return machine.dueMicros?.(offsetMicros);
   }
 
-  #takeMessage(envelope: Envelope, input: Input, logger: LoggerPort, taken: Taken): void {
+  #takeMessage(envelope: Envelope, input: Input, logger: LoggerPort, taken: SortedInputs): void {
     const { kind, from, correlation, payload } = envelope;
     const isRaw = kind === 'raftPropose' || kind === 'raftRead';
     if (kind !== 'rsmSubmit' && kind !== 'rsmRead' && !isRaw) {
@@ -337,15 +337,15 @@ export class Rsm implements RaftService {
   #armDueTimer(timers: TimersPort): void {
     const due = this.#dueMicros();
     if (due === undefined) return;
-    const leftMicros = Math.min(Math.ceil(due - this.#time.now()), SILENT_MICROS);
+    const leftMicros = Math.min(Math.ceil(due - this.#time.now()), TIME_ENTRY_INTERVAL_MICROS);
     timers.set(DUE_TIMER, Math.max(DUE_CHECK_MICROS, leftMicros));
   }
 
-  #lookForDue(timers: TimersPort, taken: Taken): void {
+  #checkExpiries(timers: TimersPort, taken: SortedInputs): void {
     if (!this.#leads || !this.isCurrent) return;
     const due = this.#dueMicros();
     if (due === undefined) return;
-    const isWanted = due <= this.#time.now() || this.#time.silentMicros >= SILENT_MICROS;
+    const isWanted = due <= this.#time.now() || this.#time.silentMicros >= TIME_ENTRY_INTERVAL_MICROS;
     if (isWanted && !this.#time.isPending) this.#proposeTime(taken);
     this.#armDueTimer(timers);
   }
@@ -356,10 +356,10 @@ export class Rsm implements RaftService {
     this.#host.complete('rsm', 'timeWanted');
   }
 
-  #proposeTime({ proposals }: Taken): void {
+  #proposeTime({ proposals }: SortedInputs): void {
     if (!this.#leads) return;
     this.#time.proposed();
-    proposals.push({ ...NOBODY, entry: encodeTime() });
+    proposals.push({ ...TIME_CALLER, entry: encodeTime() });
   }
 
   /** Returns the proposals for this turn. They are held until the leader knows the log time. */
@@ -370,20 +370,20 @@ export class Rsm implements RaftService {
       return [];
     }
     const proposals = this.#held.length === 0 ? fresh : [...this.#takeHeld(), ...fresh];
-    if (proposals.length === 0 && !this.#isClockNews()) return proposals;
+    if (proposals.length === 0 && !this.#mustRecordClock()) return proposals;
     const entry = time.prepare(logger);
-    if (entry !== undefined) proposals.unshift({ ...NOBODY, entry });
+    if (entry !== undefined) proposals.unshift({ ...TIME_CALLER, entry });
     return proposals;
   }
 
   /** Whether an idle leader must record a change of the wall clock. */
-  #isClockNews(): boolean {
+  #mustRecordClock(): boolean {
     if (this.#time.wasSet) return true;
     return this.#time.hasStaleLag && this.isCurrent && this.#dueMicros() !== undefined;
   }
 
   #hold(proposal: Proposal): void {
-    if (isSomebody(proposal) && this.#heldBytes >= HELD_BYTES_MAX) {
+    if (isClient(proposal) && this.#heldBytes >= HELD_BYTES_MAX) {
       this.#refuse([proposal], 'busy');
       return;
     }
@@ -413,7 +413,7 @@ export class Rsm implements RaftService {
   ): void {
     if (callers.length === 0) return;
     const payload = encodeRefused(status, leader);
-    for (const caller of callers) if (isSomebody(caller)) this.#answer(caller, payload);
+    for (const caller of callers) if (isClient(caller)) this.#answer(caller, payload);
   }
 
   readonly #answer = ({ client: to, correlation }: Caller, payload: Outgoing['payload']): void => {

@@ -247,7 +247,7 @@ export function answerIn(bytes: Uint8Array): BatchAnswer | undefined {
  * Qualifies a name in a reply with the sender's server. A name without `@server` is local to the
  * sender, which may be on a different server than the receiver.
  */
-export function asHeardFrom(from: Address, name: Address | null): Address | null {
+export function qualifiedBySender(from: Address, name: Address | null): Address | null {
   const at = from.lastIndexOf('@');
   return at < 1 || name === null || name.includes('@') ? name : name + from.slice(at);
 }

@@ -5,7 +5,7 @@
 import { firstCorrelation } from '../../machines/correlation.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
 import { RsmClient } from '../rsm/client.js';
-import { Patience } from '../rsm/patience.js';
+import { AdaptiveTimeout } from '../rsm/adaptive-timeout.js';
 
 export type Peer = RsmClient;
 
@@ -36,7 +36,7 @@ export class Peers {
   readonly #clients = new Map<string, Known>();
   readonly #sent = new Map<number, Sent>();
   readonly #pauses = new Map<string, Micros>();
-  readonly #patience = new Patience(REQUEST_MICROS);
+  readonly #patience = new AdaptiveTimeout(REQUEST_MICROS);
   readonly #waiting = new Set<RsmClient>();
   #count = 0;
 

@@ -29,7 +29,7 @@ import {
 } from '../rsm/requests.js';
 import {
   answerIn,
-  asHeardFrom,
+  qualifiedBySender,
   COMMAND_BYTES_MAX,
   type CommandResult,
   decodeSession,
@@ -212,7 +212,7 @@ export class ShardedClient {
   #answered(message: GroupMessage, from: Address, payload: Uint8Array): void {
     const answer = answerIn(payload);
     if (answer?.status !== 'done') {
-      const leader = asHeardFrom(from, answer?.leader ?? null);
+      const leader = qualifiedBySender(from, answer?.leader ?? null);
       this.#missed(message, { asked: message.to, isRefusal: answer !== undefined, leader });
       return;
     }

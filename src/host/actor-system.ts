@@ -79,7 +79,7 @@ export class ActorSystem {
   readonly #observation: Observation;
   readonly #cells = new Map<Address, Cell>();
   readonly #cellOwner: CellOwner = {
-    live: (cell) => this.#live(cell),
+    start: (cell) => this.#startIncarnation(cell),
     leave: (cell) => this.#leave(cell),
     ended: (cell, death, restartInMs) => this.#ended(cell, death, restartInMs),
     forget: (cell) => this.#forget(cell),
@@ -380,11 +380,11 @@ export class ActorSystem {
   }
 
   /** Starts a cell's next incarnation. On failure, releases the names that it newly claimed. */
-  #live(cell: Cell): ActorThread {
+  #startIncarnation(cell: Cell): ActorThread {
     this.#assertOpen();
     const ids = this.#directory.claimAll(cell.specs.map(({ name }) => name));
     try {
-      return this.#liveAs(cell, ids);
+      return this.#startThread(cell, ids);
     } catch (error) {
       for (const [at, { name }] of cell.specs.entries()) {
         if (this.#cells.get(name) !== cell) this.#directory.release(ids[at] as number);
@@ -393,7 +393,7 @@ export class ActorSystem {
     }
   }
 
-  #liveAs(cell: Cell, ids: readonly number[]): ActorThread {
+  #startThread(cell: Cell, ids: readonly number[]): ActorThread {
     const thread = this.#threadCount++;
     const incarnation = 1 + Math.max(...ids.map((id) => this.#directory.incarnationOf(id)));
     const seats = cell.specs.map((spec, at) => {

@@ -42,7 +42,7 @@ export class ActorThreadPool {
    */
   run(boot: ThreadBoot, limits: ResourceLimits): RunningThread {
     const abort = new AbortController();
-    const ended = this.#live(boot, limits, abort.signal).finally(() => {
+    const ended = this.#startIncarnation(boot, limits, abort.signal).finally(() => {
       // A thread that was aborted during startup never received its port, so close it here. Closing
       // a port that has been transferred does nothing.
       boot.control.close();
@@ -55,7 +55,7 @@ export class ActorThreadPool {
     await Promise.all([...this.#pools].map((pool) => pool.destroy()));
   }
 
-  async #live(boot: ThreadBoot, limits: ResourceLimits, signal: AbortSignal): Promise<Error> {
+  async #startIncarnation(boot: ThreadBoot, limits: ResourceLimits, signal: AbortSignal): Promise<Error> {
     const filename = bundleOfActors(boot.seats.map(({ module }) => module)) ?? ENTRY;
     for (;;) {
       const flags = flagsOfThreads(process.execArgv, this.#refused);

@@ -51,7 +51,7 @@ export interface ActorThreadOptions {
   readonly onEvents: (batch: EventBatch) => void;
 }
 
-interface Question {
+interface ControlRequest {
   readonly answer: (message: FromThread) => void;
   readonly reject: (error: ConclaveError) => void;
 }
@@ -70,7 +70,7 @@ export class ActorThread {
   readonly #flags = new Int32Array(new SharedArrayBuffer(FLAG_WORDS * 4));
   readonly #running: RunningThread;
   /** Pending requests to the thread, which answers them in order. */
-  readonly #questions: Question[] = [];
+  readonly #requests: ControlRequest[] = [];
   #death: ThreadDeath | undefined;
   #isDead = false;
 
@@ -84,7 +84,7 @@ export class ActorThread {
     const flags = this.#flags.buffer as SharedArrayBuffer;
     const boot = { ...shared, thread, seats, control: port2, flags };
     this.#running = options.pool.run(boot, options.limits);
-    this.dead = Promise.all([this.#running.ended, closed]).then(([reason]) => this.#buried(reason));
+    this.dead = Promise.all([this.#running.ended, closed]).then(([reason]) => this.#onExit(reason));
     this.ready = new Promise((resolve, reject) => {
       this.#listen(options, resolve);
       // Wait for `dead`, so that the error includes the reason.
@@ -99,7 +99,7 @@ export class ActorThread {
    * because it could no longer be transferred if its other end died while this thread starts.
    */
   connect(peer: Peer): void {
-    this.#tell({ type: 'connect', peer }, [peer.port]);
+    this.#post({ type: 'connect', peer }, [peer.port]);
   }
 
   /** Creates a channel between this thread and `thread`, and returns the port for `thread`. */
@@ -114,7 +114,7 @@ export class ActorThread {
    */
   channel(actor: Address): MessagePort {
     const { port1, port2 } = new MessageChannel();
-    this.#tell({ type: 'channel', actor, port: port2 }, [port2]);
+    this.#post({ type: 'channel', actor, port: port2 }, [port2]);
     return port1;
   }
 
@@ -128,7 +128,7 @@ export class ActorThread {
   /** Lets the actors finish their turn and close their logs. Kills the thread after the timeout. */
   async stop(timeoutMs = STOP_TIMEOUT_MS): Promise<void> {
     this.resume();
-    this.#tell({ type: 'stop' });
+    this.#post({ type: 'stop' });
     const timer = setTimeout(() => void this.kill(), timeoutMs);
     await this.dead;
     clearTimeout(timer);
@@ -150,7 +150,7 @@ export class ActorThread {
 
   /** Makes the thread start sending trace events. */
   observe(interest: Interest): void {
-    this.#tell({ type: 'observe', interest });
+    this.#post({ type: 'observe', interest });
   }
 
   /** Stops the trace events. Resolves when the last ones have arrived or the thread has died. */
@@ -192,8 +192,8 @@ export class ActorThread {
       const answer = (message: FromThread): void => {
         if (message.type === type) resolve(message as Extract<FromThread, { type: T }>);
       };
-      this.#questions.push({ answer, reject });
-      this.#tell(question);
+      this.#requests.push({ answer, reject });
+      this.#post(question);
     });
   }
 
@@ -206,7 +206,7 @@ export class ActorThread {
         Atomics.store(this.#flags, UNTAKEN_FLAG, 0);
       } else if (message.type === 'stopped') this.#hasStopped(message.reason);
       else if (message.type === 'failed') this.#failed(message);
-      else this.#questions.shift()?.answer(message);
+      else this.#requests.shift()?.answer(message);
     });
   }
 
@@ -222,10 +222,10 @@ export class ActorThread {
     this.#running.abort();
   }
 
-  #buried(reason: Error): ThreadDeath {
+  #onExit(reason: Error): ThreadDeath {
     this.#death ??= { cause: 'failed', error: reason };
     this.#isDead = true;
-    for (const { reject } of this.#questions.splice(0)) reject(this.#deathError());
+    for (const { reject } of this.#requests.splice(0)) reject(this.#deathError());
     return this.#death;
   }
 
@@ -236,7 +236,7 @@ export class ActorThread {
     return new ConclaveError('ACTOR_FAILED', `actor ${names}: ${why}`, { cause });
   }
 
-  #tell(message: ToThread, transfer: MessagePort[] = []): void {
+  #post(message: ToThread, transfer: MessagePort[] = []): void {
     this.#control.postMessage(message, transfer);
   }
 }

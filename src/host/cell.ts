@@ -14,7 +14,7 @@ import type { ActorSpec, ThreadOptions } from './system-options.js';
 /** The operations that a cell needs from its system. */
 export interface CellOwner {
   /** Starts a thread for the cell's next incarnation. Throws on failure. */
-  live(cell: Cell): ActorThread;
+  start(cell: Cell): ActorThread;
   /** Stops routing messages to the cell's actors. */
   leave(cell: Cell): void;
   /** Reports that an incarnation has ended, with the delay before the restart, if there is one. */
@@ -34,7 +34,7 @@ export class Cell {
   /** The backoff timer of the supervisor's restart. */
   #restartTimer: NodeJS.Timeout | undefined;
   /** Counts operator commands. The supervisor does not restart a thread that received one. */
-  #order = 0;
+  #commandCount = 0;
   #hasBooted = false;
 
   constructor(owner: CellOwner, specs: readonly ActorSpec[], options: ThreadOptions) {
@@ -65,17 +65,17 @@ export class Cell {
 
   /** Stops the thread after its current turn, and frees the names. */
   async stop(): Promise<void> {
-    const order = this.hold();
+    const command = this.hold();
     await this.#thread.stop(this.options.stopTimeoutMs);
-    if (order === this.#order) this.#owner.forget(this);
+    if (command === this.#commandCount) this.#owner.forget(this);
   }
 
   /** Kills the thread and starts a new incarnation with the same storage. */
   async restart(): Promise<void> {
     const killed = this.kill();
-    const order = this.#order;
+    const command = this.#commandCount;
     await killed;
-    if (order !== this.#order) {
+    if (command !== this.#commandCount) {
       const names = this.specs.map(({ name }) => `'${name}'`).join(', ');
       throw new ConclaveError(
         'ACTOR_FAILED',
@@ -89,11 +89,11 @@ export class Cell {
   /** Cancels any restart by the supervisor. Returns the number of this operator command. */
   hold(): number {
     clearTimeout(this.#restartTimer);
-    return ++this.#order;
+    return ++this.#commandCount;
   }
 
   async #boot(): Promise<void> {
-    const thread = this.#live();
+    const thread = this.#startIncarnation();
     try {
       await thread.ready;
     } catch (error) {
@@ -102,8 +102,8 @@ export class Cell {
     }
   }
 
-  #live(): ActorThread {
-    const thread = this.#owner.live(this);
+  #startIncarnation(): ActorThread {
+    const thread = this.#owner.start(this);
     this.#thread = thread;
     thread.ready.then(
       () => {
@@ -111,29 +111,29 @@ export class Cell {
       },
       () => {},
     );
-    void this.#watch(thread, this.#order);
+    void this.#watch(thread, this.#commandCount);
     return thread;
   }
 
   /** Waits for an incarnation to end, and decides whether to restart. */
-  async #watch(thread: ActorThread, order: number): Promise<void> {
+  async #watch(thread: ActorThread, command: number): Promise<void> {
     const death = await thread.dead;
     this.#owner.leave(this);
-    const isOurs = order === this.#order;
+    const isOurs = command === this.#commandCount;
     const mayRestart = isOurs && death.cause === 'failed' && this.#hasBooted;
     const { error } = death;
     const restartInMs = mayRestart ? this.#supervisor.onDeath(performance.now(), error) : undefined;
     const isOver = death.cause === 'finished' || (isOurs && !this.#hasBooted);
     if (isOver) this.#owner.forget(this);
     if (restartInMs !== undefined) {
-      this.#restartTimer = setTimeout(() => this.#revive(), restartInMs);
+      this.#restartTimer = setTimeout(() => this.#restartAfterCrash(), restartInMs);
     }
     this.#owner.ended(this, death, restartInMs);
   }
 
-  #revive(): void {
+  #restartAfterCrash(): void {
     try {
-      this.#live();
+      this.#startIncarnation();
     } catch (error) {
       this.#owner.ended(this, { cause: 'failed', error: error as Error }, undefined);
     }

@@ -30,7 +30,7 @@ const CLOCK_UNKNOWN = 0xffffn;
 const ROWS = 3;
 const NAME_WORDS = 1 + NAME_BYTES_MAX / 4;
 /** The id of a slot while it is being reassigned. */
-const NOBODY = -1;
+const REASSIGNING = -1;
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new TextEncoder();
@@ -194,7 +194,7 @@ export class Directory {
 
   /** Main thread only: assigns a slot to a name. Its thread is `NOWHERE` at first. */
   protected rename(slot: number, id: number, name: Uint8Array, incarnation: number): void {
-    Atomics.store(this.#ids, slot, NOBODY);
+    Atomics.store(this.#ids, slot, REASSIGNING);
     const at = this.#nameAt(slot);
     const padded = new Uint8Array(NAME_BYTES_MAX);
     padded.set(name);
@@ -212,7 +212,7 @@ export class Directory {
   /** Refreshes the cached name of a slot. */
   #read(slot: number): void {
     const id = Atomics.load(this.#ids, slot);
-    if (id === NOBODY || this.#readIds[slot] === id) return;
+    if (id === REASSIGNING || this.#readIds[slot] === id) return;
     const at = this.#nameAt(slot);
     const length = Atomics.load(this.words, at);
     const copy = new Int32Array(NAME_BYTES_MAX / 4);

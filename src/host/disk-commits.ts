@@ -40,7 +40,7 @@ export class DiskCommits {
   #written = 0;
   #slowUntil: Micros = 0;
   /** A background fsync is in progress, or its result has not been collected yet. */
-  #isAway = false;
+  #isSyncing = false;
   #hasEnded = false;
   /** The next batch does not start before this time. */
   #pauseUntil: Micros = 0;
@@ -66,7 +66,7 @@ export class DiskCommits {
     this.#turnCount++;
     const { log, now, ticks } = this.#options;
     const started = now();
-    if (this.#disk !== undefined && (this.#isAway || started < this.#slowUntil)) {
+    if (this.#disk !== undefined && (this.#isSyncing || started < this.#slowUntil)) {
       this.#begin(this.#disk);
       return false;
     }
@@ -86,7 +86,7 @@ export class DiskCommits {
       return undefined;
     }
     this.#hasEnded = false;
-    this.#isAway = false;
+    this.#isSyncing = false;
     const upTo = this.#disk.settle();
     this.#begin(this.#disk);
     return upTo;
@@ -94,15 +94,15 @@ export class DiskCommits {
 
   /** Resolves when no background fsync is in progress, so that the log can be closed. */
   async idle(): Promise<void> {
-    if (!this.#isAway || this.#hasEnded) return;
+    if (!this.#isSyncing || this.#hasEnded) return;
     await new Promise<void>((resolve) => {
       this.#idle = resolve;
     });
   }
 
   #begin(disk: SegmentedLog): void {
-    if (this.#isAway || this.#isPausing() || !disk.flush()) return;
-    this.#isAway = true;
+    if (this.#isSyncing || this.#isPausing() || !disk.flush()) return;
+    this.#isSyncing = true;
     const isShared = this.#turnCount > 1;
     this.#turnCount = 0;
     const started = this.#options.now();

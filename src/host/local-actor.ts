@@ -124,7 +124,7 @@ export class LocalActor implements Mailbox, Resident {
             // The records that replace the deleted ones must be durable first.
             log.secure?.();
             const sequence = tokens.takeFrom(before);
-            if (sequence !== undefined) this.#letGo(sequence);
+            if (sequence !== undefined) this.#deleteBefore(sequence);
           },
         },
         logger: {
@@ -204,7 +204,7 @@ export class LocalActor implements Mailbox, Resident {
     this.#recorder?.booted({ name, incarnation, input, records });
     this.#hasStarted = true;
     this.#actor.start({ name, incarnation, input, records });
-    this.#tellTurn();
+    this.#notifyTurn();
   }
 
   /** Passes a new channel to the actor's ports, or closes it if they have no listener. */
@@ -231,7 +231,7 @@ export class LocalActor implements Mailbox, Resident {
 
   /** Runs one turn with the queued inputs. Returns true if more inputs are queued. */
   turn(now: Micros): boolean {
-    this.#tellDurable();
+    this.#notifyDurable();
     for (const noReply of this.#requests.expire(now)) this.#put(noReply);
     const inbox = this.#inbox;
     const all = inbox.length <= TURN_INPUTS_MAX;
@@ -240,7 +240,7 @@ export class LocalActor implements Mailbox, Resident {
     this.#turnCount++;
     this.#inputCount += batch.length;
     this.#actor.turn(batch);
-    this.#tellTurn();
+    this.#notifyTurn();
     if (this.isFinished) this.#options.onFinished();
     return this.#inbox.length > 0;
   }
@@ -256,7 +256,7 @@ export class LocalActor implements Mailbox, Resident {
   }
 
   /** Notifies the actor if a background fsync has finished. */
-  #tellDurable(): void {
+  #notifyDurable(): void {
     const upTo = this.#commits.takeDurable();
     if (upTo === undefined) return;
     const { observer, now } = this.#options;
@@ -264,10 +264,10 @@ export class LocalActor implements Mailbox, Resident {
     this.#actor.durable(upTo);
   }
 
-  #letGo(sequence: number): void {
-    const isUnderWay = this.#obsoleteBefore > 0;
+  #deleteBefore(sequence: number): void {
+    const isDeleting = this.#obsoleteBefore > 0;
     this.#obsoleteBefore = Math.max(this.#obsoleteBefore, sequence);
-    if (!isUnderWay) this.#removeSegment();
+    if (!isDeleting) this.#removeSegment();
   }
 
   /** Deletes one segment at a time between turns, because each deletion blocks on the disk. */
@@ -279,7 +279,7 @@ export class LocalActor implements Mailbox, Resident {
     else this.#obsoleteBefore = 0;
   }
 
-  #tellTurn(): void {
+  #notifyTurn(): void {
     for (const listener of this.#turnListeners) listener(this.#actor.state, this.#options.now());
   }
 

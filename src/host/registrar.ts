@@ -8,7 +8,7 @@ import { ConclaveError } from '../errors.js';
 import { GENERATIONS, generationOf, idOfSlot, slotOf } from '../router/address-id.js';
 import { Directory, directoryBuffer, encodeName, NAMES_MAX_DEFAULT, NOWHERE } from './directory.js';
 
-/** How many evicted names keep their exact incarnation number; see `Registrar.#livesOf`. */
+/** How many evicted names keep their exact incarnation number; see `Registrar.#lastIncarnationOf`. */
 const FORGOTTEN_MAX = 16_384;
 
 export interface RegistrarOptions {
@@ -25,9 +25,9 @@ export class Registrar extends Directory {
   /** The ids of released names, oldest first. */
   readonly #gone = new Set<number>();
   /** The last incarnation number of each evicted name, oldest first. */
-  readonly #forgottenLives = new Map<Address, number>();
+  readonly #evictedIncarnations = new Map<Address, number>();
   /** An upper bound on the incarnation number of any name that is in neither table. */
-  #livesOfOthers = 0;
+  #otherIncarnationsMax = 0;
 
   constructor(options: RegistrarOptions) {
     super(directoryBuffer(options.capacity ?? NAMES_MAX_DEFAULT));
@@ -45,7 +45,7 @@ export class Registrar extends Directory {
     const slot = this.#freeSlot();
     const generation = slot < this.size ? this.#leave(slot) + 1 : 0;
     const id = idOfSlot(slot, generation % GENERATIONS);
-    this.rename(slot, id, bytes, this.#livesOf(name));
+    this.rename(slot, id, bytes, this.#lastIncarnationOf(name));
     this.#options.onAdded?.(name);
     return id;
   }
@@ -104,13 +104,13 @@ export class Registrar extends Directory {
     if (id === undefined || slotOf(id) !== slot) throw new Error(`slot ${slot} is in use`);
     const name = this.nameOf(id) as Address;
     this.#gone.delete(id);
-    this.#forgottenLives.delete(name);
-    this.#forgottenLives.set(name, this.incarnationOf(id));
-    if (this.#forgottenLives.size > FORGOTTEN_MAX) {
-      const [oldest] = this.#forgottenLives as Iterable<[Address, number]>;
-      const [oldName, lives] = oldest as [Address, number];
-      this.#forgottenLives.delete(oldName);
-      this.#livesOfOthers = Math.max(this.#livesOfOthers, lives);
+    this.#evictedIncarnations.delete(name);
+    this.#evictedIncarnations.set(name, this.incarnationOf(id));
+    if (this.#evictedIncarnations.size > FORGOTTEN_MAX) {
+      const [oldest] = this.#evictedIncarnations as Iterable<[Address, number]>;
+      const [oldName, incarnation] = oldest as [Address, number];
+      this.#evictedIncarnations.delete(oldName);
+      this.#otherIncarnationsMax = Math.max(this.#otherIncarnationsMax, incarnation);
     }
     this.#options.onForgotten?.(name);
     return generationOf(id);
@@ -121,9 +121,9 @@ export class Registrar extends Directory {
    * incarnation must not match a later one's request. For names evicted long ago it is an upper
    * bound.
    */
-  #livesOf(name: Address): number {
-    const lives = this.#forgottenLives.get(name) ?? this.#livesOfOthers;
-    this.#forgottenLives.delete(name);
-    return lives;
+  #lastIncarnationOf(name: Address): number {
+    const incarnation = this.#evictedIncarnations.get(name) ?? this.#otherIncarnationsMax;
+    this.#evictedIncarnations.delete(name);
+    return incarnation;
   }
 }

@@ -10,7 +10,7 @@ import { plainCopy } from '../trace/plain-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
 
 /** The interval between samples is at least this multiple of the last sample's duration. */
-const PATIENCE = 50;
+const COST_FACTOR = 50;
 /** The sampling interval of a state that keeps changing. A change after idling is not delayed. */
 const PAUSE_MICROS = 250_000;
 /** The maximum number of transitions per batch that trigger an immediate sample. */
@@ -95,7 +95,7 @@ export class StateSampler {
       context: plainCopy(context) ?? null,
       ...(shown !== undefined && { shown }),
     };
-    this.#readyAt = now + Math.round((performance.now() - startedMs) * 1000 * PATIENCE);
+    this.#readyAt = now + Math.round((performance.now() - startedMs) * 1000 * COST_FACTOR);
     return body;
   }
 }

@@ -21,10 +21,10 @@ export interface SupervisionPolicy {
 }
 
 /** The backoff limit while a resource is exhausted. It is short, so that recovery is quick. */
-const NO_ROOM_PAUSE_MS_MAX = 5_000;
+const EXHAUSTED_BACKOFF_MS_MAX = 5_000;
 
 /** Whether the error is a full disk or a failure to create a thread. Both can be temporary. */
-function isNoRoom(error: unknown): boolean {
+function isResourceExhausted(error: unknown): boolean {
   return isDiskFull(error) || hasCode(error, 'ERR_WORKER_INIT_FAILED');
 }
 
@@ -39,7 +39,7 @@ export const DEFAULT_SUPERVISION: SupervisionPolicy = {
 export class Supervisor {
   readonly #policy: SupervisionPolicy;
   #deathsMs: readonly number[] = [];
-  #deathsWithoutRoomMs: readonly number[] = [];
+  #exhaustedDeathsMs: readonly number[] = [];
 
   constructor(policy: Partial<SupervisionPolicy> = {}) {
     this.#policy = { ...DEFAULT_SUPERVISION, ...policy };
@@ -54,10 +54,10 @@ export class Supervisor {
     const withThis = (deathsMs: readonly number[]): readonly number[] => {
       return [...deathsMs.filter((at) => at > nowMs - windowMs), nowMs];
     };
-    if (isNoRoom(error)) {
-      this.#deathsWithoutRoomMs = withThis(this.#deathsWithoutRoomMs);
-      const pauseMs = backoffMs * 2 ** (this.#deathsWithoutRoomMs.length - 1);
-      return Math.min(pauseMs, NO_ROOM_PAUSE_MS_MAX);
+    if (isResourceExhausted(error)) {
+      this.#exhaustedDeathsMs = withThis(this.#exhaustedDeathsMs);
+      const pauseMs = backoffMs * 2 ** (this.#exhaustedDeathsMs.length - 1);
+      return Math.min(pauseMs, EXHAUSTED_BACKOFF_MS_MAX);
     }
     this.#deathsMs = withThis(this.#deathsMs);
     const deaths = this.#deathsMs.length;

@@ -104,17 +104,17 @@ class ThreadMain {
       isTaken: () => Atomics.load(flags, UNTAKEN_FLAG) === 0,
       ship: (batch) => {
         Atomics.store(flags, UNTAKEN_FLAG, 1);
-        this.#tell({ type: 'events', batch });
+        this.#post({ type: 'events', batch });
       },
     });
     if (boot.observed !== undefined) this.#observer.start(boot.observed);
   }
 
   async start(): Promise<void> {
-    this.#boot.control.on('message', (message: ToThread) => this.#hear(message));
+    this.#boot.control.on('message', (message: ToThread) => this.#onMessage(message));
     for (const seat of this.#boot.seats) {
       try {
-        await this.#seat(seat);
+        await this.#create(seat);
       } catch (error) {
         this.#fail(seat.name, error);
       }
@@ -123,17 +123,17 @@ class ThreadMain {
     this.#waiting = undefined;
     for (const channel of waiting) this.#open(channel);
     this.#router.open();
-    this.#tell({ type: 'ready' });
+    this.#post({ type: 'ready' });
     this.#finish();
   }
 
-  async #seat(seat: ActorSeat): Promise<void> {
+  async #create(seat: ActorSeat): Promise<void> {
     const binding = await bindingOf(seat, await this.#load(seat.module));
-    if ('serve' in binding) this.#seatEndpoint(seat, binding);
-    else this.#seatActor(seat, binding);
+    if ('serve' in binding) this.#createEndpoint(seat, binding);
+    else this.#createActor(seat, binding);
   }
 
-  #seatActor(seat: ActorSeat, binding: ActorBinding): void {
+  #createActor(seat: ActorSeat, binding: ActorBinding): void {
     const actor: LocalActor = new LocalActor({
       seat,
       binding,
@@ -154,7 +154,7 @@ class ThreadMain {
     this.#host.add(actor, () => actor.start());
   }
 
-  #seatEndpoint(seat: ActorSeat, binding: EndpointBinding): void {
+  #createEndpoint(seat: ActorSeat, binding: EndpointBinding): void {
     const endpoint = new Endpoint({
       ...seat,
       router: this.#router,
@@ -210,7 +210,7 @@ class ThreadMain {
     return openDiskLog({ directory: storageDir, fsync });
   }
 
-  #hear(message: ToThread): void {
+  #onMessage(message: ToThread): void {
     switch (message.type) {
       case 'connect':
         this.#router.connect(message.peer.thread, message.peer.port);
@@ -224,16 +224,16 @@ class ThreadMain {
         break;
       case 'shipEvents':
         this.#observer.flush();
-        this.#tell({ type: 'observed' });
+        this.#post({ type: 'observed' });
         break;
       case 'stop':
         void this.#stop('stopped');
         break;
       case 'takeStats':
-        this.#tell({ type: 'stats', stats: this.#stats() });
+        this.#post({ type: 'stats', stats: this.#stats() });
         break;
       case 'takeRecordings':
-        this.#tell({ type: 'recordings', recordings: this.#recordings() });
+        this.#post({ type: 'recordings', recordings: this.#recordings() });
         break;
     }
   }
@@ -252,7 +252,7 @@ class ThreadMain {
       return;
     }
     this.#observer.stop();
-    this.#tell({ type: 'observed' });
+    this.#post({ type: 'observed' });
   }
 
   #recordings(): (readonly [Address, Uint8Array])[] {
@@ -284,29 +284,29 @@ class ThreadMain {
     for (const cleanup of this.#cleanups) await cleanup();
     for (const actor of this.#actors) await actor.stop();
     this.#observer.flush();
-    this.#tell({ type: 'stopped', reason });
+    this.#post({ type: 'stopped', reason });
   }
 
   /** The thread is one failure domain, so an exception in any of its actors ends it. */
   #fail(actor: string, error: unknown): never {
     this.#observer.flush();
-    this.#tell({ type: 'failed', actor, error: describeFailure(error) });
+    this.#post({ type: 'failed', actor, error: describeFailure(error) });
     process.exit(1);
   }
 
   #log(line: LogLine): void {
     try {
-      this.#tell(line);
+      this.#post(line);
     } catch (error) {
       // A log line that cannot be sent must not crash the actor.
-      this.#tell({
+      this.#post({
         ...line,
         fields: { dropped: `fields are not plain data: ${messageOf(error)}` },
       });
     }
   }
 
-  #tell(message: FromThread): void {
+  #post(message: FromThread): void {
     this.#boot.control.postMessage(message);
   }
 }

@@ -19,7 +19,7 @@ import { interrupted, onAbort } from '../aborted.js';
 import { ConclaveError } from '../errors.js';
 import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { clearTimeout, performance, setTimeout } from '../timers.js';
-import { LateTries } from './late-tries.js';
+import { AbandonedAttempts } from './abandoned-attempts.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** A place in the queue has the lock's TTL, within these bounds. */
@@ -84,7 +84,7 @@ export class LockAttempt<Held> implements LockClaim {
     this.#unsubscribes.push(
       onAbort(signal, abort),
       session.hub.subscribe(this.#ticket, () => this.#notified()),
-      LateTries.of(client).whenNone(name, () => this.#start()),
+      AbandonedAttempts.of(client).whenNone(name, () => this.#start()),
     );
   }
 
@@ -174,7 +174,7 @@ export class LockAttempt<Held> implements LockClaim {
     this.#endPause?.();
     const { name, client, session } = this.#options;
     if (this.#running === undefined) session.delete(this);
-    else LateTries.of(client).add(name, this.#running);
+    else AbandonedAttempts.of(client).add(name, this.#running);
   }
 
   #settle(answerCaller: () => void): void {

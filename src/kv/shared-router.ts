@@ -85,6 +85,6 @@ class OwnAsker extends Asker {
   close(): void {
     this.#isClosed = true;
     for (const request of this.#open) this.#shared.giveUp(request);
-    this.tellClosed();
+    this.notifyClosed();
   }
 }

@@ -28,7 +28,7 @@ import { hasLayout } from '../storage/layout-file.js';
 import { Clerk, type ClerkOptions, type KeyRouter } from './clerk.js';
 import { groupRouter, shardRouter } from './key-router.js';
 import { LockHub } from './lock-session.js';
-import { Room } from './room.js';
+import { CapacityGuard } from './capacity-guard.js';
 
 const REPLICA = { module: new URL('./kv-replica.js', import.meta.url), content: 'kv' };
 const CONTENT = { name: 'kv', module: new URL('./kv-group.js', import.meta.url) };
@@ -225,7 +225,7 @@ export class KvStore {
   readonly #routers: KeyRouter[] = [];
   /** The router that all other clerks share. */
   #shared: KeyRouter | undefined;
-  readonly #room: Room;
+  readonly #capacity: CapacityGuard;
   readonly #locks: LockHub;
 
   constructor(
@@ -234,7 +234,7 @@ export class KvStore {
   ) {
     this.#system = system;
     this.#locks = new LockHub(system.system);
-    this.#room = new Room({
+    this.#capacity = new CapacityGuard({
       read:
         diskSpace ??
         (dataDir === undefined ? undefined : diskSpaceReader(dataDir, system.isOutOfRoom)),
@@ -249,7 +249,7 @@ export class KvStore {
         onEvent?.({ ...line, at: system.system.now(), fields: undefined });
       },
     });
-    system.watched?.(this.#room.memory);
+    system.watched?.(this.#capacity.memory);
   }
 
   /** The names of the replicas. In a sharded store they include the controller's replicas. */
@@ -266,7 +266,7 @@ export class KvStore {
   clerk(options: StoreClerkOptions = {}): Clerk {
     refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
     const { ownEndpoint = false, ...rest } = options;
-    const host = { assertCapacity: this.#room.assert, locks: this.#locks };
+    const host = { assertCapacity: this.#capacity.assert, locks: this.#locks };
     if (!ownEndpoint) {
       this.#shared ??= this.#system.router();
       const shared = this.#shared;
@@ -306,7 +306,7 @@ export class KvStore {
 
   /** Releases the clerks' locks and stops cleanly. Pending operations reject with `CLOSED`. */
   async close(): Promise<void> {
-    this.#room.close();
+    this.#capacity.close();
     const hasLocks = this.#locks.sessions.size > 0;
     const released = this.#locks.close();
     if (hasLocks) await released;

@@ -39,7 +39,7 @@ export interface Pending {
 export abstract class Asker<P extends Pending = Pending> {
   readonly #loop: EventLoop;
   readonly #closeListeners = new Set<() => void>();
-  #hasTold = false;
+  #hasClosed = false;
 
   constructor(loop = THREAD_LOOP) {
     this.#loop = loop;
@@ -112,13 +112,13 @@ export abstract class Asker<P extends Pending = Pending> {
   /** Calls the listener when the client closes. Returns a function that unsubscribes. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener);
-    if (this.#hasTold) queueMicrotask(() => this.tellClosed());
+    if (this.#hasClosed) queueMicrotask(() => this.notifyClosed());
     return () => this.#closeListeners.delete(listener);
   }
 
   /** Notifies the close listeners. A subclass calls this when it closes. */
-  tellClosed(): void {
-    this.#hasTold = true;
+  notifyClosed(): void {
+    this.#hasClosed = true;
     for (const listener of this.#closeListeners) listener();
     this.#closeListeners.clear();
   }

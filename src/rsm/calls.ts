@@ -2,7 +2,7 @@
  * Sends the network requests of a thread's clients. Each request completes exactly once, with a
  * reply or with `noReply`. The timeout adapts to the observed latency.
  */
-import { Patience } from '../../actors/rsm/patience.js';
+import { AdaptiveTimeout } from '../../actors/rsm/adaptive-timeout.js';
 import type { Call } from '../../actors/rsm/requests.js';
 import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import type { Endpoint } from '../host/endpoint.js';
@@ -29,14 +29,14 @@ export class Calls {
   readonly #isDead: (node: string) => boolean;
   readonly #loop: EventLoop;
   /** Reads have their own timeout, because they do not wait for a disk. */
-  readonly #patience: Readonly<Record<Call['kind'], Patience>>;
+  readonly #timeouts: Readonly<Record<Call['kind'], AdaptiveTimeout>>;
 
   constructor(endpoint: CallingEndpoint, options: CallOptions) {
     this.#endpoint = endpoint;
     this.#isDead = options.isDead ?? (() => false);
     this.#loop = options.loop ?? THREAD_LOOP;
     const micros = 1000 * (options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS);
-    this.#patience = { rsmSubmit: new Patience(micros), rsmRead: new Patience(micros) };
+    this.#timeouts = { rsmSubmit: new AdaptiveTimeout(micros), rsmRead: new AdaptiveTimeout(micros) };
   }
 
   send(call: Call): void {
@@ -46,18 +46,18 @@ export class Calls {
       this.#loop.soon(() => call.noReply());
       return;
     }
-    const patience = this.#patience[kind];
+    const timeout = this.#timeouts[kind];
     const sentMs = this.#loop.elapsedMs();
     this.#endpoint.call(
-      { to, kind, payload: call.encode(), timeoutMs: patience.micros / 1000 },
+      { to, kind, payload: call.encode(), timeoutMs: timeout.micros / 1000 },
       {
         resolve: (reply) => {
-          patience.answered();
+          timeout.answered();
           call.answered(reply.from, reply.payload);
         },
         reject: () => {
           // Report the actual wait, so that a request that failed early does not raise the timeout.
-          patience.missed(Math.round(1000 * (this.#loop.elapsedMs() - sentMs)));
+          timeout.missed(Math.round(1000 * (this.#loop.elapsedMs() - sentMs)));
           call.noReply();
         },
       },

@@ -17,10 +17,10 @@ import type { ReplicaMemory } from './memory-space.js';
 export const WATCH_MEMORY = 'memory';
 
 /** The minimum sampling interval. A sample costs microseconds, too much for every turn. */
-const LOOK_MS = 10;
-const TELL_MS = 1_000;
+const SAMPLE_MS = 10;
+const REPORT_MS = 1_000;
 /** A change of this size is reported without waiting for the next periodic report. */
-const TELL_BYTES = 256 * 1024;
+const REPORT_BYTES = 256 * 1024;
 
 const NOTHING: MemoryUse = { keys: 0, heapBytes: 0, bufferBytes: 0 };
 const MEBIBYTE = 2 ** 20;
@@ -37,22 +37,22 @@ export class MemoryGauge {
   readonly #heapLimitBytes = heapLimitBytes();
   #watchers: MessagePort[] = [];
   /** The live heap after the last major collection, excluding the state machine's data. */
-  #besideBytes: number;
-  #toldBytes = 0;
-  #toldMs = 0;
-  #lookedMs = 0;
+  #overheadBytes: number;
+  #reportedBytes = 0;
+  #reportedMs = 0;
+  #sampledMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(replicated: Replicated, syncMicros: () => Micros) {
     this.#replicated = replicated;
     this.#syncMicros = syncMicros;
-    this.#besideBytes = oldBytes();
+    this.#overheadBytes = oldBytes();
     this.#observer = new PerformanceObserver((list) => {
       const collections = list.getEntries() as readonly Collection[];
       const isMajor = collections.some(({ detail }) => {
         return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
       });
-      if (isMajor) this.#besideBytes = oldBytes() - this.#use().heapBytes;
+      if (isMajor) this.#overheadBytes = oldBytes() - this.#use().heapBytes;
     });
     this.#observer.observe({ entryTypes: ['gc'] });
   }
@@ -63,16 +63,16 @@ export class MemoryGauge {
       this.#watchers = this.#watchers.filter((it) => it !== port);
     });
     this.#watchers.push(port);
-    this.#toldMs = Number.NEGATIVE_INFINITY;
-    this.#look();
+    this.#reportedMs = Number.NEGATIVE_INFINITY;
+    this.#sample();
   }
 
   /** Called after each turn. Sampling is throttled, and a timer covers the last turn of a burst. */
   look(): void {
     if (this.#watchers.length === 0 || this.#timer !== undefined) return;
-    const leftMs = this.#lookedMs + LOOK_MS - performance.now();
-    if (leftMs > 0) this.#timer = setTimeout(() => this.#look(), leftMs);
-    else this.#look();
+    const leftMs = this.#sampledMs + SAMPLE_MS - performance.now();
+    if (leftMs > 0) this.#timer = setTimeout(() => this.#sample(), leftMs);
+    else this.#sample();
   }
 
   close(): void {
@@ -82,22 +82,22 @@ export class MemoryGauge {
     this.#watchers = [];
   }
 
-  #look(): void {
+  #sample(): void {
     const nowMs = performance.now();
     this.#timer = undefined;
-    this.#lookedMs = nowMs;
+    this.#sampledMs = nowMs;
     const { keys, heapBytes, bufferBytes } = this.#use();
     const dataBytes = heapBytes + bufferBytes;
-    const isChanged = Math.abs(dataBytes - this.#toldBytes) >= TELL_BYTES;
-    if (!isChanged && nowMs < this.#toldMs + TELL_MS) return;
-    this.#toldBytes = dataBytes;
-    this.#toldMs = nowMs;
+    const isChanged = Math.abs(dataBytes - this.#reportedBytes) >= REPORT_BYTES;
+    if (!isChanged && nowMs < this.#reportedMs + REPORT_MS) return;
+    this.#reportedBytes = dataBytes;
+    this.#reportedMs = nowMs;
     const memory: ReplicaMemory = {
       index: this.#replicated.lastApplied,
       keys,
       dataBytes,
       keyBytes: heapBytes,
-      heapBytes: Math.max(heapBytes, this.#besideBytes + heapBytes),
+      heapBytes: Math.max(heapBytes, this.#overheadBytes + heapBytes),
       heapLimitBytes: this.#heapLimitBytes,
       syncMicros: this.#syncMicros(),
     };

@@ -58,7 +58,7 @@ const HEAP_SHARE = 1 / 2;
 /** The approximate memory of a server thread that holds no data. */
 const THREAD_BYTES = 28 * MEBIBYTE;
 /** Threads other than data replicas: controllers, Redis server, visualizer and main thread. */
-const THREADS_BESIDE = 6;
+const OTHER_THREADS = 6;
 /** The data's share of the remaining memory. The rest is for garbage, logs and clients. */
 const MACHINE_SHARE = 1 / 2;
 const MAX_BYTES_MIN = 16 * MEBIBYTE;
@@ -73,7 +73,7 @@ export function replicaHeapMax({ heapLimitBytes }: ReplicaMemory): number {
 }
 
 /** The report with the highest applied index. The other replicas will reach the same size. */
-export function foremostOf(replicas: GroupMemory): ReplicaMemory | undefined {
+export function mostAdvancedOf(replicas: GroupMemory): ReplicaMemory | undefined {
   let foremost: ReplicaMemory | undefined;
   for (const replica of replicas) {
     if (replica !== undefined && replica.index > (foremost?.index ?? -1)) foremost = replica;
@@ -93,7 +93,7 @@ export function memorySpaceOf(groups: readonly GroupMemory[], maxBytes: number):
         fullest = { heapBytes, heapMaxBytes };
       }
     }
-    const { keys = 0, dataBytes = 0 } = foremostOf(replicas) ?? {};
+    const { keys = 0, dataBytes = 0 } = mostAdvancedOf(replicas) ?? {};
     usedBytes += replicas.length * dataBytes;
     copies = Math.max(copies, replicas.length);
     meanBytes = Math.max(meanBytes, dataBytes / Math.max(1, keys));
@@ -146,7 +146,7 @@ export function memoryBounds(
 
 /** The default of `maxMemory` on a machine with `machine` bytes of memory. */
 export function defaultMaxBytes(machine: number, replicas: number): number {
-  const base = (replicas + THREADS_BESIDE) * THREAD_BYTES;
+  const base = (replicas + OTHER_THREADS) * THREAD_BYTES;
   return Math.max(MAX_BYTES_MIN, Math.floor(MACHINE_SHARE * (machine - base)));
 }
 

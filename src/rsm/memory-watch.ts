@@ -9,7 +9,7 @@ import { hasCode } from '../errors.js';
 import { clearInterval, performance, setInterval } from '../timers.js';
 import { WATCH_MEMORY } from './memory-gauge.js';
 import {
-  foremostOf,
+  mostAdvancedOf,
   isMemoryShort,
   type MemorySpace,
   memorySpaceOf,
@@ -30,12 +30,12 @@ export interface MemoryWatchOptions {
 
 interface Watched {
   port: MessagePort;
-  heardMs: number;
+  reportedMs: number;
   /** The last report. It is kept across a restart, because the replica will reload its data. */
   memory: ReplicaMemory | undefined;
 }
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** A replica that has not reported for this long may have restarted, so it is reconnected. */
 const SILENT_MS = 3_000;
 
@@ -48,8 +48,8 @@ export class MemoryWatch {
 
   constructor(options: MemoryWatchOptions) {
     this.#options = options;
-    this.#look();
-    this.#timer = setInterval(() => this.#look(), LOOK_MS);
+    this.#poll();
+    this.#timer = setInterval(() => this.#poll(), POLL_MS);
     this.#timer.unref();
   }
 
@@ -69,7 +69,7 @@ export class MemoryWatch {
 
   /** The memory use of a group's most advanced replica. */
   memoryOf(nodes: readonly string[]): ReplicaMemory | undefined {
-    return foremostOf(nodes.map((node) => this.#watched.get(node)?.memory));
+    return mostAdvancedOf(nodes.map((node) => this.#watched.get(node)?.memory));
   }
 
   close(): void {
@@ -79,13 +79,13 @@ export class MemoryWatch {
   }
 
   /** Connects to new and restarted replicas, and disconnects from removed ones. */
-  #look(): void {
+  #poll(): void {
     const nodes = new Set(this.#options.groups().flat());
-    for (const [node, { port, heardMs }] of this.#watched) {
+    for (const [node, { port, reportedMs }] of this.#watched) {
       if (!nodes.has(node)) {
         port.close();
         this.#watched.delete(node);
-      } else if (performance.now() > heardMs + SILENT_MS) this.#connect(node);
+      } else if (performance.now() > reportedMs + SILENT_MS) this.#connect(node);
     }
     for (const node of nodes) if (!this.#watched.has(node)) this.#connect(node);
   }
@@ -95,11 +95,11 @@ export class MemoryWatch {
     before?.port.close();
     const port = this.#channelTo(node);
     if (port === undefined) return;
-    const watched = { port, heardMs: performance.now(), memory: before?.memory };
+    const watched = { port, reportedMs: performance.now(), memory: before?.memory };
     this.#watched.set(node, watched);
     port.on('message', (memory: ReplicaMemory) => {
       watched.memory = memory;
-      watched.heardMs = performance.now();
+      watched.reportedMs = performance.now();
       this.#decide();
     });
     port.unref();
@@ -118,8 +118,8 @@ export class MemoryWatch {
 
   #decide(): void {
     const { groups, maxBytes, tell, turned } = this.#options;
-    const told = groups().map((nodes) => nodes.map((node) => this.#watched.get(node)?.memory));
-    const space = memorySpaceOf(told, maxBytes);
+    const reports = groups().map((nodes) => nodes.map((node) => this.#watched.get(node)?.memory));
+    const space = memorySpaceOf(reports, maxBytes);
     this.#space = space;
     tell(space, this.syncMicros);
     if (isMemoryShort(space) === this.#isShort) return;

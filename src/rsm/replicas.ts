@@ -19,7 +19,7 @@ import type { SystemEvent } from '../host/system-options.js';
 import { performance, setTimeout } from '../timers.js';
 
 /** A client that is notified when a replica dies, so that it can retry without a timeout. */
-export interface MortalityListener {
+export interface DeathListener {
   nodeDied(node: string): void;
 }
 
@@ -36,11 +36,11 @@ const OPERATOR = 'operator';
 const STATUS_TIMEOUT_MS = 1_000;
 /** Long enough for very slow disks, where the election timeout can reach 20 s. */
 const LEADER_TIMEOUT_MS = 30_000;
-const RESIGN_MS = 2_000;
+const TRANSFER_MS = 2_000;
 const AGAIN_MS = 10;
 const SNAPSHOT_MS = 60_000;
 /** How long a disk-full crash counts as recent: twice the longest restart backoff. */
-const OUT_OF_ROOM_MS = 10_000;
+const DISK_FULL_MS = 10_000;
 /** A snapshot request is repeated after this many polls, which is about a second. */
 const ASK_AGAIN = 100;
 
@@ -48,14 +48,14 @@ export class Replicas {
   readonly #system: ActorSystem;
   readonly #operator: Endpoint;
   readonly #options: ReplicasOptions;
-  readonly #clients = new Set<MortalityListener>();
+  readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
   /** The dead replicas that failed and will not be restarted. */
   readonly #gone = new Set<string>();
   /** The error of each crashed replica, until it is started again. */
   readonly #crashes = new Map<string, Error>();
   /** When a replica last crashed because its disk was full. */
-  #outOfRoomMs = Number.NEGATIVE_INFINITY;
+  #diskFullMs = Number.NEGATIVE_INFINITY;
   #lose: (error: unknown) => void = () => {};
 
   /** Rejects when a group has permanently lost its majority, with the last replica's error. */
@@ -66,7 +66,7 @@ export class Replicas {
   readonly isDead = (node: string): boolean => this.#dead.has(node);
 
   /** Whether a replica recently crashed because its disk was full. */
-  readonly isOutOfRoom = (): boolean => performance.now() < this.#outOfRoomMs + OUT_OF_ROOM_MS;
+  readonly isOutOfRoom = (): boolean => performance.now() < this.#diskFullMs + DISK_FULL_MS;
 
   constructor(system: ActorSystem, options: ReplicasOptions) {
     this.#system = system;
@@ -95,7 +95,7 @@ export class Replicas {
   }
 
   /** Notifies the client whenever a replica dies. */
-  tell(client: MortalityListener): void {
+  tell(client: DeathListener): void {
     this.#clients.add(client);
   }
 
@@ -110,7 +110,7 @@ export class Replicas {
     const { actor, death, restartInMs } = event;
     this.#dead.add(actor);
     if (death.cause === 'failed' && death.error) this.#crashes.set(actor, death.error);
-    if (isDiskFull(death.error)) this.#outOfRoomMs = performance.now();
+    if (isDiskFull(death.error)) this.#diskFullMs = performance.now();
     for (const client of this.#clients) client.nodeDied(actor);
     if (death.cause === 'failed' && restartInMs === undefined) this.#loseOne(actor, death.error);
   }
@@ -130,7 +130,7 @@ export class Replicas {
   async resign(node: string, others: readonly string[]): Promise<void> {
     for (const target of others) {
       if (this.#dead.has(node) || !(await this.status(node)).isLeader) return;
-      const reply = await this.ask(node, { type: 'transfer', target }, RESIGN_MS);
+      const reply = await this.ask(node, { type: 'transfer', target }, TRANSFER_MS);
       if (decodeAdminResult(reply.payload).ok) return;
     }
   }
@@ -209,7 +209,7 @@ export class Replicas {
     try {
       const end = performance.now() + SNAPSHOT_MS;
       let before: number | undefined;
-      for (let looks = 0; ; looks++) {
+      for (let polls = 0; ; polls++) {
         const { snapshotIndex, commitIndex } = await this.status(node);
         if (snapshotIndex >= index) return;
         if (performance.now() > end) {
@@ -221,7 +221,7 @@ export class Replicas {
         // Repeat the request. A replica ignores it while it writes a snapshot or is catching up.
         if (commitIndex < index) before = undefined;
         else {
-          if (snapshotIndex !== before || looks % ASK_AGAIN === 0) channel.postMessage('snapshot');
+          if (snapshotIndex !== before || polls % ASK_AGAIN === 0) channel.postMessage('snapshot');
           before = snapshotIndex;
         }
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
@@ -247,7 +247,7 @@ export class Replicas {
 
   /** Resolves with the reply, or with undefined if the replica dies first. */
   #unlessDead(node: string, asked: Promise<Envelope>): Promise<Envelope | undefined> {
-    let listener: MortalityListener;
+    let listener: DeathListener;
     return new Promise<Envelope | undefined>((resolve, reject) => {
       listener = { nodeDied: (dead) => dead === node && resolve(undefined) };
       this.#clients.add(listener);

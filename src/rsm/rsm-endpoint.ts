@@ -71,6 +71,6 @@ export class RsmEndpoint extends Asker<Request> {
     this.#loop.cancel(this.#timer);
     this.#client.close();
     this.#endpoint.close();
-    this.tellClosed();
+    this.notifyClosed();
   }
 }

@@ -16,7 +16,7 @@ export interface SpaceWatchOptions {
   readonly compact: () => Promise<void>;
 }
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** The interval between compactions while space is low. Deletes free space only at the next one. */
 const COMPACT_MS = 60_000;
 
@@ -30,7 +30,7 @@ export class SpaceWatch {
 
   constructor(options: SpaceWatchOptions) {
     this.#options = options;
-    void this.#look();
+    void this.#poll();
   }
 
   close(): void {
@@ -38,15 +38,15 @@ export class SpaceWatch {
     clearTimeout(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     // A failed reading leaves the previous state in place.
     const space = await this.#options.read().catch(() => undefined);
     if (this.#isClosed) return;
-    if (space !== undefined) this.#hear(space);
-    this.#timer = setTimeout(() => void this.#look(), LOOK_MS);
+    if (space !== undefined) this.#onReading(space);
+    this.#timer = setTimeout(() => void this.#poll(), POLL_MS);
   }
 
-  #hear(space: DiskSpace): void {
+  #onReading(space: DiskSpace): void {
     this.#options.tell(space);
     if (isShort(space) !== this.#isShort) this.#options.turned(space);
     this.#isShort = isShort(space);

@@ -28,7 +28,7 @@ export function writeStructured(value: unknown, { isStrict }: StructuredOptions)
 }
 
 /** Built-in classes whose instances are bound to one thread. */
-const ONLY_HERE = new Set([
+const THREAD_BOUND = new Set([
   ...['Promise', 'WeakMap', 'WeakSet', 'WeakRef', 'FinalizationRegistry', 'SharedArrayBuffer'],
   ...['Generator', 'AsyncGenerator', 'Map Iterator', 'Set Iterator', 'Array Iterator'],
   ...['Blob', 'File', 'MessagePort', 'ReadableStream', 'WritableStream'],
@@ -135,7 +135,7 @@ class StructuredWriter {
     } else if (isBox(value)) {
       this.#begin(value, KIND.boxed);
       this.#value(value.valueOf());
-    } else if (this.#isStrict && ONLY_HERE.has(kind)) {
+    } else if (this.#isStrict && THREAD_BOUND.has(kind)) {
       throw new NotCloneable(`${article(kind)} ${kind}`, this.#place);
     } else this.#fields(value as Plain);
   }

@@ -133,7 +133,7 @@ export class ShardEndpoint {
     this.#client.close();
     for (const timer of this.#pauses.values()) this.#loop.cancel(timer);
     this.#endpoint.close();
-    for (const asker of [this.controller, ...this.#shards.values()]) asker.tellClosed();
+    for (const asker of [this.controller, ...this.#shards.values()]) asker.notifyClosed();
   }
 }
 

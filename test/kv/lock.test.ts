@@ -174,7 +174,7 @@ test('election: a renewal that comes after the end gives the office back', async
 test('election: a leadership that begins as its clerk closes ends', async (t) => {
   const store = new CutStore();
   const campaign = new Election('a', store.context()).campaign({ value: 'me', ttlMs: 600_000 });
-  store.tellClosed();
+  store.notifyClosed();
   const leadership = await campaign;
   await setImmediate();
   t.equal(leadership.isLeading, false);

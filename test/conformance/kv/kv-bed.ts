@@ -7,7 +7,7 @@ import { LogCache } from '../../../actors/log-cache.js';
 import { SnapshotStore } from '../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { DEFAULT_RSM_OPTIONS, Rsm, type RsmOptions } from '../../../actors/rsm/rsm.js';
-import { type RsmPorts, rsmActor, wholly } from '../../../actors/rsm/rsm-actor.js';
+import { type RsmPorts, rsmActor, inMemorySnapshots } from '../../../actors/rsm/rsm-actor.js';
 import { singleActor, singlePorts } from '../../../actors/rsm/single-actor.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { type Configuration, simpleConfiguration } from '../../../machines/raft/configuration.js';
@@ -151,7 +151,7 @@ class KvBed {
       this.#machines.set(name, machine);
       const replicated = new Replicated(machine, parts.sessions(sessionTtlMicros, life));
       const log = new LogCache();
-      const host = { log, complete, snapshot: wholly(complete) };
+      const host = { log, complete, snapshot: inMemorySnapshots(complete) };
       const service = new Rsm(replicated, this.#rsm, host, parts.waiters(life));
       onStop(() => service.shutDown());
       return { log, snapshots: new SnapshotStore(), service };

@@ -6,7 +6,7 @@
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import type { Request, RequestKind } from '../../../../actors/rsm/requests.js';
 import {
-  asHeardFrom,
+  qualifiedBySender,
   encodeRefused,
   encodeResults,
   encodeSession,
@@ -129,9 +129,9 @@ export class ClientFuzzer implements Fuzzer {
   #hearOfServers(): void {
     const ground = this.#ground;
     const [speaker, named] = [ground.oneOf('', '@s'), ground.oneOf('', '@t')];
-    const heard = asHeardFrom(`a${speaker}`, `b${named}`);
+    const heard = qualifiedBySender(`a${speaker}`, `b${named}`);
     ground.same(heard, `b${named || speaker}`, 'the leader that it has heard of');
-    ground.same(asHeardFrom(`a${speaker}`, null), null, 'a leader that nobody knows');
+    ground.same(qualifiedBySender(`a${speaker}`, null), null, 'a leader that nobody knows');
   }
 
   /** More than a batch takes, or a session's window. */

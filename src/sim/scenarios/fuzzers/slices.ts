@@ -10,7 +10,7 @@ import { CountedSlices, PacedService } from '../../../../actors/raft/paced-servi
 import { memorySource } from '../../../../actors/raft/snapshot-store.js';
 import { PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
 import { DEFAULT_RSM_OPTIONS } from '../../../../actors/rsm/rsm.js';
-import { wholly } from '../../../../actors/rsm/rsm-actor.js';
+import { inMemorySnapshots } from '../../../../actors/rsm/rsm-actor.js';
 import { encodeCommand, encodeQueries } from '../../../../actors/rsm/wire.js';
 import type { RaftEvent } from '../../../../machines/raft/messages.js';
 import { type Fuzzer, type Ground, MILLI, type Move, SECOND } from './fuzzer.js';
@@ -70,7 +70,7 @@ export class SlicesFuzzer implements Fuzzer {
         ground.same(event, { type: 'snapshotTaken', index, bytes }, 'its snapshot');
       }
     };
-    const host = { log: this.#log, complete, snapshot: wholly(complete) };
+    const host = { log: this.#log, complete, snapshot: inMemorySnapshots(complete) };
     const pace = { sliceBytes: 400, wholeBytesMax: 600, isPatient, isAnswerFirst };
     this.#service = new (ground.part(PacedRsm))(probed(pieces), DEFAULT_RSM_OPTIONS, host, pace);
     this.#service.begin(1, { send: ({ payload }) => ground.did('answers', joined(payload)[0]) });

@@ -8,7 +8,7 @@ import type { Micros } from '../ports.js';
 const LONGEST_MICROS: Micros = 10_000_000;
 const SHARE_KEPT = 0.9;
 
-export class Patience {
+export class AdaptiveTimeout {
   readonly #shortest: Micros;
   #micros: Micros;
 

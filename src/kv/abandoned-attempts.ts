@@ -5,25 +5,25 @@
  */
 import type { Asker } from '../rsm/asker.js';
 
-interface Late {
+interface PendingAttempts {
   count: number;
   readonly waiters: Set<() => void>;
 }
 
-const OF_CLIENTS = new WeakMap<Asker, LateTries>();
+const OF_CLIENTS = new WeakMap<Asker, AbandonedAttempts>();
 
-export class LateTries {
-  readonly #byName = new Map<string, Late>();
+export class AbandonedAttempts {
+  readonly #byName = new Map<string, PendingAttempts>();
 
   /** The abandoned attempts of all locks that use this client. */
-  static of(client: Asker): LateTries {
-    const tries = OF_CLIENTS.get(client) ?? new LateTries();
+  static of(client: Asker): AbandonedAttempts {
+    const tries = OF_CLIENTS.get(client) ?? new AbandonedAttempts();
     OF_CLIENTS.set(client, tries);
     return tries;
   }
 
-  /** Tracks an attempt until `givenBack` settles. If that fails, the lock expires by its TTL. */
-  add(name: string, givenBack: Promise<unknown>): void {
+  /** Tracks an attempt until `cleanedUp` settles. If that fails, the lock expires by its TTL. */
+  add(name: string, cleanedUp: Promise<unknown>): void {
     const late = this.#byName.get(name) ?? { count: 0, waiters: new Set() };
     this.#byName.set(name, late);
     late.count++;
@@ -32,7 +32,7 @@ export class LateTries {
       this.#byName.delete(name);
       for (const waiter of late.waiters) waiter();
     };
-    givenBack.then(over, over);
+    cleanedUp.then(over, over);
   }
 
   /** Calls `then` once no attempt is pending, possibly at once. Returns a function that cancels. */

@@ -8,7 +8,7 @@ import { isMemoryShort, memoryAdviceOn } from '../rsm/memory-space.js';
 import { MemoryWatch, type MemoryWatchOptions } from '../rsm/memory-watch.js';
 import { SpaceWatch } from '../rsm/space-watch.js';
 
-export interface RoomOptions {
+export interface CapacityGuardOptions {
   /** Reads the free disk space. Undefined if the store has no data directory. */
   readonly read: (() => Promise<DiskSpace>) | undefined;
   /** Makes the replicas write snapshots, which frees the disk space of deleted data. */
@@ -18,25 +18,25 @@ export interface RoomOptions {
   readonly tell: (message: string) => void;
 }
 
-export class Room {
+export class CapacityGuard {
   readonly #disk: SpaceWatch | undefined;
   readonly #memory: MemoryWatch;
   /** The error messages for refused writes. Each is undefined while there is enough space. */
-  #diskAdvice: string | undefined;
-  #memoryAdvice: string | undefined;
+  #diskMessage: string | undefined;
+  #memoryMessage: string | undefined;
 
-  constructor({ read, compact, memory, tell }: RoomOptions) {
+  constructor({ read, compact, memory, tell }: CapacityGuardOptions) {
     this.#memory = new MemoryWatch({
       ...memory,
       tell: () => {},
       turned: (space) => {
-        this.#memoryAdvice = isMemoryShort(space) ? memoryAdviceOn(space) : undefined;
+        this.#memoryMessage = isMemoryShort(space) ? memoryAdviceOn(space) : undefined;
         tell(memoryAdviceOn(space));
       },
     });
     if (read === undefined) return;
     const turned = (space: DiskSpace): void => {
-      this.#diskAdvice = isShort(space) ? adviceOn(space) : undefined;
+      this.#diskMessage = isShort(space) ? adviceOn(space) : undefined;
       tell(adviceOn(space));
     };
     this.#disk = new SpaceWatch({ read, tell: () => {}, turned, compact });
@@ -44,10 +44,10 @@ export class Room {
 
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
   readonly assert = (): void => {
-    if (this.#memoryAdvice !== undefined) {
-      throw new ConclaveError('MEMORY_FULL', this.#memoryAdvice);
+    if (this.#memoryMessage !== undefined) {
+      throw new ConclaveError('MEMORY_FULL', this.#memoryMessage);
     }
-    if (this.#diskAdvice !== undefined) throw new ConclaveError('DISK_FULL', this.#diskAdvice);
+    if (this.#diskMessage !== undefined) throw new ConclaveError('DISK_FULL', this.#diskMessage);
   };
 
   /** The monitor of the replicas' memory use. */
