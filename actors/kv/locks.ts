@@ -127,7 +127,8 @@ export class Locks {
       this.#notifyNext(name, timeMicros);
     }
     for (const name of this.#queues.keys()) {
-      if ((this.#first(name) as Waiter).untilMicros <= timeMicros) this.#notifyNext(name, timeMicros);
+      if ((this.#first(name) as Waiter).untilMicros <= timeMicros)
+        this.#notifyNext(name, timeMicros);
     }
   }
 

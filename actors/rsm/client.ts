@@ -31,7 +31,6 @@ import {
 } from './requests.js';
 import {
   answerIn,
-  qualifiedBySender,
   type BatchAnswer,
   COMMAND_BYTES_MAX,
   type CommandResult,
@@ -39,6 +38,7 @@ import {
   encodeCommands,
   encodeOpenSession,
   encodeQueries,
+  qualifiedBySender,
 } from './wire.js';
 
 export interface RsmClientSettings extends RsmClientOptions {

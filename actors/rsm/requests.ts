@@ -69,7 +69,8 @@ export function takeBatch<R extends Request>(
   session: ClientSession | undefined,
 ): [batch: readonly R[], rest: R[]] {
   const waiting = openAmong(asked);
-  const capacity = session === undefined ? BATCH_REQUESTS_MAX : session.first + WINDOW - session.next;
+  const capacity =
+    session === undefined ? BATCH_REQUESTS_MAX : session.first + WINDOW - session.next;
   const countMax = Math.min(waiting.length, capacity, BATCH_REQUESTS_MAX);
   let bytes = 0;
   let count = 0;

@@ -31,7 +31,11 @@ export function rsmPorts(
 ): Pick<RsmPorts, 'log' | 'snapshots' | 'service'> {
   const log = new LogCache();
   const replicated = new Replicated(machine, new Sessions(options.sessionTtlMicros));
-  const service = new Rsm(replicated, options, { log, complete, snapshot: inMemorySnapshots(complete) });
+  const service = new Rsm(replicated, options, {
+    log,
+    complete,
+    snapshot: inMemorySnapshots(complete),
+  });
   return { log, snapshots: new SnapshotStore(), service };
 }
 

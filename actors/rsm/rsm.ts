@@ -87,7 +87,8 @@ const TIME_CALLER: Caller = { client: '', correlation: 0 };
 const WORK_CALLER: Caller = { client: '', correlation: 1 };
 
 const isClient = ({ client }: Caller): boolean => client !== '';
-const isTimeEntry = (it: Caller): boolean => !isClient(it) && it.correlation === TIME_CALLER.correlation;
+const isTimeEntry = (it: Caller): boolean =>
+  !isClient(it) && it.correlation === TIME_CALLER.correlation;
 
 export class Rsm implements RaftService {
   readonly replicated: Replicated;
@@ -162,7 +163,8 @@ export class Rsm implements RaftService {
     for (const input of inputs) {
       if (work?.take(input, turn.now) === true) continue;
       if (input.type === 'message') this.#takeMessage(input.envelope, input, logger, taken);
-      else if (input.type === 'timer' && input.timer === DUE_TIMER) this.#checkExpiries(timers, taken);
+      else if (input.type === 'timer' && input.timer === DUE_TIMER)
+        this.#checkExpiries(timers, taken);
       else if (input.type === 'completed' && input.port === 'rsm') this.#proposeTime(taken);
       else if (input.type === 'completed' && input.port === 'work') this.#isWorkWoken = false;
       else if (input.type !== 'completed' || input.port !== 'clock') taken.rest.push(input);
@@ -345,7 +347,8 @@ export class Rsm implements RaftService {
     if (!this.#leads || !this.isCurrent) return;
     const due = this.#dueMicros();
     if (due === undefined) return;
-    const isWanted = due <= this.#time.now() || this.#time.silentMicros >= TIME_ENTRY_INTERVAL_MICROS;
+    const isWanted =
+      due <= this.#time.now() || this.#time.silentMicros >= TIME_ENTRY_INTERVAL_MICROS;
     if (isWanted && !this.#time.isPending) this.#proposeTime(taken);
     this.#armDueTimer(timers);
   }

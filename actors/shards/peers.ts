@@ -4,8 +4,8 @@
  */
 import { firstCorrelation } from '../../machines/correlation.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
-import { RsmClient } from '../rsm/client.js';
 import { AdaptiveTimeout } from '../rsm/adaptive-timeout.js';
+import { RsmClient } from '../rsm/client.js';
 
 export type Peer = RsmClient;
 

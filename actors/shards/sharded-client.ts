@@ -29,10 +29,10 @@ import {
 } from '../rsm/requests.js';
 import {
   answerIn,
-  qualifiedBySender,
   COMMAND_BYTES_MAX,
   type CommandResult,
   decodeSession,
+  qualifiedBySender,
 } from '../rsm/wire.js';
 import { Deadlines } from './deadlines.js';
 import { type Group, GroupMessage, type MessageSender } from './group-message.js';

@@ -55,7 +55,11 @@ export class ActorThreadPool {
     await Promise.all([...this.#pools].map((pool) => pool.destroy()));
   }
 
-  async #startIncarnation(boot: ThreadBoot, limits: ResourceLimits, signal: AbortSignal): Promise<Error> {
+  async #startIncarnation(
+    boot: ThreadBoot,
+    limits: ResourceLimits,
+    signal: AbortSignal,
+  ): Promise<Error> {
     const filename = bundleOfActors(boot.seats.map(({ module }) => module)) ?? ENTRY;
     for (;;) {
       const flags = flagsOfThreads(process.execArgv, this.#refused);

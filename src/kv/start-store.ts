@@ -25,10 +25,10 @@ import type { AdminOptions, ShardAdmin } from '../shards/shard-admin.js';
 import { replicaCountOf } from '../shards/sharded-layout.js';
 import { ShardedSystem } from '../shards/sharded-system.js';
 import { hasLayout } from '../storage/layout-file.js';
+import { CapacityGuard } from './capacity-guard.js';
 import { Clerk, type ClerkOptions, type KeyRouter } from './clerk.js';
 import { groupRouter, shardRouter } from './key-router.js';
 import { LockHub } from './lock-session.js';
-import { CapacityGuard } from './capacity-guard.js';
 
 const REPLICA = { module: new URL('./kv-replica.js', import.meta.url), content: 'kv' };
 const CONTENT = { name: 'kv', module: new URL('./kv-group.js', import.meta.url) };

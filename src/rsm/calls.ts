@@ -36,7 +36,10 @@ export class Calls {
     this.#isDead = options.isDead ?? (() => false);
     this.#loop = options.loop ?? THREAD_LOOP;
     const micros = 1000 * (options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS);
-    this.#timeouts = { rsmSubmit: new AdaptiveTimeout(micros), rsmRead: new AdaptiveTimeout(micros) };
+    this.#timeouts = {
+      rsmSubmit: new AdaptiveTimeout(micros),
+      rsmRead: new AdaptiveTimeout(micros),
+    };
   }
 
   send(call: Call): void {

@@ -9,10 +9,10 @@ import { hasCode } from '../errors.js';
 import { clearInterval, performance, setInterval } from '../timers.js';
 import { WATCH_MEMORY } from './memory-gauge.js';
 import {
-  mostAdvancedOf,
   isMemoryShort,
   type MemorySpace,
   memorySpaceOf,
+  mostAdvancedOf,
   type ReplicaMemory,
 } from './memory-space.js';
 

@@ -51,7 +51,7 @@ test('store: clerks see one copy while leaders die, and the disks keep what was 
   await t.rejects(another, { code: 'USAGE', message: /made for 'kv', not for 'state machine'/ });
   await t.rejects(startStore({ ...options, groups: 1 }), {
     code: 'USAGE',
-    message: /needs a sharded store/,
+    message: /without shards/,
   });
   const again = await startStore(options);
   t.teardown(() => again.close());

@@ -34,7 +34,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   ],
   [/\/shards\/traffic/, fuzzed(['traffic'], SHARDS)],
   [/\/shards\/shard-move/, fuzzed(['move'], SHARDS)],
-  [/\/shards\/(mover|peers|pace|load-meter)|\/patience/, fuzzed(['mover'], SHARDS)],
+  [/\/shards\/(mover|peers|pace|load-meter)|\/adaptive-timeout/, fuzzed(['mover'], SHARDS)],
   [/\/shards\/group-commands/, fuzzed(['group', 'move'], SHARDS)],
   [/\/shards\/(group|shard)/, fuzzed(['group', 'copy'], SHARDS)],
   [/\/shards\//, fuzzed(['controller'], SHARDS)],

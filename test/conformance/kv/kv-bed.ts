@@ -7,7 +7,7 @@ import { LogCache } from '../../../actors/log-cache.js';
 import { SnapshotStore } from '../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { DEFAULT_RSM_OPTIONS, Rsm, type RsmOptions } from '../../../actors/rsm/rsm.js';
-import { type RsmPorts, rsmActor, inMemorySnapshots } from '../../../actors/rsm/rsm-actor.js';
+import { inMemorySnapshots, type RsmPorts, rsmActor } from '../../../actors/rsm/rsm-actor.js';
 import { singleActor, singlePorts } from '../../../actors/rsm/single-actor.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { type Configuration, simpleConfiguration } from '../../../machines/raft/configuration.js';

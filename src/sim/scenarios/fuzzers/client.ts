@@ -6,10 +6,10 @@
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import type { Request, RequestKind } from '../../../../actors/rsm/requests.js';
 import {
-  qualifiedBySender,
   encodeRefused,
   encodeResults,
   encodeSession,
+  qualifiedBySender,
 } from '../../../../actors/rsm/wire.js';
 import { type Fuzzer, type Ground, type Move, SECOND, sumOf } from './fuzzer.js';
 import { idOf, numbered, type Unpacked, unpack, wordsOf } from './requests.js';

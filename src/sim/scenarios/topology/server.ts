@@ -11,7 +11,11 @@ import { type AdminRequest, encodeAdminRequest } from '../../../../actors/raft/c
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Rsm } from '../../../../actors/rsm/rsm.js';
-import { type RsmSpawnInput, rsmActor, inMemorySnapshots } from '../../../../actors/rsm/rsm-actor.js';
+import {
+  inMemorySnapshots,
+  type RsmSpawnInput,
+  rsmActor,
+} from '../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../../../actors/shards/group-machine.js';
@@ -283,7 +287,12 @@ export class SimServer {
       const log = smallLog(context.archive);
       const complete = (port: string, event: unknown): void => context.complete(port, event);
       const work = replica.mover && { work: replica.mover };
-      const service = new Rsm(state, rsm, { log, complete, snapshot: inMemorySnapshots(complete), ...work });
+      const service = new Rsm(state, rsm, {
+        log,
+        complete,
+        snapshot: inMemorySnapshots(complete),
+        ...work,
+      });
       return { log, snapshots: new SnapshotStore(), service };
     };
   }
