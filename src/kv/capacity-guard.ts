@@ -15,7 +15,7 @@ export interface CapacityGuardOptions {
   readonly compact: () => Promise<void>;
   readonly memory: Pick<MemoryWatchOptions, 'maxBytes' | 'groups' | 'channel'>;
   /** Called with a message when space runs low, and when there is enough again. */
-  readonly tell: (message: string) => void;
+  readonly warn: (message: string) => void;
 }
 
 export class CapacityGuard {
@@ -25,21 +25,21 @@ export class CapacityGuard {
   #diskMessage: string | undefined;
   #memoryMessage: string | undefined;
 
-  constructor({ read, compact, memory, tell }: CapacityGuardOptions) {
+  constructor({ read, compact, memory, warn }: CapacityGuardOptions) {
     this.#memory = new MemoryWatch({
       ...memory,
-      tell: () => {},
-      turned: (space) => {
+      onReading: () => {},
+      onShortageChange: (space) => {
         this.#memoryMessage = isMemoryShort(space) ? memoryAdviceOn(space) : undefined;
-        tell(memoryAdviceOn(space));
+        warn(memoryAdviceOn(space));
       },
     });
     if (read === undefined) return;
-    const turned = (space: DiskSpace): void => {
+    const onShortageChange = (space: DiskSpace): void => {
       this.#diskMessage = isShort(space) ? adviceOn(space) : undefined;
-      tell(adviceOn(space));
+      warn(adviceOn(space));
     };
-    this.#disk = new SpaceWatch({ read, tell: () => {}, turned, compact });
+    this.#disk = new SpaceWatch({ read, onReading: () => {}, onShortageChange, compact });
   }
 
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */

@@ -244,7 +244,7 @@ export class KvStore {
         groups: () => system.groups,
         channel: (node) => system.system.channel(node),
       },
-      tell: (message) => {
+      warn: (message) => {
         const line = { type: 'log', actor: 'store', level: 'warn', message } as const;
         onEvent?.({ ...line, at: system.system.now(), fields: undefined });
       },

@@ -361,8 +361,8 @@ export class RedisServer {
       maxBytes: maxMemory,
       groups: () => this.groups.map(({ nodes }) => nodes.filter(this.#store.isHere)),
       channel: (node) => this.system.channel(node),
-      tell: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
-      turned: (memory) => this.#tellOwner(memoryAdviceOn(memory)),
+      onReading: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
+      onShortageChange: (memory) => this.#tellOwner(memoryAdviceOn(memory)),
     });
     this.#store.memory = this.#memory;
     const { isOutOfRoom } = this.#store.replicas;
@@ -371,8 +371,8 @@ export class RedisServer {
     if (read === undefined) return;
     this.#space = new SpaceWatch({
       read,
-      tell: (space) => this.#portThread.reportSpace(space),
-      turned: (space) => this.#tellOwner(adviceOn(space)),
+      onReading: (space) => this.#portThread.reportSpace(space),
+      onShortageChange: (space) => this.#tellOwner(adviceOn(space)),
       compact: () => this.#compact(),
     });
   }

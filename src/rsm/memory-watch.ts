@@ -23,9 +23,9 @@ export interface MemoryWatchOptions {
   /** Opens a port to a replica's current incarnation (`ActorSystem.channel`). */
   readonly channel: (node: string) => MessagePort;
   /** Called after each report, with the totals and the highest fsync latency. */
-  readonly tell: (space: MemorySpace, syncMicros: Micros) => void;
+  readonly onReading: (space: MemorySpace, syncMicros: Micros) => void;
   /** Called when memory runs low, and when there is enough again. */
-  readonly turned: (space: MemorySpace) => void;
+  readonly onShortageChange: (space: MemorySpace) => void;
 }
 
 interface Watched {
@@ -117,13 +117,13 @@ export class MemoryWatch {
   }
 
   #decide(): void {
-    const { groups, maxBytes, tell, turned } = this.#options;
+    const { groups, maxBytes, onReading, onShortageChange } = this.#options;
     const reports = groups().map((nodes) => nodes.map((node) => this.#watched.get(node)?.memory));
     const space = memorySpaceOf(reports, maxBytes);
     this.#space = space;
-    tell(space, this.syncMicros);
+    onReading(space, this.syncMicros);
     if (isMemoryShort(space) === this.#isShort) return;
     this.#isShort = !this.#isShort;
-    turned(space);
+    onShortageChange(space);
   }
 }

@@ -116,7 +116,7 @@ export class Replicas {
   }
 
   /** Records that a replica on another server has become reachable or unreachable. */
-  turned(node: string, isAlive: boolean): void {
+  setReachable(node: string, isAlive: boolean): void {
     for (const name of new Set([node, this.#options.addressOf?.(node) ?? node])) {
       if (isAlive) this.#dead.delete(name);
       else {

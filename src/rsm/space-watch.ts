@@ -9,9 +9,9 @@ import { type DiskSpace, isShort } from './disk-space.js';
 export interface SpaceWatchOptions {
   readonly read: () => Promise<DiskSpace>;
   /** Called with each reading. */
-  readonly tell: (space: DiskSpace) => void;
+  readonly onReading: (space: DiskSpace) => void;
   /** Called when disk space runs low, and when there is enough again. */
-  readonly turned: (space: DiskSpace) => void;
+  readonly onShortageChange: (space: DiskSpace) => void;
   /** Frees disk space by writing snapshots and compacting the logs. */
   readonly compact: () => Promise<void>;
 }
@@ -47,8 +47,8 @@ export class SpaceWatch {
   }
 
   #onReading(space: DiskSpace): void {
-    this.#options.tell(space);
-    if (isShort(space) !== this.#isShort) this.#options.turned(space);
+    this.#options.onReading(space);
+    if (isShort(space) !== this.#isShort) this.#options.onShortageChange(space);
     this.#isShort = isShort(space);
     if (this.#isShort) void this.#compact();
   }

@@ -98,8 +98,8 @@ async function start({ stateMachine, ...options }: ReplicatedOptions): Promise<R
     maxBytes: Number.POSITIVE_INFINITY,
     groups: () => [group.nodes],
     channel: (node) => group.system.channel(node),
-    tell: () => {},
-    turned: (space) => report(heapAdviceOn(space)),
+    onReading: () => {},
+    onShortageChange: (space) => report(heapAdviceOn(space)),
   });
   const isSnapshottedOnClose = maxRaftState !== -1;
   return new ReplicatedMachine(group, { watch, code, isSnapshottedOnClose, warn: report });

@@ -239,7 +239,7 @@ export class Fleet {
   }
 
   #turn(node: string, isAlive: boolean): void {
-    this.#store.replicas.turned(node, isAlive);
+    this.#store.replicas.setReachable(node, isAlive);
     this.onTurned(addressOf(this.#layout, node), isAlive);
   }
 
