@@ -150,7 +150,7 @@ const REASONS: Readonly<Record<Failure['error'], string>> = {
   timeout: 'no answer came in time',
   expired: 'the session expired before the request was answered',
   closed: 'the client was closed',
-  tooLarge: `the request is larger than ${COMMAND_BYTES_MAX} bytes`,
+  tooLarge: `the request has more than ${COMMAND_BYTES_MAX} bytes`,
 };
 
 const CODES: Readonly<Record<Failure['error'], ErrorCode>> = {
