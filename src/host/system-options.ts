@@ -103,9 +103,9 @@ export interface ThreadOptions {
 /** Builds the description of an actor that is sent to its thread. */
 export function seatOf(
   { name, module, exportName = 'actor', input }: ActorSpec,
-  life: Pick<ActorSeat, 'id' | 'incarnation' | 'storageDir'>,
+  placement: Pick<ActorSeat, 'id' | 'incarnation' | 'storageDir'>,
 ): ActorSeat {
-  return { name, module: String(module), exportName, input, ...life };
+  return { name, module: String(module), exportName, input, ...placement };
 }
 
 /** Checks early that `input` can be cloned. A failure during thread startup would go unreported. */

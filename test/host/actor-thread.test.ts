@@ -106,7 +106,7 @@ test('actor thread: dead is when the control port has closed, not when the task 
 /** A cell over played threads; `live` counts the lives that were begun. */
 function makeCell(pool: PlayedPool): Cell {
   const owner = {
-    live: () => makeThread(pool),
+    start: () => makeThread(pool),
     leave: () => {},
     ended: () => {},
     forget: () => {},
