@@ -103,7 +103,7 @@ test('actor thread: dead is when the control port has closed, not when the task 
   t.match(await crashed.dead, { cause: 'failed', error: { message: 'aborted' } });
 });
 
-/** A cell over played threads; `live` counts the lives that were begun. */
+/** A cell whose threads are fakes. */
 function makeCell(pool: PlayedPool): Cell {
   const owner = {
     start: () => makeThread(pool),
