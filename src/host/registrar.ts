@@ -8,7 +8,7 @@ import { ConclaveError } from '../errors.js';
 import { GENERATIONS, generationOf, idOfSlot, slotOf } from '../router/address-id.js';
 import { Directory, directoryBuffer, encodeName, NAMES_MAX_DEFAULT, NOWHERE } from './directory.js';
 
-/** How many evicted names keep their exact incarnation number; see `Registrar.#lastIncarnationOf`. */
+/** How many evicted names keep their exact incarnation number; see `#lastIncarnationOf`. */
 const FORGOTTEN_MAX = 16_384;
 
 export interface RegistrarOptions {
