@@ -77,7 +77,7 @@ export class LocalReplicas {
     return current.controllers.map((node) => addressOf(current, node));
   }
 
-  /** Moves aside what a crash has left of retired replicas, and starts the periodic cleanup. */
+  /** Moves aside what a crash has left of retired replicas. */
   open(): void {
     const { given, layout } = this.#options;
     const { dataDir, home } = given;
@@ -86,6 +86,10 @@ export class LocalReplicas {
       this.#moveAside(name);
       if (home !== undefined) this.#moveAside(name + serverAddress(home.name));
     }
+  }
+
+  /** Called once the store serves. A store that cannot start may need its retired files. */
+  startCleanup(): void {
     this.#cleanupTimer = setInterval(() => this.deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
   }
 

@@ -126,6 +126,7 @@ export class Reconciler {
     if (this.#isClosed) return;
     this.#isRunning = true;
     this.#syncReplicas();
+    if (this.isRemoved) this.#host.removed();
     this.#tick();
   }
 

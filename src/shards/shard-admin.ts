@@ -114,7 +114,8 @@ export interface AdminOptions {
   readonly signal?: AbortSignal;
   /**
    * Treats a repeated command as done, as `conclave admin` does. By default a repeated `join`,
-   * `leave` or `removeReplica` changes nothing but rejects, and each `addReplica` adds a replica.
+   * `leave` or `removeReplica` changes nothing but rejects. `addReplica` needs a `count` to be
+   * repeatable after it has finished.
    */
   readonly idempotent?: boolean;
 }

@@ -355,6 +355,7 @@ export class ShardedSystem {
     const report = (message: string): void => this.#warn(message);
     const booted = this.replicas.begun(this.local.boots());
     await Promise.race([booted.then(() => untilReady(this, { quietMs, report })), removed]);
+    this.local.startCleanup();
     this.fleet?.begin();
     void this.removed.then(() => this.#warn(removalNotice(home?.name ?? '')));
   }

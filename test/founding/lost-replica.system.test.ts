@@ -1,5 +1,4 @@
 /** A replica that lost its disk has forgotten its votes, so it must never run again. */
-import { rmSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { type Shown, WireClient } from '../redis/wire-client.js';
 import { ask, Fleet, until } from './fleet.js';
@@ -28,7 +27,7 @@ test('servers: a lost replica does not start empty and complete a majority', asy
   for (const node of ['c2@b', 'c3@c']) t.equal(await admin('remove-replica', '0', node), 'OK');
 
   await fleet.get('b').end('SIGKILL');
-  rmSync(fleet.dataOf('b'), { recursive: true });
+  fleet.setAside('b');
   await until(async () => (await admin('replace', 'b', 'b')) === 'OK');
   await fleet.get('c').end('SIGKILL');
   const empty = fleet.start('b');
@@ -48,4 +47,12 @@ test('servers: a lost replica does not start empty and complete a majority', asy
 
   await fleet.start('c').ready();
   t.equal(await ask(await empty.ready(), 'GET', 'key'), 'before');
+
+  await empty.end('SIGKILL');
+  fleet.putBack('b');
+  for (const start of ['learns it from its peers', 'reads it from its own files']) {
+    const old = fleet.start('b');
+    t.equal(await old.ended, 2, `the replaced disk is refused when it ${start}`);
+    t.match(old.stderr, "server 'b' was removed from its cluster");
+  }
 });
