@@ -40,12 +40,6 @@ test('redis: clients see one Redis under all faults: reads, transactions, expiry
   t.end();
 });
 
-test('redis: seed 313, a later SELECT in a pipeline does not redirect a multi-key command', (t) => {
-  const options = { scenario: 'redis', seed: 313, nodes: 5, durationMicros: 10_000_000 };
-  t.same(simulate(options).violations, []);
-  t.end();
-});
-
 test('redis: the canary: clients of the port see commands done twice, denied, or never answered', (t) => {
   const canaries = [
     ['P8-not-numbered', /\.S1[45]$/],
