@@ -6,9 +6,9 @@ import {
   abortableStart,
   signalOf,
 } from '../aborted.js';
+import type { JoinOptions } from '../bootstrap/found-or-join.js';
+import { homeOf } from '../bootstrap/home-of.js';
 import { ConclaveError, usage } from '../errors.js';
-import type { JoinOptions } from '../founding/found-or-join.js';
-import { homeOf } from '../founding/home-of.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';

@@ -15,9 +15,9 @@ import {
   serverOf,
   stayingServers,
 } from '../../machines/topology/layout.js';
+import { introductionOf } from '../bootstrap/introduction.js';
+import { certificateEnd } from '../bootstrap/join-check.js';
 import { ConclaveError, usage } from '../errors.js';
-import { introductionOf } from '../founding/introduction.js';
-import { certificateEnd } from '../founding/join-check.js';
 import { Certificates } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { askPlace } from '../gateway/questions.js';

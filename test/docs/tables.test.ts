@@ -15,7 +15,7 @@ import { commandTable, optionTable, table, withTables } from './tables.js';
 
 const DECLARATIONS = new Declarations(ROOT, [
   'machines/raft/state.ts',
-  'src/founding/found-or-join.ts',
+  'src/bootstrap/found-or-join.ts',
   'src/host/actor-thread-pool.ts',
   'src/host/supervision.ts',
   'src/host/system-options.ts',

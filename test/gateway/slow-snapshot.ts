@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { Replicas } from '../../src/rsm/replicas.js';
-import { until } from '../founding/fleet.js';
+import { until } from '../bootstrap/fleet.js';
 import { serverOf } from './pair.js';
 import { clientOf, replicaOf, spawnReplica } from './replica.js';
 import { wireTap } from './wire-tap.js';

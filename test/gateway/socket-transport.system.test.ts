@@ -4,13 +4,13 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { t as file, type Test, test } from 'tap';
-import { openLobby } from '../../src/founding/lobby.js';
+import { openLobby } from '../../src/bootstrap/lobby.js';
 import { Certificates } from '../../src/gateway/certificates.js';
 import { askPlace, questionFrame } from '../../src/gateway/questions.js';
 import { SocketTransport } from '../../src/gateway/socket-transport.js';
 import type { Place } from '../../src/gateway/transport.js';
+import { freePorts, ServerProcess } from '../bootstrap/fleet.js';
 import { listening } from '../cut-streams.js';
-import { freePorts, ServerProcess } from '../founding/fleet.js';
 import { Authority, NO_OPENSSL } from './certificates.js';
 import { serverOf } from './pair.js';
 

@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
 import { isInstalled } from '../../bench/peers/measure-port.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
-import { freePorts, ServerProcess, until } from '../founding/fleet.js';
+import { freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { install, ROOT } from '../libraries/install.js';
 
 file.setTimeout(0);

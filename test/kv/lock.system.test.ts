@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { type KvServer, type KvStore, startKvServer, startStore } from '../../src/kv/index.js';
 import { LockHub } from '../../src/kv/lock-session.js';
-import { freePorts } from '../founding/fleet.js';
+import { freePorts } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);
 

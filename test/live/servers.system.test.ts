@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { readTrace } from '../../src/trace/trace-file.js';
-import { Fleet, ServerProcess } from '../founding/fleet.js';
+import { Fleet, ServerProcess } from '../bootstrap/fleet.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 
 file.setTimeout(0);

@@ -5,7 +5,7 @@ import { Cluster } from 'ioredis';
 import { createCluster } from 'redis';
 import { t as file, test } from 'tap';
 import { isInstalled } from '../../bench/peers/measure-port.js';
-import { ask, Fleet, until } from '../founding/fleet.js';
+import { ask, Fleet, until } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);
 

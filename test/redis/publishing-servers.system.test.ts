@@ -1,6 +1,6 @@
 /** Pub/sub on a store that spans several servers. */
 import { t as file, test } from 'tap';
-import { Fleet } from '../founding/fleet.js';
+import { Fleet } from '../bootstrap/fleet.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

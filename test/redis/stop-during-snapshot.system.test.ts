@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
-import { ask, ServerProcess, until } from '../founding/fleet.js';
+import { ask, ServerProcess, until } from '../bootstrap/fleet.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

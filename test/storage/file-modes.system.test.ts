@@ -5,7 +5,7 @@ import { t as file, test } from 'tap';
 import { newJobId, OutputDirectory } from '../../src/mapreduce/output-directory.js';
 import { startServer } from '../../src/redis/index.js';
 import { isLockName } from '../../src/storage/process-lock.js';
-import { freePorts } from '../founding/fleet.js';
+import { freePorts } from '../bootstrap/fleet.js';
 import { pathsBelow } from '../paths-below.js';
 import { WireClient } from '../redis/wire-client.js';
 

@@ -9,7 +9,7 @@ import {
   decide,
   type Introduction,
   type PeerReply,
-} from '../../founding/introduction.js';
+} from '../../bootstrap/introduction.js';
 import type { Prng } from '../../random/prng.js';
 import type { Simulation } from '../simulation.js';
 

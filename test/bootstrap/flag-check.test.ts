@@ -4,7 +4,7 @@ import {
   type AddressFlags,
   checkAddressFlags,
   type StoredMember,
-} from '../../src/founding/flag-check.js';
+} from '../../src/bootstrap/flag-check.js';
 
 const at = (hosts: string): string[] => [...hosts].map((host) => `${host}:6370`);
 const FIRST: AddressFlags = { join: at('abc'), peerPort: 6370 };

@@ -1,10 +1,10 @@
 /** What an operator is told who starts servers wrongly: each time one line that says what to do. */
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import type { Membership } from '../../src/founding/cluster-file.js';
-import { foundOrJoin, type JoinOptions, listenPlace } from '../../src/founding/found-or-join.js';
-import { introductionOf } from '../../src/founding/introduction.js';
-import { openLobby } from '../../src/founding/lobby.js';
+import type { Membership } from '../../src/bootstrap/cluster-file.js';
+import { foundOrJoin, type JoinOptions, listenPlace } from '../../src/bootstrap/found-or-join.js';
+import { introductionOf } from '../../src/bootstrap/introduction.js';
+import { openLobby } from '../../src/bootstrap/lobby.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import { SocketTransport } from '../../src/gateway/socket-transport.js';
 import { freePorts } from './fleet.js';
@@ -52,7 +52,7 @@ function answerAs({ cluster, name }: Membership, options: JoinOptions) {
   return openLobby(transport, listenPlace(options), async () => answer);
 }
 
-test('founding: two that have found each other belong to one cluster', async (t) => {
+test('bootstrap: two that have found each other belong to one cluster', async (t) => {
   const folder = t.testdir();
   const ports = await freePorts(2);
   const list = ports.map((port) => `127.0.0.1:${port}`);
@@ -80,7 +80,7 @@ test('founding: two that have found each other belong to one cluster', async (t)
   await t.rejects(restart({ join: ['127.0.0.1:1'] }), { code: 'USAGE', message: /--join/ });
 });
 
-test('founding: a list, a name or a port that cannot be is told in a line', async (t) => {
+test('bootstrap: a list, a name or a port that cannot be is told in a line', async (t) => {
   const folder = t.testdir();
   const [own = 0, other = 0, third = 0] = await freePorts(3);
   const place = (port: number): string => `127.0.0.1:${port}`;
@@ -100,7 +100,7 @@ test('founding: a list, a name or a port that cannot be is told in a line', asyn
   await unlisted.hears(/was started with another list|does not name this server/);
 });
 
-test('founding: certificates that do not go together are told in a line', async (t) => {
+test('bootstrap: certificates that do not go together are told in a line', async (t) => {
   const folder = t.testdir();
   const hosts = { hosts: ['127.0.0.1'], days: 1 };
   for (const authority of ['ours', 'theirs']) {

@@ -1,11 +1,11 @@
 import { test } from 'tap';
-import { clusterOf } from '../../src/founding/cluster-file.js';
+import { clusterOf } from '../../src/bootstrap/cluster-file.js';
 import {
   type Decision,
   decide,
   type Introduction,
   type PeerReply,
-} from '../../src/founding/introduction.js';
+} from '../../src/bootstrap/introduction.js';
 
 const LIST = ['a:1', 'b:1', 'c:1'];
 
@@ -34,7 +34,7 @@ function reasonsOf(decision: Decision): string {
   return decision.type === 'wait' ? decision.reasons.join('; ') : decision.type;
 }
 
-test('founding: all agree to the same cluster, and begin when all have agreed', async (t) => {
+test('bootstrap: all agree to the same cluster, and begin when all have agreed', async (t) => {
   const first = decided(ABC);
   t.equal(first.type, 'agree');
   if (first.type !== 'agree') return;
@@ -53,7 +53,7 @@ test('founding: all agree to the same cluster, and begin when all have agreed', 
   t.same(decided(agreed), { ...first, type: 'found' });
 });
 
-test('founding: who is missing, or wants something else, is waited for by name', (t) => {
+test('bootstrap: who is missing, or wants something else, is waited for by name', (t) => {
   const [a, b, c] = ABC as [Introduction, Introduction, Introduction];
   const gone = { unheard: 'connection refused' };
   t.equal(reasonsOf(decided([a, gone, c])), 'b:1: connection refused');
@@ -67,7 +67,7 @@ test('founding: who is missing, or wants something else, is waited for by name',
   t.end();
 });
 
-test('founding: an emptied disk founds nothing anew', (t) => {
+test('bootstrap: an emptied disk founds nothing anew', (t) => {
   const [a, b, c] = ABC as [Introduction, Introduction, Introduction];
   const agreed = decided(ABC);
   const consent = agreed.type === 'agree' ? agreed.cluster : null;
@@ -79,7 +79,7 @@ test('founding: an emptied disk founds nothing anew', (t) => {
   t.end();
 });
 
-test('founding: servers of two clusters are never joined', (t) => {
+test('bootstrap: servers of two clusters are never joined', (t) => {
   const [a, b, c] = ABC as [Introduction, Introduction, Introduction];
   const [red, blue] = [
     { ...b, cluster: 'red' },
