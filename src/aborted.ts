@@ -57,7 +57,7 @@ export function abortable<T>(
   return new Promise((resolve, reject) => {
     const working = work();
     const abort = (): void => {
-      reject(interrupted(`${what} was aborted; what it had begun may still take effect`, signal));
+      reject(interrupted(`${what} was aborted; it may still take effect`, signal));
     };
     const unsubscribe = onAbort(signal, abort);
     if (signal.aborted) abort();

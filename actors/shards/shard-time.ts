@@ -1,6 +1,7 @@
 /**
- * The time of a shard. Its TTLs count in it, so it moves with the shard and never goes back. Each
- * shard has an offset that relates its time to the Unix time of the group that serves it.
+ * Per-shard time. A shard's TTLs are measured in this time, so it moves with the shard and never
+ * goes back. Each shard has an offset that relates its time to the Unix time of the group that
+ * serves it.
  *
  * Two groups' logs lag behind real time by different amounts, so their difference does not measure
  * how long a move took. A shard's time therefore stops while the shard is frozen.
@@ -22,15 +23,15 @@ export function unixMicrosAt({
   return timeMicros + offsetMicros;
 }
 
-/** The time in the shard, at an entry of the group's log. */
+/** Converts the time of an entry in the group's log to the shard's time. */
 export function timeIn({ offsetMicros }: Replicated, outer: ApplyContext): ApplyContext {
   return { index: outer.index, timeMicros: unixMicrosAt(outer) - offsetMicros, offsetMicros };
 }
 
-/** Those of a group's shards. */
+/** Tracks and aligns the times of the shards that a group serves. */
 export class ShardTimes {
   readonly #slots: readonly ShardSlot[];
-  /** The latest that any of them had come to, in Unix time, when that was looked at. */
+  /** The latest time of any served shard, as Unix time, at the last call of `look`. */
   #latestUnixMicros = 0;
   #whole: Whole | undefined;
 
@@ -38,19 +39,19 @@ export class ShardTimes {
     this.#slots = slots;
   }
 
-  /** Shards have come or gone. */
+  /** Recomputes the cached values. Call it after shards were added or removed. */
   look(): void {
     const times = this.#serving().map(unixMicrosAt);
     this.#latestUnixMicros = times.reduce((latest, it) => Math.max(latest, it), 0);
     this.#whole = wholeOf(this.#slots);
   }
 
-  /** All shards, if they are here to stay and have one time: none is from a group that is ahead. */
+  /** Returns all shards as one store if the group has them all and none is ahead of its time. */
   wholeAt(unixMicros: number): Whole | undefined {
     return unixMicros < this.#latestUnixMicros ? undefined : this.#whole;
   }
 
-  /** A shard is served here from now on: its time goes on from where it was. */
+  /** Starts serving a shard in this group. The shard's time resumes where it stopped. */
   adopt(content: Replicated | undefined, outer: ApplyContext): void {
     if (content === undefined) return;
     const awayMicros = unixMicrosAt(outer) - unixMicrosAt(content);
@@ -79,12 +80,12 @@ export class ShardTimes {
     this.look();
   }
 
-  /** Unix time has jumped. What is on its way learns of it where it arrives. */
+  /** Applies a jump in Unix time. A shard that is being moved is adjusted when it is adopted. */
   shift(byMicros: number): void {
     for (const content of this.#serving()) content.shift(byMicros);
   }
 
-  /** When something in them is due next, by the time of a log with that offset. */
+  /** The next deadline in any served shard, in the time of a log with the given offset. */
   dueMicros(offsetMicros: number): number | undefined {
     let due: number | undefined;
     for (const { serving } of this.#slots) {

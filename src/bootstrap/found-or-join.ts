@@ -132,13 +132,16 @@ function placesOf({ join = [], certs }: JoinOptions): ReadonlyMap<string, Place>
   for (const text of join) {
     const place = parsePlace(text.trim());
     if (certs === undefined && !isLoopback(place.host)) {
-      throw usage(`${text} is beyond this machine: that needs --certs, a folder of certificates`);
+      throw usage(
+        `${text} is not on this machine: pass --certs, a folder of certificates, to connect to ` +
+          'it',
+      );
     }
     const name = textOf(place);
-    if (places.has(name)) throw usage(`the list names ${name} twice`);
+    if (places.has(name)) throw usage(`--join names ${name} twice: list each server once`);
     places.set(name, place);
   }
-  if (places.size === 0) throw usage('the list names no server');
+  if (places.size === 0) throw usage('--join names no server: list at least one');
   return new Map([...places].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
@@ -196,7 +199,7 @@ class Search {
   async run(): Promise<Membership> {
     const { signal } = this.#seeker;
     const answerer: Answerer = async ({ type }) => {
-      if (type === 'join') throw new Error('it does not serve yet');
+      if (type === 'join') throw new Error('it is still starting');
       return this.#self;
     };
     const lobby = await openLobby(this.#transport, listenPlace(this.#seeker), answerer).catch(
@@ -247,8 +250,8 @@ class Search {
     for (const [place, it] of replies) {
       if ('unheard' in it || it.instance === instance || it.cluster === null) continue;
       const { dataDir } = this.#seeker;
-      const remedy = 'a server joins others with an empty directory';
-      throw usage(`${dataDir} has a store of its own, and so has ${place}: ${remedy}`);
+      const remedy = 'to join another cluster, start this server with an empty data directory';
+      throw usage(`${dataDir} already has a store, and so does ${place}: ${remedy}`);
     }
     return this.#write(cluster, [this.#own()], true);
   }
@@ -278,7 +281,7 @@ class Search {
     const decision = decide(this.#self, replies, clusterOf);
     switch (decision.type) {
       case 'wait':
-        this.#tell(`waits for other servers: ${decision.reasons.join('; ')}`);
+        this.#tell(`waiting for other servers: ${decision.reasons.join('; ')}`);
         return undefined;
       case 'agree':
         this.#write(decision.cluster, decision.founders, false);
@@ -304,7 +307,7 @@ class Search {
       writeStoreLayout(dataDir, joined);
       return this.#write(cluster, (joined.servers ?? []) as readonly Member[], true);
     } catch (error) {
-      this.#tell(`${place} does not let this server in yet: ${messageOf(error)}`);
+      this.#tell(`cannot join through ${place} yet: ${messageOf(error)}`);
       return undefined;
     }
   }

@@ -53,7 +53,7 @@ export type Decision =
 /** Computes a cluster id, which must change if any member's name or disk changes. */
 export type ClusterNamer = (founders: readonly Member[]) => string;
 
-/** `heard` has one result for each address in `--join`, including this server's own. */
+/** `replies` has one result for each address in `--join`, including this server's own. */
 export function decide(
   self: Introduction,
   replies: ReadonlyMap<string, PeerReply>,
@@ -73,8 +73,8 @@ export function decide(
   }
   const { name, place, disk } = self;
   if (name === null || place === null) {
-    const remedy = 'name it there with its --peer-port, the same list on each machine';
-    const own = `the list ${self.list.join(',')} does not name this server: ${remedy}`;
+    const remedy = 'add its address and --peer-port, and use the same list on every server';
+    const own = `--join ${self.list.join(',')} does not name this server: ${remedy}`;
     return { type: 'wait', reasons: [...reasons, own] };
   }
   if (reasons.length > 0) return { type: 'wait', reasons };
@@ -82,7 +82,7 @@ export function decide(
   for (const [at, other] of others) {
     if (other.name === null) continue;
     if (founders.some((it) => it.name === other.name)) {
-      reasons.push(`${at}: it is called '${other.name}' too: give each a name of its own (--name)`);
+      reasons.push(`${at}: it is called '${other.name}' too: give each server a unique --name`);
     }
     founders.push({ name: other.name, place: at, disk: other.disk });
   }
@@ -97,7 +97,7 @@ function joining(
   const second = others.find((it) => it[1].cluster !== null && it[1].cluster !== cluster);
   if (second === undefined) return { type: 'join', cluster: cluster as string, place };
   const which = `${place} belongs to cluster ${cluster}, ${second[0]} to ${second[1].cluster}`;
-  return wait(`${which}: name servers of one cluster only`);
+  return wait(`${which}: list the servers of only one cluster in --join`);
 }
 
 function agreement(
@@ -123,11 +123,12 @@ function agreement(
 /** Returns the reason why two servers cannot bootstrap together yet, or undefined. */
 function whyApart(self: Introduction, other: Introduction): string | undefined {
   if (other.list.join() !== self.list.join()) {
-    return `it was started with another list, ${other.list.join(',')}: give both the same`;
+    return `it was started with another list, ${other.list.join(',')}: use the same --join`;
   }
   for (const what of ['groups', 'replicas', 'shards'] as const) {
     const [own, its] = [self.wishes[what], other.wishes[what]];
-    if (own !== its) return `it was started with --${what} ${its}, not ${own}: give both the same`;
+    if (own !== its)
+      return `it was started with --${what} ${its}, not ${own}: use the same value on every server`;
   }
   return other.name === null ? 'it has not yet matched its own address in --join' : undefined;
 }

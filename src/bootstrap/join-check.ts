@@ -33,7 +33,7 @@ export function assertNamed(folder: string, host: string): void {
   if (certificateNames(own, host)) return;
   const what = `${join(folder, 'server.crt')} does not name ${host}`;
   const remedy = `give --advertise a host that it names (${own.subjectAltName ?? 'none'})`;
-  throw usage(`${what}, where the others would reach this server: ${remedy}`);
+  throw usage(`${what}, the address that other servers would connect to: ${remedy}`);
 }
 
 /** The certificate's expiry as ISO 8601, or null if it is unreadable, as during a rotation. */
@@ -52,7 +52,7 @@ function troubleIn(folder: string): string | undefined {
   const all = (pem: Buffer) => (String(pem).match(PEM) ?? []).map((it) => new X509Certificate(it));
   const remedy = "make a new one with 'conclave cert server HOST'";
   if (!all(cert).some((own) => all(ca).some(({ publicKey }) => own.verify(publicKey)))) {
-    return `is of another authority than ca.crt: ${remedy}, and copy its whole folder`;
+    return `was issued by another authority than ca.crt: ${remedy}, and copy its whole folder`;
   }
   const { validTo } = new X509Certificate(cert);
   return Date.parse(validTo) < unixMs() ? `has expired on ${validTo}: ${remedy}` : undefined;

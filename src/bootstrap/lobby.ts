@@ -17,7 +17,7 @@ import { clearTimeout, setTimeout } from '../timers.js';
 
 /** Every connection is closed after this long, even if it has not finished its query. */
 const CONNECTION_TIMEOUT_MS = 5_000;
-const REFUSED = 'it is about to found a cluster, or to join one';
+const REFUSED = 'it is still bootstrapping and does not belong to a cluster yet';
 
 /** Rejects with `LISTEN`. */
 export function openLobby(

@@ -104,7 +104,7 @@ export class ClusterNodes {
   /** Starts a new node, or one that was removed earlier. This does not make it a member. */
   async add(name: NodeName, signal?: AbortSignal): Promise<void> {
     if (this.#links.has(name)) {
-      throw new ConclaveError('NAME_IN_USE', `there is a node '${name}' already`);
+      throw new ConclaveError('NAME_IN_USE', `node '${name}' already exists`);
     }
     this.#layout.add(name);
     await this.spawn(name, signal);

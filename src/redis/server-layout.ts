@@ -11,9 +11,9 @@ export type ServerLayout = Readonly<Record<'groups' | 'replicas' | 'shards', num
 
 /** For each flag, how to change that part of the layout. */
 const CHANGED_BY: Readonly<Record<keyof ServerLayout, string>> = {
-  groups: "it is changed by 'conclave admin join' and 'conclave admin leave'",
-  replicas: "it is changed by 'conclave admin add-replica' and 'conclave admin remove-replica'",
-  shards: "it stays as it is; 'conclave admin move' moves shards",
+  groups: "change it with 'conclave admin join' and 'conclave admin leave'",
+  replicas: "change it with 'conclave admin add-replica' and 'conclave admin remove-replica'",
+  shards: "the shard count is fixed; 'conclave admin move' moves shards",
 };
 
 /**

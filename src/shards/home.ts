@@ -28,7 +28,8 @@ export function systemOptionsOf(home: Home): ActorSystemOptions {
 /** Rethrows, adding advice to a `LISTEN` error: a member cannot simply choose another port. */
 export function withPortAdvice(cause: unknown): never {
   if (!hasCode(cause, 'LISTEN')) throw cause;
-  const remedy = 'the other servers expect this one on that port, so end the program that has it';
+  const remedy =
+    'the other servers expect this one on that port, so stop the program that is using it';
   throw new ConclaveError('LISTEN', `${messageOf(cause)}; ${remedy}`, { cause });
 }
 

@@ -54,13 +54,15 @@ function assertFits({ memoryOf }: ChangeInMemory, gid: GroupId, addedBytes: numb
   if (memory === undefined || addedBytes === 0) return;
   if (memory.heapBytes + addedBytes < replicaHeapMax(memory)) return;
   const mebibytes = Math.ceil(addedBytes / 2 ** 20);
-  throw full(`the replicas of group ${gid} have no room for ${mebibytes} MiB more of keys`);
+  throw full(
+    `the replicas of group ${gid} do not have enough memory for ${mebibytes} MiB more of keys`,
+  );
 }
 
 function assertRoomForCopy(gid: GroupId, { memoryOf, space }: ChangeInMemory): void {
   const copyBytes = memoryOf(gid)?.dataBytes ?? 0;
   if (space === undefined || space.usedBytes + copyBytes < space.maxBytes) return;
-  throw full(`there is no room for another copy of what group ${gid} has`);
+  throw full(`there is not enough memory for another replica of group ${gid}`);
 }
 
 function full(message: string): ConclaveError {

@@ -474,14 +474,14 @@ function codeOf(refusal: Refusal): ErrorCode {
 
 function checkedGroup(gid: GroupId): GroupId {
   if (isGroupId(gid)) return gid;
-  throw usage(`a group has a whole number of 1 to ${GROUP_ID_MAX}, not '${gid}'`);
+  throw usage(`a group id must be an integer from 1 to ${GROUP_ID_MAX}, not '${gid}'`);
 }
 
 function joiningOf(joining: Joining): JoiningGroup {
   const given = typeof joining === 'object' ? joining : { gid: joining };
   const { gid, weight = 1, replicas } = given;
   checkedGroup(gid);
-  if (!isWeight(weight)) throw usage(`a weight is a whole number of 1 to ${WEIGHT_MAX}`);
+  if (!isWeight(weight)) throw usage(`a weight must be an integer from 1 to ${WEIGHT_MAX}`);
   if (replicas === undefined) return { gid, weight };
   if (Number.isInteger(replicas) && replicas >= 1 && replicas <= REPLICAS_MAX) {
     return { gid, weight, replicas };

@@ -150,8 +150,7 @@ function assertIs(dataDir: string, found: StoreLayout, asked: AskedLayout): void
     if (wanted === undefined || is[what].includes(wanted)) continue;
     const has = is[what][0];
     const message = `${dataDir} was made with ${has} ${what}, not ${wanted}: leave '${what}' out`;
-    const how =
-      what === 'shards' ? 'it cannot be changed' : 'change it with the admin of the store';
+    const how = what === 'shards' ? 'it cannot be changed' : 'change it with an admin command';
     throw new ConclaveError('USAGE', `${message}; ${how}`);
   }
 }

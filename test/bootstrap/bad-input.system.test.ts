@@ -1,4 +1,4 @@
-/** What people get wrong when they start servers: each gets one line that says what to do. */
+/** Common mistakes when starting servers. Each must produce one line that says what to do. */
 import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -72,7 +72,7 @@ test('bad input: a port in use, at the first start and at a later one', async (t
     await once(holder, 'listening');
   }
   await refuses(t, start(1, second), /the port is in use; choose another with --peer-port/);
-  await refuses(t, start(0, first), /the port is in use; .*end the program that has it/);
+  await refuses(t, start(0, first), /the port is in use; .*stop the program that is using it/);
   const health = start(1, second, ['--health-port', `${ports[0]}`]);
   await refuses(t, health, /choose another with --health-port/);
 });
@@ -123,14 +123,14 @@ test('bad input: a key that does not fit', withOpenssl, async (t) => {
 
 test('bad input: a list without oneself', async (t) => {
   const { second, start } = await twoPlaces(t);
-  await waits(t, start(0, second), 'does not name this server', /name it there/);
+  await waits(t, start(0, second), 'does not name this server', /add its address/);
 });
 
 test('bad input: two servers with one name, as founders and later', async (t) => {
   const { first, both, start } = await twoPlaces(t);
   const words = ['--name', 'a', '--replicas', '1'];
   const founders = [start(0, both, words), start(1, both, words)];
-  for (const it of founders) await waits(t, it, "called 'a' too", /a name of its own \(--name\)/);
+  for (const it of founders) await waits(t, it, "called 'a' too", /a unique --name/);
   await Promise.all(founders.map((it) => it.end('SIGTERM')));
   await start(0, first, words).ready();
   await waits(t, start(1, first, words), "'a' is known", /a name of its own \(--name\)/);

@@ -1,4 +1,4 @@
-/** A server that clients reach, and that reaches no leader, leads them to one that does. */
+/** A server that cannot reach a leader redirects its clients to a server that can. */
 import { Redis } from 'ioredis';
 import { createSentinel } from 'redis';
 import { t as file, type Test, test } from 'tap';

@@ -1,4 +1,4 @@
-/** Servers leave and join anew, while any of them is killed in the middle of it. */
+/** Servers leave and rejoin while random servers are killed. */
 import { rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { t as file, test } from 'tap';

@@ -1,4 +1,4 @@
-/** Servers that have one store together, each a `conclave serve` of its own, for a test. */
+/** A test cluster in which each server is a separate `conclave serve` process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';

@@ -1,4 +1,4 @@
-/** What an operator is told who starts servers wrongly: each time one line that says what to do. */
+/** Bootstrap with wrong options. Each mistake must produce one line that says what to do. */
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import type { Membership } from '../../src/bootstrap/cluster-file.js';
@@ -88,14 +88,14 @@ test('bootstrap: a list, a name or a port that cannot be is told in a line', asy
 
   await t.rejects(seek('1', { join: [''] }).found, { code: 'USAGE' });
   await t.rejects(seek('2', { join: [place(own), place(own)] }).found, /names .* twice/);
-  await t.rejects(seek('3', { join: ['a.example'] }).found, /beyond this machine: .*--certs/);
+  await t.rejects(seek('3', { join: ['a.example'] }).found, /not on this machine: .*--certs/);
 
   const a = seek('a', { join: [place(own), place(other)], peerPort: own, name: 'shop' });
   await a.hears(new RegExp(`${place(other)}: connection refused`));
   const rival = seek('4', { join: [place(own)], peerPort: own });
   await t.rejects(rival.found, { code: 'LISTEN', message: /the port is in use.*--peer-port/ });
   const b = seek('b', { join: [place(own), place(other)], peerPort: other, name: 'shop' });
-  await b.hears(/called 'shop' too: give each a name of its own \(--name\)/);
+  await b.hears(/called 'shop' too: give each server a unique --name/);
   const unlisted = seek('c', { join: [place(own)], peerPort: third });
   await unlisted.hears(/was started with another list|does not name this server/);
 });

@@ -1,4 +1,4 @@
-/** What an operator and an orchestrator are told while servers come and go. */
+/** Health checks and status output while servers start and stop. */
 import { t as file, test } from 'tap';
 import { conclave } from '../cli/child.js';
 import { Fleet, freePorts, ServerProcess, until } from './fleet.js';
@@ -17,9 +17,9 @@ test('serve --health-port: alive all the time, ready while it has a majority', a
     ...['--data', fleet.dataOf('a'), '--port', '0', '--no-http', '--health-port', `${health}`],
   ]);
   t.teardown(() => a.end('SIGKILL'));
-  await a.until(() => a.stderr.includes('waits for other servers'));
+  await a.until(() => a.stderr.includes('waiting for other servers'));
   t.equal(await get('/livez'), '200 ok');
-  t.match(await get('/readyz'), /^503 .*waits for other servers: .*connection refused/);
+  t.match(await get('/readyz'), /^503 .*waiting for other servers: .*connection refused/);
   t.match([await get('/'), await get('/livez', 'POST')], [/^404/, /^405/]);
 
   await Promise.all([a, fleet.start('b'), fleet.start('c')].map((it) => it.ready()));

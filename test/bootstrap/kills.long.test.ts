@@ -1,4 +1,4 @@
-/** A hundred kills, with a clock beside them: for a machine that has nothing else to do. */
+/** Kills servers 100 times and measures the recovery time. Needs an idle machine. */
 import { t as file, test } from 'tap';
 import { killServers } from './kills.js';
 

@@ -1,6 +1,6 @@
 /**
- * Clients on each of three servers write while any of the servers is killed: what they were told
- * must be linearizable, and nothing acknowledged may be lost.
+ * Clients write to three servers while random servers are killed. The history must be linearizable,
+ * and no acknowledged write may be lost.
  */
 import { loadavg } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';

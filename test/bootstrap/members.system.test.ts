@@ -1,4 +1,4 @@
-/** Servers that come and go while the store serves. */
+/** Adding and removing servers while the store serves requests. */
 import { rmSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import type { ServerReport } from '../../src/shards/fleet.js';

@@ -1,4 +1,4 @@
-/** What operators do to the servers of one store, on purpose or not, one thing after the other. */
+/** A sequence of operator actions and mistakes on the servers of one cluster. */
 import { rmSync } from 'node:fs';
 import { t as file, type Test, test } from 'tap';
 import { askPlace } from '../../src/gateway/questions.js';

@@ -1,4 +1,4 @@
-/** What a network does to a store, with a clock beside it: for a machine that is otherwise idle. */
+/** Measures how a cluster recovers from network faults. Needs an idle machine. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { NO_OPENSSL } from '../gateway/certificates.js';

@@ -1,6 +1,6 @@
 /**
- * One store on three machines whose packets vanish, one fault after the other. How long anything
- * takes, and that no leader changes, is for a quiet machine: `network.long.test.ts`.
+ * A three-machine cluster under a sequence of packet-loss faults. Timing and leader stability need
+ * an idle machine, so `network.long.test.ts` checks them.
  */
 import { t as file, test } from 'tap';
 import { NO_OPENSSL } from '../gateway/certificates.js';
@@ -19,8 +19,8 @@ test('network: three machines', { skip }, async (t) => {
     machines.cut('ac', 'ca', 'bc', 'cb');
     const started = machines.startAll();
     const [a, c] = [machines.get('a'), machines.get('c')];
-    await a.until(() => /waits for .*c\.test:6370: it does not answer/.test(a.stderr));
-    await c.until(() => /waits for .*a\.test.*b\.test/.test(c.stderr));
+    await a.until(() => /waiting for .*c\.test:6370: it does not answer/.test(a.stderr));
+    await c.until(() => /waiting for .*a\.test.*b\.test/.test(c.stderr));
     t.same(
       NAMES.map((name) => machines.get(name).port),
       [0, 0, 0],

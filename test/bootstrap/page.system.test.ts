@@ -1,4 +1,4 @@
-/** The commands of `docs/servers.md`, with this machine in the place of its three. */
+/** Runs the commands of `docs/servers.md` on one machine instead of three. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';

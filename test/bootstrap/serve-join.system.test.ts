@@ -1,4 +1,4 @@
-/** `conclave serve --join`: processes on this machine that have one store together. */
+/** `conclave serve --join`: a cluster of processes on this machine. */
 import { t as file, test } from 'tap';
 import { ask, Fleet } from './fleet.js';
 
@@ -42,7 +42,7 @@ test('serve --join: a founder that is missing, or has another list, is waited fo
   const other = fleet.start('b', { list: `${a},${b}` });
   await early.until(() => early.stderr.includes(`${c}: connection refused`));
   await early.until(() => early.stderr.includes(`${b}: it was started with another list`));
-  t.match(early.stderr, /give both the same/);
+  t.match(early.stderr, /use the same --join/);
   t.equal(await other.end('SIGTERM'), 0);
   const rest = [fleet.start('b'), fleet.start('c')];
   await Promise.all([early, ...rest].map((it) => it.ready()));

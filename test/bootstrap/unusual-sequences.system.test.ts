@@ -19,7 +19,7 @@ async function emptyOnesFirst(t: Test, fleet: Fleet, list: string): Promise<void
   await ask(await alone.ready(), 'SET', 'key', 'value');
   await alone.end('SIGTERM');
   const empty = ['b', 'c'].map((name) => fleet.start(name, { list }));
-  for (const it of empty) await it.until(() => it.stderr.includes('waits for other servers'));
+  for (const it of empty) await it.until(() => it.stderr.includes('waiting for other servers'));
   const [port = 0] = await Promise.all(
     [fleet.start('a', { list }), ...empty].map((it) => it.ready()),
   );

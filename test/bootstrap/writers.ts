@@ -1,4 +1,4 @@
-/** Clients that write while something happens to servers, and what became of their writes. */
+/** Clients that write during server faults and record the outcome of each write. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Shown, WireClient } from '../redis/wire-client.js';

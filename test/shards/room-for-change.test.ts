@@ -35,7 +35,10 @@ function check(
 }
 
 test('shards: a group is given no shards, and the server no copy, that its memory cannot hold', (t) => {
-  const full = { code: 'MEMORY_FULL', message: /room for .*: delete keys, or allow more memory$/ };
+  const full = {
+    code: 'MEMORY_FULL',
+    message: /memory for .*: delete keys, or allow more memory$/,
+  };
   check({ verb: 'move', shards: [0], gid: 2 }, [30, 20, 0]);
   t.throws(() => check({ verb: 'move', shards: [0, 1], gid: 2 }, [30, 20, 0]), full);
   check({ verb: 'move', shards: [0, 1, 3], gid: 3 }, [18, 20, 20]);

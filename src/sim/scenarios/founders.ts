@@ -15,7 +15,7 @@ import type { Simulation } from '../simulation.js';
 
 export type FoundingRule = typeof decide;
 
-/** So many times, about, each founder asks while the faults last. */
+/** About how many times each server polls its peers during the faults. */
 const ROUNDS = 60;
 const ROUND_MICROS_MAX = 250_000;
 const WISHES = { groups: 1, replicas: 3, shards: 16 };
@@ -23,13 +23,13 @@ const UNHEARD = { unheard: 'it does not answer' };
 
 const byDisks: ClusterNamer = (founders) => founders.map(({ disk }) => disk).join('+');
 
-/** A bug: who hears most of its list does without the rest. */
+/** Injected bug: a server that reaches a majority of its list ignores the rest. */
 export const byMajority: FoundingRule = (self, replies, namer) => {
   const present = new Map([...replies].filter(([, it]) => !('unheard' in it)));
   return decide(self, 2 * present.size > replies.size ? present : replies, namer);
 };
 
-/** A bug: who agrees begins, whether or not the others have agreed. */
+/** Injected bug: a server starts the cluster without waiting for the others' consent. */
 export const withoutConsent: FoundingRule = (...known) => {
   const decision = decide(...known);
   return decision.type === 'agree' ? { ...decision, type: 'found' } : decision;
@@ -41,11 +41,11 @@ export class Founders {
   readonly #rule: FoundingRule;
   readonly #roundMicros: Micros;
   readonly #places: readonly string[];
-  /** What each says of itself; all but `instance` is on its disk. */
+  /** Each server's introduction. All fields except `instance` are on its disk. */
   readonly #founders = new Map<string, Introduction>();
-  /** Whoever is in here hears only the others that are. */
+  /** One side of a partition: these servers can reach only each other. */
   #apart = new Set<string>();
-  /** Lists differ, or a disk was emptied: they may have to wait for an operator. */
+  /** Set if lists differ or a disk was erased, so the bootstrap may need an operator. */
   #mayWait = false;
   #count = 0;
   #isHealed = false;
@@ -62,7 +62,7 @@ export class Founders {
       const isNamed = (it: string) => it === place || !this.#mayWait || random.chance(3, 4);
       this.#start(this.#empty(place, this.#places.filter(isNamed)));
     }
-    // A wrong rule is to be seen by its two clusters, not by whom it leaves waiting.
+    // A faulty rule must be caught by creating two clusters, not by leaving a server waiting.
     this.#mayWait ||= rule !== decide;
     this.#disturb(random.chance(2, 3));
   }
@@ -72,7 +72,7 @@ export class Founders {
     this.#apart.clear();
   }
 
-  /** Founders with one list, and the disks that they began with, have their cluster. */
+  /** Whether the bootstrap has finished, or is allowed to keep waiting. */
   get isDone(): boolean {
     return this.#mayWait || [...this.#founders.values()].every((it) => it.cluster !== null);
   }
@@ -92,7 +92,7 @@ export class Founders {
     this.#ask(place);
   }
 
-  /** Each answers at an instant of its own, and may be another by the time that all have. */
+  /** Polls all peers. Each replies at a different time and may restart before the round ends. */
   #ask(place: string): void {
     const { list, instance, cluster } = this.#at(place);
     if (cluster !== null) return;
@@ -117,7 +117,7 @@ export class Founders {
     const decision = this.#rule(self, replies, byDisks);
     if (decision.type === 'wait') return;
     const { type, cluster } = decision;
-    // A cluster refuses a founder that comes with another disk.
+    // A cluster refuses an initial member that returns with a different disk.
     if (type === 'join' && self.consent !== cluster) return;
     if (type !== 'agree') this.#begins(self, cluster);
     const written = { consent: cluster, cluster: type === 'agree' ? null : cluster };
@@ -129,7 +129,10 @@ export class Founders {
     for (const other of list) {
       const its = this.#at(other).cluster;
       if (its === null || its === cluster) continue;
-      this.#sim.violate('S52', `${place} begins cluster ${cluster}, and ${other} has ${its}`);
+      this.#sim.violate(
+        'S52',
+        `${place} starts cluster ${cluster}, but ${other} belongs to ${its}`,
+      );
     }
   }
 

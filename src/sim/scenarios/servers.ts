@@ -31,33 +31,33 @@ const SERVER_COUNT = 3;
 interface Mutant {
   readonly what: string;
   readonly caughtBy: readonly string[];
-  /** What happens to a disk, so that the bug can show. */
+  /** The kind of data loss that is needed to trigger the bug. */
   readonly needs?: Loss;
-  /** By what founders go in the place of the right rule. */
+  /** A faulty bootstrap rule that replaces the correct one. */
   readonly founds?: FoundingRule;
 }
 
-/** What comes back in the place of a disk. */
+/** The state of a disk after data loss: empty, or an older copy. */
 type Loss = 'empty' | 'old';
 
 const SERVERS_ZOO: Readonly<Record<string, Mutant>> = {
   'D13-empty-disk-serves': {
-    what: 'a server whose disk came back empty takes part as if nothing had been',
+    what: 'a server that restarts with an empty disk rejoins as a normal member',
     caughtBy: ['S44', 'S7', 'S13'],
     needs: 'empty',
   },
   'D13-old-disk-serves': {
-    what: 'a server whose disk is an older copy takes part as if nothing had been',
+    what: 'a server that restarts with an older copy of its disk rejoins as a member',
     caughtBy: ['S44', 'S7', 'S13'],
     needs: 'old',
   },
   'majority-founds': {
-    what: 'most of a list found a cluster without the rest',
+    what: 'a majority of the listed servers bootstraps a cluster without the rest',
     caughtBy: ['S52'],
     founds: byMajority,
   },
   'founds-without-consent': {
-    what: 'a founder begins before all have written down that they agree',
+    what: 'a server starts the cluster before all servers have recorded their consent',
     caughtBy: ['S52'],
     founds: withoutConsent,
   },
@@ -91,15 +91,15 @@ class ServersRun {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #inner: ScenarioRun;
-  /** The replicas of each. */
+  /** The replicas of each server. */
   readonly #servers: readonly (readonly Address[])[];
   readonly #serverOf = new Map<Address, number>();
-  /** What the others know of each, and what its disk says. */
+  /** Each server's identity as its peers know it, and as its disk records it. */
   readonly #known: ServerIdentity[] = [];
   readonly #onDisk: (ServerIdentity | undefined)[] = [];
-  /** Replicas whose disk has forgotten something. */
+  /** Replicas whose disk has lost data. */
   readonly #forgetful = new Set<Address>();
-  /** With what vote each of them has come back. */
+  /** The vote that each of those replicas had on disk when it restarted. */
   readonly #firstVotes = new Map<Address, string>();
   readonly #founders: Founders;
   readonly #isBlind: boolean;
@@ -144,7 +144,8 @@ class ServersRun {
         doomed: () => (this.#isBlind ? [] : [...this.#forgetful]),
       },
       isDone: () => inner.isDone() && this.#founders.isDone,
-      describe: () => (this.#founders.isDone ? (inner.describe?.() ?? '') : 'founders still wait'),
+      describe: () =>
+        this.#founders.isDone ? (inner.describe?.() ?? '') : 'the bootstrap has not finished',
       heal: (lost) => {
         this.#founders.heal();
         this.#isOver = true;
@@ -153,7 +154,7 @@ class ServersRun {
     };
   }
 
-  /** What a gateway sends ahead of an append that has to wait: early, or late after all. */
+  /** Plans the keepalives that a gateway sends ahead of a queued append. Some arrive late. */
   #planSignsOfLife(): void {
     if (this.#random.chance(1, 2)) return;
     let last: Uint8Array | undefined;
@@ -168,7 +169,9 @@ class ServersRun {
     });
   }
 
-  /** The replicas live on, but nothing passes between them and other servers for a while. */
+  /**
+   * Plans gateway crashes: the replicas keep running but cannot reach other servers for a while.
+   */
   #planGatewayDeaths(): void {
     if (this.#random.chance(1, 2)) return;
     const again = (): void => {
@@ -179,7 +182,7 @@ class ServersRun {
         this.#sim.sometimes('servers: a gateway died');
         this.#eachWay(server, (from, to) => this.#sim.network.cut(from, to));
         this.#sim.after(micros, () => {
-          // All was healed with the end of the faults: what is cut since then is so for ever.
+          // All links were restored when the faults ended, so a later cut would be permanent.
           if (this.#isOver) return;
           this.#eachWay(server, (from, to) => this.#sim.network.mend(from, to));
         });
@@ -200,7 +203,7 @@ class ServersRun {
     }
   }
 
-  /** One server loses its disks, where the others are a quorum without it. */
+  /** Plans the loss of one server's disks, if the other servers form a quorum without it. */
   #planLoss(durationMicros: Micros, needed: Loss | undefined): void {
     const loss = needed ?? this.#random.pick(['empty', 'old', undefined, undefined] as const);
     const total = this.#servers.flat().length;
@@ -221,7 +224,7 @@ class ServersRun {
       if (this.#isOver) return;
       this.#sim.sometimes(`servers: a disk came back ${loss}`);
       for (const name of victims) this.#replaceDisk(name, copies.get(name));
-      // It has started once more since the copy, as every server does now and then.
+      // The server has restarted once since the copy was taken.
       this.#known[server] = nextIncarnation(this.#known[server] as ServerIdentity, 'second');
       this.#onDisk[server] = identity;
       const pause = this.#random.uniform(0, SECOND);
@@ -239,7 +242,7 @@ class ServersRun {
     this.#forgetful.add(name);
   }
 
-  /** A server that the others do not know again is refused, and starts none of its replicas. */
+  /** A server whose identity its peers do not recognize is refused and starts no replicas. */
   #restart(name: Address): void {
     const actor = this.#sim.actor(name);
     const server = this.#serverOf.get(name) as number;
@@ -250,7 +253,7 @@ class ServersRun {
     if (!actor.isAlive) actor.start();
   }
 
-  /** The vote that a disk still knows is none that is given now. */
+  /** Reports a new vote by a replica that lost data. A vote restored from disk does not count. */
   #forgottenVote(): string | undefined {
     for (const name of this.#forgetful) {
       const context = this.#sim.state<RaftSnapshot>(name)?.context;
@@ -260,7 +263,7 @@ class ServersRun {
       const first = this.#firstVotes.get(name);
       if (first === undefined) this.#firstVotes.set(name, vote);
       else if (votedFor !== null && vote !== first) {
-        return `${name} votes for ${vote}, and does not know its votes of before`;
+        return `${name} votes for ${vote} although it has lost its earlier votes`;
       }
     }
     return undefined;

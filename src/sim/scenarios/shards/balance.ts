@@ -1,4 +1,4 @@
-/** S23: what it means that shards are balanced, and with the fewest moves. */
+/** S23: checks that shards are balanced, and with the fewest possible moves. */
 import {
   type GroupId,
   type GroupSpec,

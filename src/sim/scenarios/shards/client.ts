@@ -1,4 +1,4 @@
-/** The product's client of the sharded store, where the simulated clients expect one of a group. */
+/** Adapts the real sharded client to the interface that the simulated clients use. */
 
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../../actors/codec/bytes.js';

@@ -1,6 +1,6 @@
 /**
- * S50: the controller does what it is asked, or says the true reason why not, and what it tells of
- * itself is so. Judged command by command, in the order of its log, by rules that are written anew.
+ * S50: checks that the controller executes each command or refuses it for the correct reason, and
+ * that its status is accurate. Commands are checked in log order against an independent model.
  */
 import {
   type ChangeResult,

@@ -1,7 +1,7 @@
 /**
- * Judges the controller of the sharded store by what the groups have really done, and by what a
- * configuration must be: numbers go up by one, what stands under a number is the same everywhere,
- * shards move when they must and no more, and nothing is forgotten that somebody has to follow.
+ * Checks the controller against the groups' actual progress. Configuration numbers increase by one,
+ * each configuration is identical on all replicas, only necessary moves happen, and no
+ * configuration is discarded while a group still needs it.
  */
 import {
   decodeControllerCommand,

@@ -1,7 +1,7 @@
 /**
- * Scenario `shards-lab`: the sharded store, calm and on a network slow enough to be watched. One
- * group waits outside: who drives the run lets it join, and sees shards move to it. The same
- * replicas and oracles as in the scenario `shards`.
+ * Scenario `shards-lab`: the sharded store without faults, on a network slow enough to watch. One
+ * spare group can be joined interactively to see shards move. It uses the same replicas and
+ * checkers as the `shards` scenario.
  */
 import type { Scenario } from '../../scenario.js';
 import { WATCHABLE } from '../watchable.js';
@@ -25,7 +25,7 @@ const { drawNodes: _, ...calm } = shardsScenarioWith((world) => {
 export const shardsLab: Scenario = {
   ...calm,
   name: 'shards-lab',
-  description: 'The sharded store, calm and slow enough to watch; you let groups join and leave.',
+  description: 'The sharded store without faults, slow enough to watch groups join and leave.',
   settings: {
     shards: 6,
     /** Groups that have shards at the beginning. */

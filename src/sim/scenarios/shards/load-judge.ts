@@ -1,6 +1,6 @@
 /**
- * Shards move by load when every group has reported often enough, one has a quarter more than the
- * mean, and a move would relieve it; then the busiest has less. Never otherwise.
+ * Checks load balancing. Shards move only if every group has reported often enough, one group's
+ * load is 25% above the mean, and a move would help. The busiest group must then have less load.
  */
 import type { ControllerCommand } from '../../../../actors/shards/controller-commands.js';
 import type { GroupId, ShardConfiguration } from '../../../../machines/shards/configuration.js';

@@ -1,6 +1,6 @@
 /**
- * Another operator of the simulated store: replaces members of groups while shards move. A group
- * agrees first, and then the controller is told whom to ask, as the admin of a store does it.
+ * A simulated operator that replaces group members while shards move. Like the real admin, it
+ * changes the group's membership first and then notifies the controller.
  */
 import type { Input } from '../../../../actors/ports.js';
 import { encodeAdminRequest } from '../../../../actors/raft/clients.js';

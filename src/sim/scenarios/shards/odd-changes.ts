@@ -1,4 +1,4 @@
-/** What a careless operator asks for: each must be refused, or changes nothing. */
+/** Invalid or redundant admin commands. Each must be refused or have no effect. */
 import type { Change } from '../../../../machines/shards/changes.js';
 import {
   type GroupSpec,

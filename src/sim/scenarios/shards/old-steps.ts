@@ -1,7 +1,7 @@
 /**
- * Steps of moves that come again when much has happened since: what one group asked of another, and
- * what a leader proposed to its own. A copy must do no harm, however late it comes (J5, J11). Some
- * come at any time, and some when the same shard is on its way again.
+ * Replays old steps of shard moves: requests between groups, and proposals of a leader. A duplicate
+ * must be harmless however late it arrives (J5, J11). Some are replayed at random times, and some
+ * when the same shard is moving again.
  */
 import { encodeCommand } from '../../../../actors/rsm/wire.js';
 import type { GroupId, Shard } from '../../../../machines/shards/configuration.js';

@@ -1,8 +1,7 @@
 /**
- * The oracle of the sharded store: hears what every replica of every group executes and judges it
- * against the truth, which is what the replica that is ahead in its group has executed. For each
- * shard a model (`../kv/reference.ts`) executes all operations in that order, whichever group they
- * were executed by: so nothing may be lost, repeated or answered otherwise by a move.
+ * Checks the sharded store. It compares every replica's execution with that of the most advanced
+ * replica of its group. A model of each shard (`../kv/reference.ts`) executes the same operations
+ * across all owners, so a move cannot lose or repeat an operation, or change its result.
  */
 
 import { encodeTime, stamp } from '../../../../actors/rsm/wire.js';

@@ -1,4 +1,4 @@
-/** Where the shards are, for whoever watches: made anew only when something has changed. */
+/** The shard placement for the visualizer. It is rebuilt only after a change. */
 import type {
   GroupId,
   GroupSpec,

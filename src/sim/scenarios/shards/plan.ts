@@ -1,4 +1,4 @@
-/** How a run of the sharded store is set, and what load it bears; drawn by its seed. */
+/** The settings and workload of a `shards` run, chosen at random from its seed. */
 import { DEFAULT_PACE, type Pace } from '../../../../actors/rsm/paced-rsm.js';
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
 import type { ControllerOptions } from '../../../../actors/shards/controller-machine.js';

@@ -1,6 +1,6 @@
 /**
- * Replicas of the groups and of the controller under observation: everything that they execute,
- * restore or write is told to the oracles.
+ * Instrumented group and controller replicas. They report everything that they execute, restore or
+ * write to the checkers.
  */
 import { concatenate, SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import type { Pace } from '../../../../actors/rsm/paced-rsm.js';

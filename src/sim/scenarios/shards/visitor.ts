@@ -1,6 +1,6 @@
 /**
- * Somebody who drives a run of the sharded store: an operator at the controller and a client of the
- * store, who do nothing by themselves. What becomes of a request stands in the trace.
+ * An interactive operator and client for a run of the sharded store. They act only on request, and
+ * record each outcome in the trace.
  */
 import type { RsmClient } from '../../../../actors/rsm/client.js';
 import { decodeChanged, encodeChange } from '../../../../actors/shards/controller-commands.js';

@@ -1,6 +1,6 @@
 /**
- * The zoo of the sharded store: wrong parts in the place of right ones, a few lines each, to prove
- * that the checks see them. They live here, so that the product holds no trace of them.
+ * Injected bugs for the sharded store. Each replaces one component with a faulty variant, to show
+ * that the checkers catch it.
  */
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
@@ -17,7 +17,7 @@ import { type ShardParts, WatchedController, WatchedGroup } from './replica.js';
 
 interface Mutant {
   readonly what: string;
-  /** The invariants of which one must see it, within 200 seeds. */
+  /** One of these invariants must catch the bug within 200 seeds. */
   readonly caughtBy: readonly string[];
   readonly parts: Partial<ShardParts>;
 }
@@ -29,19 +29,19 @@ class MoveCountingGroup extends WatchedGroup {
   }
 }
 
-/** Whoever has the content answers. */
+/** Serves any shard whose data it holds, even after the handover. */
 class UnfencedGroup extends WatchedGroup {
   protected override servingAt(shard: Shard): Replicated | undefined {
     return this.slots[shard]?.content;
   }
 }
 
-/** As it was when the copy was begun; what was written since is lost. */
+/** Hands over the state from the start of the copy, which loses later writes. */
 class HastyGroup extends WatchedGroup {
   protected override note(): void {}
 }
 
-/** Sessions that are in no chunk. */
+/** Leaves the sessions out of the chunks. */
 class StayingSessions extends Sessions {
   override write(...[writer]: Parameters<Sessions['write']>): void {
     new Sessions(1).write(writer);
@@ -84,7 +84,7 @@ class WaitingGroup extends WatchedGroup {
   }
 }
 
-/** Hands over at once, and all clients wait until the new owner has a copy. */
+/** Freezes the shard at once, so clients wait until the new owner has a copy. */
 class FreezingGroup extends WatchedGroup {
   protected override step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
     const effects = super.step(shard, event);
@@ -93,7 +93,7 @@ class FreezingGroup extends WatchedGroup {
   }
 }
 
-/** Has a shard for itself as soon as it serves it, and never says so to the source. */
+/** Treats the move as finished once it serves the shard, and never notifies the source. */
 class ForgettingGroup extends WatchedGroup {
   protected override step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
     const effects = super.step(shard, event);
@@ -102,14 +102,14 @@ class ForgettingGroup extends WatchedGroup {
   }
 }
 
-/** Says that a configuration is true when it has begun to follow it. */
+/** Reports a configuration as complete as soon as it starts to apply it. */
 class PromisingGroup extends WatchedGroup {
   override get settled(): number {
     return this.configuration.number;
   }
 }
 
-/** Has the source delete what is proposed here, before it is committed. */
+/** Lets the source delete the shard when the install is proposed, before it is committed. */
 class BoldMove extends ShardMove {
   protected override proposed(isLast: boolean): void {
     if (isLast) this.host.ask('plain', encodeDelete(this.of), () => {});
@@ -122,7 +122,7 @@ class BoldMover extends Mover {
   }
 }
 
-/** Goes through the groups as its own memory has them: another way round once it was restored. */
+/** Iterates over the groups in memory order, which is reversed after a restore. */
 class UnsortedController extends WatchedController {
   #isRestored = false;
 
@@ -144,7 +144,7 @@ class UnsortedController extends WatchedController {
   }
 }
 
-/** Moves the first of the shards that it is asked to move, and says that it is done. */
+/** Moves only the first of the requested shards, and reports success. */
 class LazyController extends WatchedController {
   protected override next(
     ...[newest, change]: Parameters<ControllerMachine['next']>
@@ -154,19 +154,19 @@ class LazyController extends WatchedController {
   }
 }
 
-/** Hears that a shard is elsewhere, and asks the same group again. */
+/** Ignores a redirect and retries the same group. */
 class StubbornClient extends ShardedClient {
   protected override follow(): void {}
 }
 
 export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
   'J1-source-serves-on': {
-    what: 'a source executes operations on what it has handed over',
+    what: 'the previous owner keeps executing operations on a shard after the handover',
     caughtBy: ['S20', 'S15', 'S16', 'S22', 'S14'],
     parts: { group: UnfencedGroup },
   },
   'J2-early-copy': {
-    what: 'what is handed over is the state when the copy was begun',
+    what: 'a move loses the writes that were made while the shard was being copied',
     caughtBy: ['S13', 'S15', 'S16', 'S22'],
     parts: { group: HastyGroup },
   },
@@ -176,22 +176,22 @@ export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
     parts: { group: ForgetfulGroup },
   },
   'J4-next-while-moving': {
-    what: 'a configuration begins while shards of the one before are on their way',
+    what: "a group starts a configuration while the previous one's moves are pending",
     caughtBy: ['S21'],
     parts: { group: ImpatientGroup, mover: ImpatientMover },
   },
   'J5-any-number': {
-    what: 'what another configuration says about a shard is taken for this one',
+    what: 'a group accepts a shard move step that belongs to another configuration',
     caughtBy: ['S22', 'S20', 'S15', 'S16'],
     parts: { group: CredulousGroup },
   },
   'J6-deleted-uncommitted': {
-    what: 'a source deletes its copy before the new owner has committed it',
+    what: 'the previous owner deletes a shard before the new owner has committed it',
     caughtBy: ['S22'],
     parts: { mover: BoldMover },
   },
   'J6-source-not-told': {
-    what: 'a new owner does not wait until the source has deleted its copy',
+    what: 'the new owner does not wait until the previous owner has deleted its copy',
     caughtBy: ['S22'],
     parts: { group: ForgettingGroup },
   },
@@ -201,17 +201,17 @@ export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
     parts: { controller: LazyController },
   },
   'J11-promised-as-done': {
-    what: 'a group says that a configuration is true while its shards are on their way',
+    what: 'a group reports a configuration as complete while its moves are pending',
     caughtBy: ['S21'],
     parts: { group: PromisingGroup },
   },
   'J12-waits-for-its-own': {
-    what: 'a group hands nothing over while it waits for something itself',
+    what: 'a group hands over no shards while it is waiting to receive one',
     caughtBy: ['L9'],
     parts: { group: WaitingGroup },
   },
   'J13-order-of-memory': {
-    what: 'controllers balance shards in the order in which each has the groups in memory',
+    what: "shard balancing depends on the order of the groups in a controller's memory",
     caughtBy: ['S23'],
     parts: { controller: UnsortedController },
   },
@@ -226,7 +226,7 @@ export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
     parts: { group: MoveCountingGroup },
   },
   'J15-stale-route': {
-    what: 'a client keeps asking the group that once had a shard',
+    what: "a client keeps sending requests to a shard's previous owner",
     caughtBy: ['L8'],
     parts: { client: StubbornClient },
   },
