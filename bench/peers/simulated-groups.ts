@@ -16,11 +16,11 @@ import type { GroupId, Shard } from '../../machines/shards/configuration.js';
 import { type Endpoint, Simulation } from '../../src/sim/index.js';
 import type { WorkCosts } from '../../src/sim/processor.js';
 import { CLIENT_PAUSES } from '../../src/sim/scenarios/kv/clients.js';
+import { partsOf } from '../../src/sim/scenarios/shards/bugs.js';
+import { ShardsChecker } from '../../src/sim/scenarios/shards/checker.js';
 import { SimShardedClient, shardOf } from '../../src/sim/scenarios/shards/client.js';
 import { controllerClient } from '../../src/sim/scenarios/shards/operator.js';
-import { ShardsOracle } from '../../src/sim/scenarios/shards/oracle.js';
 import { replicaPorts } from '../../src/sim/scenarios/shards/replica.js';
-import { partsOf } from '../../src/sim/scenarios/shards/zoo.js';
 
 /** The simulated costs of a machine. */
 export interface MachineCosts extends WorkCosts {
@@ -60,7 +60,7 @@ export class SimulatedGroups {
   writes = 0;
   readonly #sim: Simulation;
   readonly #plan: GroupsPlan;
-  readonly #checker: ShardsOracle;
+  readonly #checker: ShardsChecker;
   /** The functions that start each client's loop, added once it has written to all its shards. */
   readonly #loops: (() => void)[] = [];
 
@@ -74,7 +74,7 @@ export class SimulatedGroups {
       watchdogs: { events: EVENTS_MAX },
       crc: crc32,
     });
-    this.#checker = new ShardsOracle(this.#sim, sessionTtlMicros, this.#shardOf);
+    this.#checker = new ShardsChecker(this.#sim, sessionTtlMicros, this.#shardOf);
     for (let gid = 0; gid <= groups; gid++) this.#spawn(gid);
     this.#join();
     for (let group = 0; group < groups; group++) this.#spawnClients(group);

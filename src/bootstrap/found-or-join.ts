@@ -17,6 +17,7 @@ import type { Place, Transport } from '../gateway/transport.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
 import { performance, sleep } from '../timers.js';
+import { openBootstrapListener } from './bootstrap-listener.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
 import { type AddressFlags, assertSameName, checkAddressFlags } from './flag-check.js';
 import {
@@ -28,7 +29,6 @@ import {
   type StoreSize,
 } from './introduction.js';
 import { assertNamed } from './join-check.js';
-import { openLobby } from './lobby.js';
 
 /** The options that make a server part of a cluster. */
 export interface JoinOptions {
@@ -202,12 +202,14 @@ class Search {
       if (type === 'join') throw new Error('it is still starting');
       return this.#self;
     };
-    const lobby = await openLobby(this.#transport, listenPlace(this.#seeker), answerer).catch(
-      (cause: unknown) => {
-        const message = `${messageOf(cause)}; choose another with --peer-port`;
-        throw new ConclaveError('LISTEN', message, { cause });
-      },
-    );
+    const listener = await openBootstrapListener(
+      this.#transport,
+      listenPlace(this.#seeker),
+      answerer,
+    ).catch((cause: unknown) => {
+      const message = `${messageOf(cause)}; choose another with --peer-port`;
+      throw new ConclaveError('LISTEN', message, { cause });
+    });
     try {
       for (;;) {
         signal?.throwIfAborted();
@@ -217,7 +219,7 @@ class Search {
         await sleep(AGAIN_MS, { signal });
       }
     } finally {
-      lobby.close();
+      listener.close();
     }
   }
 
@@ -227,14 +229,14 @@ class Search {
     const asked = [...this.#places].map(async ([name, place]): Promise<[string, PeerReply]> => {
       try {
         const answer = await askPlace(this.#transport, place, WHO, ASK_MS);
-        return [name, introductionIn(answer) ?? { unheard: 'it runs an incompatible version' }];
+        return [name, introductionIn(answer) ?? { failure: 'it runs an incompatible version' }];
       } catch (error) {
-        return [name, { unheard: messageOf(error) }];
+        return [name, { failure: messageOf(error) }];
       }
     });
     const replies = new Map(await Promise.all(asked));
     const own = [...replies].find(([, it]) => {
-      return !('unheard' in it) && it.instance === this.#self.instance;
+      return !('failure' in it) && it.instance === this.#self.instance;
     });
     if (own !== undefined && this.#self.place === null) {
       const [place] = own;
@@ -248,7 +250,7 @@ class Search {
     const { cluster, instance } = this.#self;
     if (cluster === null) return undefined;
     for (const [place, it] of replies) {
-      if ('unheard' in it || it.instance === instance || it.cluster === null) continue;
+      if ('failure' in it || it.instance === instance || it.cluster === null) continue;
       const { dataDir } = this.#seeker;
       const remedy = 'to join another cluster, start this server with an empty data directory';
       throw usage(`${dataDir} already has a store, and so does ${place}: ${remedy}`);

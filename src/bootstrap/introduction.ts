@@ -38,7 +38,7 @@ export interface Introduction {
 }
 
 /** A server's reply, or the reason why there was none. */
-export type PeerReply = Introduction | { readonly unheard: string };
+export type PeerReply = Introduction | { readonly failure: string };
 
 export type Decision =
   /** Another server already belongs to a cluster. */
@@ -62,7 +62,7 @@ export function decide(
   const others: [string, Introduction][] = [];
   const reasons: string[] = [];
   for (const [place, it] of replies) {
-    if ('unheard' in it) reasons.push(`${place}: ${it.unheard}`);
+    if ('failure' in it) reasons.push(`${place}: ${it.failure}`);
     else if (it.instance !== self.instance) others.push([place, it]);
   }
   const member = others.find(([, { cluster }]) => cluster !== null);

@@ -131,7 +131,7 @@ export class ReplicaGroup {
         const supervision = { restart } as const;
         return system.spawn({ name, module, input, supervision, ...(signal && { signal }) });
       };
-      await made.#replicas.begun(layout.nodes.map(spawn));
+      await made.#replicas.waitForBoot(layout.nodes.map(spawn));
       return made;
     } catch (error) {
       await system.close();
@@ -171,7 +171,7 @@ export class ReplicaGroup {
     const { isDead } = this.#replicas;
     const options = { nodes: this.nodes, sessionTtlMicros: this.sessionTtlMicros, isDead };
     const client = new RsmEndpoint(endpoint, () => this.system.now(), options);
-    this.#replicas.tell(client);
+    this.#replicas.addDeathListener(client);
     return client;
   }
 
@@ -188,7 +188,7 @@ export class ReplicaGroup {
 
   /** Handles an event of the actor system. */
   hear(event: SystemEvent): void {
-    this.#replicas.hear(event);
+    this.#replicas.handleEvent(event);
     this.#onEvent?.(event);
   }
 

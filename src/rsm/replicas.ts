@@ -80,7 +80,7 @@ export class Replicas {
    * vote with an incomplete log, and its group continues without it. Rejects with any other boot
    * error, and when `lost` rejects.
    */
-  async begun(spawned: readonly Promise<void>[]): Promise<void> {
+  async waitForBoot(spawned: readonly Promise<void>[]): Promise<void> {
     const survivors = spawned.map((booted) =>
       booted.catch((error: unknown) => {
         if (!hasCode(error, 'DATA_CORRUPT')) throw error;
@@ -95,12 +95,12 @@ export class Replicas {
   }
 
   /** Notifies the client whenever a replica dies. */
-  tell(client: DeathListener): void {
+  addDeathListener(client: DeathListener): void {
     this.#clients.add(client);
   }
 
   /** Handles an event of the actor system. */
-  hear(event: SystemEvent): void {
+  handleEvent(event: SystemEvent): void {
     if (event.type === 'spawned') {
       this.#dead.delete(event.actor);
       this.#gone.delete(event.actor);

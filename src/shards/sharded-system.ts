@@ -236,7 +236,7 @@ export class ShardedSystem {
     const endpoint = this.system.endpoint(name);
     const options = { controllers, sessionTtlMicros, isDead };
     const client = new ShardEndpoint(endpoint, () => this.system.now(), options);
-    this.replicas.tell(client);
+    this.replicas.addDeathListener(client);
     this.#clients.add(client);
     return client;
   }
@@ -271,7 +271,7 @@ export class ShardedSystem {
 
   /** Handles an event from the actor system. */
   hear(event: SystemEvent): void {
-    this.replicas.hear(event);
+    this.replicas.handleEvent(event);
     this.#given.onEvent?.(event);
     // A restarted replica has the addresses from its original spawn, which may be out of date.
     if (event.type === 'spawned') setImmediate(() => this.#readdress(event.actor));
@@ -353,7 +353,7 @@ export class ShardedSystem {
     const removed = this.removed.then(() => Promise.reject(usage(removalNotice(home?.name ?? ''))));
     const quietMs = home === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
     const report = (message: string): void => this.#warn(message);
-    const booted = this.replicas.begun(this.local.boots());
+    const booted = this.replicas.waitForBoot(this.local.boots());
     await Promise.race([booted.then(() => untilReady(this, { quietMs, report })), removed]);
     this.local.startCleanup();
     this.fleet?.begin();
@@ -413,7 +413,7 @@ export class ShardedSystem {
     const { isDead } = this.replicas;
     const options = { nodes, sessionTtlMicros, isDead };
     const client = new RsmEndpoint(endpoint, () => this.system.now(), options);
-    this.replicas.tell(client);
+    this.replicas.addDeathListener(client);
     return client;
   }
 }

@@ -1,10 +1,10 @@
 /** Bootstrap with wrong options. Each mistake must produce one line that says what to do. */
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
+import { openBootstrapListener } from '../../src/bootstrap/bootstrap-listener.js';
 import type { Membership } from '../../src/bootstrap/cluster-file.js';
 import { foundOrJoin, type JoinOptions, listenPlace } from '../../src/bootstrap/found-or-join.js';
 import { introductionOf } from '../../src/bootstrap/introduction.js';
-import { openLobby } from '../../src/bootstrap/lobby.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import { SocketTransport } from '../../src/gateway/socket-transport.js';
 import { freePorts } from './fleet.js';
@@ -27,11 +27,11 @@ class Seeker {
     };
     const { signal } = ending;
     this.found = foundOrJoin({ ...options, dataDir, wishes: WISHES, signal, tell });
-    const lobby = this.found.then((it) => answerAs(it, options)).catch(() => undefined);
-    // The test may end while the lobby opens.
+    const listener = this.found.then((it) => answerAs(it, options)).catch(() => undefined);
+    // The test may end while the listener opens.
     t.teardown(async () => {
       ending.abort();
-      (await lobby)?.close();
+      (await listener)?.close();
     });
   }
 
@@ -49,7 +49,7 @@ class Seeker {
 function answerAs({ cluster, name }: Membership, options: JoinOptions) {
   const answer = introductionOf(cluster, name, '');
   const transport = new SocketTransport(undefined);
-  return openLobby(transport, listenPlace(options), async () => answer);
+  return openBootstrapListener(transport, listenPlace(options), async () => answer);
 }
 
 test('bootstrap: two that have found each other belong to one cluster', async (t) => {

@@ -55,7 +55,7 @@ test('bootstrap: all agree to the same cluster, and begin when all have agreed',
 
 test('bootstrap: who is missing, or wants something else, is waited for by name', (t) => {
   const [a, b, c] = ABC as [Introduction, Introduction, Introduction];
-  const gone = { unheard: 'connection refused' };
+  const gone = { failure: 'connection refused' };
   t.equal(reasonsOf(decided([a, gone, c])), 'b:1: connection refused');
   const shorter = { ...b, list: LIST.slice(0, 2) };
   t.match(reasonsOf(decided([a, shorter, gone])), /^c:1: .*; b:1: .*another list, a:1,b:1/);

@@ -42,7 +42,7 @@ export interface FaultRow {
 export function injectedFaults(root: string, scenarios: readonly Scenario[]): readonly FaultRow[] {
   const folder = 'src/sim/scenarios';
   const zoos = pathsBelow(join(root, folder))
-    .filter((name) => /(zoo|bugs).*\.ts$/.test(name))
+    .filter((name) => /bugs.*\.ts$/.test(name))
     .sort()
     .map((name) => `${folder}/${name}`);
   const texts = zoos.map((path) => [path, readFileSync(join(root, path), 'utf8')] as const);

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { t as file, type Test, test } from 'tap';
-import { openLobby } from '../../src/bootstrap/lobby.js';
+import { openBootstrapListener } from '../../src/bootstrap/bootstrap-listener.js';
 import { Certificates } from '../../src/gateway/certificates.js';
 import { askPlace, questionFrame } from '../../src/gateway/questions.js';
 import { SocketTransport } from '../../src/gateway/socket-transport.js';
@@ -26,7 +26,11 @@ function transportOf(certs: string | undefined): SocketTransport {
 
 /** A peer port that answers every question from a trusted caller. */
 async function listen(t: Test, certs: string | undefined, at = host): Promise<Place> {
-  const listener = await openLobby(transportOf(certs), { host: at, port: 0 }, async () => ANSWER);
+  const listener = await openBootstrapListener(
+    transportOf(certs),
+    { host: at, port: 0 },
+    async () => ANSWER,
+  );
   t.teardown(() => listener.close());
   return { host: at, port: listener.port };
 }

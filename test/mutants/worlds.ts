@@ -10,9 +10,9 @@
  */
 const BUILDERS = [
   /^[a-z-]+\.ts$/,
-  /\/(zoo|bugs)(\/|\.ts$)/,
+  /\/bugs(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
-  /^(kv|shards)\/(replica|judged-rsm|operations|old-steps|members|operator)\.ts$/,
+  /^(kv|shards)\/(replica|checked-rsm|operations|old-steps|members|operator)\.ts$/,
   /^(fuzzers|topology)\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,
   /^redis\/(anything\.ts$|port\/)/,

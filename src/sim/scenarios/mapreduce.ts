@@ -23,6 +23,7 @@ import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import type { Prng } from '../../random/prng.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
 import type { Endpoint } from '../simulation.js';
+import { injectedBugs } from './injected-bugs.js';
 import { drawJob, type SimJob } from './mapreduce-app.js';
 import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
 import { SimFiles } from './mapreduce-files.js';
@@ -31,7 +32,6 @@ import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { checkCoordinatorStep, workerObserver } from './mapreduce-steps/observers.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
 import { checkJob } from './mapreduce-verdict.js';
-import { zooOf } from './zoo.js';
 
 const COORDINATOR = 'coordinator';
 const CLIENT = 'client';
@@ -44,7 +44,7 @@ export const mapReduceScenario: Scenario = {
   name: 'mapreduce',
   description: 'A MapReduce job with failing workers, network, attempts and map output.',
   defaultNodes: 5,
-  ...zooOf(MAPREDUCE_BUGS),
+  ...injectedBugs(MAPREDUCE_BUGS),
   start: (world) => new MapReduceRun(world, false).run(),
 };
 

@@ -3,7 +3,7 @@
  * topology two operators keep changing (`topology/`). The others, in this file, run one group on
  * three servers that lose power, pause and die as a whole. Messages in different gateway lanes
  * overtake each other, and a disk may come back empty or as an old copy, which the other servers
- * must refuse. Those seeds also bootstrap a cluster (`founders.ts`).
+ * must refuse. Those seeds also bootstrap a cluster (`bootstrap.ts`).
  */
 import type { Address, Micros } from '../../../actors/ports.js';
 import { signOfLife } from '../../../actors/raft/wire.js';
@@ -18,11 +18,11 @@ import {
 import type { DiskCopy } from '../disk.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import type { Simulation } from '../simulation.js';
-import { byMajority, Founders, type FoundingRule, withoutConsent } from './founders.js';
+import { type BootstrapRule, BootstrapServers, byMajority, withoutConsent } from './bootstrap.js';
+import { injectedBugs } from './injected-bugs.js';
 import { kvScenario } from './kv/kv.js';
 import { TOPOLOGY_BUGS, type TopologyBug } from './topology/bugs.js';
 import { TOPOLOGY_RARE_STATES, TopologyRun } from './topology/topology.js';
-import { zooOf } from './zoo.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -34,13 +34,13 @@ interface Mutant {
   /** The kind of data loss that is needed to trigger the bug. */
   readonly needs?: Loss;
   /** A faulty bootstrap rule that replaces the correct one. */
-  readonly founds?: FoundingRule;
+  readonly founds?: BootstrapRule;
 }
 
 /** The state of a disk after data loss: empty, or an older copy. */
 type Loss = 'empty' | 'old';
 
-const SERVERS_ZOO: Readonly<Record<string, Mutant>> = {
+const SERVERS_BUGS: Readonly<Record<string, Mutant>> = {
   'D13-empty-disk-serves': {
     what: 'a server that restarts with an empty disk rejoins as a normal member',
     caughtBy: ['S44', 'S7', 'S13'],
@@ -68,7 +68,7 @@ export const serversScenario: Scenario = {
   description:
     'Stores on several servers that fail, lose disks, and get conflicting admin commands.',
   defaultNodes: 5,
-  ...zooOf({ ...SERVERS_ZOO, ...TOPOLOGY_BUGS }),
+  ...injectedBugs({ ...SERVERS_BUGS, ...TOPOLOGY_BUGS }),
   namesMax: 160,
   rareStates: [
     ...TOPOLOGY_RARE_STATES,
@@ -81,7 +81,7 @@ export const serversScenario: Scenario = {
   start: (world) => {
     const bug = (Object.keys(TOPOLOGY_BUGS) as TopologyBug[]).find((name) => world.hasBug(name));
     const isOneGroup =
-      Object.keys(SERVERS_ZOO).some((name) => world.hasBug(name)) ||
+      Object.keys(SERVERS_BUGS).some((name) => world.hasBug(name)) ||
       (bug === undefined && world.sim.stream('servers.kind').chance(1, 4));
     return isOneGroup ? new ServersRun(world).run() : new TopologyRun(world, bug).run();
   },
@@ -101,18 +101,18 @@ class ServersRun {
   readonly #forgetful = new Set<Address>();
   /** The vote that each of those replicas had on disk when it restarted. */
   readonly #firstVotes = new Map<Address, string>();
-  readonly #founders: Founders;
+  readonly #founders: BootstrapServers;
   readonly #isBlind: boolean;
   #isOver = false;
 
   constructor(world: World) {
     const { sim } = world;
-    const bug = Object.keys(SERVERS_ZOO).find((name) => world.hasBug(name));
+    const bug = Object.keys(SERVERS_BUGS).find((name) => world.hasBug(name));
     this.#sim = sim;
     this.#random = sim.stream('servers');
-    const { needs, founds } = SERVERS_ZOO[bug ?? ''] ?? {};
+    const { needs, founds } = SERVERS_BUGS[bug ?? ''] ?? {};
     this.#isBlind = needs !== undefined;
-    this.#founders = new Founders(sim, world.durationMicros, founds);
+    this.#founders = new BootstrapServers(sim, world.durationMicros, founds);
     this.#inner = kvScenario.start({ ...world, hasBug: () => false });
     const { actors, network } = this.#inner.faults;
     for (const [at, name] of network.entries()) this.#serverOf.set(name, at % SERVER_COUNT);

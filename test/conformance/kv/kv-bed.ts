@@ -16,8 +16,8 @@ import type { LabSettings } from '../../../src/router/link-settings.js';
 import type { SimPorts } from '../../../src/sim/index.js';
 import { KV_BUGS, partsOf } from '../../../src/sim/scenarios/kv/bugs.js';
 import { KvChecker } from '../../../src/sim/scenarios/kv/checker.js';
-import { type Oracles, replicaPorts } from '../../../src/sim/scenarios/kv/replica.js';
-import { RaftOracle } from '../../../src/sim/scenarios/raft/oracle.js';
+import { type Checkers, replicaPorts } from '../../../src/sim/scenarios/kv/replica.js';
+import { RaftChecker } from '../../../src/sim/scenarios/raft/checker.js';
 import { stateIn } from '../../../src/sim/scenarios/raft/service.js';
 import { LabNetwork } from '../lab-network.js';
 import { LAB_OPTIONS } from '../raft/raft-plan.js';
@@ -128,14 +128,14 @@ class KvBed {
     }
   }
 
-  #oracles(initial: Configuration): Oracles {
+  #oracles(initial: Configuration): Checkers {
     const { sim } = this.#world;
     const { names } = this.lab;
     const kv = new KvChecker(sim, this.#rsm);
-    return { raft: new RaftOracle(sim, { names, initial, stateIn }), kv, sometimes: () => {} };
+    return { raft: new RaftChecker(sim, { names, initial, stateIn }), kv, sometimes: () => {} };
   }
 
-  #judgedPorts(oracles: Oracles): SimPorts {
+  #judgedPorts(oracles: Checkers): SimPorts {
     const clockOf = (name: string) => this.#world.sim.actor(name).clock.now();
     return replicaPorts(oracles, this.#rsm, this.#broken.parts, clockOf);
   }
@@ -146,7 +146,7 @@ class KvBed {
     const { sessionTtlMicros } = this.#rsm;
     return ({ name, complete, onStop }) => {
       const clock = () => EPOCH_MICROS + this.#world.sim.now;
-      const life = { name, clock, oracles: { sometimes: () => {} } as unknown as Oracles };
+      const life = { name, clock, oracles: { sometimes: () => {} } as unknown as Checkers };
       const machine = this.#plan.machine?.() ?? parts.machine(life);
       this.#machines.set(name, machine);
       const replicated = new Replicated(machine, parts.sessions(sessionTtlMicros, life));

@@ -1,6 +1,6 @@
 /**
  * The simulated fixture for the Raft labs: production nodes (`raftActor`) with the labs' service
- * and network. The Raft invariants (`src/sim/scenarios/raft/oracle.ts`) are checked after every
+ * and network. The Raft invariants (`src/sim/scenarios/raft/checker.ts`) are checked after every
  * event.
  */
 
@@ -12,7 +12,7 @@ import { createRaftMachine } from '../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../machines/raft/reducers.js';
 import type { SimPorts } from '../../../src/sim/index.js';
 import { RAFT_BUGS, raftDefinition } from '../../../src/sim/scenarios/raft/bugs/index.js';
-import { RaftOracle } from '../../../src/sim/scenarios/raft/oracle.js';
+import { RaftChecker } from '../../../src/sim/scenarios/raft/checker.js';
 import { LabNetwork } from '../lab-network.js';
 import { SimWorld } from '../sim-world.js';
 import { LIMIT_MILLIS, type Outcome, type RunOptions } from '../suite.js';
@@ -65,7 +65,7 @@ function serverWith(bug: string | undefined) {
 class RaftBed {
   readonly lab: RaftLab;
   readonly #world: SimWorld;
-  readonly #oracle: RaftOracle | undefined;
+  readonly #oracle: RaftChecker | undefined;
   readonly #snapshotEvery: number;
   /** By address, for the lives that go on. */
   readonly #ports = new Map<string, NodePorts>();
@@ -77,7 +77,7 @@ class RaftBed {
     this.#world = world;
     this.#snapshotEvery = plan.snapshotEvery ?? 0;
     const initial = simpleConfiguration({ voters: names, learners: [] });
-    this.#oracle = isJudged ? new RaftOracle(world.sim, { names, initial }) : undefined;
+    this.#oracle = isJudged ? new RaftChecker(world.sim, { names, initial }) : undefined;
     const network = new LabNetwork(world.network, networkOf(plan));
     this.lab = new RaftLab(world, network, names, (term, at) => this.#indices.get(`${term}.${at}`));
     this.#watchProposals();

@@ -10,9 +10,9 @@ import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
 import type { LabSettings } from '../../../src/router/link-settings.js';
 import type { SimPorts } from '../../../src/sim/index.js';
-import { ShardsOracle } from '../../../src/sim/scenarios/shards/oracle.js';
+import { partsOf, SHARDS_BUGS } from '../../../src/sim/scenarios/shards/bugs.js';
+import { ShardsChecker } from '../../../src/sim/scenarios/shards/checker.js';
 import { type Cluster, replicaPorts } from '../../../src/sim/scenarios/shards/replica.js';
-import { partsOf, SHARDS_ZOO } from '../../../src/sim/scenarios/shards/zoo.js';
 import { LabCluster } from '../lab-cluster.js';
 import { LabNetwork } from '../lab-network.js';
 import { LAB_OPTIONS } from '../raft/raft-plan.js';
@@ -77,12 +77,12 @@ class ShardBed {
     this.#net = new LabNetwork(world.network, { ...NETWORK, unreliable });
     const names = Array.from({ length: controllers }, (_, at) => `ctl${at}`);
     this.#shared = {
-      oracle: new ShardsOracle(world.sim, rsm.sessionTtlMicros, shardOf),
+      oracle: new ShardsChecker(world.sim, rsm.sessionTtlMicros, shardOf),
       rsm,
       shards,
       mover: { ...DEFAULT_MOVER, controllers: names },
       create: () => new KvMachine(),
-      parts: partsOf(bug !== undefined && Object.hasOwn(SHARDS_ZOO, bug) ? bug : undefined),
+      parts: partsOf(bug !== undefined && Object.hasOwn(SHARDS_BUGS, bug) ? bug : undefined),
     };
     this.lab = new ShardLab({
       world,
@@ -92,7 +92,7 @@ class ShardBed {
       shardOf,
       startGroup: (gid) => this.#startGroup(gid),
       startController: (named) => {
-        const oracle = new ShardsOracle(world.sim, rsm.sessionTtlMicros, shardOf);
+        const oracle = new ShardsChecker(world.sim, rsm.sessionTtlMicros, shardOf);
         return this.#spawn(0, named, oracle);
       },
       snapshotBytes: (server) => this.#ports.get(server)?.snapshots.latest?.source.sizeBytes ?? 0,
@@ -110,7 +110,7 @@ class ShardBed {
   #spawn(
     gid: GroupId,
     names: readonly string[],
-    oracle: ShardsOracle = this.#shared.oracle,
+    oracle: ShardsChecker = this.#shared.oracle,
   ): LabCluster {
     const { rsm } = this.#shared;
     const configuration = simpleConfiguration({ voters: names, learners: [] });

@@ -20,7 +20,7 @@ import {
   WEIGHT_MAX,
 } from '../../../../machines/shards/configuration.js';
 import { isMeant } from '../shards/controller-answers.js';
-import { ControllerOracle } from '../shards/controller-oracle.js';
+import { ControllerChecker } from '../shards/controller-checker.js';
 import { oddChanges } from '../shards/odd-changes.js';
 import { Broken, type Fuzzer, failingBytes, type Ground, type Move, sumOf } from './fuzzer.js';
 
@@ -35,7 +35,7 @@ const GIDS = [1, 2, 3, 4, GROUP_ID_MAX];
 export class ControllerFuzzer implements Fuzzer {
   readonly #ground: Ground;
   readonly #limits: ControllerOptions;
-  readonly #oracle: ControllerOracle;
+  readonly #oracle: ControllerChecker;
   readonly #settled = new Map<number, number>();
   #machine: ControllerMachine;
   #spare: ControllerMachine;
@@ -59,7 +59,7 @@ export class ControllerFuzzer implements Fuzzer {
     this.#limits = { shards: ground.oneOf(1, 6, 8, 12, 20, 40), historyMin, pendingMax };
     this.#machine = new ControllerMachine(this.#limits);
     this.#spare = new ControllerMachine(this.#limits);
-    this.#oracle = new ControllerOracle({
+    this.#oracle = new ControllerChecker({
       fail: (_, detail) => {
         throw new Broken(detail);
       },

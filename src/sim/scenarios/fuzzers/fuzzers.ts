@@ -3,7 +3,7 @@
  * rarely reaches a component's limits, and its retries mask duplicate or late requests.
  */
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
-import { zooOf } from '../zoo.js';
+import { injectedBugs } from '../injected-bugs.js';
 import { FUZZER_BUGS } from './bugs.js';
 import { ChartsFuzzer } from './charts.js';
 import { ClientFuzzer } from './client.js';
@@ -57,7 +57,7 @@ export const fuzzersScenario: Scenario = {
   name: 'drills',
   description: 'Component fuzzers: each component in isolation, checked against a simple model.',
   defaultNodes: 1,
-  ...zooOf(FUZZER_BUGS),
+  ...injectedBugs(FUZZER_BUGS),
   start: (world) => start(world, FUZZERS),
 };
 

@@ -9,11 +9,11 @@ import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import { type Model, models, verify } from '../../../checker/index.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
+import { injectedBugs } from '../injected-bugs.js';
+import { RaftChecker } from '../raft/checker.js';
 import { RaftOperator } from '../raft/clients.js';
-import { RaftOracle } from '../raft/oracle.js';
 import { stateIn } from '../raft/service.js';
 import { TargetedFaults } from '../raft/targeted-faults.js';
-import { zooOf } from '../zoo.js';
 import { KV_BUGS, partsOf } from './bugs.js';
 import { KvChecker } from './checker.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from './clients.js';
@@ -36,7 +36,7 @@ export function kvScenarioWith(planOf: PlanOf): Scenario {
     name: 'kv',
     description: 'The replicated key/value store under all faults, checked for linearizability.',
     defaultNodes: 5,
-    ...zooOf(KV_BUGS),
+    ...injectedBugs(KV_BUGS),
     rareStates: [
       'kv: a clock was set by hours',
       'kv: a third of the batches has several commands',
@@ -51,7 +51,7 @@ export function kvScenarioWith(planOf: PlanOf): Scenario {
 class KvRun {
   readonly #world: World;
   readonly #names: readonly string[];
-  readonly #raft: RaftOracle;
+  readonly #raft: RaftChecker;
   readonly #kv: KvChecker;
   readonly #plan: KvPlan;
   readonly #services = new Map<string, WatchedRsm>();
@@ -74,7 +74,7 @@ class KvRun {
     const { options, rsm, load } = this.#plan;
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#beginTogether = beginsTogether(world.sim, bug);
-    this.#raft = new RaftOracle(world.sim, {
+    this.#raft = new RaftChecker(world.sim, {
       names: this.#names,
       initial,
       stateIn,

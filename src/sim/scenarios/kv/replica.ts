@@ -10,10 +10,10 @@ import { type Session, Sessions } from '../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import { Waiters } from '../../../../actors/rsm/waiters.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
-import type { RaftOracle } from '../raft/oracle.js';
+import type { RaftChecker } from '../raft/checker.js';
 import { smallLog } from '../small-log.js';
+import { CheckedRsm, completionsOf, HeardReplicated, snapshotsOf } from './checked-rsm.js';
 import type { KvChecker } from './checker.js';
-import { completionsOf, HeardReplicated, JudgedRsm, snapshotsOf } from './judged-rsm.js';
 import type { WallClocks } from './wall-clocks.js';
 
 /** All replicas compare their whole states at every such index. */
@@ -21,8 +21,8 @@ const DIGEST_ENTRIES = 32;
 /** So little that what a burst commits, and most snapshots, take several turns. */
 const PACE: Pace = { sliceBytes: 400, wholeBytesMax: 150 };
 
-export interface Oracles {
-  readonly raft: RaftOracle;
+export interface Checkers {
+  readonly raft: RaftChecker;
   readonly kv: Pick<KvChecker, 'applied' | 'snapshot'>;
   readonly sometimes: (what: string) => void;
 }
@@ -30,7 +30,7 @@ export interface Oracles {
 /** What a wrong part may know. */
 export interface LifeOfReplica {
   readonly name: string;
-  readonly oracles: Oracles;
+  readonly oracles: Checkers;
   /** Unix time by the node's own clock. */
   readonly clock: () => number;
   readonly wallClocks?: WallClocks | undefined;
@@ -122,7 +122,7 @@ class WatchedReplicated extends HeardReplicated {
   }
 }
 
-export class WatchedRsm extends JudgedRsm {
+export class WatchedRsm extends CheckedRsm {
   protected readonly life: LifeOfReplica;
   readonly #watched: WatchedReplicated;
 
@@ -153,7 +153,7 @@ export class WatchedRsm extends JudgedRsm {
     this.#watched.judgeBytes(index, bytes);
   }
 
-  override restoreFrom(...args: Parameters<JudgedRsm['restoreFrom']>): void {
+  override restoreFrom(...args: Parameters<CheckedRsm['restoreFrom']>): void {
     super.restoreFrom(...args);
     if (!this.isCurrent) this.#watched.sometimes('kv: a snapshot restored over several turns');
   }
@@ -179,7 +179,7 @@ export const RIGHT_PARTS: ReplicaParts = {
 };
 
 export function replicaPorts(
-  oracles: Oracles,
+  oracles: Checkers,
   options: RsmOptions,
   parts: ReplicaParts,
   clockOf: (name: string) => number,

@@ -9,7 +9,7 @@ import type { Caller } from '../../../../actors/raft/clients.js';
 import { hashBytes } from '../raft/state-hash.js';
 
 /** What the judge is told of the replica. */
-export interface JudgedReplica {
+export interface CheckedReplica {
   readonly name: string;
   /** The highest index that anybody has committed. */
   readonly committed: () => number;
@@ -47,12 +47,12 @@ const SHUT_DOWN = 4;
 const STAMP_END = 9;
 
 export class ReplyChecker {
-  readonly #replica: JudgedReplica;
+  readonly #replica: CheckedReplica;
   readonly #asked = new Map<string, Asked>();
   #executed: Executed | undefined;
   #lastApplied = 0;
 
-  constructor(replica: JudgedReplica) {
+  constructor(replica: CheckedReplica) {
     this.#replica = replica;
   }
 

@@ -4,7 +4,7 @@
  */
 import type { ScenarioRequest } from '../../scenario.js';
 import type { Simulation } from '../../simulation.js';
-import type { RaftOracle } from '../raft/oracle.js';
+import type { RaftChecker } from '../raft/checker.js';
 import { RaftVisitor, VISITOR } from '../raft/visitor.js';
 import type { KvSimClient } from './clients.js';
 
@@ -13,7 +13,7 @@ const KEY = 'k0';
 
 export interface VisitorWorld {
   readonly sim: Simulation;
-  readonly raft: RaftOracle;
+  readonly raft: RaftChecker;
   /** Called once, when there is something to ask. */
   readonly makeClient: (name: string) => KvSimClient;
 }

@@ -13,8 +13,8 @@ import {
 import { type Membership, membersOf } from '../../../../machines/raft/configuration.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
+import type { RaftChecker } from './checker.js';
 import { canSpare } from './losses.js';
-import type { RaftOracle } from './oracle.js';
 import { hashBytes } from './state-hash.js';
 
 const MILLI = 1000;
@@ -42,7 +42,7 @@ export interface LoadPlan {
 
 interface World {
   readonly sim: Simulation;
-  readonly oracle: RaftOracle;
+  readonly oracle: RaftChecker;
   readonly nodes: readonly string[];
   readonly random: Prng;
 }

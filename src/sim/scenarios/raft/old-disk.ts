@@ -24,7 +24,7 @@ import { PLAIN_LINK } from '../../../router/link-settings.js';
 import type { DiskCopy } from '../../disk.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimPortContext } from '../../sim-ports.js';
-import { zooOf } from '../zoo.js';
+import { injectedBugs } from '../injected-bugs.js';
 import { inOffice, right, type Zoo } from './bugs/mutant.js';
 import { foldEntry } from './state-hash.js';
 
@@ -59,7 +59,7 @@ export const raftWithOldDisk: Scenario = {
   name: 'raft-old-disk',
   description: 'Raft with a follower that is restored from an old copy of its disk.',
   defaultNodes: NODES.length,
-  ...zooOf(BUGS),
+  ...injectedBugs(BUGS),
   network: {
     hopMicros: MILLI,
     link: {

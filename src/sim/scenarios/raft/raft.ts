@@ -11,13 +11,13 @@ import type { FaultTargets, Scenario, ScenarioRun, World } from '../../scenario.
 import { Ground, playRound } from '../fuzzers/fuzzer.js';
 import { MAILBOX_FUZZER } from '../fuzzers/mailbox.js';
 import { NODE_FUZZER } from '../fuzzers/node.js';
-import { zooOf } from '../zoo.js';
+import { injectedBugs } from '../injected-bugs.js';
 import { RAFT_BUGS, raftDefinition } from './bugs/index.js';
+import { RaftChecker } from './checker.js';
 import { RaftClient, RaftOperator } from './clients.js';
 import { FaultScriptRun } from './fault-scripts.js';
 import { drawLosses, type Losses } from './losses.js';
 import { Noise } from './noise.js';
-import { RaftOracle } from './oracle.js';
 import { drawPlan, NODES_MAX, type RaftPlan } from './plan.js';
 import { RARE_STATES } from './rare-states.js';
 import { Recovery } from './recovery.js';
@@ -51,7 +51,7 @@ export function raftScenarioWith(plan: (world: World) => RaftPlan): Scenario {
     description: 'Raft under all faults, with membership changes, transfers, reads and snapshots.',
     defaultNodes: 5,
     drawNodes: (random) => random.uniform(1, NODES_MAX),
-    ...zooOf(RAFT_BUGS),
+    ...injectedBugs(RAFT_BUGS),
     rareStates: RARE_STATES.map((name) => `raft: ${name}`),
     start: (world) => new RaftRun(world, plan(world)).run(),
   };
@@ -61,7 +61,7 @@ class RaftRun {
   readonly #world: World;
   readonly #names: readonly string[];
   readonly #plan: RaftPlan;
-  readonly #oracle: RaftOracle;
+  readonly #oracle: RaftChecker;
   readonly #ambushes: TargetedFaults;
   readonly #clients: readonly RaftClient[];
   readonly #operator: RaftOperator | undefined;
@@ -84,7 +84,7 @@ class RaftRun {
     const { severed, expendable, doomed, spared } = this.#losses;
     if (severed !== undefined) sim.sever(...severed);
     const watched = { names: this.#names, initial: configuration, stateIn: wholeStateIn };
-    this.#oracle = new RaftOracle(sim, watched);
+    this.#oracle = new RaftChecker(sim, watched);
     this.#ambushes = new TargetedFaults(sim, {
       names: plan.ambushes,
       nodes: this.#names,

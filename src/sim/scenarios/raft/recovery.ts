@@ -12,8 +12,8 @@ import { roleOf } from '../../../../machines/raft/invariants.js';
 import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';
 import { shortestTimeout } from '../../../../machines/raft/timing.js';
 import type { Simulation } from '../../simulation.js';
+import type { RaftChecker } from './checker.js';
 import type { RaftClient, RaftOperator } from './clients.js';
-import type { RaftOracle } from './oracle.js';
 import type { RaftPlan } from './plan.js';
 import { snapshotEvery } from './service.js';
 
@@ -52,7 +52,7 @@ const STABLE_TIMEOUTS = 20;
 
 interface Parts {
   readonly sim: Simulation;
-  readonly oracle: RaftOracle;
+  readonly oracle: RaftChecker;
   readonly plan: RaftPlan;
   readonly clients: readonly RaftClient[];
   readonly operator: RaftOperator | undefined;

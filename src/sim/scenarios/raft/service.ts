@@ -8,7 +8,7 @@ import type { RaftService } from '../../../../actors/raft/raft-actor.js';
 import { SnapshotStore, type StoredSnapshot } from '../../../../actors/raft/snapshot-store.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { smallLog } from '../small-log.js';
-import type { RaftOracle } from './oracle.js';
+import type { RaftChecker } from './checker.js';
 import { CheckedFiles } from './shell/checked-files.js';
 import { CheckedPace } from './shell/checked-pace.js';
 import { foldEntry, hashBytes } from './state-hash.js';
@@ -64,7 +64,7 @@ export function wholeStateIn(bytes: Uint8Array): number {
   return state;
 }
 
-export function oracleService(oracle: RaftOracle, plan: ServicePlan): SimPorts {
+export function oracleService(oracle: RaftChecker, plan: ServicePlan): SimPorts {
   const { pieceBytes = PIECE_BYTES } = plan;
   return (context) => {
     const { name, incarnation } = context;
@@ -96,7 +96,7 @@ export function oracleService(oracle: RaftOracle, plan: ServicePlan): SimPorts {
 }
 
 interface Parts {
-  readonly oracle: RaftOracle;
+  readonly oracle: RaftChecker;
   readonly plan: ServicePlan;
   readonly context: SimPortContext;
   readonly snapshots: SnapshotStore;

@@ -2,8 +2,8 @@
 import { checkDelta, checkState, type RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import { holdsLease } from '../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
+import type { RaftChecker } from './checker.js';
 import type { DurableView } from './durable-view.js';
-import type { RaftOracle } from './oracle.js';
 import { lastTermOf } from './steps/step.js';
 import type { Step } from './targeted-faults.js';
 
@@ -40,9 +40,9 @@ function checkBoot(
  * lease can only begin in a step, so that is when to look.
  */
 export class Leases {
-  readonly #oracle: RaftOracle;
+  readonly #oracle: RaftChecker;
 
-  constructor(oracle: RaftOracle) {
+  constructor(oracle: RaftChecker) {
     this.#oracle = oracle;
   }
 

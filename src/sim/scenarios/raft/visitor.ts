@@ -12,7 +12,7 @@ import {
 } from '../../../../actors/raft/clients.js';
 import type { ScenarioRequest } from '../../scenario.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
-import type { RaftOracle } from './oracle.js';
+import type { RaftChecker } from './checker.js';
 
 /** Its name on the network. */
 export const VISITOR = 'you';
@@ -26,13 +26,13 @@ type Kind = 'raftPropose' | 'raftRead' | 'raftAdmin';
 
 export class RaftVisitor {
   readonly #sim: Simulation;
-  readonly #oracle: RaftOracle;
+  readonly #oracle: RaftChecker;
   readonly #name: string;
   readonly #endpoint: Endpoint;
   readonly #open = new Map<number, string>();
   #correlation = 0;
 
-  constructor(sim: Simulation, oracle: RaftOracle, name = VISITOR) {
+  constructor(sim: Simulation, oracle: RaftChecker, name = VISITOR) {
     this.#sim = sim;
     this.#oracle = oracle;
     this.#name = name;

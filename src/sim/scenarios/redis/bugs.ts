@@ -68,9 +68,9 @@ class BlindMachine extends RedisMachine {
   }
 }
 
-export type RedisZoo = Readonly<Record<string, Mutant>>;
+export type RedisBugs = Readonly<Record<string, Mutant>>;
 
-export const REDIS_BUGS: RedisZoo = {
+export const REDIS_BUGS: RedisBugs = {
   'F6-keys-merged': {
     what: 'restoring a snapshot does not clear the previous keys',
     caughtBy: ['S18', 'S19'],
@@ -160,7 +160,7 @@ export const REDIS_BUGS: RedisZoo = {
 };
 
 /** Bugs that show only where replicas run scripts. */
-export function scriptZoo(scripts: Scripts): RedisZoo {
+export function scriptBugs(scripts: Scripts): RedisBugs {
   return {
     'script-seeded-by-replica': {
       what: "each replica seeds a script's math.random from its own clock",

@@ -13,15 +13,21 @@ import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { RaftOptions } from '../../../../machines/raft/state.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
+import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../kv/options.js';
 import { RIGHT_PARTS, replicaPorts, type WatchedRsm } from '../kv/replica.js';
 import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
-import { RaftOracle } from '../raft/oracle.js';
+import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
-import { zooOf } from '../zoo.js';
-import { machineWithScripts, REDIS_BUGS, type RedisZoo, rightMachine, scriptZoo } from './bugs.js';
+import {
+  machineWithScripts,
+  REDIS_BUGS,
+  type RedisBugs,
+  rightMachine,
+  scriptBugs,
+} from './bugs.js';
 import { RedisChecker } from './checker.js';
 import { ClientCheckers } from './client-checkers.js';
 import { type RedisPlan, RedisSimClient } from './clients.js';
@@ -38,7 +44,7 @@ export const redisScenario: Scenario = {
   name: 'redis',
   description: 'Redis commands on replicas under all faults, checked for linearizability.',
   defaultNodes: 3,
-  ...zooOf({ ...REDIS_BUGS, ...PORT_BUGS }),
+  ...injectedBugs({ ...REDIS_BUGS, ...PORT_BUGS }),
   start,
 };
 
@@ -48,12 +54,12 @@ export const redisScenario: Scenario = {
  */
 export function redisWithScripts(engine: Scripts['engine']): Scenario {
   const scripts = { engine, shard: 0, shards: 1 };
-  const zoo = scriptZoo(scripts);
+  const zoo = scriptBugs(scripts);
   return {
     ...redisScenario,
     name: 'redis-scripts',
     description: 'Redis commands and Lua scripts on replicas, under all faults.',
-    ...zooOf(zoo),
+    ...injectedBugs(zoo),
     start: (world) => new RedisRun(world, zoo, scripts).run(),
   };
 }
@@ -71,7 +77,7 @@ function start(world: World): ScenarioRun {
 class RedisRun {
   readonly #world: World;
   readonly #names: readonly string[];
-  readonly #raft: RaftOracle;
+  readonly #raft: RaftChecker;
   readonly #redis: RedisChecker;
   readonly #witnesses: ClientCheckers;
   readonly #options: RaftOptions;
@@ -82,7 +88,7 @@ class RedisRun {
   readonly #clients: RedisSimClient[] = [];
   #lost: ReadonlySet<string> = new Set();
 
-  constructor(world: World, zoo: RedisZoo = REDIS_BUGS, scripts?: Scripts) {
+  constructor(world: World, zoo: RedisBugs = REDIS_BUGS, scripts?: Scripts) {
     this.#world = world;
     const { sim, random } = world;
     this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
@@ -98,7 +104,7 @@ class RedisRun {
     };
     this.#plan = { ...this.#drawPlan(), hasScripts: scripts !== undefined };
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
-    this.#raft = new RaftOracle(sim, { names: this.#names, initial, stateIn });
+    this.#raft = new RaftChecker(sim, { names: this.#names, initial, stateIn });
     this.#redis = new RedisChecker(
       sim,
       this.#rsm.sessionTtlMicros,

@@ -25,7 +25,7 @@ import {
 } from '../../../../machines/shards/configuration.js';
 import { hashOf } from '../../../trace/hash.js';
 import { balanced } from './balance.js';
-import { LoadJudge } from './load-judge.js';
+import { LoadChecker } from './load-checker.js';
 
 export interface ControllerState {
   readonly newest: ShardConfiguration;
@@ -64,7 +64,7 @@ function isEqual(one: unknown, other: unknown): boolean {
 }
 
 export class ControllerAnswers {
-  readonly #loads = new LoadJudge();
+  readonly #loads = new LoadChecker();
   readonly #settled = new Map<GroupId, number>();
   /** The groups of each configuration, by its number. */
   readonly #groups: (readonly GroupSpec[])[] = [[]];

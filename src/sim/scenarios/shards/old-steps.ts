@@ -7,7 +7,7 @@ import { encodeCommand } from '../../../../actors/rsm/wire.js';
 import type { GroupId, Shard } from '../../../../machines/shards/configuration.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
-import type { ShardsOracle } from './oracle.js';
+import type { ShardsChecker } from './checker.js';
 
 const MILLI = 1000;
 /** So many steps of a shard in a group are kept. */
@@ -22,7 +22,7 @@ export class OldSteps {
   readonly #steps = new Map<string, Uint8Array[]>();
   #count = 0;
 
-  constructor(sim: Simulation, oracle: ShardsOracle, groups: readonly (readonly string[])[]) {
+  constructor(sim: Simulation, oracle: ShardsChecker, groups: readonly (readonly string[])[]) {
     this.#sim = sim;
     this.#random = sim.stream('old steps');
     this.#echo = sim.endpoint('echo', () => {});

@@ -28,13 +28,13 @@ import type {
 } from '../../../../machines/shards/configuration.js';
 import { type ShardEffect, type ShardEvent, serves } from '../../../../machines/shards/shard.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
+import { CheckedRsm, completionsOf, HeardReplicated, snapshotsOf } from '../kv/checked-rsm.js';
 import { foldResult, NO_EFFECTS } from '../kv/effects.js';
-import { completionsOf, HeardReplicated, JudgedRsm, snapshotsOf } from '../kv/judged-rsm.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
-import type { RaftOracle } from '../raft/oracle.js';
+import type { RaftChecker } from '../raft/checker.js';
 import { smallLog } from '../small-log.js';
-import type { ControllerOracle } from './controller-oracle.js';
-import type { At, ShardsOracle } from './oracle.js';
+import type { At, ShardsChecker } from './checker.js';
+import type { ControllerChecker } from './controller-checker.js';
 
 /** How many chunks of a snapshot are written before the state goes on. */
 const CHUNKS_AT_ONCE = 8;
@@ -56,8 +56,8 @@ export interface Cluster {
   /** 0: the controller. */
   readonly gid: GroupId;
   /** Undefined: nobody judges the logs. */
-  readonly raft?: RaftOracle;
-  readonly oracle: ShardsOracle;
+  readonly raft?: RaftChecker;
+  readonly oracle: ShardsChecker;
   readonly rsm: RsmOptions;
   readonly shards: number;
   readonly mover: MoverOptions;
@@ -68,7 +68,7 @@ export interface Cluster {
   /** What the shards of a group hold. */
   readonly create: () => StateMachine;
   readonly parts: ShardParts;
-  /** See `JudgedParts.clocks`. */
+  /** See `CheckedParts.clocks`. */
   readonly clocks?: WallClocks;
 }
 
@@ -78,12 +78,12 @@ function wholeOf(state: Uint8Array | Iterable<Uint8Array>): Uint8Array {
 
 /** Tells the oracle what the replica that is ahead of its group does. */
 export class WatchedGroup extends GroupMachine {
-  readonly #oracle: ShardsOracle;
+  readonly #oracle: ShardsChecker;
   readonly #name: string;
   #at: At | undefined;
   #effects = NO_EFFECTS;
 
-  constructor(options: GroupOptions, oracle: ShardsOracle, name: string) {
+  constructor(options: GroupOptions, oracle: ShardsChecker, name: string) {
     super(options);
     this.#oracle = oracle;
     this.#name = name;
@@ -201,11 +201,11 @@ export class WatchedGroup extends GroupMachine {
 }
 
 export class WatchedController extends ControllerMachine {
-  readonly #oracle: ControllerOracle;
+  readonly #oracle: ControllerChecker;
   readonly #options: ControllerOptions;
   readonly #name: string;
 
-  constructor(options: ControllerOptions, { controller }: ShardsOracle, name: string) {
+  constructor(options: ControllerOptions, { controller }: ShardsChecker, name: string) {
     super(options);
     this.#oracle = controller;
     this.#options = options;
@@ -240,7 +240,7 @@ class GroupReplicated extends HeardReplicated {
   }
 }
 
-export class ShardsRsm extends JudgedRsm {
+export class ShardsRsm extends CheckedRsm {
   readonly #cluster: Cluster;
 
   constructor(machine: StateMachine, cluster: Cluster, host: RsmHost, context: SimPortContext) {
@@ -255,7 +255,7 @@ export class ShardsRsm extends JudgedRsm {
   }
 
   /** A shard's time is the one that an operation would see, whether or not one has come. */
-  protected override times(): ReturnType<JudgedRsm['times']> {
+  protected override times(): ReturnType<CheckedRsm['times']> {
     const { machine, lastApplied: index, timeMicros, offsetMicros } = this.replicated;
     const slots = machine instanceof GroupMachine ? machine.slots : [];
     const shards = slots.flatMap(({ serving }, shard) => {

@@ -21,22 +21,22 @@ import {
 import type { HistoryOperation } from '../../history.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimActor } from '../../sim-actor.js';
+import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
 import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
-import { RaftOracle } from '../raft/oracle.js';
+import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
-import { zooOf } from '../zoo.js';
+import { partsOf, SHARDS_BUGS } from './bugs.js';
+import { ShardsChecker } from './checker.js';
 import { SimShardedClient, shardOf } from './client.js';
 import { MembersOperator, type Replicas, replicasOf, votersOf } from './members.js';
 import { OldSteps } from './old-steps.js';
 import { controllerClient, ShardOperator } from './operator.js';
-import { ShardsOracle } from './oracle.js';
 import { Overview } from './overview.js';
 import { drawPlan, type ShardsPlan } from './plan.js';
 import { type Cluster, replicaPorts, type ShardParts, type ShardsRsm } from './replica.js';
 import { OPERATOR, ShardVisitor, VISITOR } from './visitor.js';
-import { partsOf, SHARDS_ZOO } from './zoo.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -52,7 +52,7 @@ export function shardsScenarioWith(plan: (world: World) => ShardsPlan): Scenario
     description: 'The sharded store under all faults: shards move between groups while they serve.',
     defaultNodes: 3,
     drawNodes: (random) => random.uniform(3, 4),
-    ...zooOf(SHARDS_ZOO),
+    ...injectedBugs(SHARDS_BUGS),
     rareStates: [
       ...['pulling', 'installing', 'claiming'].flatMap((value) => [
         `shards: destination crashed, ${value}`,
@@ -88,7 +88,7 @@ class ShardsRun {
   readonly #plan: ShardsPlan;
   readonly #parts: ShardParts;
   readonly #overview: Overview;
-  readonly #oracle: ShardsOracle;
+  readonly #oracle: ShardsChecker;
   readonly #wallClocks: WallClocks;
   readonly #services = new Map<string, ShardsRsm>();
   readonly #clients: KvSimClient[] = [];
@@ -105,8 +105,8 @@ class ShardsRun {
     this.#plan = plan;
     this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => replicasOf(gid, plan));
     this.#overview = new Overview(this.#members.slice(1).map(specOf), emptyConfiguration(shards));
-    this.#oracle = new ShardsOracle(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
-    const bug = Object.keys(SHARDS_ZOO).find((name) => world.hasBug(name));
+    this.#oracle = new ShardsChecker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
+    const bug = Object.keys(SHARDS_BUGS).find((name) => world.hasBug(name));
     this.#parts = partsOf(bug);
     const areWrong = plan.joined === undefined && hasWrongClocks(sim, bug);
     this.#wallClocks = new WallClocks(sim, this.#names, areWrong);
@@ -160,7 +160,7 @@ class ShardsRun {
     for (const members of this.#members) {
       const { gid, names } = members;
       const initial = simpleConfiguration({ voters: specOf(members).servers, learners: [] });
-      const raft = new RaftOracle(this.#world.sim, { names, initial, stateIn });
+      const raft = new RaftChecker(this.#world.sim, { names, initial, stateIn });
       const { rsm, shards, history, pace } = this.#plan;
       const oracle = this.#oracle;
       const sizes = { shards, history, pace };
@@ -169,7 +169,7 @@ class ShardsRun {
     }
   }
 
-  #spawnMembers(members: Replicas, cluster: Cluster & { readonly raft: RaftOracle }): void {
+  #spawnMembers(members: Replicas, cluster: Cluster & { readonly raft: RaftChecker }): void {
     const { sim } = this.#world;
     const { names } = members;
     const founders = specOf(members).servers;

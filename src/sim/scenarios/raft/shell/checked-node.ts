@@ -2,13 +2,13 @@
 import type { Outgoing } from '../../../../../actors/ports.js';
 import type { RaftPorts } from '../../../../../actors/raft/raft-actor.js';
 import type { Definition } from '../bugs/mutant.js';
-import type { RaftOracle } from '../oracle.js';
+import type { RaftChecker } from '../checker.js';
 import { RECORD_BYTES_MAX } from '../service.js';
 import { checkInbox, isSignal } from './inbox.js';
 import { checkRecords, type WrittenRecord } from './records.js';
 import { checkReplies, REPLIES, type Reply } from './replies.js';
 
-export function checkedNode(node: Definition, oracle: RaftOracle, name: string): Definition {
+export function checkedNode(node: Definition, oracle: RaftChecker, name: string): Definition {
   const report = (wrong: string | undefined): void => {
     if (wrong !== undefined) oracle.fail('S53', `${wrong} (${name})`);
   };

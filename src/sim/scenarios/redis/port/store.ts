@@ -14,10 +14,10 @@ import type { World } from '../../../scenario.js';
 import type { Simulation } from '../../../simulation.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../../kv/options.js';
 import { WallClocks } from '../../kv/wall-clocks.js';
+import { partsOf } from '../../shards/bugs.js';
+import { ShardsChecker } from '../../shards/checker.js';
 import { ShardOperator } from '../../shards/operator.js';
-import { ShardsOracle } from '../../shards/oracle.js';
 import { type Cluster, replicaPorts, type WatchedGroup } from '../../shards/replica.js';
-import { partsOf } from '../../shards/zoo.js';
 import { rightMachine } from '../bugs.js';
 
 const MILLI = 1000;
@@ -53,7 +53,7 @@ export function drawStore({ random, nodes }: World): StorePlan {
 }
 
 /** Clients judge what shards answer; the oracle of the store only judges how they move. */
-class MovesOracle extends ShardsOracle {
+class MovesChecker extends ShardsChecker {
   override operated(): void {}
   override advanced(): void {}
 }
@@ -62,7 +62,7 @@ export class PortStore {
   readonly controllers: readonly string[];
   readonly names: readonly string[];
   readonly operator: ShardOperator | undefined;
-  readonly #oracle: MovesOracle;
+  readonly #oracle: MovesChecker;
   readonly #groups: readonly GroupId[];
 
   constructor(sim: Simulation, plan: StorePlan, group: typeof WatchedGroup) {
@@ -74,7 +74,7 @@ export class PortStore {
     this.#groups = groups.slice(1).map(({ gid }) => gid);
     this.controllers = groups[0]?.servers ?? [];
     this.names = groups.flatMap(({ servers }) => servers);
-    this.#oracle = new MovesOracle(sim, sessionTtlMicros, () => 0);
+    this.#oracle = new MovesChecker(sim, sessionTtlMicros, () => 0);
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
     const create = () => new PipelineMachine(rightMachine(), plan.replyBytesMax);
     const parts = { ...partsOf(undefined), group };

@@ -6,7 +6,7 @@ interface Bug {
   readonly caughtBy: readonly string[];
 }
 
-export function zooOf(
+export function injectedBugs(
   bugs: Readonly<Record<string, Bug>>,
 ): Required<Pick<Scenario, 'bugs' | 'caughtBy'>> {
   const all = Object.entries(bugs);

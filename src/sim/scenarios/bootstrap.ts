@@ -13,32 +13,32 @@ import {
 import type { Prng } from '../../random/prng.js';
 import type { Simulation } from '../simulation.js';
 
-export type FoundingRule = typeof decide;
+export type BootstrapRule = typeof decide;
 
 /** About how many times each server polls its peers during the faults. */
 const ROUNDS = 60;
 const ROUND_MICROS_MAX = 250_000;
 const WISHES = { groups: 1, replicas: 3, shards: 16 };
-const UNHEARD = { unheard: 'it does not answer' };
+const NO_REPLY = { failure: 'it does not answer' };
 
 const byDisks: ClusterNamer = (founders) => founders.map(({ disk }) => disk).join('+');
 
 /** Injected bug: a server that reaches a majority of its list ignores the rest. */
-export const byMajority: FoundingRule = (self, replies, namer) => {
-  const present = new Map([...replies].filter(([, it]) => !('unheard' in it)));
+export const byMajority: BootstrapRule = (self, replies, namer) => {
+  const present = new Map([...replies].filter(([, it]) => !('failure' in it)));
   return decide(self, 2 * present.size > replies.size ? present : replies, namer);
 };
 
 /** Injected bug: a server starts the cluster without waiting for the others' consent. */
-export const withoutConsent: FoundingRule = (...known) => {
+export const withoutConsent: BootstrapRule = (...known) => {
   const decision = decide(...known);
   return decision.type === 'agree' ? { ...decision, type: 'found' } : decision;
 };
 
-export class Founders {
+export class BootstrapServers {
   readonly #sim: Simulation;
   readonly #random: Prng;
-  readonly #rule: FoundingRule;
+  readonly #rule: BootstrapRule;
   readonly #roundMicros: Micros;
   readonly #places: readonly string[];
   /** Each server's introduction. All fields except `instance` are on its disk. */
@@ -50,7 +50,7 @@ export class Founders {
   #count = 0;
   #isHealed = false;
 
-  constructor(sim: Simulation, durationMicros: Micros, rule: FoundingRule = decide) {
+  constructor(sim: Simulation, durationMicros: Micros, rule: BootstrapRule = decide) {
     const random = sim.stream('servers.founding');
     this.#sim = sim;
     this.#random = random;
@@ -102,7 +102,7 @@ export class Founders {
       this.#sim.after(this.#random.uniform(0, micros - 1), () => {
         const isLost = !this.#isHealed && this.#random.chance(1, 10);
         const isCut = this.#apart.has(place) !== this.#apart.has(other);
-        replies.set(other, isLost || isCut ? UNHEARD : this.#at(other));
+        replies.set(other, isLost || isCut ? NO_REPLY : this.#at(other));
       });
     }
     this.#sim.after(micros, () => {

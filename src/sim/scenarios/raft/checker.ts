@@ -28,7 +28,7 @@ import type { LedgerEntry, Watched } from './watched.js';
 
 export type { LedgerEntry, Watched } from './watched.js';
 
-export interface OracleOptions {
+export interface RaftCheckerOptions {
   readonly names: readonly string[];
   /** The members of the beginning. */
   readonly initial: Configuration;
@@ -40,11 +40,11 @@ export interface OracleOptions {
 
 type Entry = Pick<DurableEntry, 'term' | 'hash'> & { readonly prevTerm: number | undefined };
 
-export class RaftOracle implements DurableWatcher {
+export class RaftChecker implements DurableWatcher {
   readonly sim: Simulation;
   readonly nodes = new Map<string, Watched>();
   readonly rare: RareStates;
-  readonly #stateIn: OracleOptions['stateIn'];
+  readonly #stateIn: RaftCheckerOptions['stateIn'];
   readonly #sent: SentMessages;
   readonly #leases: Leases;
   readonly #configurations: Configurations;
@@ -58,7 +58,10 @@ export class RaftOracle implements DurableWatcher {
   readonly #dropped: (() => void)[] = [];
   #wrong: string | undefined;
 
-  constructor(sim: Simulation, { names, initial, stateIn, beginTogether = false }: OracleOptions) {
+  constructor(
+    sim: Simulation,
+    { names, initial, stateIn, beginTogether = false }: RaftCheckerOptions,
+  ) {
     this.sim = sim;
     this.#stateIn = stateIn;
     this.rare = new RareStates(sim, this);

@@ -20,7 +20,7 @@ const CONNECTION_TIMEOUT_MS = 5_000;
 const REFUSED = 'it is still bootstrapping and does not belong to a cluster yet';
 
 /** Rejects with `LISTEN`. */
-export function openLobby(
+export function openBootstrapListener(
   transport: Transport,
   place: Place,
   answerer: Answerer,

@@ -159,7 +159,7 @@ class StubbornClient extends ShardedClient {
   protected override follow(): void {}
 }
 
-export const SHARDS_ZOO: Readonly<Record<string, Mutant>> = {
+export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
   'J1-source-serves-on': {
     what: 'the previous owner keeps executing operations on a shard after the handover',
     caughtBy: ['S20', 'S15', 'S16', 'S22', 'S14'],
@@ -239,5 +239,5 @@ export function partsOf(bug: string | undefined): ShardParts {
     controller: WatchedController,
     client: ShardedClient,
   };
-  return { ...right, ...(bug === undefined ? {} : SHARDS_ZOO[bug]?.parts) };
+  return { ...right, ...(bug === undefined ? {} : SHARDS_BUGS[bug]?.parts) };
 }

@@ -18,7 +18,7 @@ import type { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import type { Waiters } from '../../../../actors/rsm/waiters.js';
 import type { SimPortContext } from '../../sim-ports.js';
-import type { RaftOracle } from '../raft/oracle.js';
+import type { RaftChecker } from '../raft/checker.js';
 import { foldEntry } from '../raft/state-hash.js';
 import { Effects } from './effects.js';
 import type { NeverEarlyChecker } from './never-early.js';
@@ -62,13 +62,13 @@ const LOG_SLACK_BYTES = 20_000;
 /** The kinds of message that the service takes; all others are Raft's. */
 const IS_OF_SERVICE = /^rsm/;
 
-export interface JudgedParts {
+export interface CheckedParts {
   readonly replicated: HeardReplicated;
   readonly options: RsmOptions;
   readonly pace?: Pace | undefined;
   readonly waiters?: Waiters | undefined;
   /** Undefined: nobody judges the logs, and what clients are told. */
-  readonly raft?: RaftOracle | undefined;
+  readonly raft?: RaftChecker | undefined;
   /** Undefined: the wall clock follows the replica's own, and its time is not checked. */
   readonly clocks?: WallClocks | undefined;
   /** Tells the logs of one run apart. */
@@ -76,11 +76,11 @@ export interface JudgedParts {
 }
 
 /** Keeps the Raft oracle's hash of the log beside the state, and in its snapshots. */
-export class JudgedRsm extends PacedRsm {
+export class CheckedRsm extends PacedRsm {
   protected readonly context: SimPortContext;
   readonly #log: LogCache;
   readonly #maxRaftState: number;
-  readonly #raft: RaftOracle | undefined;
+  readonly #raft: RaftChecker | undefined;
   readonly #replies: ReplyChecker | undefined;
   /** What was committed when a read was asked for. */
   readonly #asked = new WeakMap<object, number>();
@@ -91,7 +91,7 @@ export class JudgedRsm extends PacedRsm {
   #fold = 0;
 
   constructor(
-    { replicated, options, pace, waiters, raft, clocks, logName = 'the log' }: JudgedParts,
+    { replicated, options, pace, waiters, raft, clocks, logName = 'the log' }: CheckedParts,
     host: RsmHost,
     context: SimPortContext,
   ) {
@@ -268,7 +268,7 @@ const CHUNK_MICROS = 2000;
 export function snapshotsOf(
   context: SimPortContext,
   chunksAtOnce: number,
-  service: () => JudgedRsm,
+  service: () => CheckedRsm,
   judge: (index: number, whole: Uint8Array) => void,
 ): RsmHost['snapshot'] {
   let isTaking = false;

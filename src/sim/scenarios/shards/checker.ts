@@ -15,7 +15,7 @@ import {
 import type { Simulation } from '../../simulation.js';
 import { type KeyState, KvReference } from '../kv/reference.js';
 import { hashBytes } from '../raft/state-hash.js';
-import { ControllerOracle } from './controller-oracle.js';
+import { ControllerChecker } from './controller-checker.js';
 import type { Overview } from './overview.js';
 
 /** What the replica that is ahead in a group has come to. */
@@ -51,7 +51,7 @@ export interface ShardStep {
   readonly event: ShardEvent;
 }
 
-export class ShardsOracle {
+export class ShardsChecker {
   readonly #sim: Simulation;
   readonly #ttlMicros: number;
   readonly #groups = new Map<GroupId, Group>();
@@ -62,7 +62,7 @@ export class ShardsOracle {
   readonly #frozen = new Map<string, number>();
   readonly #installed = new Set<string>();
   readonly #dropped = new Set<string>();
-  readonly controller: ControllerOracle;
+  readonly controller: ControllerChecker;
   #follower: MovesFollower | undefined;
   readonly #refused: (readonly [client: string, value: string])[] = [];
   readonly #overview: Overview | undefined;
@@ -81,7 +81,7 @@ export class ShardsOracle {
     this.#ttlMicros = ttlMicros;
     this.#shardOf = shardOf;
     this.#overview = overview;
-    this.controller = new ControllerOracle({
+    this.controller = new ControllerChecker({
       sometimes: (what) => sim.sometimes(what),
       fail: (invariant, detail) => this.fail(invariant, detail),
       settledBy: (gid) => this.#settledBy(gid),

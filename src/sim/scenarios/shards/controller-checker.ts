@@ -29,7 +29,7 @@ export interface ControllerWorld {
   readonly progressed: (newest: ShardConfiguration, complete: number) => void;
 }
 
-export class ControllerOracle {
+export class ControllerChecker {
   readonly #world: ControllerWorld;
   readonly #made = new Map<number, ShardConfiguration>();
   readonly #texts = new Map<number, string>();

@@ -12,7 +12,7 @@ const STILL_BUSY = 1.1;
 const MOVES_MAX = 8;
 const WORTH_WHILE = 0.05;
 
-export class LoadJudge {
+export class LoadChecker {
   #number = 0;
   readonly #counts = new Map<GroupId, number>();
   /** By shard; each report counts for as much as all before it. */
