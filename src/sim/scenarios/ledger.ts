@@ -35,7 +35,7 @@ export function decodeEntry(record: Uint8Array): Entry {
 // ---- the server
 
 export interface ServerInput {
-  /** Bugs of the zoo, see `exactly-once.ts`. */
+  /** Injected bugs; see `exactly-once.ts`. */
   readonly answersEarly: boolean;
   readonly addsTwice: boolean;
   readonly forgets: boolean;
@@ -156,7 +156,7 @@ export interface ClientInput {
   readonly server: Address;
   /** How many additions it makes. */
   readonly goal: number;
-  /** A bug of the zoo: it goes on before it has written down the answer. */
+  /** Injected bug: continues before the reply has been persisted. */
   readonly runsAhead: boolean;
 }
 

@@ -30,9 +30,9 @@ export interface SimTaskWorld {
   readonly meanMicros: number;
   /** How bad records kill: by an exception, or by an endless loop. */
   readonly badRecordHangs: boolean;
-  /** Readers do not look whether what they read is whole (a bug of the zoo). */
+  /** Injected bug: readers do not verify that their input is complete. */
   readonly readsUnchecked: boolean;
-  /** Reduces report before the last byte of their output is written (a bug of the zoo). */
+  /** Injected bug: reduces report before their output is completely written. */
   readonly reportsEarly: boolean;
   /** Attempts that wrote all their files and have not yet said so. */
   readonly unreported: Map<string, string>;

@@ -33,7 +33,7 @@ export class Ground {
   readonly #done: string[] = [];
   readonly #owed: string[] = [];
 
-  /** `wrong`: a bug of the zoo, which extends the right part. */
+  /** `wrong` is an injected bug: a subclass of the correct component. */
   constructor(random: Prng, wrong: Class | undefined) {
     this.random = random;
     this.#wrong = wrong;

@@ -140,7 +140,7 @@ export class CheckedRsm extends PacedRsm {
     super.begin(incarnation, { send });
   }
 
-  /** For bugs of a zoo: what it says in the place of that. */
+  /** A hook that lets an injected bug replace this output. */
   protected says(message: Outgoing): Outgoing {
     return message;
   }

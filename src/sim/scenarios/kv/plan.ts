@@ -20,7 +20,7 @@ export interface KvPlan {
   readonly clients?: number;
 }
 
-/** `needs`: what a bug of the zoo needs to show itself. */
+/** `needs` gives the conditions that trigger an injected bug. */
 export function drawPlan({ random, sim }: World, needs: string | undefined): KvPlan {
   const isBusy = needs === 'deposedLeaders' || needs === 'lateAnswers';
   const plan = {

@@ -36,7 +36,7 @@ export interface LifeOfReplica {
   readonly wallClocks?: WallClocks | undefined;
 }
 
-/** Makers of the parts; the zoo puts wrong ones in their places. */
+/** Component factories. Injected bugs replace them with faulty variants. */
 export interface ReplicaParts {
   readonly machine: (life: LifeOfReplica) => StateMachine;
   readonly sessions: (ttlMicros: number, life: LifeOfReplica) => Sessions;

@@ -44,7 +44,7 @@ const CHUNK = 3;
 const ASK = 16;
 const DONE = 0;
 
-/** Makers of the parts; the zoo puts wrong ones in their places. */
+/** Component factories. Injected bugs replace them with faulty variants. */
 export interface ShardParts {
   readonly group: typeof WatchedGroup;
   readonly mover: typeof Mover;

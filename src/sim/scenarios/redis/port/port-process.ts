@@ -37,7 +37,7 @@ export interface PortOptions {
   readonly stalledMs: number;
 }
 
-/** Wrong parts in the place of right ones: what the zoo may change. */
+/** The components that an injected bug can replace. */
 export interface PortParts {
   readonly store: typeof StoreLink;
   readonly execution: typeof Execution<ClientServices>;
