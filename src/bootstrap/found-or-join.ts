@@ -132,10 +132,7 @@ function placesOf({ join = [], certs }: JoinOptions): ReadonlyMap<string, Place>
   for (const text of join) {
     const place = parsePlace(text.trim());
     if (certs === undefined && !isLoopback(place.host)) {
-      throw usage(
-        `${text} is not on this machine: pass --certs, a folder of certificates, to connect to ` +
-          'it',
-      );
+      throw usage(`${text} is not on this machine: pass --certs, a folder of certificates`);
     }
     const name = textOf(place);
     if (places.has(name)) throw usage(`--join names ${name} twice: list each server once`);

@@ -29,5 +29,5 @@ export function standingsOf({ groups, replicas }: AskedStore): Promise<readonly 
 /** Names the groups without a reachable leader. Returns undefined if there are none. */
 export async function whyUnserved(store: AskedStore): Promise<string | undefined> {
   const gids = (await standingsOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
-  return gids.length === 0 ? undefined : `no leader of group ${gids.join(', ')} is in reach`;
+  return gids.length === 0 ? undefined : `no leader of group ${gids.join(', ')} is reachable`;
 }

@@ -52,7 +52,7 @@ test('network: clients leave a server that is cut off', { skip }, async (t) => {
         await until(async () => [pidOf('a'), pidOf('b')].includes(await write()));
       }
       t.same(await Promise.all(NAMES.map(readiness)), [200, 200, 503]);
-      t.match(await masterAt('c'), { message: /^MASTERDOWN .*no leader of group 1 is in reach/ });
+      t.match(await masterAt('c'), { message: /^MASTERDOWN .*no leader of group 1 is reachable/ });
       t.equal(await masterOfRedisPy(name, ['c.test:6380', 'a.test:6380'], password), pidOf('a'));
       machines.cut();
       await until(async () => Array.isArray(await masterAt('c')) && (await readiness('c')) === 200);

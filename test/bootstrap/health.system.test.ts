@@ -36,7 +36,7 @@ test('serve --health-port: alive all the time, ready while it has a majority', a
   t.match(status, /^b +control +up .*\n +log +up +[1-9].*\n +bulk +up .*\nc +control +down/m);
 
   await fleet.get('b').end('SIGKILL');
-  await until(async () => (await get('/readyz')) === '503 no leader of group 1 is in reach');
+  await until(async () => (await get('/readyz')) === '503 no leader of group 1 is reachable');
   t.equal(await get('/livez'), '200 ok');
   for (const words of [
     ['drain', 'b'],
