@@ -21,6 +21,7 @@ import { MemoryWatch } from './memory-watch.js';
 import { resultOf } from './plain-machine.js';
 import { GROUP_OPTIONS, ReplicaGroup, type ReplicaGroupOptions } from './replica-group.js';
 import type { RsmEndpoint } from './rsm-endpoint.js';
+import { CHECK_SNAPSHOT } from './snapshot-check.js';
 import { encodeStructured, NotCloneable } from './structured.js';
 
 const REPLICA = { module: new URL('./user-replica.js', import.meta.url), content: 'state machine' };
@@ -48,6 +49,10 @@ const REPLAY_WARNING =
   'the state machine has changed, and the last run did not close with a snapshot. Operations ' +
   'after the last snapshot are replayed with the new code, so acknowledged results may change ' +
   'and replicas may disagree. Check the state. Before an edit, close() with all replicas running.';
+
+const SNAPSHOT_ADVICE =
+  'Make snapshot() return the whole state as data, and make restore() rebuild the state from it, ' +
+  'including class instances';
 
 /** The dependencies of a `ReplicatedMachine` other than its replicas. */
 interface Companions {
@@ -206,7 +211,8 @@ export class ReplicatedMachine {
 
   /**
    * Stops cleanly, and pending calls reject with `CLOSED`. With a `dataDir` the replicas write a
-   * snapshot first, so that the next start replays nothing.
+   * snapshot first, so that the next start replays nothing. If `restore` does not reproduce the
+   * state, they keep the log instead, and the process warning `CONCLAVE_SNAPSHOT` is emitted.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -246,9 +252,27 @@ export class ReplicatedMachine {
     if (code.isCodeUnchanged)
       await Promise.allSettled(group.deadNodes.map((it) => group.restart(it)));
     const dead = group.deadNodes;
-    if (2 * dead.length < group.nodes.length) await group.snapshotWholeLog();
+    if (2 * dead.length < group.nodes.length) {
+      await this.#checkSnapshot();
+      await group.snapshotWholeLog();
+    }
     const missing = new Set([...dead, ...group.deadNodes]);
     if (missing.size > 0) throw new Error(`replicas are not running (${[...missing].join(', ')})`);
+  }
+
+  /** Throws if a snapshot would lose state that the log still has. */
+  async #checkSnapshot(): Promise<void> {
+    const timeoutMs = timeWithDisk(LAST_SNAPSHOT_MS, this.#companions.watch.syncMicros);
+    const limits = limitsOf('read', {}, timeoutMs);
+    const client = this.#group.client();
+    const problem = await client
+      .result('read', CHECK_SNAPSHOT, resultOf, ...limits)
+      .finally(() => client.close());
+    if (problem === null) return;
+    const why = `${String(problem)}. ${SNAPSHOT_ADVICE}`;
+    const message = `close() kept the log instead of writing a snapshot: ${why}.`;
+    process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_SNAPSHOT' });
+    throw new Error(why);
   }
 
   #ask(method: 'submit' | 'read', bytes: Uint8Array, options: SubmitOptions): Promise<unknown> {

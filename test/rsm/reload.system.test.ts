@@ -34,7 +34,7 @@ function project(t: Test) {
     cpSync(join(folder, 'data'), join(folder, name), { recursive: true, filter });
   };
   setFee(0);
-  return { setFee, open, copyTo, warnings };
+  return { stateMachine, setFee, open, copyTo, warnings };
 }
 
 /** The total by each of two leaders. */
@@ -72,4 +72,20 @@ test('reload: after a crash, operations since snapshot() are replayed with a war
   t.match(warnings, [/state machine has changed.*replayed with the new code/]);
   await account.close();
   t.match(warnings[1], /close\(\) took no complete snapshot: replicas are not running/);
+});
+
+test('reload: close() keeps the log if restore() does not reproduce the state', async (t) => {
+  const { stateMachine, open } = project(t);
+  const emitted = t.capture(process, 'emitWarning', () => {});
+  const source = `class Sum { total = 0; add(x) { return (this.total += x); } }
+    let sum = new Sum();
+    export default { apply: (x) => sum.add(x), snapshot: () => sum, restore(s) { sum = s; } };`;
+  writeFileSync(stateMachine, source);
+  const first = await open();
+  await first.submit(5);
+  await first.close();
+  t.match(emitted(), [{ args: [/kept the log.*restore\(\)/, { code: 'CONCLAVE_SNAPSHOT' }] }]);
+  const second = await open();
+  t.equal(await second.submit(1), 6);
+  await second.close();
 });
