@@ -8,7 +8,7 @@ import { performance, sleep } from '../timers.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
 const RELEASE_MS_MAX = 2_000;
-/** The set of claims is not pruned of expired locks while it is smaller than this. */
+/** A set of claims or sessions is not pruned of expired locks while it is smaller than this. */
 const PRUNE_SIZE_MIN = 64;
 const ENDPOINT = 'lock-waiters';
 
@@ -27,6 +27,7 @@ export class LockHub {
   readonly #waiters = new Map<string, () => void>();
   readonly #system: Pick<ActorSystem, 'endpoint' | 'addressOf'> | undefined;
   #address: string | undefined;
+  #pruneSize = PRUNE_SIZE_MIN;
   #isClosed = false;
 
   /** Without a system, waiters receive no notifications and rely on their heartbeats. */
@@ -57,6 +58,15 @@ export class LockHub {
     this.#waiters.get(ticket)?.();
   }
 
+  /** Registers a session. Whenever their number has doubled, drops those without live claims. */
+  add(session: LockSession): void {
+    if (this.sessions.size >= this.#pruneSize) {
+      for (const other of this.sessions) if (!other.prune()) this.sessions.delete(other);
+      this.#pruneSize = Math.max(PRUNE_SIZE_MIN, 2 * this.sessions.size);
+    }
+    this.sessions.add(session);
+  }
+
   /** Closes the clerks that have claims. Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -84,9 +94,9 @@ export class LockSession {
   }
 
   add(claim: LockClaim): void {
-    if (this.#claims.size >= this.#pruneSize) this.#prune();
+    if (this.#claims.size >= this.#pruneSize) this.prune();
     this.#claims.add(claim);
-    this.hub.sessions.add(this);
+    this.hub.add(this);
   }
 
   delete(claim: LockClaim): void {
@@ -103,7 +113,7 @@ export class LockSession {
   async #close(): Promise<void> {
     this.#isClosed = true;
     this.#onClose();
-    this.#prune();
+    this.prune();
     if (this.#claims.size > 0) {
       const timeout = new AbortController();
       const abandoned = Promise.allSettled([...this.#claims].map((claim) => claim.abandon()));
@@ -113,10 +123,11 @@ export class LockSession {
     this.hub.sessions.delete(this);
   }
 
-  /** Forgets the locks that their holders have left to expire. */
-  #prune(): void {
+  /** Forgets the locks that their holders have left to expire. Returns true if claims remain. */
+  prune(): boolean {
     const nowMs = performance.now();
     for (const claim of this.#claims) if (claim.untilMs < nowMs) this.#claims.delete(claim);
     this.#pruneSize = Math.max(PRUNE_SIZE_MIN, 2 * this.#claims.size);
+    return this.#claims.size > 0;
   }
 }

@@ -236,3 +236,14 @@ test('lock: close releases a grant in flight, and keeps a lock on request', asyn
   t.equal(await store.clerk().lock('late').holder(), null);
   t.ok(await store.clerk().lock('kept').holder());
 });
+
+test('lock: the hub forgets clerks whose locks have expired, and keeps the others', async (t) => {
+  const hub = new LockHub();
+  let releases = 0;
+  const abandon = async () => releases++;
+  new LockSession(hub).add({ untilMs: Number.POSITIVE_INFINITY, abandon });
+  for (let i = 0; i < 20_000; i++) new LockSession(hub).add({ untilMs: -1, abandon });
+  t.ok(hub.sessions.size < 200, `${hub.sessions.size} sessions are kept`);
+  await hub.close();
+  t.equal(releases, 1, 'the lock that is still held is released');
+});
