@@ -3,7 +3,6 @@
  * actor's machine, so nothing would start its delays and child actors or deliver its own events.
  */
 import type { AnyStateMachine, AnyStateNode } from 'xstate';
-import { REDUCE } from '../machines/reducer.js';
 
 const USE_TIMER =
   "emit an effect whose row in 'perform' calls timers.set() or timers.cancel(), and turn the " +
@@ -59,11 +58,11 @@ function checkAction(state: AnyStateNode, action: unknown): void {
   const isInline = typeof action === 'function';
   const name = isInline ? action.name : ((action as { type?: string }).type ?? String(action));
   const implementation = isInline ? action : state.machine.implementations.actions[name];
-  if (implementation === undefined) {
-    refuse(state, `the action '${name}', which has no implementation`, 'define it in setup()');
-  }
+  // A machine may contain plain functions and unimplemented actions that the actor never reaches.
+  // The stepper throws if one of them runs.
+  if (implementation === undefined) return;
   const { type, assignment, collect } = implementation as BuiltInAction;
-  if (type === REDUCE || type === 'xstate.emit') return;
+  if (type === 'xstate.emit') return;
   if (type === 'xstate.assign') {
     const assigners =
       typeof assignment === 'function' ? [assignment] : Object.values(assignment ?? {});
@@ -72,7 +71,6 @@ function checkAction(state: AnyStateNode, action: unknown): void {
     const [, feature] = ENQUEUED.exec(sourceOf(collect)) ?? [];
     if (feature !== undefined) refuse(state, feature);
   } else if (type?.startsWith('xstate.')) refuse(state, type.slice('xstate.'.length));
-  else refuse(state, `the plain function '${name || 'anonymous'}' as an action`, USE_EFFECT);
 }
 
 // What a function does shows only in its source. These patterns find the usual ways to write it.
@@ -92,11 +90,10 @@ function sourceOf(value: unknown): string {
   return typeof value === 'function' ? String(value).replace(/\/\*[\s\S]*?\*\/|\/\/.*/g, '') : '';
 }
 
-function refuse(state: AnyStateNode, feature: string, alternative?: string): never {
-  const what = alternative === undefined ? `'${feature}'` : feature;
-  const instead = alternative ?? ALTERNATIVES[feature] ?? USE_EFFECT;
+function refuse(state: AnyStateNode, feature: string): never {
+  const instead = ALTERNATIVES[feature] ?? USE_EFFECT;
   const where = [state.machine.id, ...state.path].join('.');
-  const problem = `defineActor: the state '${where}' uses ${what}. An actor cannot run that.`;
+  const problem = `defineActor: the state '${where}' uses '${feature}'. An actor cannot run that.`;
   const message = `${problem} Instead, ${instead}.`;
   throw Object.assign(new TypeError(message), { code: 'USAGE' });
 }

@@ -41,8 +41,6 @@ test('defineActor: a feature that would not run is refused, with state and alter
     [{ entry: assign({ ref: ({ spawn }) => spawn(child) }) }, /'spawn'.*system\.spawn/],
     [{ entry: assign((given) => ({ ref: given.spawn(child) })) }, /'spawn'/],
     [{ entry: enqueueActions(({ enqueue }) => enqueue.raise(event)) }, /'raise'/],
-    [{ entry: function touchDisk() {} }, /plain function 'touchDisk'.*emit an effect/],
-    [{ entry: 'missing' }, /'missing', which has no implementation/],
   ];
   for (const [inner, advice] of cases) {
     const message = new RegExp(`state 'm\\.outer\\.inner' uses .*${advice.source}`);
@@ -68,5 +66,15 @@ test('stepper: a spawn that the definition does not show throws when it runs', (
   const stepper = createStepper(machineWith({ entry }));
   const [state] = stepper.initial(undefined);
   t.throws(() => stepper.step(state, event), /spawned a child in the state .*inner/);
+  t.end();
+});
+
+test('defineActor: a plain or unimplemented action is accepted, and throws when it runs', (t) => {
+  for (const entry of [function touchDisk() {}, 'touchDisk']) {
+    t.doesNotThrow(() => define({ entry }));
+    const stepper = createStepper(machineWith({ entry }));
+    const [state] = stepper.initial(undefined);
+    t.throws(() => stepper.step(state, event), /touchDisk/);
+  }
   t.end();
 });
