@@ -8,9 +8,10 @@ import type { MessagePort } from 'node:worker_threads';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
 import type { Address, Envelope, Micros, RecordArchive } from '../../actors/ports.js';
 import type { SnapshotFiles } from '../../actors/raft/snapshot-store.js';
-/** The host facilities that an actor's custom ports can use. */
 import type { ClusterClock } from './directory.js';
 import type { Endpoint } from './endpoint.js';
+
+/** The host facilities that an actor's custom ports can use. */
 export interface PortContext {
   readonly name: Address;
   readonly incarnation: number;
@@ -49,6 +50,8 @@ export interface ThreadContext {
   syncMicros(): Micros;
   /** The actor's clock. */
   now(): Micros;
+  /** Unix time in milliseconds: the time of a majority of servers if known, else the local time. */
+  unixMs(): number;
   /** The time on which a majority of servers agree. */
   clusterClock(): ClusterClock;
   /** Reads back the actor's records. Undefined if the log does not support that. */

@@ -14,7 +14,7 @@ import { openDiskSnapshots } from '../storage/disk-log.js';
 import { MemorySnapshots } from '../storage/memory-snapshots.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import { TokenSequences } from '../storage/token-sequences.js';
-import { setImmediate } from '../timers.js';
+import { setImmediate, unixMs } from '../timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import type { DropReason } from '../trace/record.js';
 import { encodeRecording } from '../trace/recording-codec.js';
@@ -52,6 +52,12 @@ export interface LocalActorOptions {
   readonly onFinished: () => void;
   /** Keep the actor's inputs, for `recording()`. */
   readonly isRecorded: boolean;
+}
+
+/** See `ThreadContext.unixMs`. */
+function clusterUnixMs({ clusterClock, now }: LocalActorOptions): number {
+  const clock = clusterClock();
+  return typeof clock === 'object' ? Math.floor((clock.epochMicros + now()) / 1000) : unixMs();
 }
 
 export class LocalActor implements Mailbox, Resident {
@@ -99,6 +105,7 @@ export class LocalActor implements Mailbox, Resident {
         secureLog: () => log.secure?.(),
         syncMicros: () => this.#commits.syncMicros,
         now: options.now,
+        unixMs: () => clusterUnixMs(options),
         clusterClock: options.clusterClock,
         // A recording reads all records up front, so it cannot use the archive's positions.
         archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,

@@ -126,6 +126,11 @@ export class Replicas {
     }
   }
 
+  /** @deprecated Use `setReachable`. */
+  turned(node: string, isAlive: boolean): void {
+    this.setReachable(node, isAlive);
+  }
+
   /** If `node` is the leader, tries briefly to transfer the leadership to each of `others`. */
   async resign(node: string, others: readonly string[]): Promise<void> {
     for (const target of others) {

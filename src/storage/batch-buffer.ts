@@ -30,7 +30,7 @@ export class BatchBuffer {
   }
 
   /** Whether one more record of this length fits in the batch. */
-  hasSpaceFor(length: number): boolean {
+  hasRoomFor(length: number): boolean {
     return this.recordsBytes + RECORD_HEADER_BYTES + length <= BODY_BYTES_MAX;
   }
 

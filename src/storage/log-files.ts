@@ -30,7 +30,7 @@ export interface LogFiles {
   list(): readonly string[];
   open(name: string): SegmentFile;
   /** Whether the disk reports that it can easily spare this many bytes. */
-  hasSpaceFor(sizeBytes: number): boolean;
+  hasRoomFor(sizeBytes: number): boolean;
   /** Creates an unpublished file of which at least `sizeBytes` read as zeros. */
   create(sizeBytes: number): SegmentFile;
   /** Deletes a file that was created but not published. */

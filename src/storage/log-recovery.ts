@@ -179,7 +179,7 @@ function repairTail(
   if (offset > lastOffset) file.write(lastOffset, file.read(lastOffset, offset - lastOffset));
   const unusedBytes = segment.header.capacityBytes - offset;
   const isClosed =
-    durable && unusedBytes > clearedBytesMax && files.hasSpaceFor(segment.header.capacityBytes);
+    durable && unusedBytes > clearedBytesMax && files.hasRoomFor(segment.header.capacityBytes);
   clear(file, offset, durable && !isClosed ? Math.min(unusedBytes, BATCH_BYTES_MAX) : tornBytes);
   if (durable) {
     file.sync();

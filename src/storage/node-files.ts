@@ -178,7 +178,7 @@ export class NodeFiles implements LogFiles {
     return new NodeFile(path, openSync(path, 'r+'), this.#syncs);
   }
 
-  hasSpaceFor(sizeBytes: number): boolean {
+  hasRoomFor(sizeBytes: number): boolean {
     return sizeBytes <= (freeBytesNow(this.path) ?? 0) * SPARE_OF_FREE_MAX;
   }
 
@@ -250,7 +250,7 @@ export class NodeFiles implements LogFiles {
     this.#spare = undefined;
     const path = this.#unnamedPath();
     try {
-      if (!this.hasSpaceFor(sizeBytes)) return;
+      if (!this.hasRoomFor(sizeBytes)) return;
       const fd = openSync(path, 'wx+', PRIVATE_FILE);
       this.#spare = { path, sizeBytes, fd, state: 'filling' };
     } catch {

@@ -40,8 +40,8 @@ export class PendingBatches {
   }
 
   /** Whether a record of this length fits in the newest batch. */
-  hasSpaceFor(length: number): boolean {
-    return this.#batch.hasSpaceFor(length);
+  hasRoomFor(length: number): boolean {
+    return this.#batch.hasRoomFor(length);
   }
 
   /** Ends the newest batch and starts another. */

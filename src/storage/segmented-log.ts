@@ -128,7 +128,7 @@ export class SegmentedLog implements ActorLog {
     const length = recordBytes(record);
     assertRecordBytes(length);
     // Split a turn that overflows a batch. A record never spans two batches.
-    if (!this.#pending.hasSpaceFor(length)) {
+    if (!this.#pending.hasRoomFor(length)) {
       if (this.#backgroundSync === undefined) this.sync();
       else this.#pending.cut();
     }

@@ -129,7 +129,7 @@ export class SimulatedDisk {
    * Repairs a log without fsync, as a system does when it starts. Returns the position at which the
    * log was truncated, if any.
    */
-  repair(): string | undefined {
+  mend(): string | undefined {
     if (this.#isSynced !== false) return undefined;
     const { log, cutAt } = repairLog({
       files: () => new IncarnationFiles(this, this.#directory),
@@ -209,7 +209,7 @@ export class SimulatedDisk {
   }
 
   /** Decides whether an operation on this disk's files fails. */
-  shouldFail(what: Failure): boolean {
+  drawFailure(what: Failure): boolean {
     if (this.#willFail === what) {
       this.#willFail = undefined;
       return true;
@@ -311,7 +311,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
     return this.#handle(`${this.path}/${name}`, this.#directory.find(name));
   }
 
-  hasSpaceFor(): boolean {
+  hasRoomFor(): boolean {
     return !this.#disk.faults.isFull;
   }
 
@@ -345,7 +345,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
 
   syncDirectory(): void {
     this.#assertAlive();
-    if (!this.#disk.shouldFail('directory')) {
+    if (!this.#disk.drawFailure('directory')) {
       this.#directory.sync();
       return;
     }
@@ -366,7 +366,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
 
   write(image: Image, offset: number, bytes: Uint8Array): void {
     this.#assertAlive();
-    if (!this.#disk.shouldFail('write')) {
+    if (!this.#disk.drawFailure('write')) {
       image.write(offset, bytes);
       return;
     }
@@ -376,7 +376,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
 
   sync(image: Image): void {
     this.#assertAlive();
-    if (!this.#disk.shouldFail('sync')) {
+    if (!this.#disk.drawFailure('sync')) {
       image.sync();
       return;
     }

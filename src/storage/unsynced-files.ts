@@ -73,8 +73,8 @@ export class UnsyncedFiles implements LogFiles {
     this.#files.syncDirectory();
   }
 
-  hasSpaceFor(sizeBytes: number): boolean {
-    return this.#files.hasSpaceFor(sizeBytes);
+  hasRoomFor(sizeBytes: number): boolean {
+    return this.#files.hasRoomFor(sizeBytes);
   }
 
   prepare(sizeBytes: number): void {

@@ -39,3 +39,15 @@ test("submit: a replica's crash is the cause of the timeout", async (t) => {
   const error = await machine.submit(1, { timeoutMs: 1 }).catch((it) => it);
   t.match((error as Error).cause, { message: 'broken' });
 });
+
+test('request: a plain action that runs is the cause; ports can read unixMs()', async (t) => {
+  const system = await ActorSystem.start();
+  t.teardown(() => system.close());
+  const plain = new URL('../fixtures/plain-action-actor.js', import.meta.url);
+  await system.spawn({ name: 'plain', module: plain, input: Date.now() });
+  const error = await system
+    .endpoint('me')
+    .request({ to: 'plain', kind: 'custom', payload: new Uint8Array(), timeoutMs: 3_600_000 })
+    .catch((it) => it);
+  t.match(error.cause, { message: /'touchDisk'; only reducers, assign and emit/ });
+});

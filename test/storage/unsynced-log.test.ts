@@ -55,7 +55,7 @@ class Model {
   problemAfterCrash(): string | undefined {
     const kind = this.random.below(4) === 0 ? 'process' : 'power';
     this.disk.crash(kind);
-    if (this.disk.repair() !== undefined) this.cuts++;
+    if (this.disk.mend() !== undefined) this.cuts++;
     const log = this.disk.open();
     const found = [...log.records()].map((it) => Buffer.from(it).toString());
     const first = log.log.firstSequence();

@@ -26,7 +26,7 @@ function withFiles(disk: LogFiles, around: (file: SegmentFile) => Partial<Segmen
     path: disk.path,
     list: () => disk.list(),
     open: (name) => wrap(disk.open(name)),
-    hasSpaceFor: (sizeBytes) => disk.hasSpaceFor(sizeBytes),
+    hasRoomFor: (sizeBytes) => disk.hasRoomFor(sizeBytes),
     create: (sizeBytes) => wrap(disk.create(sizeBytes)),
     publish: (file, name) => disk.publish(rightOnes.get(file) ?? file, name),
     remove: (name) => disk.remove(name),
