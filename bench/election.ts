@@ -35,7 +35,10 @@ interface PaperResults {
 interface Range {
   readonly minMs: number;
   readonly maxMs: number;
-  /** The fraction of `trials` to run. It is lower for narrow ranges, whose trials take long. */
+  /**
+   * The fraction of `trials` to run. It is lower for narrow timeout ranges, because each of their
+   * trials takes a long time.
+   */
   readonly share: number;
   readonly paper?: PaperResults;
 }
@@ -66,7 +69,10 @@ const RANGES: readonly Range[] = [
   range(150, 150, 0.02, [9865, 41_104, 54_600, 84_900, Number.NaN, 528_000]),
 ];
 
-/** The timeout range for leadership transfers, and their number as a fraction of `trials`. */
+/**
+ * The election timeout range for the leadership transfer trials. `share` is the number of these
+ * trials as a fraction of `trials`.
+ */
 const TRANSFER = { minMs: 150, maxMs: 300, share: 0.05 };
 const CDF_POINTS = 40;
 
@@ -74,11 +80,12 @@ const CDF_POINTS = 40;
 const PARALLEL_MS_MIN = 100;
 
 /**
- * The input of the election model. `ElectionTrials` leaves two of the four logs too short to win.
+ * The input of the election model. As in `ElectionTrials`, two of the four survivors have logs that
+ * are too short to win an election.
  */
 const ELECTORATE = { timerMs: 1, logs: [3, 3, 2, 1], quorum: 3 };
 const MODEL_CRASHES = 20_000;
-/** The time limit for the model. It simulates fewer crashes if it runs out. */
+/** The time limit for the model. If time runs out, the model simulates fewer crashes. */
 const MODEL_MS = 3000;
 
 function nameOf({ minMs, maxMs }: { readonly minMs: number; readonly maxMs: number }): string {

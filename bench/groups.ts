@@ -9,7 +9,10 @@ import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { SimulatedGroups } from './peers/simulated-groups.js';
 
 const GROUPS = [1, 2, 4, 8, 16, 32, 64] as const;
-/** Equal to the largest group count, so that every group gets the same number of shards. */
+/**
+ * The number of shards. It equals the largest group count, so that the shards divide evenly among
+ * the groups.
+ */
 const SHARDS = 64;
 const MILLI = 1000;
 /** With this many groups, the bursts of individual groups average out. */

@@ -96,8 +96,9 @@ async function closePair(pair: Pair): Promise<void> {
 }
 
 /**
- * Returns the median seconds per part for each transport. The transports alternate, because the
- * machine's speed can drift within a second by more than they differ. The warm-up is not measured.
+ * Returns the median seconds per part for each transport. The transports take turns, because the
+ * machine's speed can change within a second by more than the difference between the transports.
+ * The warm-up is not measured.
  */
 async function secondsOf(
   pair: Pair,

@@ -15,7 +15,10 @@ import { measureProcess } from './process-tree.js';
 
 const FILES = 20;
 const WORKERS = 2;
-/** The largest input is this many times the corpus, and the smallest is this many times smaller. */
+/**
+ * The largest input is the corpus size times this factor, and the smallest is the corpus size
+ * divided by it.
+ */
 const SCALE = 4;
 const ENGINE = 'conclave mapreduce wc';
 const TEXT = 'conclave mapreduce, map with strings';

@@ -14,8 +14,10 @@ import { type StartSystem, type System, startRedis, startServe } from './peers/p
 import { ask } from './peers/resp-ask.js';
 
 const MB = 2 ** 20;
-/** A follower restores its state in slices with pauses, at a few megabytes per second. */
-/** Its memory therefore grows slowly and not every second, so sample at this interval. */
+/**
+ * The interval between memory samples. A follower restores its state in slices with pauses, at a
+ * few megabytes per second, so a shorter interval could show no growth during a restore.
+ */
 const SETTLED_MS = 5_000;
 const SETTLED_MB = 1;
 

@@ -135,8 +135,9 @@ class RunningPipeline {
 }
 
 /**
- * Splits each load into parts, and the pipelines alternate between parts, because a shared disk's
- * speed can drift within seconds by more than they differ. An unmeasured warm-up comes first.
+ * Measures all pipelines after an unmeasured warm-up. Each load is split into parts, and the
+ * pipelines take turns, because a shared disk's speed can change within seconds by more than the
+ * difference between the pipelines.
  */
 async function measure(context: RunContext): Promise<Row[]> {
   const pipelines: RunningPipeline[] = [];

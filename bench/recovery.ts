@@ -102,9 +102,9 @@ class FilledStore {
   }
 
   /**
-   * Returns the seconds from restarting the killed replica until it answers a read, which needs its
-   * whole state. Calls `booted` once the replica receives messages, since earlier pauses delay
-   * nothing.
+   * Kills and restarts the replica. Returns the seconds from the restart until the replica answers
+   * a read, which needs its whole state. Calls `booted` as soon as the replica can receive
+   * messages. Pauses before that point do not delay any message.
    */
   async restart(booted: () => void): Promise<number> {
     await this.#group.kill(this.#node);

@@ -27,7 +27,10 @@ interface Peers {
   close(): Promise<void>;
 }
 
-/** The message sizes. `ackEvery` sets the acknowledgement interval and with it the window. */
+/**
+ * The message sizes. `ackEvery` is the number of messages per acknowledgement, which also
+ * determines how many messages may be in flight.
+ */
 const SIZES = [
   { name: '100 B', sizeBytes: 100, ackEvery: 256, share: 1 },
   { name: '1 KiB', sizeBytes: 1024, ackEvery: 256, share: 1 },

@@ -44,7 +44,8 @@ async function yieldToSignals({ signal }: RunContext): Promise<void> {
 }
 
 /**
- * Runs the seeds of one scenario. A violation aborts the benchmark, as its timing is meaningless.
+ * Runs the seeds of one scenario. A violation aborts the benchmark, because the timing of a failed
+ * run is meaningless.
  */
 async function measure(scenario: string, context: RunContext): Promise<readonly Row[]> {
   const seeds = context.option('seeds');

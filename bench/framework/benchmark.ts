@@ -87,7 +87,7 @@ export interface Benchmark {
   /** The number of measured runs. One warm-up run comes first unless `warmUp` is false. */
   readonly runs: { readonly full: number; readonly quick: number };
   readonly warmUp?: boolean;
-  /** Use a function if the plots depend on the options. The same goes for `comparisons`. */
+  /** Like `comparisons`, this can be a function if it depends on the options. */
   readonly plots?: readonly PlotSpec[] | ((context: RunContext) => readonly PlotSpec[]);
   readonly comparisons?: readonly Comparison[] | ((context: RunContext) => readonly Comparison[]);
   /** Details of the setup to show in the report, such as sizes, flags and versions. */

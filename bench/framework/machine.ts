@@ -1,4 +1,4 @@
-/** Describes the machine and software versions, without which results cannot be compared. */
+/** Describes the machine and the software versions, which are needed to compare results. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { arch, cpus, platform, release, totalmem } from 'node:os';

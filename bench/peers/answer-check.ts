@@ -1,7 +1,7 @@
 /**
- * A client that verifies its replies while a load generator, which does not, is running. It
- * periodically sends 100 pipelined commands on its own keys, which adds almost nothing to the
- * measured load.
+ * A client that verifies the server's replies during a benchmark, because the load generator does
+ * not verify them. The client periodically sends 100 pipelined commands on its own keys, which adds
+ * almost nothing to the measured load.
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -12,7 +12,7 @@ const KEYS = 50;
 /** One round runs per this many load operations, so the check adds 1% to the load. */
 const OPERATIONS_PER_ROUND = 200 * KEYS;
 const PAUSE_MS = 250;
-/** Longer than any of the servers takes to reply with an error. */
+/** The reply timeout. It is longer than any of the servers takes to reply with an error. */
 const ANSWER_MS = 20_000;
 
 interface Exchange {

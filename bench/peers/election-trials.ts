@@ -249,7 +249,8 @@ export class ElectionTrials {
         latenciesMs.push((next.at - (first as NodeStateEvent).at) / 1000);
       }
       const isWon = events.some(({ isLeader }) => isLeader);
-      // Skip terms with only short-log candidates, unless one won: its log must have caught up.
+      // Skip a term in which all candidates had short logs. If one of them won, its log must have
+      // caught up, so that term counts.
       if (!isWon && candidates.every((it) => short.includes(it.node))) continue;
       elections++;
       if (!isWon) splits++;

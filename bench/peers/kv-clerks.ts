@@ -50,8 +50,8 @@ export function kvClerks(options: KvOptions = {}) {
         const clerk = clerks[id];
         const key = keys[next++ % KEYS] as string;
         const asked = isRead() ? clerk.getBytes(key) : clerk.put(key, value);
-        // A clerk never times out. It rejects only on a bug in the benchmark, which should be
-        // fatal.
+        // A clerk never times out. A rejection means a bug in the benchmark, so leave it unhandled
+        // to end the process.
         void asked.then(() => onCommitted(id));
       },
       close: () => store.close(),

@@ -5,8 +5,9 @@
  */
 
 /**
- * The message types, stored in byte 0. Byte 1 is a count minus one: the messages acknowledged (ACK)
- * or the acknowledgement interval (DATA). The rest is padding.
+ * The message types, stored in byte 0. Byte 1 stores a count minus one. In an ACK, the count is the
+ * number of messages acknowledged. In a DATA message, it is the acknowledgement interval. The
+ * remaining bytes are padding.
  */
 const DATA = 0;
 const ACK = 1;
@@ -22,7 +23,10 @@ export interface LoadSpec {
   readonly targets: readonly string[];
   /** The messages per target. For a flood, a multiple of `ackEvery`. */
   readonly messageCount: number;
-  /** 1 … 256, default `ACK_EVERY`. Up to eight times as many messages are in flight. */
+  /**
+   * The number of messages per acknowledgement, from 1 to 256. Default `ACK_EVERY`. Up to eight
+   * times as many messages are in flight.
+   */
   readonly ackEvery?: number;
   readonly sizeBytes: number;
   readonly kind: 'flood' | 'ping';

@@ -202,7 +202,8 @@ export function portComparisons(context: RunContext): readonly Comparison[] {
 }
 
 /**
- * Cluster targets: 2× etcd's throughput, its single-client latency, half of one process's writes.
+ * Returns the targets for a cluster: at least 2× etcd's throughput, a single-client latency no
+ * higher than etcd's, and at least half the write throughput of a single Conclave process.
  */
 function serverComparisons(context: RunContext): readonly Comparison[] {
   return portLoadsOf(context).flatMap((load) => {
@@ -224,7 +225,7 @@ function compare(load: PortLoad, to: string, bound: Partial<Comparison>): Compar
 /**
  * The target is 20,000 writes/s and 40,000 reads/s with 50 clients on a machine where
  * `bare-port.ts` reaches 98,000 operations/s. It is expressed as a ratio, because slower system
- * calls reduce both alike.
+ * calls slow down Conclave and `bare-port.ts` alike.
  */
 function shareOfNode({ isWrite, clients, pipeline }: PortLoad): Partial<Comparison> {
   if (clients !== 50 || pipeline > 1) return {};

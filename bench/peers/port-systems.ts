@@ -92,8 +92,9 @@ async function conclave(settings: SystemSettings, layout: readonly string[]): Pr
 }
 
 /**
- * Starts one `serve --join` process per server, each with one replica. Returns the cluster twice:
- * addressed at the leader's server, as etcd is, and at a follower.
+ * Starts one `serve --join` process per server, each with one replica. Returns two entries for the
+ * same cluster. One connects to the leader's server, as the etcd load does, and the other connects
+ * to a follower's server.
  */
 export async function startServers(settings: SystemSettings): Promise<readonly [System, System]> {
   const { directory, servers = MEMBERS } = settings;

@@ -61,7 +61,10 @@ export class SimulatedGroups {
   readonly #sim: Simulation;
   readonly #plan: GroupsPlan;
   readonly #checker: ShardsChecker;
-  /** The functions that start each client's loop, added once it has written to all its shards. */
+  /**
+   * The functions that start the clients' loops. A client adds its function after it has written to
+   * each of its shards.
+   */
   readonly #loops: (() => void)[] = [];
 
   constructor(plan: GroupsPlan) {

@@ -121,7 +121,10 @@ export class Slurm {
       .join('');
   }
 
-  /** Finds a node's processes. Steps inherit the daemon's marker; tasks get Slurm's node name. */
+  /**
+   * Finds a node's processes. Job steps are recognized by the `DAEMON` variable that they inherit,
+   * and tasks by the node name that Slurm puts in their environment.
+   */
   #tasksOf(name: string): number[] {
     const marks = [`SLURMD_NODENAME=${name}\0`, `${DAEMON}=${name}\0`];
     return readdirSync('/proc')

@@ -93,7 +93,8 @@ function arrowsOf(root: StateModel): Arrow[] {
   const heads = new Set(arrows.map(({ head }) => head.node));
   const beginnings = [...all.values()].flatMap(({ path, initial, states }) => {
     const tail = { node: beginOf(path) };
-    // A parallel state enters all its children. Draw that only if an arrow leads to its start.
+    // Entering a parallel state enters all its children. Draw these arrows only if another arrow
+    // leads to the state's start node.
     if (initial === undefined && !heads.has(tail.node)) return [];
     const first = states.filter(({ key }) => initial === undefined || key === initial);
     return first.map((child): Arrow => ({ tail, head: endOf(all, child.path) }));

@@ -1,7 +1,7 @@
 /**
  * Finds loops of eventless transitions. The real machine leaves such a loop because its actions
- * change what its guards see. An exported chart has no implementations of either, so an interpreter
- * could loop forever.
+ * change the context that its guards read. An exported chart implements neither actions nor guards,
+ * so an interpreter could loop forever.
  */
 import { type StateModel, statesOf, type TransitionModel } from './model.js';
 

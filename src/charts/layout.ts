@@ -102,7 +102,10 @@ async function placeCheapest(root: StateModel, variants: readonly Variant[]): Pr
   return all.reduce((best, it) => (costOf(it) < costOf(best) ? it : best));
 }
 
-/** Scores a layout; lower is better. It penalizes excess width, size and low initial states. */
+/**
+ * Scores a layout; lower is better. The score grows with the size of the drawing, with any width
+ * beyond the page, and with each initial state that is drawn below a sibling.
+ */
 function costOf({ width, height, states }: Placed): number {
   const late = states.filter(({ state }) => hasInitialBelowSibling(state, states));
   const lateCost = late.reduce((sum, { state }) => {
@@ -122,7 +125,10 @@ function hasInitialBelowSibling(
   return places.some(({ y }) => y < first.y);
 }
 
-/** True if the root is parallel and no edge leaves a region, so each can be laid out separately. */
+/**
+ * True if the root is parallel and no edge leaves a region. The regions can then be laid out
+ * separately.
+ */
 function hasIndependentRegions({ type, states, transitions }: StateModel): boolean {
   if (type !== 'parallel' || transitions.some(({ target }) => target !== undefined)) return false;
   return states.every((region) =>

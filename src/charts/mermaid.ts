@@ -36,7 +36,8 @@ class Diagram {
     this.#lines.push('---', `title: ${JSON.stringify(this.#title)}`, '---', 'stateDiagram-v2');
     if (isState(this.#root)) this.#state(this.#root, 1);
     else this.#body(this.#root, 1);
-    // Emit arrows after all states: Mermaid cannot draw one declared in a region that it leaves.
+    // Emit the arrows after all states. Mermaid cannot draw an arrow that is declared inside a
+    // region and points out of that region.
     for (const state of statesOf(this.#root)) this.#arrows(state);
     return `${this.#lines.join('\n')}\n`;
   }

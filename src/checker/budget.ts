@@ -40,7 +40,10 @@ export class Budget {
     return true;
   }
 
-  /** Checks the clock and returns false if the budget is exhausted. For work without steps. */
+  /**
+   * Checks the clock and returns false if the budget is exhausted. Use it during work that is not
+   * counted in search steps.
+   */
   checkClock(): boolean {
     if (this.#now !== undefined && this.#now() >= this.#deadlineMs) this.#isLate = true;
     return !this.isExhausted;

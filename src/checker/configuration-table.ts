@@ -1,7 +1,8 @@
 /**
- * A hash set of the configurations that a search has visited. A configuration is the position in
- * the history, the set of in-flight operations already linearized, and the state. One that failed
- * once fails again, however it was reached (Lowe, "Testing for linearizability", §5).
+ * A hash set of the configurations that a search has visited. A configuration consists of the
+ * position in the history, the set of in-flight operations already linearized, and the state. If
+ * the search failed from a configuration once, it will fail from there again, regardless of the
+ * path to it (Lowe, "Testing for linearizability", §5).
  */
 const INITIAL_ROWS = 64;
 
@@ -10,7 +11,10 @@ export class ConfigurationTable {
   readonly #width: number;
   #rows: Int32Array;
   #count = 0;
-  /** An open-addressing index of row + 1 (0 is empty). Power-of-two size, at most half full. */
+  /**
+   * An open-addressing hash index. Each slot holds a row number plus one, or 0 if it is empty. The
+   * size is a power of two, and the index is at most half full.
+   */
   #index: Int32Array;
 
   constructor(maskWords: number) {

@@ -13,7 +13,10 @@ import { areValues, valueOperations } from './value-operations.js';
 /** The step limit for checking one candidate subset. */
 const STEPS = 20_000;
 
-/** Returns the indices of the core, including `failing`. It is larger if the budget runs out. */
+/**
+ * Returns the indices of the core, including `failing`. If the budget runs out, the core may be
+ * larger than necessary.
+ */
 export function failingCore<State>(
   model: Model<State>,
   part: HistoryPart,

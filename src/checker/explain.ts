@@ -37,9 +37,15 @@ export interface Failure {
   readonly key: string;
   /** All operations on the key that may change or observe it, sorted by call time. */
   readonly operations: readonly Operation[];
-  /** The first operation whose result no order can explain. Earlier returns are linearizable. */
+  /**
+   * The first operation whose result no order can explain. The history is linearizable until just
+   * before this operation returns.
+   */
   readonly failing: Operation;
-  /** A linearization of everything that returned earlier. It may omit in-flight operations. */
+  /**
+   * A linearization of the operations that returned before `failing`. It may omit operations that
+   * were still in flight.
+   */
   readonly longestPrefix: readonly LinearizedStep[];
   /** A small subset of the operations that still fails, sorted by call time. Includes `failing`. */
   readonly core: readonly Operation[];

@@ -25,7 +25,8 @@ export class GeneralSearch<State> extends JitSearch {
 
   /**
    * `operations` and `spans` share their indices, and no operation may have the outcome `nothing`.
-   * `isPruningOff` disables pruning by phase, so that each attempt goes as far as it can.
+   * `isPruningOff` disables pruning by phase, so that the search follows each order as far as the
+   * model accepts it.
    */
   constructor(
     model: Model<State>,

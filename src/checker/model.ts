@@ -40,8 +40,9 @@ export interface Model<State = unknown> {
   /** Returns true if the operation never changes the state. This speeds up the search. */
   isReadOnly?(operation: Operation): boolean;
   /**
-   * Returns a number that never decreases, such as a version. Together with `pinnedTo`, it lets the
-   * search abandon any order that leaves a phase before the operations pinned to it have happened.
+   * Returns the state's phase: a number that never decreases, such as a version. `pinnedTo` names
+   * the phase in which an operation must run. The search abandons any order that leaves a phase
+   * before all operations of that phase have run.
    */
   phase?(state: State): number;
   /** Returns the phase in which this completed operation must have run, if that is known. */

@@ -32,7 +32,9 @@ export interface ObservedStates {
   readonly initial: number;
   /** The number of states. They are numbered from 0 (`UNOBSERVED`) to `count` - 1. */
   readonly count: number;
-  /** For each operation: the state that a read saw or that a put creates; 0 for an append. */
+  /**
+   * For each operation, the state that it saw (a read) or creates (a put). It is 0 for an append.
+   */
   readonly target: Int32Array;
   /** For each append, its transitions, except those that lead to `UNOBSERVED`. */
   readonly transitions: readonly (readonly Transition[])[];
@@ -77,7 +79,10 @@ class Observer {
   readonly #startGoneAt: number;
   readonly #target: Int32Array;
   readonly #transitions: Transition[][];
-  /** Indexed by state, like the next three: its reads, its puts and its incoming transitions. */
+  /**
+   * This array and the next three are indexed by state. They hold whether the key is missing in the
+   * state, the state's reads, its puts, and its incoming transitions.
+   */
   readonly #isMissing: boolean[] = [false];
   readonly #reads: number[][] = [[]];
   readonly #puts: number[][] = [[]];
@@ -126,7 +131,10 @@ class Observer {
     return demands;
   }
 
-  /** Creates the states that have this value. Returns their appends' demands for shorter values. */
+  /**
+   * Creates the states that have this value. An append that leads to one of these states requires
+   * an earlier state with a shorter value. Returns the demands for those values.
+   */
   #group(
     value: string | null,
     demands: Demand[],
@@ -201,11 +209,15 @@ class Observer {
     return offers;
   }
 
-  /** Computes which states are reachable, shortest value first, and builds the result. */
+  /**
+   * Computes which states are reachable, and builds the result. States with shorter values are
+   * visited first, because a state is reachable if an append leads to it from a reachable state.
+   */
   #conclude(): ObservedStates {
     const count = this.#reads.length;
     const isReachable = Array.from({ length: count }, () => false);
-    // States were created longest first, so in reverse order parents come before their children.
+    // States with longer values were created first, so the reverse order visits parents before
+    // their children.
     for (let state = count - 1; state > UNOBSERVED; state--) {
       const into = (this.#into[state] as { op: number; from: number }[]).filter(
         ({ from }) => isReachable[from],
@@ -282,8 +294,9 @@ function writersOf({ kinds, values }: ValueOperations): Writers {
 }
 
 /**
- * Fills `goneAt`. A write's state is gone by the earliest return of any write that was called after
- * it returned. Returns the corresponding time for the initial state.
+ * Fills `goneAt` with the time by which each write must have been overwritten. For a write W, this
+ * is the earliest return among the writes that were called after W returned. Returns the
+ * corresponding time for the initial state.
  */
 function findEnds(operations: ValueOperations, goneAt: Float64Array): number {
   const { kinds, values, call, end } = operations;

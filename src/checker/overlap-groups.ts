@@ -1,7 +1,8 @@
 /**
- * Groups offers (intervals in which a write's state may exist) with the demands (intervals in which
- * an operation needs that state) that they overlap, transitively. An offer that overlaps no demand
- * is dropped. A demand that overlaps no offer forms its own group.
+ * Groups overlapping offers and demands. An offer is an interval in which a write's state may
+ * exist. A demand is an interval in which an operation needs that state. An offer and a demand that
+ * overlap belong to the same group, and groups that share a member are merged. An offer that
+ * overlaps no demand is dropped. A demand that overlaps no offer forms its own group.
  */
 
 export interface Interval {
@@ -46,7 +47,8 @@ export function overlapGroups<O extends Interval, D extends Interval>(
   offers.sort(byStart);
   demands.sort(byStart);
   /**
-   * Closes groups that ended before `start`, and returns the union of those that satisfy `meets`.
+   * Merges the open groups that satisfy `meets`, and returns the merged group. Closes any other
+   * group that ended before `start`.
    */
   const groupAt = (start: number, meets: (group: OpenGroup<O, D>) => boolean): OpenGroup<O, D> => {
     let joined: OpenGroup<O, D> | undefined;

@@ -50,7 +50,10 @@ export interface LongestPrefix {
   readonly shortestFailing: Prefix;
 }
 
-/** `part` must not be linearizable. A prefix undecided within the budget counts as linearizable. */
+/**
+ * Finds the longest linearizable prefix of `part`, which itself must not be linearizable. A prefix
+ * counts as linearizable if the budget runs out before it is decided.
+ */
 export function longestPrefix<State>(
   model: Model<State>,
   part: HistoryPart,

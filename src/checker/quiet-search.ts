@@ -21,8 +21,9 @@ interface Reached<State> {
 }
 
 /**
- * Returns a linearization as indices into the part's operations. Returns undefined if there is
- * none, a limit is exceeded or an operation has no result. The full search must then decide.
+ * Returns a linearization as indices into the part's operations. Returns undefined if there is no
+ * linearization, if a limit is exceeded, or if an operation has no result. The caller must then run
+ * the full search.
  */
 export function quietOrder<State>(
   model: Model<State>,

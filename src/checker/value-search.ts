@@ -37,7 +37,10 @@ export class ValueSearch extends JitSearch {
   readonly #kindOf: Int32Array;
   /** For each state, the number of its reads that are not yet linearized. */
   readonly #reads: Int32Array;
-  /** For each state, its outstanding reads plus the certain states still to be reached from it. */
+  /**
+   * For each state, the number of its outstanding reads, plus the number of states that must still
+   * be reached from it (see `ObservedStates.isCertain`).
+   */
   readonly #needs: Int32Array;
   /** For each state, the number of remaining writes that may create it. */
   readonly #writers: Int32Array;
@@ -114,7 +117,8 @@ export class ValueSearch extends JitSearch {
       if (op === due) return -2;
       return goal !== UNOBSERVED && this.#next(op) === goal ? -1 : (this.end[op] as number);
     };
-    // Before any write that abandons the state, it is always safe to take an unobserved write.
+    // It is always safe to linearize an unobserved write just before a write that abandons the
+    // current state. So while an unobserved write is available, do not propose such writes.
     const isProposed = (op: number): boolean => {
       if (!hasSilent || this.#isSilent[op] === 1) return true;
       const next = this.#next(op);
@@ -245,7 +249,10 @@ export class ValueSearch extends JitSearch {
     }
   }
 
-  /** Takes the append that must come next, if the state has no other use and cannot recur. */
+  /**
+   * Linearizes the append that must come next, if the current state has no other use and cannot
+   * occur again.
+   */
   #takeCertain(): boolean {
     const { state } = this;
     if (this.#reads[state] !== 0 || this.#needs[state] !== 1 || this.#writers[state] !== 0) {
@@ -278,8 +285,8 @@ export class ValueSearch extends JitSearch {
   }
 
   /**
-   * Takes a put with everything that depends on it, if all of that is in flight. Else takes
-   * nothing.
+   * Linearizes a put together with all operations that depend on it, provided that they are all in
+   * flight. Otherwise linearizes nothing.
    */
   #takeBlock(put: number): boolean {
     const start = this.takenCount;

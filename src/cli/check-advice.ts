@@ -51,8 +51,8 @@ const NOTHING = /^(?:|0|false|null|nil|\(nil\)|none|undefined)$/i;
 
 /**
  * Returns the placeholder that this store seems to return for a missing key, if that explains the
- * violation. A value qualifies if no client ever writes it, and every read that completed before
- * the first write to its key returned it.
+ * violation. A value qualifies under two conditions: no client ever writes it, and every read that
+ * completed before the first write to its key returned this value.
  */
 export function missingText(
   history: readonly Operation[],

@@ -30,7 +30,7 @@ export interface OperandSpec {
 
 export interface CommandSpec {
   readonly name: string;
-  /** One line, without a full stop. */
+  /** A one-line description of the command, without a full stop. */
   readonly summary: string;
   /** Important text that follows the summary at the top of the command's own help. */
   readonly first?: string;

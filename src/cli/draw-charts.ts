@@ -84,7 +84,10 @@ function chartOf(name: string): Chart {
   throw new ConclaveError('USAGE', `there is no chart '${name}'; the charts are ${names}`);
 }
 
-/** Patterns that match a chart written by any release. A file that does not match is the user's. */
+/**
+ * Patterns that match a chart written by any release. Any other file is assumed to belong to the
+ * user and is not overwritten.
+ */
 const MARKS: Readonly<Record<Format, RegExp>> = {
   svg: /<title id="title">The statechart /,
   mermaid: /^stateDiagram-v2$/m,

@@ -18,7 +18,10 @@ const HEADERS = {
   Allow: 'GET, HEAD',
 };
 
-/** Resolves with the reason, or with undefined if the server is ready. Never rejects. */
+/**
+ * Resolves with the reason why the server is not ready, or with undefined if it is ready. Never
+ * rejects.
+ */
 type WhyNotReady = () => Promise<string | undefined>;
 
 export interface HealthPort {
@@ -26,7 +29,7 @@ export interface HealthPort {
   close(): void;
 }
 
-/** Rejects with `LISTEN`. */
+/** Starts the HTTP server for health checks. Rejects with `LISTEN` if it cannot open the port. */
 export async function openHealthPort(
   host: string,
   port: number,

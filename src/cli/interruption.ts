@@ -14,9 +14,9 @@ export interface InterruptionOptions {
   /** Called on the second signal. It must end the process. */
   readonly onSecond: (exitCode: number, name: StopSignal) => void;
   /**
-   * Whether the output goes to a terminal. SIGHUP stops the command only in that case. This is how
-   * we support `nohup`: Node.js resets the signals that its parent ignored, so the redirected
-   * output is the only sign of it.
+   * Whether the output goes to a terminal. SIGHUP stops the command only in that case, so that
+   * `nohup` works. Node.js resets ignored signals at startup, so redirected output is the only way
+   * to detect `nohup`.
    */
   readonly hasTerminal: boolean;
 }

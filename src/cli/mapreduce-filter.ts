@@ -15,7 +15,10 @@ const OPTIONS = ['pattern', 'encoding', 'combine', 'format', 'memoryBytes'];
 /** Hadoop passes the name of a map's input file in these variables. The newer name is first. */
 const FILE_VARIABLES = ['mapreduce_map_input_file', 'map_input_file'];
 
-/** These names cannot clash with an app, which is built in or has a suffix such as `.js`. */
+/**
+ * True if the first operand is `map` or `reduce`. These words cannot clash with an app's name,
+ * because an app is either built in or has a file suffix such as `.js`.
+ */
 export function isFilter([first = '']: readonly string[]): boolean {
   return FILTERS.includes(first);
 }

@@ -14,7 +14,10 @@ import { formatBytes, formatDuration } from './quantities.js';
 /** The variables in which Slurm, Kubernetes and AWS Batch pass the index of an array task. */
 const NUMBERS = ['SLURM_ARRAY_TASK_ID', 'JOB_COMPLETION_INDEX', 'AWS_BATCH_JOB_ARRAY_INDEX'];
 
-/** Adds this machine's name to errors, because the user reads the logs of many machines. */
+/**
+ * Runs the task. Errors include this machine's name, because the user reads the logs of many
+ * machines.
+ */
 export async function runMapReduceTask(invocation: MapReduceInvocation): Promise<ExitCode> {
   try {
     return await runTask(invocation);

@@ -2,7 +2,10 @@
 import { ConclaveError } from '../errors.js';
 import { readInputText } from './input-text.js';
 
-/** Returns the first line. Throws `INPUT`, or `USAGE` if it is empty or ends in whitespace. */
+/**
+ * Returns the first line of the file. Throws `INPUT` if the file cannot be read, and `USAGE` if the
+ * line is empty or ends in whitespace.
+ */
 export function passwordIn(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
   const [first = ''] = readInputText('password file', file).split(/[\r\n]/);

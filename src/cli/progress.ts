@@ -84,7 +84,10 @@ export class Progress {
   }
 }
 
-/** Formats the bar in at most `columns - 1` columns. Drops the detail, then the bar, to fit. */
+/**
+ * Formats the progress line in at most `columns - 1` columns. If the line is too long, the detail
+ * text is omitted first, and then the bar.
+ */
 export function progressLine(
   step: ProgressStep & { readonly elapsedMs: number; readonly columns: number },
   colours: Colours,

@@ -1,5 +1,6 @@
 /**
- * The thread pool that runs seeds. A seed that runs out of memory fails without stopping others.
+ * The thread pool that runs seeds. If a run exhausts its memory, that seed fails and the other
+ * seeds continue.
  */
 import { TaskPool } from '../host/task-pool.js';
 import { crashedRun } from './seed-runs.js';

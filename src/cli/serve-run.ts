@@ -136,7 +136,10 @@ function serverOptions(values: Values): RedisServerOptions {
   };
 }
 
-/** For each option in the config file, the conflicting command-line options that override it. */
+/**
+ * Maps an option to the options that conflict with it. If one of those is given on the command
+ * line, the option's value in the config file is ignored.
+ */
 const EXCLUDED: Readonly<Record<string, readonly (keyof Values)[]>> = {
   memory: ['data'],
   data: ['memory'],
@@ -190,7 +193,8 @@ function optionValue(where: string, spec: AnyOption, value: unknown): unknown {
 
 /** Expands a leading `~` as a shell would, and rejects control characters. */
 function pathValue(where: string, path: string): string {
-  // Earlier releases used paths literally and may have stored data there. Keep using such a path.
+  // Earlier releases did not expand `~` and may have stored data under the literal path. If that
+  // path exists, keep using it.
   if (existsSync(path)) return path;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match them.
   if (/[\0-\x1f\x7f]/.test(path)) {

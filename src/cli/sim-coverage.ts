@@ -13,7 +13,10 @@ export interface CountedTransition extends ChartTransition {
 }
 
 interface Reasoned {
-  /** Why no seed can reach this. Null means that a scenario is missing. */
+  /**
+   * Why no seed can reach this. Null means that no reason is known, so a scenario should be added
+   * to cover it.
+   */
   readonly reason: string | null;
 }
 

@@ -92,7 +92,10 @@ class SimRun {
   readonly #hash = new TraceHash();
   readonly #failures: Failure[] = [];
   readonly #coverage: SimCoverage | undefined;
-  /** Captured before the first seed, because the sources may change during the run. */
+  /**
+   * The Git commit and the machine details for the report. They are read before the first seed
+   * runs, because the sources may change during the run.
+   */
   readonly #origin = originOf();
   readonly #explained = new Set<string>();
   #last: SeedResult | undefined;
@@ -170,7 +173,8 @@ class SimRun {
     const { seeds, simMicros } = this.#totals;
     const simSeconds = simMicros / 1_000_000;
     const ratio = simSeconds / wallSeconds;
-    // A single seed keeps its own hash, so that it can be compared with the library's.
+    // For a single seed, report the run's own trace hash instead of a combined hash, so that it can
+    // be compared with the result of `simulate()`.
     const only = seeds === 1 ? this.#last : undefined;
     const traceHash = only?.traceHash ?? this.#hash.digest();
     const what = only === undefined ? '' : `of ${only.scenario} `;

@@ -61,7 +61,10 @@ export default function runSeed(
   }
 }
 
-/** Returns this thread's CPU time on Linux, so that load does not skew it. Else wall-clock time. */
+/**
+ * On Linux, returns this thread's CPU time, which other load on the machine does not skew. On other
+ * systems, returns wall-clock time.
+ */
 function threadMs(): number {
   try {
     const [nanos] = readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ', 1);

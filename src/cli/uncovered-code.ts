@@ -74,8 +74,8 @@ export class UncoveredCode {
   }
 
   /**
-   * Merges the report of another run of the same build. In the files that it ran, all code counts
-   * as covered except the blocks that it lists.
+   * Merges the report of another run of the same build. In each file in which that run executed
+   * code, everything counts as covered except the blocks that the report lists.
    */
   addReport({ code: pieces, ranFiles, idleFiles }: CodeReport): void {
     const ran = new Set(ranFiles);
@@ -109,7 +109,7 @@ export class UncoveredCode {
     return [...this.#active].sort().map((url) => new Places(url, this.#textOf(url)).file);
   }
 
-  /** Returns the production files that define functions, none of which any seed called. */
+  /** Returns the production files that define functions but in which no seed called a function. */
   idleFiles(): readonly string[] {
     if (this.#reportedIdle !== undefined) {
       const ran = new Set(this.ranFiles());

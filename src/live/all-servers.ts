@@ -26,7 +26,10 @@ const POLL_MS = 50;
 /** The extra delay that polling and the network add to an event. */
 export const LATE_MICROS = 150_000;
 const ANSWER_MS = { events: 2_000, do: 30_000 } as const;
-/** Added to the best round-trip time after each reply, so that clock estimates follow drift. */
+/**
+ * Added to the best round-trip time after each reply. A newer sample therefore eventually replaces
+ * the best one, so the estimated clock offset follows clock drift.
+ */
 const AGEING_MICROS = 5;
 
 /** An uninterrupted stream of events from one server. */

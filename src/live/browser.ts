@@ -1,7 +1,7 @@
 /**
- * The connection to one browser. The browser must send the token promptly, receives nothing before
- * that, and is rate-limited. If it reads too slowly, events are dropped and counted, so it never
- * applies backpressure and its buffer stays bounded.
+ * The connection to one browser. The browser must send the token promptly, and receives nothing
+ * until it does. Its requests are rate-limited. If the browser reads too slowly, events are dropped
+ * and counted, so the browser never slows down the server and the send buffer stays bounded.
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto';
@@ -17,7 +17,8 @@ const MISSED_PINGS_MAX = 2;
 /** Events are dropped while the socket has more than this many bytes buffered. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 /**
- * A browser that keeps sending requests without reading the replies is disconnected at this size.
+ * A browser that keeps sending requests without reading the replies is disconnected when this many
+ * bytes are buffered.
  */
 const UNREAD_ANSWERS_BYTES_MAX = 16 * UNREAD_BYTES_MAX;
 const REQUESTS_PER_SECOND_MAX = 50;
@@ -71,7 +72,10 @@ export class Browser {
     for (const message of known) this.send(message);
   }
 
-  /** Sends test client operations. These are never dropped, which could cause a false violation. */
+  /**
+   * Sends the operations of the test clients. They are never dropped, because a missing operation
+   * could make the checker report a false violation.
+   */
   operations(operations: readonly HistoryOperation[]): void {
     if (this.#isWelcome) this.send({ type: 'operations', operations });
   }

@@ -6,7 +6,10 @@ export interface AccessOptions {
   readonly allowFaults?: boolean;
 }
 
-/** A small sample is enough under heavy load, when single messages cannot be followed anyway. */
+/**
+ * Under heavy load a small sample of events is enough, because a user cannot follow individual
+ * messages anyway.
+ */
 const INTEREST: Interest = { perSlot: 8, payloadBytes: 4_096 };
 
 /** With a password set, payloads are shown only if the visualizer may also send commands. */

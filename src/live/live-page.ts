@@ -294,7 +294,8 @@ export class LivePage {
   }
 
   async #do({ browser, id, action }: Extract<FromLive, { type: 'do' }>): Promise<void> {
-    // Reply to the thread that asked: a restarted thread would reuse the browser numbers.
+    // Reply only to the thread that sent the request. A restarted thread reuses browser numbers, so
+    // it could pass the reply to the wrong browser.
     const asker = this.#worker;
     let error: string | undefined;
     let text = 'done';
@@ -316,7 +317,10 @@ export class LivePage {
     return run();
   }
 
-  /** Returns the system that owns the action's actor or link, or all systems for all links. */
+  /**
+   * Returns the system that owns the action's actor or link. For an action on all links, returns
+   * all systems.
+   */
   #targetSystems(action: SimAction): readonly ShownSystem[] {
     const systems = [...this.#systems];
     const isAll = action.type === 'heal' || ('from' in action && action.from === action.to);

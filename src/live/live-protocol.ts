@@ -28,7 +28,10 @@ export interface Exhibit {
   readonly header: TraceHeader;
   /** The Unix time at which the system's clock was 0. */
   readonly epochMicros: Micros;
-  /** How much later events arrive than those of local threads. Non-zero in a cluster. */
+  /**
+   * The extra delay of events from other servers, compared with events from local threads. It is 0
+   * for a single server.
+   */
   readonly lateMicros: Micros;
   readonly commands: CommandPort | undefined;
   /** True if the user can start a demo MapReduce job. */

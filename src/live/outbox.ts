@@ -9,7 +9,8 @@ import { countEvents, type EventBatch, gapBatch } from '../trace/event-ring.js';
 /** The maximum number of unacknowledged messages. */
 export const UNTAKEN_MAX = 4;
 /**
- * The maximum number of queued batches. The oldest go first, so an actor's latest state is kept.
+ * The maximum number of queued batches. The oldest batches are dropped first, so that an actor's
+ * latest state is kept.
  */
 export const WAITING_MAX = 64;
 

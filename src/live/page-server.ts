@@ -123,7 +123,10 @@ export class PageServer {
   }
 }
 
-/** The macOS limit (Linux allows 108). Node.js silently truncates a longer path. */
+/**
+ * The maximum length of a Unix socket path on macOS (Linux allows 108 bytes). Node.js silently
+ * truncates a longer path.
+ */
 const SOCKET_PATH_BYTES_MAX = 103;
 
 /**

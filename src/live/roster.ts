@@ -17,7 +17,7 @@ export class Roster {
     for (const event of events) {
       if (event.type === 'restart' || event.type === 'spawn') this.#last.delete(event.actor);
       if (event.type === 'server' && !event.isReached) {
-        // This event says all that is known about the actors of an unreachable server.
+        // The server is unreachable, so the stored state of its actors is out of date. Discard it.
         for (const actor of event.actors) this.#last.set(actor, new Map());
       }
       if (KEPT.has(event.type)) this.#keep(event);

@@ -1,10 +1,12 @@
 /**
- * Converts one server's events for the cluster-wide view. It keeps only those of replicas and Redis
- * servers, and gives them names that are the same on every server. The functions are pure.
+ * Converts one server's events for the cluster-wide view. It keeps only the events of replicas and
+ * Redis servers, and gives these actors names that are the same on every server. The functions are
+ * pure.
  *
- * A message between servers appears twice: going to the sender's gateway, and coming from the
- * receiver's. The second is kept, so that only real deliveries are shown. The first is kept, as a
- * lost message, only while the receiver's server is unreachable.
+ * A message between servers is recorded twice: from the sender to its gateway, and from the other
+ * server's gateway to the receiver. Normally only the second record is kept, so that only real
+ * deliveries are shown. While the receiver's server is unreachable, the first record is kept and
+ * shown as a lost message.
  */
 import type { Address } from '../../actors/ports.js';
 import { splitAddress } from '../router/server-address.js';

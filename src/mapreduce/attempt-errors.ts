@@ -7,7 +7,7 @@ import type { AttemptId } from '../../machines/mapreduce/job-spec.js';
 /** An input could not be read, or a result could not be written. */
 export class IoError extends Error {}
 
-/** An input is not valid text, or changed during the job. A retry cannot help. */
+/** An input is not valid text, or it changed during the job. A retry cannot help. */
 export class BadInputError extends Error {}
 
 /** A section of a map's output is missing, truncated or corrupt. */

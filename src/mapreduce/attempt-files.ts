@@ -6,7 +6,10 @@ export function resultPath(directory: string, id: string): string {
   return join(directory, `${id}.out`);
 }
 
-/** A copy of the progress buffer, which shows the attempt's position after its process dies. */
+/**
+ * The file that holds a copy of the progress buffer. If the attempt's process dies, this file shows
+ * which input the attempt was processing.
+ */
 export function positionPath(directory: string, id: string): string {
   return join(directory, `${id}.position`);
 }

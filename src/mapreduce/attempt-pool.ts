@@ -17,7 +17,10 @@ const WHOLE_FILE_FACTOR = 4;
 /** An idle thread exits after this long. Starting a new one takes about 40 ms. */
 const IDLE_MILLIS = 30_000;
 
-/** Returns the heap limit for an attempt, which includes its largest unsplit file. */
+/**
+ * Returns the heap limit for an attempt. The limit includes space for the attempt's largest unsplit
+ * file.
+ */
 export function heapMebibytes(job: JobSpec, attempt: TaskAttempt): number {
   const usual = baseHeapMebibytes(job);
   if (attempt.task.kind === 'reduce' || job.splittable) return usual;
@@ -121,7 +124,8 @@ export class AttemptPool implements AttemptRunner {
       concurrentTasksPerWorker: 1,
       idleTimeout: IDLE_MILLIS,
       resourceLimits: { maxOldGenerationSizeMb: this.#heapMebibytes },
-      // Background work of user code can throw after its attempt. Replace the thread if so.
+      // Background work that user code started can throw after the attempt has ended. In that case,
+      // replace the thread.
       onStray: () => {
         if (this.#pool === pool) void this.close();
       },

@@ -45,7 +45,8 @@ async function handle(request: ProcessRequest): Promise<WorkerReply> {
     last = cells;
     send({ type: 'progress', cells });
   };
-  // The actor polls these reports in turn, so report twice as often to keep the total delay low.
+  // The actor's own polling adds a second delay, so report at twice the polling rate to keep the
+  // total delay low.
   const timer = setInterval(report, reportMillis(attempt.job) / 2);
   const reply = await pool.run(attempt, buffer).ended;
   clearInterval(timer);

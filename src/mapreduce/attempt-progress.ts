@@ -21,7 +21,10 @@ const OFFSET = 4;
 const HAS_RECORD = 5;
 /** 1 once the attempt's thread is running. */
 const HAS_BEGUN = 6;
-/** The current frequent key: its values read so far (0 for none), its length, its code units. */
+/**
+ * The cells that describe the current frequent key: the number of its values read so far (0 if
+ * there is no such key), its length, and its UTF-16 code units.
+ */
 const KEY_VALUES = 7;
 const KEY_LENGTH = 8;
 const KEY = 9;

@@ -1,8 +1,8 @@
 /**
  * The thread that runs attempts, separate from all actors. It loads user code, runs one map or
- * reduce attempt at a time, and converts exceptions to an `AttemptFailure`. Its owner
- * (attempt-pool.ts) handles what it cannot catch: an exit, running out of memory, or an endless
- * loop.
+ * reduce attempt at a time, and converts exceptions to an `AttemptFailure`. The thread's owner
+ * (attempt-pool.ts) handles the failures that the thread cannot catch: an exit, running out of
+ * memory, or an endless loop.
  */
 
 import { readFileSync } from 'node:fs';

@@ -35,7 +35,10 @@ const HEAD_BYTES = 16;
 /** The overhead per key: its entry, its slots, and the memory to list and sort it. */
 const KEY_OVERHEAD_BYTES = ENTRY_WORDS * 4 + SLOTS_PER_KEY * 4 + 36;
 
-/** For each of the head's four words, and each key length up to 16: the mask of the key's bytes. */
+/**
+ * Masks that select the key's bytes in each of the first four 32-bit words, indexed by word and
+ * then by key length (up to 16).
+ */
 const HEAD_MASKS = [0, 4, 8, 12].map((from) =>
   Int32Array.from({ length: HEAD_BYTES + 1 }, (_, length) => {
     const bytes = Math.max(0, Math.min(4, length - from));

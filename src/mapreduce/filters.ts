@@ -158,7 +158,8 @@ async function mapAndWrite(
 ): Promise<void> {
   const backgroundWork = new BackgroundWork({ warn });
   const scratch = join(job.directory, 'scratch');
-  // Intermediate lines escape line feeds, so skip the checks of the text format until `reduce`.
+  // Intermediate lines escape line feeds, so the restrictions of the text output format do not
+  // apply until `reduce`.
   const context = {
     app,
     job: { ...job, format: 'jsonl' as const },

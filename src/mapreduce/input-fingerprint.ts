@@ -1,5 +1,5 @@
 /**
- * Detects input files that change while a job runs, as log rotation changes them. The planner
+ * Detects input files that change while a job runs, as happens with log rotation. The planner
  * records a fingerprint of each file, and a task checks it before and after reading. Appending is
  * allowed, because it leaves the planned bytes as they are.
  *
@@ -12,7 +12,10 @@ import { crc32 } from 'node:zlib';
 import type { InputFingerprint } from '../../machines/mapreduce/job-spec.js';
 import { BadInputError } from './attempt-errors.js';
 
-/** Planning reads about this much for all checksums together, within the limits per file. */
+/**
+ * The approximate number of bytes that planning reads for the checksums of all files together. Each
+ * file's share also has a minimum and a maximum.
+ */
 const JOB_SAMPLE_BYTES = 32 << 20;
 const FILE_SAMPLE_BYTES_MAX = 1 << 20;
 const BLOCK_BYTES_MIN = 4096;

@@ -35,7 +35,10 @@ export interface InputFile {
 export interface InputOptions {
   /** The base of relative arguments; default: the current directory. */
   readonly cwd?: string;
-  /** The output directory. Files that jobs write there are excluded, but other files are not. */
+  /**
+   * The output directory. Files that jobs write there are not used as input, but other files in it
+   * are.
+   */
   readonly out: string;
 }
 
@@ -93,7 +96,8 @@ class InputFinder {
     const kind = kindOf(path);
     if (kind === 'file') this.#addFile(arg, path);
     else if (kind === 'directory') this.#addDirectory(withoutSlash(arg), path);
-    // A special file such as a pipe is read only if it is named, because it may block forever.
+    // Read a special file such as a pipe only if an argument names it directly, because reading it
+    // may block forever.
     else if (kind === 'other') this.#addFile(arg, path, 'other');
     else if (arg === STANDARD_INPUT.file) this.#found.set(arg, STANDARD_INPUT);
     else if (isDynamicPattern(arg)) this.#addGlob(arg);
@@ -148,8 +152,9 @@ class InputFinder {
   }
 
   /**
-   * Adds the linked entries last, and skips anything already seen. This breaks cycles of links, and
-   * a file that is also reachable without a link keeps that name.
+   * Adds the entries that were reached through symbolic links, skipping any already seen. This runs
+   * last, so a file that is also reachable without a link is listed under its direct path. Skipping
+   * also breaks cycles of links.
    */
   #followLinks(): void {
     if (this.#linked.length === 0) return;
@@ -265,8 +270,8 @@ function dividePattern(pattern: string, cwd: string): { base: string; wildcards:
 
 /**
  * Returns a `readdirSync` for globbing that treats links to directories as directories. `**` would
- * follow a cycle of links forever. Below links of the same name, a directory is therefore listed
- * again only if the new path to it is shorter.
+ * follow a cycle of links forever. To prevent that, if a directory is reached again through a link
+ * with the same name, it is listed again only if the new path is shorter.
  */
 function readerThroughLinks(pattern: string): typeof readdirSync {
   const isEndless = pattern.includes('**');

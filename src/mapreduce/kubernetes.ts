@@ -11,7 +11,7 @@ import type { PlannedJob } from './planned-job.js';
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
 /** The default `parallelism`. The scheduler may run fewer pods. */
 const PODS = 100;
-/** How often Kubernetes replaces the pod of one task before it fails the job. */
+/** The number of times that Kubernetes replaces the pod of one task before it fails the job. */
 const POD_RETRIES_MAX = 6;
 
 export interface PodOptions {
@@ -95,7 +95,8 @@ function jobOf(
       // anyway, which is safe because a task may run twice. Do not add a `podFailurePolicy`:
       // Kubernetes then replaces only pods that have reached Failed.
       podReplacementPolicy: 'TerminatingOrFailed',
-      // Count failures per task. The pods of one lost node would exhaust a limit for the whole job.
+      // Count failures per task. With one limit for the whole job, the pods of a single lost node
+      // could exhaust that limit.
       backoffLimitPerIndex: POD_RETRIES_MAX,
       maxFailedIndexes: 0,
       template: {

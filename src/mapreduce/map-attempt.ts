@@ -208,8 +208,8 @@ class MapRunner {
 
   /**
    * Validates UTF-8. By default invalid bytes fail the job, because replacing them with U+FFFD
-   * could merge different words. They are replaced if the user has given an encoding. `sort` with
-   * text output only moves lines, so it keeps their bytes unchanged.
+   * could merge different words. Invalid bytes are replaced only if the user has given an encoding.
+   * `sort` with text output only moves lines, so it leaves invalid bytes unchanged.
    */
   #asText(bytes: Buffer, offset: number): Buffer {
     if (isUtf8(bytes)) return bytes;
@@ -224,7 +224,8 @@ class MapRunner {
   }
 
   #emit(key: unknown, value: unknown): void {
-    // A map of an unsplit file has a larger heap than the reduce that must hold this value.
+    // Check that the value will fit into the heap of a reduce task. A map task that reads an
+    // unsplit file has a larger heap than a reduce task.
     if (this.#isBuiltin && typeof value === 'string' && value.length > SHORT_TEXT_BYTES) {
       const heap = baseHeapMebibytes(this.#context.job);
       requireHeapFor(Buffer.from(value), this.#place, heap);

@@ -73,7 +73,7 @@ export class MapOutput {
     this.#table = takeTable();
   }
 
-  /** How often the buffer has spilled to disk. */
+  /** The number of times that the buffer has spilled to disk. */
   get spills(): number {
     return this.#spills.length;
   }
@@ -155,7 +155,10 @@ export class MapOutput {
     if (isFull || this.#table.size === TABLE_KEYS_MAX) this.#spill();
   }
 
-  /** Unlike in the paper, a combiner function does not run here, but once in the final merge. */
+  /**
+   * Writes the buffer to disk as a sorted run. Unlike in the paper, a combiner function does not
+   * run on each spill. It runs once, in the final merge.
+   */
   #spill(): void {
     const { job, scratch } = this.#options;
     mkdirSync(scratch, { recursive: true });

@@ -1,9 +1,9 @@
 /**
  * A job's output directory, which one job at a time can lock. While the job runs, all of its files
- * are in `DIR/.conclave-<job>/`. When all output is complete, it is renamed to `mr-out-N`.
- *
- * A killed process leaves its `.conclave-` directory behind, and the next job removes it. If the
- * renames had started, the next job completes them first, so old and new output do not stay mixed.
+ * are in `DIR/.conclave-<job>/`. When all output files are complete, they are renamed to
+ * `mr-out-N`. A killed process leaves its `.conclave-` directory behind, and the next job removes
+ * it. If the renames had started, the next job completes them first, so old and new output do not
+ * stay mixed.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -22,7 +22,7 @@ const PREFIX = '.conclave-';
 /** Matches a job's working directory. Other names with the same prefix are user data. */
 const JOB_DIRECTORY = /^\.conclave-[0-9a-z]+-[0-9a-f]{8}$/;
 const LOCK = `${PREFIX}lock`;
-/** Lists the renames. The job is committed as soon as this file exists. */
+/** The file that lists the renames to perform. The job is committed as soon as this file exists. */
 const COMMIT_FILE = 'commit.json';
 /** Exists while a cluster runs the job's tasks. No process holds the lock during that time. */
 export const PLAN_FILE = 'plan.json';
@@ -64,7 +64,7 @@ export class OutputDirectory {
   readonly directory: string;
   readonly #force: boolean;
   readonly #release: () => void;
-  /** This job created the output directory. */
+  /** True if this job created the output directory. */
   readonly wasMade: boolean;
   #isOpen = true;
 

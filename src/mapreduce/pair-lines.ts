@@ -1,7 +1,7 @@
 /**
- * The `key TAB value` lines that Hadoop Streaming, Spark's `pipe` or `sort` sorts between the map
- * and reduce filters. Tabs, line feeds, carriage returns and backslashes are escaped as `\t`, `\n`,
- * `\r` and `\\`.
+ * The `key TAB value` lines that the map filter writes and the reduce filter reads. Hadoop
+ * Streaming, Spark or `sort` sorts them in between. Tabs, line feeds, carriage returns and
+ * backslashes are escaped as `\t`, `\n`, `\r` and `\\`.
  */
 import { ConclaveError } from '../errors.js';
 
@@ -86,8 +86,9 @@ export async function* groupsOf(lines: AsyncIterable<string>): AsyncGenerator<Ke
 }
 
 /**
- * Accepts three orders: Hadoop compares the bytes of keys, `sort` the bytes of whole lines, and
- * Spark (Java) UTF-16 code units. Other orders, such as a locale's, may separate equal keys.
+ * Checks that two lines are in order. Three orders are accepted: by the bytes of the keys (Hadoop),
+ * by the bytes of whole lines (`sort`), and by UTF-16 code units (Spark). Other orders, such as a
+ * locale's, may separate equal keys.
  */
 function requireOrder(before: string, after: string): void {
   if (before < after) return;

@@ -50,7 +50,10 @@ export type Partitioner = (
   text: string | undefined,
 ) => number;
 
-/** Uses the job's sampled ranges if it has any, else the app's `partition`, else the hash. */
+/**
+ * Returns the job's partitioner. It uses the sampled key ranges if the job has them. Otherwise it
+ * uses the app's `partition` function, or the hash of the key if the app has none.
+ */
 export function makePartitioner(
   job: { readonly reduces: number; readonly partitioning: Partitioning },
   app: { readonly partition?: (key: string, partitions: number) => number },

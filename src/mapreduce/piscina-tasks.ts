@@ -45,7 +45,8 @@ export class PiscinaTasks implements TasksPort {
     module: new ProcessPool(),
   };
   /**
-   * The directory of each attempt, so that an abort after the attempt's end can remove its files.
+   * The directory of each attempt. It is kept so that the attempt's files can be removed if the
+   * attempt is aborted after it has ended.
    */
   readonly #directories = new Map<AttemptId, string>();
   /** Attempts that wait for the thread, oldest first. */

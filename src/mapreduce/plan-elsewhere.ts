@@ -18,8 +18,9 @@ export function requestOf(options: MapReduceOptions): string {
 }
 
 /**
- * Hashes the version of Conclave and the path, size and modification time of the inputs and of the
- * module's own file. Returns undefined if an input is a pipe or a file is missing.
+ * Returns a hash of Conclave's version and of each source file's path, size and modification time.
+ * The source files are the inputs and the app's module, but not the module's imports. Returns
+ * undefined if an input is a pipe or a file is missing.
  */
 export function hashSources(options: MapReduceOptions): string | undefined {
   const { inputs, out = 'mr-out', pattern } = options;

@@ -195,7 +195,8 @@ export class PlannedJob {
       return true;
     } catch (error) {
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(codeOf(error) ?? '')) throw error;
-      // NFS may perform the rename, lose the reply, and then report an error for its own retry.
+      // NFS may perform the rename and lose the reply. The NFS client then retries and reports an
+      // error, although the rename succeeded.
       const stored: (TaskResult & { by?: string }) | undefined = this.resultOf(kind, index);
       return stored?.by === by;
     }
@@ -265,7 +266,8 @@ export class PlannedJob {
       writeFileAtomic(join(this.directory, REPORT_FILE), [Buffer.from(JSON.stringify(stored))]);
     }
     removeFile(join(this.directory, PLAN_FILE));
-    // Remove `map-3.1f0c…` before `map-3`, or a process that is still running could publish again.
+    // Remove working directories (`map-3.1f0c…`) before results (`map-3`). Otherwise a process that
+    // is still running could publish its result again.
     for (const name of [...this.#names()].sort().reverse()) {
       if (name === REPORT_FILE || name === LOGS) continue;
       removeDirectory(join(this.directory, name));
@@ -315,7 +317,10 @@ export class PlannedJob {
   }
 }
 
-/** Retries, because NFS keeps a deleted file under another name while a process has it open. */
+/**
+ * Removes a directory, with retries. While a process has a deleted file open, NFS keeps that file
+ * under another name.
+ */
 function removeDirectory(path: string): void {
   rmSync(path, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
 }

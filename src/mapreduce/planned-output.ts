@@ -34,7 +34,8 @@ export async function commit(
     job.end(report);
     return report;
   } catch (error) {
-    // Another process may have ended the job. Its deletions can become visible before the end does.
+    // Another process may have ended the job. The files that it deleted can disappear here before
+    // `isOver` becomes true.
     if (job.isOver) return undefined;
     if (isGone(error) && (await waitUntilVisible(() => job.isOver, wait))) return undefined;
     throw error;

@@ -27,9 +27,12 @@ const REPLICA = {
   module: new URL('./coordinator-replica.js', import.meta.url),
   content: 'mapreduce',
 };
-/** After this long the caller has timed out and retried. */
+/** The timeout for a call. By then, the caller has already timed out and retried. */
 const CALL_MILLIS_MAX = 5_000;
-/** The log size that triggers a snapshot: about ten times the state of a few hundred tasks. */
+/**
+ * The log size that triggers a snapshot. It is about ten times the size of the coordinator's state
+ * for a job with a few hundred tasks.
+ */
 const MAX_RAFT_STATE = 8 * 1024 * 1024;
 
 export class ReplicatedCoordinator {

@@ -121,8 +121,8 @@ export class SectionReader implements RecordStream {
     this.#filled += count;
     this.#unread -= count;
     this.#options.onBytes?.(count);
-    // Earlier pairs have already been used. That is safe, because the output of a failed attempt is
-    // discarded.
+    // The checksum is verified only at the end, when earlier pairs have already been used. That is
+    // safe, because the output of a failed attempt is discarded.
     if (this.#unread === 0 && this.#checksum !== file.checksum) {
       throw this.#corrupt('does not match its checksum');
     }

@@ -59,6 +59,7 @@ function firstLine(block: Buffer, isFileStart: boolean): string | undefined {
   if (start >= block.length) return undefined;
   const end = block.indexOf(LINE_FEED, start);
   const line = block.toString('utf8', start, end < 0 ? block.length : end);
-  // The cut may split a surrogate pair. The string with U+FFFD instead is still a valid boundary.
+  // Truncating may split a surrogate pair. The lone surrogate becomes U+FFFD, and the result is
+  // still a valid boundary.
   return line.slice(0, BOUND_UNITS_MAX).toWellFormed();
 }

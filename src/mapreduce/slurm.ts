@@ -14,7 +14,10 @@ import { isGone, LOGS, type PlannedJob } from './planned-job.js';
 /** Slurm's default `MaxArraySize` is 1001. */
 const ARRAY_MAX = 1000;
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
-/** A line in the format that `statesOf` asks for. A site's banner may contain `|` too. */
+/**
+ * Matches a line in the format that `statesOf` requests. Testing for `|` is not enough, because a
+ * site's banner may contain it too.
+ */
 const STATE_LINE = /^\s*[^|\s]+\|[A-Z_]+\|.*\|/;
 /**
  * Defaults from the user's profile that Slurm's commands must not see. They would hide the job from
@@ -43,7 +46,10 @@ export interface SlurmState {
   readonly node: string;
 }
 
-/** Returns the array size. Beyond `ARRAY_MAX` tasks, each process runs several. */
+/**
+ * Returns the array size. If there are more than `ARRAY_MAX` tasks, each process runs several
+ * tasks.
+ */
 export function elementsOf(tasks: number): number {
   return Math.min(tasks, ARRAY_MAX);
 }

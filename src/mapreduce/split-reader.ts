@@ -109,7 +109,7 @@ export class ChunkReader {
 
   /**
    * Returns the next whole lines, or undefined at the end of the split. Throws BadInputError if the
-   * file has changed, at the latest instead of returning undefined.
+   * file has changed. A change may not be detected until the end of the split.
    */
   next(): Chunk | undefined {
     if (!this.#isAtEnd) this.#dropTaken();

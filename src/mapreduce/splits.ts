@@ -1,8 +1,9 @@
 /**
  * Divides the input into map tasks (MapReduce §3.1: 16 to 64 MB per task). By default each file is
  * one task. For a splittable app, large files are split, and smaller files share a task as long as
- * all workers have enough tasks. Larger tasks combine more, which leaves less to merge. A very
- * large number of small files share tasks for any app.
+ * all workers have enough tasks. A larger task lets the combiner merge more pairs, which leaves
+ * less work for the reduces. If there are very many small files, they share tasks even if the app
+ * is not splittable.
  */
 import type { MapTask, Split } from '../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../errors.js';
@@ -40,8 +41,8 @@ export function planMapTasks(inputs: readonly InputFile[], options: SplitOptions
     : Number.POSITIVE_INFINITY;
   if (options.splitSizeBytes !== undefined) requireFewTasks(totalBytes, splitBytes);
   const even = totalBytes / (Math.max(1, options.workers) * TASKS_PER_WORKER);
-  // For a small input, keep one task per file as in the labs. Sharing would only worsen the
-  // balance.
+  // For a small input, keep one task per file as in the labs. Grouping files would only spread the
+  // work less evenly among the workers.
   const isShared = options.splittable && options.splitSizeBytes === undefined;
   const shareBytes = isShared && even >= SPLIT_BYTES_MIN ? Math.min(splitBytes, even) : 0;
   const groups = new Grouping(inputs.length, shareBytes);

@@ -140,7 +140,10 @@ class StandaloneTask {
     }
   }
 
-  /** Sends the chart a heartbeat and checks the deadline, so a stalled attempt counts as hung. */
+  /**
+   * Sends the attempt's progress to the chart and makes the chart check the deadline, so that a
+   * stalled attempt times out.
+   */
   #tick(): void {
     const [attempt] = this.#state.context.live;
     if (attempt === undefined) return;
@@ -174,7 +177,10 @@ class StandaloneTask {
     } else if (after.value === 'idle') this.#begin();
   }
 
-  /** Adds the frequent key to a timeout, because the chart detects timeouts but not keys. */
+  /**
+   * Returns the task's error. For a timeout, it adds the frequent key, which the chart does not
+   * know.
+   */
   #failure(state: TaskState): ConclaveError {
     const last = state.context.lastFailure;
     const lastFailure =

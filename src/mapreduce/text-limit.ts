@@ -11,7 +11,10 @@ import { TooLargeError } from './attempt-errors.js';
 import type { InputFile } from './inputs.js';
 
 const MEBIBYTE = 1 << 20;
-/** The number of copies of a text to allow for: as input, as the key of a pair, and as output. */
+/**
+ * The number of copies of a text that the heap must have space for. The text exists as input, as
+ * the key of a pair, and as output.
+ */
 const COPIES = 4;
 /** Every heap can hold a text of this size, so shorter texts are not checked. */
 export const SHORT_TEXT_BYTES = MEBIBYTE;

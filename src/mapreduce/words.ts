@@ -15,7 +15,10 @@ const FIRST_BIT = 0x80000000 | 0;
 /** Masks for four bytes in a word: the bit for lower case, and the bit for non-ASCII. */
 const CASE_BITS = 0x20202020;
 const HIGH_BITS = 0x80808080 | 0;
-/** Adding these to an ASCII byte sets its high bit if it is at least `a`, or above `z`. */
+/**
+ * Adding `FROM_A` to an ASCII byte sets its high bit if the byte is at least `a`. Adding `BEYOND_Z`
+ * does so if the byte is above `z`.
+ */
 const FROM_A = 0x1f1f1f1f;
 const BEYOND_Z = 0x05050505;
 /** Multiplying by this gathers bits 0, 8, 16 and 24 in the four highest bits, in that order. */
@@ -124,8 +127,8 @@ export function forEachWord(bytes: Uint8Array, found: (start: number, end: numbe
 }
 
 /**
- * Returns the size in bytes of the letter at `at`, or of the mark if `isInWord`. Otherwise returns
- * 0.
+ * Returns the size in bytes of the character at `at` if it is a letter, or if it is a mark and
+ * `isInWord` is set. Otherwise returns 0.
  */
 function letterSize(bytes: Uint8Array, at: number, isInWord: boolean): number {
   const lead = bytes[at] as number;

@@ -15,7 +15,9 @@ import type { Simulation } from './simulation.js';
  * new SimulationSession({ scenario: 'raft-lab', seed: 1 }).act(action);
  */
 export type SimAction =
-  /** Kills the actor now. The default, `power`, may lose writes that were not synced. */
+  /**
+   * Kills the actor now. The default kind of crash, `power`, may lose writes that were not synced.
+   */
   | { readonly type: 'kill'; readonly actor: Address; readonly crash?: 'power' | 'process' }
   | { readonly type: 'restart'; readonly actor: Address }
   | { readonly type: 'pause'; readonly actor: Address }
@@ -116,7 +118,10 @@ const PERFORM: Rows = {
   },
 };
 
-/** Validates first, so that a rejected action does not change the run and break its replay. */
+/**
+ * Validates an action before it is applied. An invalid action must not change the run, because a
+ * replay would then differ.
+ */
 function check(sim: Simulation, action: SimAction): void {
   if ('actor' in action) sim.actor(action.actor);
   if ('from' in action) linksOf(sim, action);

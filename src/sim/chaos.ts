@@ -20,7 +20,10 @@ import { FAULT_CLASSES, type FaultClass, type FaultTargets } from './scenario.js
 import type { Simulation } from './simulation.js';
 
 const SECOND = 1_000_000;
-/** No recurring fault starts in one second out of seven. Some bugs need a quiet period. */
+/**
+ * For one second out of every seven, no recurring fault starts. Some bugs appear only after a quiet
+ * period.
+ */
 const QUIET_PERIOD = 7;
 
 /** The helpers available to a fault class. */
@@ -29,7 +32,7 @@ export interface FaultTools {
   readonly targets: FaultTargets;
   /** Groups of actors that share a process. They pause together and crash together. */
   readonly processes: readonly (readonly Address[])[];
-  /** Calls `strike` repeatedly, at random intervals with the given mean. */
+  /** Calls `inject` repeatedly, at random intervals with the given mean. */
   repeat(random: Prng, meanMicros: Micros, inject: () => void): void;
   /** Calls `run` once after the delay, unless fault injection has stopped by then. */
   later(delayMicros: Micros, run: () => void): void;
@@ -82,7 +85,8 @@ export class Chaos {
   /** Chooses the fault classes and starts them. Returns the enabled classes. */
   start(): readonly FaultClass[] {
     const allowed = this.#targets.classes ?? FAULT_CLASSES;
-    // Sample for every class, so that disallowing one does not change the choice of the others.
+    // Generate a random value for every class, even one that is not allowed, so that disallowing a
+    // class does not change which other classes are enabled.
     const isOn = FAULT_CLASSES.map(() => this.#plan.chance(1, 2));
     const canRot = this.#targets.rot !== undefined;
     const classes = FAULT_CLASSES.filter(
@@ -166,7 +170,11 @@ export class Chaos {
     };
   }
 
-  /** Groups actors into processes: by `servers` if given, else one each or at random. */
+  /**
+   * Groups the actors into processes. If the scenario defines `servers`, each server is one
+   * process. Otherwise half of the seeds give each actor its own process, and the other half group
+   * the actors at random.
+   */
   #groupProcesses(): readonly (readonly Address[])[] {
     const { actors, servers } = this.#targets;
     if (servers !== undefined) return servers;

@@ -4,7 +4,10 @@
  */
 import { type ChartTransition, TRANSITIONS } from './coverage.js';
 
-/** The uncovered outcome: the transition was never taken, never refused, or never evaluated. */
+/**
+ * The uncovered outcome: the transition was never taken, its guard was never false, or it was never
+ * evaluated.
+ */
 export type Side = 'taken' | 'refused' | 'reached';
 
 const SECOND_LEADER = 'a term would have two leaders (S1)';

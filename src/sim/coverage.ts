@@ -21,7 +21,10 @@ export interface ChartTransition {
   readonly actions: readonly string[];
 }
 
-/** A seed's coverage, with two bytes per transition: taken, and refused by its guard. */
+/**
+ * A seed's coverage, with two bytes per transition. The first is set if the transition was taken,
+ * and the second if its guard was false.
+ */
 export type Marks = Uint8Array;
 
 type Guard = (args: { readonly context: unknown; readonly event: unknown }) => boolean;
@@ -30,7 +33,10 @@ export const TRANSITIONS: readonly ChartTransition[] = CHARTS.flatMap(chartTrans
 
 export class ChartCoverage {
   readonly #marks: Marks = new Uint8Array(2 * TRANSITIONS.length);
-  /** The index of each chart's first transition, keyed by the config that `provide()` keeps. */
+  /**
+   * The index of each chart's first transition. The key is `machine.config`, which a machine shares
+   * with its `provide()` variants.
+   */
   readonly #firstWays = new Map<unknown, number>();
   readonly #watched = new WeakSet<AnyStateMachine>();
 

@@ -236,8 +236,8 @@ export class SimDisk {
   }
 
   /**
-   * Flips a bit in data synced before the last batch. The next recovery must detect it. Returns
-   * false if there is no such data.
+   * Flips a bit in data that was synced before the last batch. The next recovery must detect the
+   * corruption. Returns false if there is no such data.
    */
   rot(): boolean {
     const before = this.#log?.log.lastBatchOffset();

@@ -44,7 +44,7 @@ export interface IncarnationOptions {
 export interface IncarnationLimits {
   mailboxCapacity: number;
   turnInputsMax: number;
-  /** Timers fire up to this much late. */
+  /** The maximum delay with which timers fire. */
   latenessMicrosMax: Micros;
 }
 
@@ -153,7 +153,7 @@ export class Incarnation {
     this.#deliverPending();
   }
 
-  /** Whether the actor cannot run now. A method, because private getters are slow in V8. */
+  /** Whether the actor cannot run now. This is a method because private getters are slow in V8. */
   #isHeld(): boolean {
     return this.#isPaused || this.#processor.isBusy || this.#hasEnded;
   }

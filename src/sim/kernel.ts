@@ -83,7 +83,10 @@ export class Kernel {
   readonly hash = new TraceHash();
   readonly recorder: Recorder | undefined;
   readonly violations: Violation[] = [];
-  /** Near-term events have their own small heap, apart from the many long timeouts. */
+  /**
+   * The events that are due soon. They have their own small heap, separate from the many long
+   * timeouts.
+   */
   readonly #soon = new BinaryHeap<ScheduledEvent>(isBefore);
   readonly #later = new BinaryHeap<ScheduledEvent>(isBefore);
   readonly #schedule: Prng | undefined;
@@ -113,7 +116,10 @@ export class Kernel {
     return this.#steps;
   }
 
-  /** Creates the named random stream, whose values enter the trace hash. Each name works once. */
+  /**
+   * Creates the named random stream, whose values are added to the trace hash. Each name can be
+   * used only once.
+   */
   stream(name: string): Prng {
     if (this.#streams.has(name)) throw new Error(`the stream '${name}' is in use`);
     this.#streams.add(name);
@@ -205,7 +211,10 @@ export class Kernel {
     return this.violations.length === 0;
   }
 
-  /** Handles all events up to `until` and advances the clock to it. False after a violation. */
+  /**
+   * Handles all events up to `until` and advances the clock to that time. Returns false after a
+   * violation.
+   */
   runUntil(until: Micros): boolean {
     for (;;) {
       const at = this.nextAt();

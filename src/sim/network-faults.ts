@@ -79,7 +79,10 @@ const CUT: Readonly<Record<(typeof SHAPES)[number], Cut>> = {
   link: ({ network }, [first = '', second = first]) => network.cut(first, second),
 };
 
-/** Cuts every link, unless `isKept` accepts the distance between its two ends in `names`. */
+/**
+ * Cuts every link, except those for which `isKept` returns true. `isKept` receives the distance
+ * between the positions of the link's two ends in `names`.
+ */
 function cutExcept(
   network: Simulation['network'],
   names: readonly Address[],

@@ -20,7 +20,7 @@ export class Processor {
   readonly #kernel: Kernel;
   readonly #costs: WorkCosts | undefined;
   readonly #free: () => void;
-  /** Accumulated cost for which no virtual time has passed yet. */
+  /** CPU time that has been charged but has not yet elapsed in virtual time. */
   #owedMicros = 0;
   isBusy = false;
 

@@ -104,7 +104,10 @@ export class RunPhases {
   }
 }
 
-/** Appends the invariant id that `what` starts with, if any, to the phase: `final.S14`. */
+/**
+ * Returns the name of a violation. If `what` starts with an invariant id, the name is the phase and
+ * that id, as in `final.S14`. Otherwise it is only the phase.
+ */
 function nameOf(phase: 'final' | 'liveness', what: string): string {
   const [, id] = /^([SL]\d+b?): /.exec(what) ?? [];
   return id === undefined ? phase : `${phase}.${id}`;

@@ -75,7 +75,10 @@ export interface FaultTargets {
   readonly network: readonly Address[];
   /** Actors that the system can do without. Some stay down or cut off after the faults stop. */
   readonly expendable?: readonly Address[];
-  /** The maximum number of permanently lost actors, including corrupt disks. Default: all. */
+  /**
+   * The maximum number of permanently lost actors, including those with a corrupt disk. Default: no
+   * limit.
+   */
   readonly lossMax?: number;
   /** Allows bit rot on at most `limit` of these actors' disks. */
   readonly rot?: { readonly actors: readonly Address[]; readonly limit: number };
@@ -83,7 +86,10 @@ export interface FaultTargets {
   readonly classes?: readonly FaultClass[];
   /** Returns the actors that the scenario itself has removed. They count towards `lossMax`. */
   readonly doomed?: () => readonly Address[];
-  /** Returns the actor whose loss would hurt most. In half of the seeds it is lost first. */
+  /**
+   * Returns the actor whose loss is hardest for the system to handle. In half of the seeds, it is
+   * the first actor to be lost.
+   */
   readonly favourite?: () => Address | undefined;
   /**
    * Called instead of `actor.start()` after a crash. Use it for actors that another component
@@ -146,7 +152,7 @@ export interface ScenarioRun {
    * Submits a client request from a manual `ask` action. Throws a RangeError on an unknown request.
    */
   ask?(request: ScenarioRequest): void;
-  /** Returns the shard placement of a sharded store. The object is new after each change. */
+  /** Returns the shard placement of a sharded store. It returns a new object after each change. */
   shards?(): ShardsOverview;
   /** Returns statistics of the run, such as the number of completed operations. */
   counters?(): Readonly<Record<string, number>>;

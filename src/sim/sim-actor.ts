@@ -26,7 +26,7 @@ import type { Receiver, Wire } from './wire.js';
 export interface SpawnOptions extends IncarnationOptions, Pick<SimDiskOptions, 'meter'> {
   /** Restarts the actor this long after an exception or a disk failure. Default: never. */
   readonly restartMicros?: Micros;
-  /** If set, an exception in the actor is not a violation. A disk failure never is. */
+  /** If set, an exception in the actor is not a violation. A disk failure is never a violation. */
   readonly mayThrow?: boolean;
 }
 

@@ -16,7 +16,7 @@ import type { Kernel } from './kernel.js';
  */
 export interface SimPortContext extends PortContext {
   readonly kernel: Kernel;
-  /** Creates a random stream for this port. Each name works once per incarnation. */
+  /** Creates a random stream for this port. Each name can be used only once per incarnation. */
   stream(name: string): Prng;
   /** The log records that the actor has written. */
   readonly archive: RecordArchive;

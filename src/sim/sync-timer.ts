@@ -1,6 +1,7 @@
 /**
- * Times the syncs of one simulated incarnation twice: as they really are, and as its process sees
- * them through the production `SyncMeter`. A paused process sees a sync end only when it resumes.
+ * Measures each sync of one simulated incarnation in two ways: its true duration, and the duration
+ * that the process observes through the production `SyncMeter`. They can differ, because a paused
+ * process notices the end of a sync only when it resumes.
  */
 import type { Micros } from '../../actors/ports.js';
 import { SyncMeter, TICK_MICROS } from '../storage/sync-meter.js';
@@ -11,7 +12,7 @@ export class SyncTimer {
   readonly #meter: SyncMeter;
   #beganAt: Micros = 0;
   #pausedAt: Micros | undefined;
-  /** How long the process has been paused during the current sync, in pauses that are over. */
+  /** The total length of the process's completed pauses during the current sync. */
   #pausedMicros: Micros = 0;
   /** The sync that ended during the current pause. */
   #unseen: { readonly beganAt: Micros; readonly ticks: number } | undefined;

@@ -255,7 +255,10 @@ export class Wire implements Directory {
     this.#kernel.at(at, () => this.#arrive(fromId, toId, id, envelope), tie);
   }
 
-  /** Messages of one link and lane that arrive at one instant arrive in the order sent. */
+  /**
+   * Returns the key that orders simultaneous events, so that messages on the same link and lane are
+   * delivered in the order in which they were sent.
+   */
   #tie(link: number, at: Micros, lane: number | undefined): number {
     if (lane === undefined) return this.#kernel.drawTie();
     const key = lane * this.table.capacity ** 2 + link;

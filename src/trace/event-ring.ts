@@ -32,9 +32,9 @@ export interface ObservedMessage {
 /** How much an observer wants to receive from each thread. */
 export interface Interest {
   /**
-   * The number of frequent events (messages, transitions, timers, writes) kept per `SLOT_MICROS`
-   * under heavy load. Otherwise a thread keeps `LIGHT_LOAD_FACTOR` times as many. Rare events are
-   * exempt.
+   * The number of frequent events (messages, transitions, timers, writes) that a thread keeps per
+   * `SLOT_MICROS` under heavy load. Under light load it keeps `LIGHT_LOAD_FACTOR` times as many.
+   * The limit does not apply to rare events.
    */
   readonly perSlot: number;
   /** The maximum number of payload bytes per batch. */
@@ -63,7 +63,7 @@ export interface EventBatch {
  */
 const ROW = 10;
 const SLOT_MICROS = 100_000;
-/** A slot with more than `CALM * perSlot` events counts as heavy load. */
+/** A slot with more than `LIGHT_LOAD_FACTOR * perSlot` events counts as heavy load. */
 const LIGHT_LOAD_FACTOR = 8;
 /** Larger payloads are not recorded. */
 const PAYLOAD_BYTES_MAX = 1_024;
@@ -107,7 +107,10 @@ export class EventRing implements Recorder {
   #lostCount = 0;
   #lastAt: Micros = 0;
   #slot = -1;
-  /** The events seen in this slot. `#left` is how many more frequent events it can keep. */
+  /**
+   * The number of events seen in this time slot. `#left` is the number of frequent events that can
+   * still be kept in it.
+   */
   #seen = 0;
   #left = 0;
 
@@ -243,7 +246,10 @@ export class EventRing implements Recorder {
     rows[row + 9] = message.elsewhere ? this.#word(message.elsewhere) : NONE;
   }
 
-  /** Interns a word and returns its index. An unchanged state value keeps its identity. */
+  /**
+   * Interns a name or state value and returns its index. State values are compared by identity,
+   * which works because an unchanged state value is the same object.
+   */
   #word(word: StateValue): number {
     let place = this.#words.get(word);
     if (place === undefined) {
@@ -291,7 +297,10 @@ export function batchOf(others: readonly UnplacedEvent[]): EventBatch {
   return { rows, words: [], others, payloads: new Uint8Array(0) };
 }
 
-/** Returns the message number offset for one of several systems shown together. Below 2^53. */
+/**
+ * Returns the offset for the message numbers of one system, when several systems are shown
+ * together. The offset is below 2^53.
+ */
 export function firstMessageOf(system: number): number {
   return (system % 31) * 2 ** 48;
 }

@@ -56,7 +56,10 @@ function step(state: Versioned, operation: Operation): readonly [boolean, Versio
   return [(result.value ?? null) === state.value && isRightVersion, state];
 }
 
-/** Versions never decrease, so an operation that saw a version ran while it was current. */
+/**
+ * Versions never decrease, so an operation that saw a version must have run while the key had that
+ * version.
+ */
 function pinnedTo(operation: Operation): number | undefined {
   const { op, version, result } = operation;
   if (op === 'get') return result?.version ?? undefined;

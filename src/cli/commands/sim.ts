@@ -11,7 +11,10 @@ import {
   type ValuesOf,
 } from '../options.js';
 
-/** The library accepts 64-bit seeds. The CLI limits them so that they are exact in JSON. */
+/**
+ * The library accepts 64-bit seeds. The CLI has a lower limit, so that a JSON number can represent
+ * every seed exactly.
+ */
 const SEED_MAX = Number.MAX_SAFE_INTEGER;
 
 /** An inclusive range of seeds. */

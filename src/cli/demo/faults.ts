@@ -75,7 +75,7 @@ export class Faults {
       const took = row.durationMs === undefined ? '' : ` (${formatDuration(row.durationMs)})`;
       this.#context.narrate(`${row.what}: ${row.outcome}${took}`);
     } catch (error) {
-      // The fault has no row, so the demo's final check will fail.
+      // A fault that failed adds no row to the results table, so the demo's final check will fail.
       this.#context.output.detail(`could not inject the ${name} fault: ${messageOf(error)}`);
     }
   }

@@ -18,7 +18,7 @@ import type { StageContext, StageReport, StageRow } from './stage.js';
 
 const WORKERS = 3;
 const REDUCES = 4;
-/** Short, so that a stalled task does not hold up the demo. */
+/** A short timeout, so that a stalled task does not hold up the demo. */
 const TASK_TIMEOUT_MS = 2000;
 /** The demo shows the first of these words that occurs in the index. */
 const SAMPLES = ['worker', 'license', 'the'];

@@ -48,7 +48,9 @@ export interface Survivor {
 }
 
 export interface Mutants extends Draw {
-  /** Further samples of mutants, selected with higher seeds. */
+  /**
+   * The results for additional random samples of mutants, which were selected with higher seeds.
+   */
   readonly others: readonly Draw[];
 }
 

@@ -20,7 +20,10 @@ export function originOf(): Origin {
   };
 }
 
-/** Returns null for an installed package, even if it is inside another project's repository. */
+/**
+ * Returns the Git commit of Conclave's own clone. Returns null for an installed package, even if
+ * the package is inside another project's repository.
+ */
 function commitOf(folder: string): string | null {
   const git = (...words: readonly string[]): string => {
     const stdio = ['ignore', 'pipe', 'ignore'] as const;

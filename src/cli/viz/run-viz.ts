@@ -62,7 +62,10 @@ function exportPage(file: string, { values, output }: Asked): ExitCode {
   return 0;
 }
 
-/** Opens a running server's visualizer. That server serves it, so we only start a browser. */
+/**
+ * Opens the visualizer of a running server. The server already serves the page, so this function
+ * only starts a browser.
+ */
 async function openLive(address: string, { values, output }: Asked): Promise<ExitCode> {
   const { scenario, seed, replay, open = hasDisplay() } = values;
   if ([scenario, seed, replay].some((it) => it !== undefined)) {

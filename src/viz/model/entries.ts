@@ -34,7 +34,8 @@ export class Entries {
   }
 
   /**
-   * Records a proposal. An isolated leader may never send the entry, so this is a second source.
+   * Records the text of a proposal. This is needed in addition to `learn`, because an isolated
+   * leader may never send the entry in an AppendEntries message.
    */
   arrived({ kind, to, payload }: Pick<Envelope, 'kind' | 'to' | 'payload'>): void {
     if (kind !== 'raftPropose') return;

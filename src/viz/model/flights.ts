@@ -34,7 +34,10 @@ type MessageEvent = Extract<TraceEvent, { type: 'send' | 'deliver' | 'drop' }>;
 /** How long a message that is dropped at its sender stays visible. */
 export const LOSS_SHOWN_MICROS = 15_000;
 
-/** On threads, a message's deliver or drop event follows within this time, unless it was lost. */
+/**
+ * On threads, a message's deliver or drop event follows its send within this time, unless that
+ * event is missing from the trace.
+ */
 const SEEN_WITHIN_MICROS = 200_000;
 
 /** Maximum number of messages that one search examines. */
@@ -239,7 +242,10 @@ export function isLost({ end }: Flight): boolean {
   return end !== undefined && end !== 'delivered' && end !== 'not seen';
 }
 
-/** On threads, the send and drop events read the clock separately, so they may differ this much. */
+/**
+ * On threads, the send and drop events read the clock separately, so their timestamps may differ by
+ * this much.
+ */
 const AT_ONCE_MICROS = 20;
 
 /** True if the message was dropped at the sender, by a cut link or by packet loss. */

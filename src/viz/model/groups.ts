@@ -36,7 +36,8 @@ export function groupTitle(prefix: string): string {
 }
 
 const SHORT: readonly (readonly [RegExp, string])[] = [
-  // Replica names are unique, so the server suffix can go. Redis servers need theirs.
+  // Remove the server suffix from replica names, which are unique without it. The names of Redis
+  // servers keep the suffix.
   [/(?<=\d)@.*/, ''],
   // Keep the end of a host name's first label, or the end of an IP address.
   [/(?<=^redis-port@[a-z][^.]*)\..*/i, ''],

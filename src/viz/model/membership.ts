@@ -24,7 +24,10 @@ export function groupLeader(
   return latest;
 }
 
-/** Returns the leader's configuration, or else the actor's own. Undefined if neither is known. */
+/**
+ * Returns the leader's configuration, or the actor's own if there is no leader. Returns undefined
+ * if neither is known.
+ */
 export function configurationAround(
   recording: Recording,
   position: number,

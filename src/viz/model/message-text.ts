@@ -191,8 +191,9 @@ export function entryText(entry: Uint8Array, node = ''): string {
 const ID_BYTES = 8;
 
 /**
- * Describes a command: printable text, a replicated state machine's batch, or the number in which a
- * scenario's client encodes its id and sequence number.
+ * Describes a command. Printable text is shown as it is. A batch for a replicated state machine is
+ * decoded. A command from a scenario's client starts with a number that encodes the client's id and
+ * a sequence number, and is shown as `client-1 #2`. Anything else is shown as its size.
  */
 export function commandText(command: Uint8Array, node: string): string {
   const isText = command.length > 0 && command.every((byte) => byte >= 0x20 && byte < 0x7f);

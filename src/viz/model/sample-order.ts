@@ -41,7 +41,10 @@ export class SampleOrder {
     this.#waiting.delete(actor);
   }
 
-  /** True if a follower's commit index is ahead of its leader's. False if role or term changed. */
+  /**
+   * True if a follower's commit index is ahead of its leader's. Returns false if the node's role or
+   * term has changed since its last shown sample.
+   */
   #isAhead(actor: Address, node: RaftNode | undefined): boolean {
     const before = this.#shown.get(actor);
     if (node === undefined || before?.role !== 'follower' || before.term !== node.term)

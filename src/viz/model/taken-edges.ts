@@ -35,7 +35,10 @@ export function takenOf(edges: readonly DrawnEdge[], step: TakenStep): readonly 
   return [...best.values()];
 }
 
-/** Ranks edges: one that names the event, then an eventless one; ties go to the deepest source. */
+/**
+ * Scores how well an edge matches a step. An edge labelled with the step's event scores highest,
+ * followed by an eventless edge. Among equals, the edge with the most deeply nested source wins.
+ */
 function fitOf({ words, from }: DrawnEdge, { event }: TakenStep): number {
   const names = words.split(/[\s,]+/).includes(event);
   return (names ? 2000 : words.includes('[') ? 1000 : 0) + from.length;

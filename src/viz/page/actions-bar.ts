@@ -64,7 +64,10 @@ export class ActionsBar implements View {
     this.#element.querySelector<HTMLElement>(`[data-do="${label}"]`)?.focus();
   }
 
-  /** Makes all buttons fit by hiding the shortcut labels, tightening, and then hiding the hint. */
+  /**
+   * Makes all buttons fit. As far as necessary, it first hides the shortcut labels, then reduces
+   * the spacing, and then hides the hint.
+   */
   #fit(): void {
     const { classList } = this.#element;
     classList.remove(...TIGHTER);

@@ -30,7 +30,10 @@ export class ChartSheet {
   #drawn = '';
   /** The last scroll position set by code. Automatic scrolling stops if the user moves away. */
   #scrolledTo = 0;
-  /** The state last scrolled into view. Skipping repeats avoids a forced layout. */
+  /**
+   * The state that was last scrolled into view. It is not scrolled to again, because scrolling
+   * forces a browser layout.
+   */
   #revealed = '';
 
   /** The zoom factor. Undefined fits the chart to the width of the pane. */

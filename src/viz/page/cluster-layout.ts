@@ -58,7 +58,10 @@ export const STYLES: readonly Style[] = [
   { radius: 14, lines: 0 },
   { radius: 12, lines: 0 },
 ];
-/** The space around a node for its election timer and selection ring, by label lines. */
+/**
+ * The space around a node for its election timer and selection ring, indexed by the number of label
+ * lines.
+ */
 const RINGS = { 0: 6, 1: 11, 2: 11 } as const;
 const LABEL = {
   0: { width: 0, height: 0 },

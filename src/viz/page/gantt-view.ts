@@ -39,7 +39,8 @@ export class GanttView implements View {
   drawThrottled(app: App): void {
     const { recording, position, time } = app.player;
     const coordinator = recording.actors.find((name) => COORDINATOR.test(name));
-    // The pane is shared with the logs. The job takes it while it is running or selected.
+    // The Gantt chart shares its pane with the logs. It is shown while the job is running or
+    // selected.
     const isJob = coordinator !== undefined && isAboutJob(app, coordinator);
     this.#box.hidden = !isJob;
     this.#pane.classList.toggle('tasks', isJob);

@@ -10,7 +10,8 @@ export function shardsOf({ player }: App): ShardsOverview | undefined {
 
 /** Creates a join or leave button per group. A live store can also start a new group. */
 export function groupActions(app: App, { groups, newest }: ShardsOverview): HTMLElement[] {
-  // Wait until the initial groups have joined, or "joins" could become "leaves" during a click.
+  // Show no buttons until the initial groups have joined. Otherwise a "joins" button could turn
+  // into a "leaves" button just as the user clicks it.
   if (newest === 0) return [];
   const next = { gid: Math.max(0, ...groups.map(({ gid }) => gid)) + 1, isMember: false };
   const isFull = app.simulated === undefined && groups.every(({ isMember }) => isMember);

@@ -65,7 +65,7 @@ export class StoryView implements View {
   }
 
   open(app: App, story: Story): void {
-    // After a mouse click, leave the focus free for the playback shortcuts.
+    // After a mouse click, do not focus the button, so that the playback shortcuts keep working.
     this.#takesFocus = document.activeElement?.matches('.story-choice:focus-visible') === true;
     this.#list.close();
     app.attempt(() => {

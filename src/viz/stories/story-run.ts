@@ -1,5 +1,6 @@
 /**
- * Plays a story part by part. Going forward runs the simulation; going back seeks in the recording.
+ * Plays a story part by part. Going forward runs the simulation. Going back moves to an earlier
+ * position in the recording.
  */
 import type { Micros } from '../../../actors/ports.js';
 import type { SimAction } from '../../sim/index.js';
