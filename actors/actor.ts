@@ -107,7 +107,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   #state!: SnapshotFrom<M>;
   #now: Micros = 0;
   #alarm: Micros | undefined;
-  /** The highest token written. `#durable` is the highest token known to be on disk. */
+  /** The token of the latest write. `#durable` is the highest token known to be on disk. */
   #written = 0;
   #durable = 0;
   /** A record has been written since the last commit. */
@@ -192,7 +192,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     handler(effect, this.#ports);
   }
 
-  /** Commits, and repeats for as long as the machine writes more in response to `persisted`. */
+  /** Commits the turn's writes. Repeats if the machine writes more in response to `persisted`. */
   #finish(): void {
     for (;;) {
       const wrote = this.#dirty;
@@ -229,7 +229,8 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     }
     if (released > 0) {
       this.#held = this.#held.slice(released);
-      // Send them now, so that they do not also wait for the machine to handle `persisted`.
+      // Send the released messages now, so that they do not wait for the machine to handle
+      // `persisted`.
       this.#host.commit(this.#written);
     }
     const syncMicros = this.#host.syncMicros?.();

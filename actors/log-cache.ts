@@ -64,7 +64,10 @@ interface Chunk {
   ends: Uint32Array;
   count: number;
   usedBytes: number;
-  /** The chunk was truncated and takes no more entries, because views of the old ones may exist. */
+  /**
+   * True after a truncation. The chunk then accepts no more entries, because callers may still hold
+   * views of the removed entries.
+   */
   isSealed: boolean;
 }
 

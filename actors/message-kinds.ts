@@ -70,8 +70,8 @@ export type MessageKind = (typeof MESSAGE_KINDS)[number];
 const CODES: ReadonlyMap<string, number> = new Map(MESSAGE_KINDS.map((kind, code) => [kind, code]));
 
 /**
- * Whether a kind is the answer to another kind. Some protocols send both as one-way messages and
- * pair them themselves, but the labs' network still has to distinguish calls from answers.
+ * Whether messages of this kind are replies. Some protocols send requests and replies as one-way
+ * messages and pair them without the router. The labs' network still has to distinguish the two.
  */
 export function isAnswer(kind: MessageKind): boolean {
   return kind.endsWith('Result');

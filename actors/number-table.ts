@@ -80,7 +80,8 @@ export class NumberTable<V> {
   }
 
   /**
-   * The hash. It scatters consecutive keys, because a deletion scans the whole run of full slots.
+   * The hash function. It scatters consecutive keys, because they would otherwise form a long run
+   * of full slots, which every deletion would scan.
    */
   #homeSlot(number: number): number {
     return Math.imul(number, 0x9e3779b1) >>> (32 - this.#bits);

@@ -78,7 +78,10 @@ export interface Envelope {
 export interface Outgoing {
   readonly to: Address;
   readonly kind: MessageKind;
-  /** Parts are concatenated, so the sender need not copy a header and a body together. */
+  /**
+   * The router concatenates a list of parts, so the sender does not have to join a header and a
+   * body first.
+   */
   readonly payload: Uint8Array | readonly Uint8Array[];
   /** Default `none`. */
   readonly rpc?: Rpc;
@@ -228,7 +231,10 @@ export interface ActorPorts {
 export type Input =
   | { readonly type: 'message'; readonly envelope: Envelope }
   | { readonly type: 'timer'; readonly timer: string }
-  /** Writes up to the token `upTo` are on disk. `syncMicros` is the recent duration of a sync. */
+  /**
+   * All of the actor's writes with a token up to `upTo` are on disk. `syncMicros` is the recent
+   * duration of a sync.
+   */
   | { readonly type: 'persisted'; readonly upTo: number; readonly syncMicros?: Micros }
   /** A request timed out, or the network reported that the request or its reply was lost. */
   | {

@@ -73,8 +73,9 @@ function checkAction(state: AnyStateNode, action: unknown): void {
   } else if (type?.startsWith('xstate.')) refuse(state, type.slice('xstate.'.length));
 }
 
-// What a function does shows only in its source. These patterns find the usual ways to write it.
-// The stepper throws when a use that they miss is executed.
+// The actions of a function can be detected only from its source text. These patterns match the
+// usual ways to write them. If the patterns miss a use, the stepper throws when that use is
+// executed.
 const ENQUEUED = /\benqueue\.(raise|cancel|sendTo|sendParent|spawnChild|stopChild)\(/;
 const TAKES_SPAWN = /^[\w\s]*\(\s*\{[^{}]*\bspawn\s*[,}][\s\S]*(?<![.\w$])spawn\(/;
 const CALLS_SPAWN_OF_ARGUMENT =

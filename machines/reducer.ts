@@ -119,5 +119,8 @@ export function unchanged<C, F>(context: C): Reduced<C, F> {
   return [context, []];
 }
 
-/** Chart `options` that make an endless loop of `always` transitions throw, not exhaust memory. */
+/**
+ * Chart `options` that make an endless loop of `always` transitions throw an error instead of
+ * exhausting memory.
+ */
 export const BOUNDED = { maxIterations: 1000 } as const;

@@ -36,7 +36,7 @@ interface Candidate {
   readonly reducers: readonly AnyReducer[] | undefined;
 }
 
-/** A state's transitions for one event type. Those of its active children have priority. */
+/** A state's transitions for one event type. Transitions of its active children have priority. */
 interface Choice {
   readonly inner: readonly Choice[];
   readonly own: readonly Candidate[];
@@ -157,7 +157,10 @@ export class SteadySteps {
     return only === undefined ? { inner, own } : { inner: only.inner, own: [...only.own, ...own] };
   }
 
-  /** Resolves a guard to a plain function. Undefined for no guard or a built-in such as `and()`. */
+  /**
+   * Resolves a guard to a plain function. Returns undefined if there is no guard, or if the guard
+   * is a built-in such as `and()`.
+   */
   #guard(guard: unknown): Guard | undefined {
     const found = typeof guard === 'string' ? this.#machine.implementations.guards[guard] : guard;
     return typeof found === 'function' && !('check' in found) ? (found as Guard) : undefined;

@@ -20,9 +20,9 @@ const BRIEF_BYTES_MAX = 4096;
 const SLAB = { buffer: new ArrayBuffer(0), used: 0 };
 
 /**
- * Allocates short-lived memory, such as for a request in flight, from a shared slab. That costs a
- * fifth of allocating a separate buffer. Do not keep the result for long, because it keeps the
- * whole slab alive.
+ * Allocates short-lived memory, such as for a request in flight, from a shared slab. This is five
+ * times as fast as allocating a separate buffer. Do not keep the result for long, because it keeps
+ * the whole slab alive.
  */
 export function briefBytes(sizeBytes: number): Uint8Array {
   if (sizeBytes > BRIEF_BYTES_MAX) return new Uint8Array(sizeBytes);
@@ -95,7 +95,10 @@ export class ByteWriter {
     return this;
   }
 
-  /** Writes an ASCII string after the space for its length. Returns false if it is not ASCII. */
+  /**
+   * Writes an ASCII string, leaving space before it for the length prefix. Returns false if the
+   * string is not ASCII.
+   */
   #ascii(value: string): boolean {
     this.#reserve(4 + value.length);
     const bytes = this.#bytes;

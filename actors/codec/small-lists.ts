@@ -15,7 +15,8 @@ export class SmallLists {
   #at = 0;
 
   /**
-   * Encodes into a new buffer after `free` bytes. Returns undefined if `value` is not a small list.
+   * Encodes into a new buffer, leaving the first `free` bytes for the caller. Returns undefined if
+   * `value` is not a small list.
    */
   encode(value: unknown, free: number): Uint8Array | undefined {
     this.#at = 0;
@@ -74,8 +75,8 @@ export class SmallLists {
   }
 
   /**
-   * Needs no bounds check: after a read past the end, `decode` finds that the position is not
-   * `end`.
+   * This method needs no bounds check. After a read past the end, the position differs from `end`,
+   * so `decode` discards the result.
    */
   #readItem(bytes: Uint8Array, depth: number): unknown {
     const kind = bytes[this.#at++] as number;

@@ -2,12 +2,18 @@
 import { ByteReader } from './bytes.js';
 import { FieldCutOff } from './fields.js';
 
-/** How much of a new chunk is copied at first to complete a unit from the previous chunk. */
+/**
+ * The number of bytes first copied from a new chunk to complete a unit that began in the previous
+ * chunk.
+ */
 const SEAM_BYTES = 1024;
 
 export class UnitReader {
   #begun: Uint8Array = new Uint8Array(0);
-  /** Chunks after `#begun` that do not yet complete the unit. A long unit is joined only once. */
+  /**
+   * The chunks that follow `#begun` but do not yet complete the unit. They are kept separately, so
+   * that a long unit is concatenated only once.
+   */
   #pieces: Uint8Array[] = [];
   /** The minimum number of bytes needed to complete the unit. */
   #missingBytes = 0;
@@ -20,8 +26,8 @@ export class UnitReader {
   }
 
   /**
-   * Calls `read` for each unit until it returns false. On an incomplete unit, `read` is interrupted
-   * by an exception and is called again from that unit's start when more data has arrived.
+   * Calls `read` for each unit until `read` returns false. If a unit is incomplete, an exception
+   * interrupts `read`. When more data arrives, `read` is called again from the start of that unit.
    */
   take(piece: Uint8Array, read: (reader: ByteReader) => boolean): void {
     if (piece.length < this.#missingBytes) {

@@ -75,9 +75,9 @@ export function encodeAcquire(name: string, owner: string, ttlMicros: number): B
 export interface WaitRequest {
   /** Identifies the waiter in all its commands. */
   readonly ticket: string;
-  /** The endpoint that receives its notifications. */
+  /** The endpoint that receives the waiter's notifications. */
   readonly address: string;
-  /** The time to live of its place in the queue. */
+  /** The time to live of the waiter's place in the queue. */
   readonly placeMicros: number;
   readonly owner: string;
   /** The time to live of the lock, if this command is granted. */
@@ -166,7 +166,10 @@ export interface Holder {
   readonly owner: string;
 }
 
-/** Decodes the result of ACQUIRE. `holder` is the caller if `isHeld`, or else the other holder. */
+/**
+ * Decodes the result of ACQUIRE. If `isHeld` is true, the caller got the lock and `holder`
+ * describes the caller. Otherwise `holder` describes the client that holds the lock.
+ */
 export function decodeAcquired(result: Bytes): { isHeld: boolean; holder: Holder } {
   const reader = new ByteReader(result);
   const status = reader.u8();

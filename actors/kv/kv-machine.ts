@@ -48,7 +48,7 @@ export interface KvMachineOptions {
   readonly wholeBytesMax?: number;
   /** The approximate size of a snapshot chunk; default 64 KiB. */
   readonly chunkBytes?: number;
-  /** Called when the waiter of a lock should ask again. It must not change the state. */
+  /** Called when a lock's waiter should retry. The callback must not change the state. */
   readonly notify?: (waiter: Waiter) => void;
 }
 
@@ -64,7 +64,10 @@ const UNKNOWN = Uint8Array.of(NOT_A_COMMAND);
 const EMPTY = new Uint8Array();
 
 const SNAPSHOT_VERSION = 1;
-/** Version 1 followed by the queues of locks. It is written only while a lock has waiters. */
+/**
+ * This snapshot version is version 1 followed by the locks' queues. It is written only while a lock
+ * has waiters.
+ */
 const SNAPSHOT_VERSION_WAITERS = 2;
 
 export class KvMachine implements StateMachine {
@@ -239,7 +242,10 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** A session may retain a command's result. A query's result can use a short-lived buffer. */
+  /**
+   * Reads a key. A query's result uses a short-lived buffer. A command's result gets its own
+   * buffer, because a session may retain it.
+   */
   #get(key: string, isQuery = false): Uint8Array {
     const item = this.#items.get(key);
     if (item === undefined) return MISSING;

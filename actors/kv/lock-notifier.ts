@@ -1,7 +1,7 @@
 /**
  * Notifies the first waiter of a lock that it should send its next `wait` command now. Only the
- * leader sends notifications. They are hints and no part of the replicated state: if one is lost,
- * the waiter's next heartbeat claims the lock.
+ * leader sends notifications. They are hints and are not part of the replicated state. If a
+ * notification is lost, the waiter claims the lock with its next heartbeat.
  */
 import { bytesOf } from '../codec/byte-strings.js';
 import type { RouterPort } from '../ports.js';
@@ -22,18 +22,21 @@ export class LockNotifier {
     this.#router = router;
   }
 
-  /** The replica has become leader and has applied the entries of earlier terms. */
+  /** Enables notifications. Called once a new leader has applied the entries of earlier terms. */
   speak(): void {
     this.#isEnabled = true;
   }
 
-  /** The replica has stepped down. */
+  /** Disables notifications. Called when the replica steps down. */
   fallSilent(): void {
     this.#isEnabled = false;
     this.#pending.clear();
   }
 
-  /** Runs commands that another group has applied already. A repeated hint does no harm. */
+  /**
+   * Runs commands that another group has already applied. Notifications stay enabled, because a
+   * duplicate notification is harmless.
+   */
   quietly(run: () => void): void {
     run();
   }

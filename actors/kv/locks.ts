@@ -24,7 +24,7 @@ export interface Waiter {
   readonly untilMicros: number;
 }
 
-/** What a caller wants to hold, and the log time of its command. */
+/** The parameters of a request for a lock, and the log time of its command. */
 export interface Claim {
   readonly owner: string;
   readonly untilMicros: number;
@@ -37,10 +37,13 @@ export class Locks {
   readonly #queues = new Map<string, Map<string, Waiter>>();
   readonly #notify: (waiter: Waiter) => void;
   #tokens = 0;
-  /** The earliest expiry of a holder or a first waiter. Null: it must be computed again. */
+  /** The earliest expiry of a holder or a first waiter, or null if it must be recomputed. */
   #due: number | undefined | null;
 
-  /** `notify` is called when a waiter becomes first, and when the lock becomes free for it. */
+  /**
+   * `notify` is called when a waiter reaches the front of a queue, and when the lock becomes free
+   * for that waiter.
+   */
   constructor(notify: (waiter: Waiter) => void = () => {}) {
     this.#notify = notify;
   }
@@ -49,7 +52,7 @@ export class Locks {
     return this.#queues.size > 0;
   }
 
-  /** The holder at that time. */
+  /** Returns the lock's holder at `timeMicros`, if any. */
   holder(name: string, timeMicros: number): Holder | undefined {
     const holder = this.#held.get(name);
     return holder !== undefined && holder.untilMicros > timeMicros ? holder : undefined;
@@ -66,7 +69,10 @@ export class Locks {
     return { isHeld: false, holder: { token: 0, untilMicros: 0, owner: '' } };
   }
 
-  /** Grants the lock if it is the waiter's turn. Otherwise enqueues it, or renews its place. */
+  /**
+   * Grants the lock if it is the waiter's turn. Otherwise adds the waiter to the queue, or renews
+   * the waiter's place.
+   */
   wait(name: string, waiter: Waiter, claim: Claim): WaitOutcome {
     const { timeMicros } = claim;
     const holder = this.holder(name, timeMicros);
@@ -117,7 +123,7 @@ export class Locks {
     return this.#due;
   }
 
-  /** Drops the holders and first waiters that have expired. It must precede every command. */
+  /** Drops the holders and first waiters that have expired. Call this before every command. */
   sweep(timeMicros: number): void {
     const due = this.due();
     if (due === undefined || due > timeMicros) return;

@@ -156,7 +156,10 @@ export class JsonDecoder {
     return false;
   }
 
-  /** A method, because TypeScript would keep an inline comparison's narrowing across `#next`. */
+  /**
+   * Compares the current token. This is a method because TypeScript would narrow the type after an
+   * inline comparison, and would keep that narrowing even after `#next` changes the token.
+   */
   #is(token: Token): boolean {
     return this.#token === token;
   }

@@ -6,7 +6,8 @@ export interface JsonSettings {
   /** Encode an excessively sparse array as an object instead of raising an error. */
   isSparseConverted: boolean;
   /**
-   * An array is too sparse if its length exceeds its item count times this. 0 disables the check.
+   * An array is too sparse if its length exceeds `sparseRatio` times its number of items. 0
+   * disables the check.
    */
   sparseRatio: number;
   /** Arrays up to this length are never too sparse. */

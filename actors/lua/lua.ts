@@ -131,7 +131,8 @@ export class Lua {
   }
 
   /**
-   * Finds the allocator's end-of-heap pointer: it starts at the heap base and moves on `malloc`.
+   * Finds the memory word in which the allocator stores the end of the heap. That word initially
+   * holds the heap's base address, and its value increases after a call of `malloc`.
    */
   #findHeapEnd(): number {
     const words = this.#words;
@@ -241,9 +242,9 @@ export class Lua {
   }
 
   /**
-   * Interns the last names before scripts run. The addresses of later names depend on which scripts
-   * a replica has run, so they are aligned: `strlen` and `memcpy` must take the same number of
-   * steps on every replica.
+   * Interns the remaining fixed names before any script runs, and aligns all names interned later.
+   * The address of a later name depends on which scripts the replica has run. Alignment makes
+   * `strlen` and `memcpy` take the same number of steps on every replica despite that.
    */
   settleNames(texts: readonly string[]): void {
     for (const text of texts) this.name(text);
@@ -251,7 +252,8 @@ export class Lua {
   }
 
   /**
-   * Returns a view of a stack string, valid until the next Lua call. Converts a number in place.
+   * Returns a view of a string on the Lua stack. The view is valid until the next Lua call. A
+   * number at that position is converted to a string in place.
    */
   bytes(at: number): Uint8Array {
     const address = this.api.lua_tolstring(this.state, at, this.#stackEnd);

@@ -131,8 +131,8 @@ function packAll(lua: Lua): number {
 }
 
 /**
- * Decodes up to `limit` values from `offset`, preceded by the next offset (-1 at the end). If both
- * arguments are 0, decodes all values and omits the offset.
+ * Decodes up to `limit` values starting at `offset`. Pushes the next offset (-1 at the end of the
+ * input), followed by the values. If both arguments are 0, pushes all values and no offset.
  */
 function unpack(lua: Lua, limit: number, offset: number): number {
   lua.api.luaL_checklstring(lua.state, 1, 0);

@@ -29,7 +29,10 @@ export class ReadOnlyTables {
   readonly #lua: Lua;
   /** Maps the address of a proxy to the registry reference of its real table. */
   readonly #real = new Map<number, number>();
-  /** The same for proxies made by `seal`. In other images their addresses hold other tables. */
+  /**
+   * Like `#real`, but for the proxies made by `seal`. It is separate because other memory images
+   * hold unrelated tables at those addresses.
+   */
   readonly #sealed = new Map<number, number>();
   /** True if the current memory image contains the proxies made by `seal`. */
   hasSealed = false;

@@ -42,7 +42,10 @@ export type TaskEvent =
   | {
       readonly type: 'attemptFinished';
       readonly attempt: AttemptId;
-      /** A map has one per partition, including empty partitions. A reduce has one. */
+      /**
+       * A map attempt has one file per partition, including empty partitions. A reduce attempt has
+       * one file.
+       */
       readonly files: readonly ResultFile[];
       readonly counters: Counters;
     }

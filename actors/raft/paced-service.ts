@@ -91,7 +91,10 @@ export class PacedService implements RaftService {
   #last = 0;
   #behind: { readonly term: number; readonly first: number }[] = [];
   #isScheduled = false;
-  /** Set by `beginTurn`: entries applied during a turn also count against a slice. */
+  /**
+   * Set by `beginTurn`. While it is true, entries applied during a turn also count toward the slice
+   * limit.
+   */
   #isTurnLimited = false;
 
   constructor(service: NodeService, parts: PacedServiceParts) {

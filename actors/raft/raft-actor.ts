@@ -127,7 +127,7 @@ const persistSnapshot: Row<'persistSnapshot'> = (effect, { snapshots, log, stora
   snapshots.put(metadata, bytes);
   if (isReset) log.reset(metadata.index);
   else log.compactTo(effect.log.firstIndex - 1);
-  // The records of these entries may be deleted soon, so the cache must not rely on them.
+  // The records of these entries may be deleted soon, so keep the entries in memory.
   log.hold(effect.writesTail ? effect.log.lastIndex : metadata.index);
   writeSnapshot(effect, bytes, log, storage);
 };

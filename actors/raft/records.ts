@@ -30,7 +30,10 @@ const HARD_STATE = 0;
 const ENTRIES = 1;
 const PIECE = 2;
 const MARKER = 3;
-/** A marker whose following entries were not rewritten: they are in earlier records. */
+/**
+ * A snapshot marker for which the entries after the snapshot were not rewritten. Those entries
+ * remain in earlier records.
+ */
 const LATE_MARKER = 4;
 
 /** The approximate size limit of a record of rewritten entries or snapshot bytes. */
@@ -164,11 +167,14 @@ class Recovery {
   #votedFor: string | null = null;
   #log: LogMetadata;
   /**
-   * The records start in the middle of the log because earlier ones were deleted. A marker that
-   * covers the gap must follow. Markers of older snapshots do not clear this flag.
+   * True if the records start in the middle of the log because earlier records were deleted. A
+   * marker that covers the gap must follow. Markers of older snapshots do not clear this flag.
    */
   #lacksStart = false;
-  /** The latest snapshot seen. It is opened only at the end: older files may have been deleted. */
+  /**
+   * The latest snapshot found so far. Recovery opens only the final one, because the files of older
+   * snapshots may have been deleted.
+   */
   #snapshot: { readonly metadata: SnapshotMetadata; readonly bytes: SnapshotBytes } | undefined;
   #pieces: Uint8Array[] = [];
 

@@ -21,7 +21,8 @@ export interface SnapshotWriter {
   append(bytes: Uint8Array): void;
   /**
    * Returns true if appended bytes are still being written in the background, and calls `then` when
-   * they are done. Wait for this, or the bytes accumulate in memory. Throws `STORAGE`.
+   * the write has finished. The caller should wait before it appends more, or the bytes accumulate
+   * in memory. Throws `STORAGE`.
    */
   whenWritten(then: () => void): boolean;
   /** Marks the end of the data. Throws `STORAGE`. */
@@ -54,7 +55,10 @@ export interface StoredSnapshot {
   readonly file: string | null;
 }
 
-/** A snapshot up to this size is stored in the log, so that both share one write and sync. */
+/**
+ * A snapshot up to this size is stored in the log, so that it shares one write and one sync with
+ * the other records.
+ */
 export const RECORD_SNAPSHOT_BYTES_MAX = 1024 * 1024;
 
 /** The snapshot bytes in one message. */
@@ -79,8 +83,8 @@ export class SnapshotStore {
   #piecesBytes = 0;
   #writer: SnapshotWriter | undefined;
   /**
-   * The file of the last durable snapshot and of all later ones. After a crash, the log may refer
-   * to any of them, so none can be deleted yet.
+   * The files of the last durable snapshot and of all later snapshots. After a crash, the log may
+   * refer to any of them, so none can be deleted yet.
    */
   #named: { readonly index: number; readonly file: string }[] = [];
   /** Finished files that the machine has not processed yet. They must not be deleted. */

@@ -50,7 +50,10 @@ export class Call {
   readonly nowMs: number;
   /** Add this to `nowMs` or to a stored expiry time to get Unix time. */
   readonly offsetMs: number;
-  /** An unsigned 32-bit random number. It comes with the request, so all replicas use the same. */
+  /**
+   * An unsigned 32-bit random number. It is part of the request, so all replicas use the same
+   * value.
+   */
   readonly random: number;
   readonly limits: SizeLimits;
   readonly #logMs: number;

@@ -151,8 +151,9 @@ export function commandOf(argv: readonly Uint8Array[]): CommandSpec | undefined 
 }
 
 /**
- * Server commands that were added after the first release with scripts. They stay unknown to
- * scripts and sessions: an old log entry may have stored the error, and must replay the same way.
+ * Server commands that were added after the first release that supported scripts. Scripts and
+ * sessions still treat them as unknown commands. An old log entry may have stored the "unknown
+ * command" error, and must replay with the same result.
  */
 const UNKNOWN_TO_REPLICAS = new Set([
   'bgsave',

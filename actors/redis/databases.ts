@@ -61,7 +61,10 @@ export interface Databases {
   split(argv: Argv): SessionSplit | undefined;
 }
 
-/** The snapshot record that selects a database. Records before the first belong to database 0. */
+/**
+ * The kind of snapshot record that selects a database. Records before the first such record belong
+ * to database 0.
+ */
 const DATABASE = PARTS;
 
 export class ShardDatabases implements Databases {
@@ -177,7 +180,7 @@ export class ShardDatabases implements Databases {
     this.load(bytes);
   }
 
-  /** Loads more chunks of a snapshot. None of their keys may exist yet. */
+  /** Loads more chunks of a snapshot. The keys in these chunks must not exist yet. */
   load(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
     while (!reader.isAtEnd) this.#loadPart(reader);

@@ -19,7 +19,10 @@ export interface SizeLimits {
 export const LIMITS: SizeLimits = { valueBytes: MIB, commandBytes: 4 * MIB };
 /** The limits for requests marked as wide. Values above `LIMITS` are uploaded in chunks. */
 export const WIDE_LIMITS: SizeLimits = { valueBytes: 32 * MIB, commandBytes: 12 * MIB };
-/** The maximum size of a transaction, and of the values in a reply. It fits the largest value. */
+/**
+ * The maximum size of a transaction, and of the values in a reply. It is large enough for a value
+ * of the maximum size.
+ */
 export const BATCH_BYTES_MAX = 40 * MIB;
 /** The maximum size of a script's reply, and of the messages that it publishes. */
 export const REPLY_BYTES_MAX = 16 * MIB;

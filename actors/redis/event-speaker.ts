@@ -1,9 +1,11 @@
 /**
  * Sends key events to the Redis servers while this replica is the leader. Each server registers
- * with all replicas once a second, so the next leader already knows it and nothing is stored.
+ * with all replicas once a second, so the next leader already knows the servers and nothing is
+ * stored.
+ *
  * Delivery is at most once. Batches are numbered, so that a server can detect a lost batch and
- * flush its clients' caches. An empty batch answers each registration, which reveals the loss of
- * the last batch too.
+ * flush its clients' caches. The leader answers each registration with an empty batch, so a server
+ * also detects the loss of the most recent batch.
  */
 import { ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -106,7 +108,10 @@ export class EventSpeaker implements KeyEvents {
     for (const [to, listener] of this.#listeners) this.#send(to, listener, events);
   }
 
-  /** Sends a heartbeat to a server that tracks keys. `hasMissed` makes its clients flush. */
+  /**
+   * Sends a heartbeat to a server that tracks keys. If `hasMissed` is true, the server's clients
+   * flush their caches.
+   */
   #sendStatus(to: Address, listener: Listener, hasMissed: boolean): void {
     if ((listener.wanted & EVENT.missed) === 0) return;
     this.#send(to, listener, encodeEvents(hasMissed ? [MISSED] : []));

@@ -24,7 +24,10 @@ export const EVENT = {
   flushed: 1 << 20,
   /** Events may have been lost, for example because the leader changed. */
   missed: 1 << 21,
-  /** Not a change: carries the number of its batch (see `BatchNumber`). Older servers ignore it. */
+  /**
+   * Marks an event that carries the number of its batch (see `BatchNumber`) instead of a key
+   * change. Older servers ignore it.
+   */
   numbered: 1 << 22,
 } as const;
 
@@ -99,8 +102,8 @@ export function decodeEvents(bytes: Uint8Array): readonly KeyEvent[] {
 }
 
 /**
- * The position of a batch of events among those that one replica sends to one server. The network
- * may drop batches, and the receiver detects that by a gap.
+ * The position of a batch among the batches that one replica sends to one server. The network may
+ * drop batches, and the server detects a dropped batch as a gap in the sequence.
  */
 export interface BatchNumber {
   /** The replica's time when the server registered. It changes when the replica restarts. */
@@ -121,7 +124,10 @@ export function batchNumberOf({ key }: KeyEvent): BatchNumber {
   return { stream: reader.number(), sequence: reader.number() };
 }
 
-/** A server's registration for key events. `madeAt` is when its setting changed, in Unix ms. */
+/**
+ * A server's registration for key events. `madeAt` is the Unix time in milliseconds at which the
+ * server's setting last changed.
+ */
 export interface Wanted {
   /** The event classes to send. 0 cancels the registration. */
   readonly wanted: number;

@@ -27,8 +27,8 @@ const LENGTH_BYTES = 4;
 const REPLY_BYTES_MAX = 1024 * 1024;
 
 /**
- * A marker that allows a command to stop early at `REPLY_BYTES_MAX`. Without it all requests are
- * executed, which entries in older logs rely on.
+ * A marker that allows a command to stop early at `REPLY_BYTES_MAX`. Without the marker, all
+ * requests are executed. Entries in older logs rely on that behavior.
  */
 export const IN_PORTIONS = new Uint8Array(0);
 
@@ -166,7 +166,8 @@ export class PipelineMachine implements StateMachine {
       const answered = answeredBy(reply);
       replies.push(answered);
       sizeBytes += LENGTH_BYTES + answered.sizeBytes;
-      // Stop at a large value. It may be read again, and later replies must not be older than it.
+      // Stop at a large value. The server may have to read the value again, and the replies that
+      // follow it must not reflect an older state.
       if (!answered.isValue && isLongValue(answered.bytes)) break;
     }
     const writer = new ByteWriter(briefBytes(sizeBytes));

@@ -150,7 +150,8 @@ export class RedisMachine implements StateMachine {
       if (parted.length > 0) return this.#runParted(execution, argv, parted);
       return execution.withPublished(execution.run(argv));
     }
-    // These kinds are handled earlier. They get here only if sent on the wrong path.
+    // These request kinds are handled earlier. They reach this point only in an invalid request,
+    // such as an upload that was sent as a query.
     if ('part' in request || 'range' in request || 'uploaded' in request) return WRITES;
     if ('trial' in request) return execution.trial(request.trial, request.steps);
     if ('multi' in request) return execution.withPublished(execution.transact(request));

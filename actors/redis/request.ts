@@ -78,7 +78,10 @@ export type Request = (
   readonly database?: number;
   /** See `Command.isWide`. */
   readonly isWide?: boolean;
-  /** For scripts, the resource that the server found exhausted. Replicas must not decide this. */
+  /**
+   * For scripts, the resource that the server found to be exhausted. The request carries this value
+   * because all replicas must make the same decision.
+   */
   readonly shortage?: ScarceResource;
 };
 

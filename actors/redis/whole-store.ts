@@ -165,8 +165,8 @@ export class WholeStore implements Databases {
 
   /**
    * Splits a session command by shard, exactly as the Redis server does when there are several
-   * groups. Shards may move between a command and its retry, so both must deduplicate the same
-   * parts.
+   * groups. Shards may move between a command and its retry, so the command and the retry must be
+   * split into the same parts for deduplication.
    */
   split(argv: Argv): SessionSplit | undefined {
     const spec = commandOf(argv.slice(SESSION_WORDS));

@@ -42,7 +42,10 @@ import {
 } from './wire.js';
 
 export interface RsmClientSettings extends RsmClientOptions {
-  /** How long the replicas keep an idle session. The client replaces its own after half of that. */
+  /**
+   * How long the replicas keep an idle session. The client opens a new session once its current one
+   * has been idle for half this time.
+   */
   readonly sessionTtlMicros: number;
 }
 
@@ -97,7 +100,10 @@ export class RsmClient {
     return this.#state;
   }
 
-  /** Queues a request. `done` is called once; immediately if the request is refused. */
+  /**
+   * Queues a request. `done` is called exactly once. If the request is refused, `done` is called
+   * immediately.
+   */
   ask(kind: RequestKind, bytes: Uint8Array, done: Done): Request {
     const request = new Request(kind, bytes, done);
     const isTooLarge = bytes.length > COMMAND_BYTES_MAX;

@@ -2,7 +2,8 @@
 
 export interface ClosingIterator<T, Next = undefined> extends IterableIterator<T, unknown, Next> {
   /**
-   * Ends the iteration. Unlike a generator's `finally`, cleanup also runs before the first step.
+   * Ends the iteration and runs the cleanup. Unlike a generator's `finally` block, the cleanup runs
+   * even if the iteration has not started.
    */
   return(): IteratorResult<T, unknown>;
 }

@@ -13,7 +13,7 @@ interface Walk<V> {
   /** The iterator has yet to visit the slots from `next` up to, but excluding, `end`. */
   next: number;
   readonly end: number;
-  /** The original entries of those slots that have changed since the freeze. */
+  /** The original entries of the unvisited slots that have changed since the freeze. */
   readonly kept: Map<number, Entry<V>>;
 }
 

@@ -14,7 +14,7 @@ export interface LeaderWork {
   /** Called when the new leader has applied all entries from earlier terms. */
   arrived?(): void;
   resigned(): void;
-  /** Offers an input to the work. Returns true if the work consumed it. */
+  /** Passes an input to the background work. Returns true if the work consumed the input. */
   take(input: Input, now: Micros): boolean;
   /** Called in each turn of an up-to-date leader. Returns the entries to propose. */
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[];

@@ -1,15 +1,25 @@
 /**
- * Log time, in which TTLs count. It never goes back and never runs ahead of real time
- * (`time-keeper.ts`). An offset in the replicated state converts it to Unix time.
+ * Log time is the clock that TTLs are measured against. It never decreases and never advances
+ * faster than real time (`time-keeper.ts`). The replicated state holds an offset, and log time plus
+ * that offset is Unix time.
  */
 
-/** The offset follows the wall clock when they differ by this much. Less is slewed away. */
+/**
+ * If the log's Unix time differs from the wall clock by at least this much, the leader changes the
+ * offset. It corrects a smaller difference gradually (slewing).
+ */
 export const SET_MICROS = 1_000_000;
 
-/** A longer downtime is not counted: it more likely means that the clock's year is wrong. */
+/**
+ * The longest downtime that counts toward log time. A longer gap more likely means that the system
+ * clock has the wrong year.
+ */
 export const AWAY_MICROS_MAX = 300 * 86_400_000_000;
 
-/** The timestamp of entries before the log has a time. 0 would mean that they are unstamped. */
+/**
+ * The timestamp of entries that are written before the log has a time. It is not 0, because 0 marks
+ * an entry without a timestamp.
+ */
 export const NO_TIME_YET = 1;
 
 export interface LogTime {
@@ -24,8 +34,8 @@ export interface WallRelation {
   /** As in `LogTime`. */
   readonly offsetMicros: number;
   /**
-   * An upper bound on how far log time plus the offset was behind the wall clock when an entry was
-   * stamped. Infinity: the leader had no agreed wall clock.
+   * An upper bound on how far the log's Unix time (log time plus the offset) was behind the wall
+   * clock when an entry was stamped. Infinity means that no majority of the servers' clocks agreed.
    */
   readonly lagMicros: number;
 }

@@ -16,11 +16,15 @@ export interface Pace {
   readonly sliceBytes: number;
   /** A snapshot up to this size is restored at once. */
   readonly wholeBytesMax: number;
-  /** Set when all replicas start together: non-leaders then pause between slices of the replay. */
+  /**
+   * Set when all replicas start together. Replicas other than the leader then pause between slices
+   * of the replay.
+   */
   readonly isPatient?: boolean;
   /**
-   * A follower first writes and acknowledges new entries, and applies committed entries in a later
-   * turn. The leader waits for the acknowledgement, but no client waits for a follower's state.
+   * If true, a follower first writes and acknowledges new entries, and applies committed entries in
+   * a later turn. The leader waits for the acknowledgement, but no client waits for a follower's
+   * state.
    */
   readonly isAnswerFirst?: boolean;
 }

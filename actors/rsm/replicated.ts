@@ -72,9 +72,11 @@ export class Replicated implements LogTime {
   }
 
   /**
-   * Applies an entry. A null entry is internal to Raft. Returns the encoded reply to the batch, or
-   * undefined unless `isAsking`. A shard passes `timeMicros` to override the timestamp of an entry
-   * that is nested in its group's log. `whole` is passed on to the state machine.
+   * Applies an entry. A null entry is internal to Raft. If `isAsking` is true, returns the encoded
+   * reply to the batch; otherwise returns undefined.
+   *
+   * A shard passes `timeMicros` to override the timestamp of an entry that is nested in its group's
+   * log. `whole` is passed on to the state machine.
    */
   apply(
     index: number,

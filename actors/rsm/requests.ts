@@ -11,7 +11,10 @@ export type Outcome =
        * was closed. `tooLarge`: the request exceeds `COMMAND_BYTES_MAX`.
        */
       readonly error: 'timeout' | 'expired' | 'closed' | 'tooLarge';
-      /** True: the request may have been executed, or may still be. False: it never will be. */
+      /**
+       * True if the request may have been executed or may still be executed. False if it is certain
+       * never to be executed.
+       */
       readonly isUnknown: boolean;
     };
 
@@ -87,9 +90,12 @@ export function takeBatch<R extends Request>(
 export class ClientSession {
   readonly id: number;
   next = 1;
-  /** When the most recent answered command was sent. */
+  /** The send time of the most recent command that received a reply. */
   usedAt: Micros;
-  /** Requests by ascending sequence number. All before `#head` are complete; later ones may be. */
+  /**
+   * The requests in order of sequence number. All requests before `#head` are complete, and some
+   * later ones may be complete too.
+   */
   #requests: Request[] = [];
   #head = 0;
 

@@ -66,8 +66,9 @@ export function defineRsmActor(machine: typeof raftMachine): Definition {
       const events: RaftEvent[] = [];
       const rest = ports.service.receive(inputs, turn, ports, events);
       const others = eventsOf(rest, turn, ports);
-      // A leader first learns whether it still leads. Any other node refuses requests before it can
-      // win an election in this turn, because its proposals do not carry a valid time.
+      // A leader handles Raft's events first, to learn whether it is still the leader. Any other
+      // node handles client requests first, so that it refuses them even if it wins an election in
+      // this turn. Its proposals would not carry a valid time.
       return ports.service.leads ? [...others, ...events] : [...events, ...others];
     },
     perform: {

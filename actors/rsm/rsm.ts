@@ -54,7 +54,10 @@ const DUE_CHECK_MICROS = 100_000;
 /** While an expiry is scheduled, the leader writes the time to the log at least this often. */
 const TIME_ENTRY_INTERVAL_MICROS = 60_000_000;
 
-/** A new leader holds this many bytes of proposals until it can stamp them, then answers `busy`. */
+/**
+ * A new leader buffers proposals until it can timestamp them. Beyond this many bytes, it replies
+ * with `busy`.
+ */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The facilities that a replica's host provides to the service. */
@@ -69,7 +72,10 @@ export interface RsmHost {
   snapshot(index: number, take: () => Uint8Array | Iterable<Uint8Array>): boolean;
   /** The size of the last snapshot. See `SnapshotRule`. */
   readonly snapshotBytes?: () => number;
-  /** Reads the wall clock, once per turn. `complete('clock', …)` wakes an idle replica for it. */
+  /**
+   * Reads the wall clock, once per turn. The host can call `complete('clock', …)` to make an idle
+   * replica read the clock.
+   */
   readonly readClock?: (now: Micros) => ClockReading;
   /** Further work of the leader, such as moving shards. */
   readonly work?: LeaderWork;
@@ -142,7 +148,7 @@ export class Rsm implements RaftService {
     this.#host.work?.begin(incarnation, router, () => this.#wakeWork());
   }
 
-  /** Reads the clocks. It must precede whatever a turn applies or proposes. */
+  /** Reads the clocks. Call this before a turn applies or proposes any entry. */
   beginTurn(now: Micros): void {
     this.#time.beginTurn(now, this.#host.readClock?.(now));
   }
@@ -300,7 +306,10 @@ export class Rsm implements RaftService {
     return new TimeKeeper(replicated, options);
   }
 
-  /** A leader's first entry is Raft's own, so all entries of earlier leaders have been applied. */
+  /**
+   * Called when the leader applies the first entry of its term, which Raft itself appends. All
+   * entries of earlier leaders have then been applied.
+   */
   #caughtUp(): void {
     this.#time.caughtUp();
     this.#host.work?.arrived?.();
@@ -325,7 +334,7 @@ export class Rsm implements RaftService {
         checkEntry(payload);
         taken.proposals.push({ client: from, correlation, entry: payload });
       } else {
-        // The queries outlive the turn.
+        // Copy the payload, because the queries outlive the turn.
         const queries = decodeQueries(payload.slice());
         taken.reads.push(this.#reads.add({ client: from, correlation }, queries));
       }

@@ -73,7 +73,10 @@ export class Sessions {
     return id;
   }
 
-  /** Marks a session as used and drops its replies below `first`. Undefined: it has expired. */
+  /**
+   * Marks a session as used and drops its replies below `first`. Returns undefined if the session
+   * has expired.
+   */
   use(id: number, first: number, timeMicros: number): Session | undefined {
     const session = this.#byId.get(id);
     if (session === undefined) return undefined;

@@ -85,6 +85,9 @@ export interface StateMachine {
   hasShrunk?(): boolean;
   /** Replaces the whole state. `bytes` is a view, so copy what you keep. */
   restore(bytes: Uint8Array): void;
-  /** Restores from arbitrarily split pieces over many turns. A new restore may interrupt it. */
+  /**
+   * Starts restoring a snapshot that arrives over many turns, in pieces that may be split at any
+   * byte. A new restore may start before this one has ended.
+   */
   beginRestore?(): RestoreSink;
 }

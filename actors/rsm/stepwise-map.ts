@@ -83,7 +83,10 @@ export class StepwiseMap<V> {
     return part;
   }
 
-  /** The key's part. If that part does not exist yet, the key is in the part it will split from. */
+  /**
+   * Returns the number of the key's part. If that part does not exist yet, returns the part that it
+   * will be split from.
+   */
   #numberOf(key: string): number {
     const number = hashOf(key) & this.#mask;
     return number < this.#parts.length ? number : number & (this.#mask >>> 1);

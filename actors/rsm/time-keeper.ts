@@ -22,7 +22,9 @@ export interface ClockReading {
   readonly epochMicros: number;
   /** How long the machine has been suspended. The monotonic clock does not count that time. */
   readonly sleptMicros: Micros;
-  /** How far `epochMicros` may be off. Infinity: no majority of the servers' clocks agree. */
+  /**
+   * The maximum error of `epochMicros`, or Infinity if no majority of the servers' clocks agree.
+   */
   readonly errorMicros: number;
 }
 
@@ -34,9 +36,15 @@ export interface TimeKeeperOptions {
 
 /** Log time runs faster or slower by at most this fraction to converge on the wall clock. */
 const SLEW = 1 / 2000;
-/** The recorded lag exceeds the measured lag by this much, so that jitter writes no entries. */
+/**
+ * The leader adds this margin to the lag that it records, so that clock jitter does not cause new
+ * log entries.
+ */
 const LAG_HEADROOM_MICROS = 5_000;
-/** A recorded lag that is too large by more than this is lowered with the next write. */
+/**
+ * If the recorded lag exceeds the measured lag by more than this, the leader lowers it with the
+ * next write.
+ */
 const LAG_EXCESS_MICROS = 50_000;
 
 /**
@@ -53,18 +61,26 @@ export class TimeKeeper {
   #reading: ClockReading;
   /** The latest reading on which a majority agreed. */
   #lastAgreed: ClockReading | undefined;
-  /** The wall clock was stepped forward, and the log may not know. The step is not downtime. */
+  /**
+   * True if the wall clock jumped forward and the log may not have recorded the jump yet. The jump
+   * must not count as downtime.
+   */
   #wasStepped = false;
   /** `#ownMicros` when the latest entry was applied. */
   #appliedAtMicros = 0;
   /** On a leader, log time is `#ownMicros + #baseMicros + #slewMicros`. */
   #baseMicros = 0;
   #slewMicros = 0;
-  /** On a leader, the relation that the log has once this leader's entries are applied. */
+  /**
+   * On a leader, the `WallRelation` that will be in effect once its proposed entries are applied.
+   */
   #relation: WallRelation = { offsetMicros: 0, lagMicros: 0 };
   /** The log may lack `#relation`, so the next write must carry it. */
   #isUnrecorded = false;
-  /** The index of this leader's latest time entry until it is applied; Infinity until admitted. */
+  /**
+   * The index of this leader's latest time entry, while that entry is not yet applied. Infinity if
+   * the entry is proposed but has no index yet.
+   */
   #pendingIndex: number | undefined;
 
   constructor(
@@ -96,14 +112,20 @@ export class TimeKeeper {
     return this.canStamp && this.#isAgreed && Math.abs(this.#lagMicros) >= SET_MICROS;
   }
 
-  /** Whether a later leader would misjudge downtime, or could not count it, by the recorded lag. */
+  /**
+   * Whether the recorded lag is too small or is infinite. A later leader would then overestimate
+   * downtime, or be unable to count it.
+   */
   get hasStaleLag(): boolean {
     if (!this.canStamp || !this.#isAgreed) return false;
     const recorded = this.#relation.lagMicros;
     return !Number.isFinite(recorded) || this.#lagMicros + this.#reading.errorMicros > recorded;
   }
 
-  /** The current log time. Only a leader that `canStamp` knows more than the last entry says. */
+  /**
+   * The current log time. Unless this replica is a leader that `canStamp`, this is the time of the
+   * last applied entry.
+   */
   now(): number {
     const timeMicros = Math.max(NO_TIME_YET, this.replicated.timeMicros);
     if (!this.canStamp) return timeMicros;
@@ -149,8 +171,9 @@ export class TimeKeeper {
   }
 
   /**
-   * Call before proposing entries, if `canStamp`. Returns the entry that must precede them when
-   * the relation between log time and the wall clock has changed.
+   * Call this before proposing entries, if `canStamp` is true. If the relation between log time and
+   * the wall clock has changed, returns an entry that records the change. The caller must propose
+   * that entry first.
    */
   prepare(logger: LoggerPort): Uint8Array | undefined {
     const lagMicros = this.#lagMicros;
@@ -159,7 +182,7 @@ export class TimeKeeper {
     }
     this.#phase = 'stamping';
     this.#wasStepped = false;
-    // The offset is in whole milliseconds, because Redis deadlines are.
+    // The offset is in whole milliseconds, because Redis expiry times are in milliseconds.
     const shiftMicros = this.wasSet ? 1000 * Math.round(lagMicros / 1000) : 0;
     if (shiftMicros !== 0) logger.log('warn', textOfSet(shiftMicros));
     const needed = lagMicros - shiftMicros + this.#reading.errorMicros;
@@ -210,7 +233,10 @@ export class TimeKeeper {
     this.#lastAgreed = reading;
   }
 
-  /** Advances to the earliest time that the wall clock allows. A new log starts at Unix time. */
+  /**
+   * Advances log time by the minimum downtime that the wall clock implies. A new log starts at the
+   * current Unix time.
+   */
   #countDowntime(): void {
     if (this.replicated.timeMicros <= NO_TIME_YET) {
       this.#baseMicros = this.#reading.epochMicros - this.#reading.sleptMicros;

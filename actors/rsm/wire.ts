@@ -35,7 +35,8 @@ export interface CommandBatch {
   /** The client needs no reply below this sequence number, so replicas may drop those replies. */
   readonly first: number;
   /**
-   * The commands with their sequence numbers, which are at least `first`, or 0 without a session.
+   * The commands with their sequence numbers. Each number is at least `first`, or is 0 if the batch
+   * has no session.
    */
   readonly commands: readonly (readonly [sequence: number, command: Uint8Array])[];
 }
@@ -100,9 +101,15 @@ export function stamp(bytes: Uint8Array, offset: number, timeMicros: number): vo
 /** Receives the parts of an entry. Commands are views of the entry. */
 export interface EntryVisitor {
   begin(timeMicros: number): void;
-  /** If absent, clock entries are malformed. Only a leader may write one. */
+  /**
+   * If the visitor omits this method, a clock entry is rejected as malformed. Only a leader may
+   * write such an entry.
+   */
   clock?(unixMicros: number, awayMicrosMax: number): void;
-  /** If absent, these entries are malformed. Only a leader may write one. */
+  /**
+   * If the visitor omits this method, a wall relation entry is rejected as malformed. Only a leader
+   * may write such an entry.
+   */
   wallRelation?(relation: WallRelation): void;
   open(): void;
   /** Return false to skip the rest of the batch. */
@@ -133,7 +140,7 @@ export function readEntry(entry: Uint8Array, visitor: EntryVisitor): void {
   } else if (kind !== TIME) throw new MalformedMessage(`unknown entry kind ${kind}`);
 }
 
-/** Keeps sequence numbers that a snapshot could not store out of the log. */
+/** Rejects a sequence number that a snapshot could not store, so that it never enters the log. */
 function numberOf(sequence: number): number {
   if (Number.isSafeInteger(sequence)) return sequence;
   throw new MalformedMessage(`invalid sequence number ${sequence}`);

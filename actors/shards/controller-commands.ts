@@ -76,7 +76,7 @@ export interface Placement {
   readonly text: string;
 }
 
-/** Identifies the group that asks for a configuration in order to follow it. */
+/** Identifies a group that queries a configuration in order to adopt it. */
 export interface Follower {
   readonly gid: GroupId;
   /** The name of the first replica of the group's generation. */

@@ -214,7 +214,8 @@ export class ControllerMachine implements StateMachine {
   #layoutAfter(command: TopologyCommand): StoreLayout {
     const layout = this.#layout;
     if (command.type === 'adopt') {
-      // A cluster of an earlier release kept its newest layout here; a single server did not.
+      // In earlier releases, a cluster stored its newest layout in `#placement`. A single server
+      // did not, so fall back to the layout in the command.
       return layout ?? adopted(storedLayout(this.#placement) ?? command.layout, this.#live);
     }
     if (layout === undefined) throw new TopologyRefusal('REFUSED', 'it does not serve yet');
@@ -309,7 +310,10 @@ export class ControllerMachine implements StateMachine {
     return encodeChanged(this.newest.number, result?.ok === true);
   }
 
-  /** Compare-and-set: two placements derived from the same one would overwrite each other. */
+  /**
+   * Replaces the placement by compare-and-set. Otherwise two placements derived from the same
+   * predecessor would overwrite each other.
+   */
   #place(placement: Placement): Uint8Array {
     const { number } = this.#placement;
     if (placement.number !== number + 1 || this.#layout !== undefined) {
@@ -333,7 +337,10 @@ export class ControllerMachine implements StateMachine {
     return encodeChanged(this.#complete, false);
   }
 
-  /** A configuration is complete once all groups in it or in its predecessor have settled it. */
+  /**
+   * Advances `#complete`. A configuration is complete once every group in it, and every group in
+   * its predecessor, has settled it.
+   */
   #advance(): void {
     for (;;) {
       const before = this.at(this.#complete);

@@ -58,8 +58,8 @@ export class Deadlines {
     const lateMicros = now - this.#lookAt;
     this.#lookAt = NEVER;
     const wasStill = lateMicros > STILL_MICROS;
-    // Let the mailbox drain first. Not twice in a row, or an overloaded thread would never time
-    // out.
+    // After a stall, let the thread read its mailbox before any request times out. Do not allow
+    // this twice in a row, or requests on an overloaded thread would never time out.
     const spares = wasStill && !this.#hasSpared;
     const open = this.#requests.open();
     let next = NEVER;

@@ -198,7 +198,8 @@ export class GroupMachine implements StateMachine {
   protected isReadyFor(configuration: ShardConfiguration): boolean {
     const { number } = this.#configuration;
     if (configuration.number === number + 1) return this.isSettled;
-    // An outside group may skip configurations without it, which the controller may have dropped.
+    // A group with `isOutside` may skip configurations that do not include it, because the
+    // controller may have dropped them.
     const isOver = configuration.number > number && groupIn(configuration, this.gid) === undefined;
     return isOver && this.isOutside;
   }
@@ -231,7 +232,10 @@ export class GroupMachine implements StateMachine {
     return this.slots[shard]?.serving;
   }
 
-  /** A group hands over shards even while it waits for others, or moves could deadlock (J12). */
+  /**
+   * A group hands over shards even while it waits for incoming shards. Otherwise moves could
+   * deadlock (J12).
+   */
   protected mayHandOver(): boolean {
     return true;
   }
@@ -311,8 +315,9 @@ export class GroupMachine implements StateMachine {
   }
 
   /**
-   * Abandons all moves and jumps to a repair's configuration. A shard without an owner there is
-   * undecided: a complete copy is kept, and stays frozen if its destination may be serving it.
+   * Abandons all moves and adopts a repair's configuration. If that configuration gives a shard no
+   * owner, the owner is not decided yet, so the group keeps any complete copy. The copy stays
+   * frozen if the destination of its move may be serving the shard.
    */
   #reset(configuration: ShardConfiguration, context: ApplyContext): void {
     const { number, owners } = configuration;

@@ -63,7 +63,9 @@ export class GroupMessage implements Call {
   readonly parts: readonly ShardBatch[];
   /** The total number of requests in the parts. */
   readonly count: number = 0;
-  /** The requests that have not timed out, plus the parts that open a session. */
+  /**
+   * The number of requests that have not timed out, plus the number of parts that open a session.
+   */
   waiterCount = 0;
 
   /** The parts must be either all queries or all commands. */

@@ -165,7 +165,8 @@ export class Mover implements LeaderWork {
       return;
     }
     if (this.#isAsking || this.#now < this.#pollAt) return;
-    // An outside group skips to the latest complete configuration; older ones may be dropped.
+    // A group with `isOutside` skips to the latest complete configuration, because the controller
+    // may have dropped older ones.
     if (this.#machine.isOutside) this.#look(NEWEST, number);
     else this.#look(number + 1, number);
   }
@@ -283,7 +284,7 @@ export class Mover implements LeaderWork {
 
   // ---- methods that the simulator overrides to inject bugs
 
-  /** One configuration at a time (J4). */
+  /** Whether the group may adopt the next configuration. It handles one at a time (J4). */
   protected mayFollow(isSettled: boolean): boolean {
     return isSettled;
   }

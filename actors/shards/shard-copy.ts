@@ -20,7 +20,10 @@ export interface CopyLimits {
   readonly contentBytesMax: number;
   /** The maximum size of a chunk of entries, unless a single entry is larger. */
   readonly entriesBytes: number;
-  /** If more bytes than this wait for the new owner, the copy is dropped and must restart. */
+  /**
+   * If more than this many bytes are waiting to be sent to the new owner, the source drops the copy
+   * and the move must restart.
+   */
   readonly waitingBytesMax: number;
 }
 

@@ -1,9 +1,12 @@
 /**
- * The destination's side of one shard move, run by its leader. It pulls a snapshot while the source
- * keeps serving, a few chunks ahead of its own log, and then pulls the entries applied since. When
- * few remain, it asks the source to freeze the shard and pulls the rest. Once everything is
- * committed here, it asks the source to delete the shard. A stalled step is retried from the
- * group's committed state.
+ * The destination's side of one shard move, run by the destination's leader. The leader first pulls
+ * a snapshot while the source keeps serving the shard. Its requests run a few chunks ahead of the
+ * chunks that its group has applied. It then pulls the entries that the source has applied since
+ * the snapshot.
+ *
+ * When few entries remain, the leader asks the source to freeze the shard and pulls the rest. Once
+ * the destination has committed everything, the leader asks the source to delete the shard. A
+ * stalled step is retried from the group's committed state.
  */
 import type { Micros } from '../ports.js';
 import type { RequestKind } from '../rsm/requests.js';
@@ -39,11 +42,17 @@ export interface MoveLimits {
 
 /** A source that is not ready is asked again after `retryMicros` divided by this. */
 const NOT_YET_SHARE = 20;
-/** A catch-up round of at most this size is short enough to freeze: a few milliseconds of work. */
+/**
+ * A catch-up round of at most this many bytes counts as short. It takes a few milliseconds, so the
+ * shard can be frozen after it.
+ */
 const REST_BYTES = 64 * 1024;
 /** A shard that is written faster than it can be copied is frozen after this many rounds. */
 const ROUNDS_MAX = 256;
-/** The minimum short rounds to measure before freezing, and the maximum to wait for a fast one. */
+/**
+ * The shard is frozen after a fast round, once `SHORT_ROUNDS_MIN` short rounds have been measured.
+ * After `SHORT_ROUNDS_MAX` short rounds, it is frozen even if the last round was slow.
+ */
 const SHORT_ROUNDS_MIN = 3;
 const SHORT_ROUNDS_MAX = 16;
 /** A round counts as fast if it takes at most this multiple of the fastest round. */
@@ -75,7 +84,9 @@ export class ShardMove {
   #roundAt: Micros = 0;
   #roundsMicros: Micros[] = [];
   #isFrozen = false;
-  /** The number of applied chunks at the last sign of progress, and the time of it. */
+  /**
+   * The number of applied chunks when the move last made progress, and the time of that progress.
+   */
   #seen = -1;
   #seenAt: Micros = 0;
 
@@ -227,7 +238,10 @@ export class ShardMove {
     });
   }
 
-  /** Proposes chunks in order. An early chunk is copied and buffered, as its bytes are a view. */
+  /**
+   * Proposes chunks in order. A chunk that arrives out of order is buffered. Its bytes are a view,
+   * so they are copied first.
+   */
   #take(chunk: Chunk): void {
     if (chunk.at > this.#nextProposed) {
       this.#came.set(chunk.at, { ...chunk, bytes: chunk.bytes.slice() });

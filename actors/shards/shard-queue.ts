@@ -111,7 +111,10 @@ export class ShardQueue {
   gid: GroupId = NO_GROUP;
   /** The shard's owner is unknown, so the client must ask the controller. */
   isLost = true;
-  /** Until this time, the shard is expected to arrive at `gid`, and redirects back are ignored. */
+  /**
+   * Until this time, the client expects the shard to arrive at `gid` and ignores redirects to the
+   * old owner.
+   */
   dueUntil: Micros = 0;
   /** The queue is backing off after a `misrouted` reply. */
   isResting = false;
@@ -160,7 +163,10 @@ export class ShardQueue {
     if (!part.isOver) this.#again.push(part);
   }
 
-  /** Counts an abandoned request. Purges them once they are half of the queue, to bound memory. */
+  /**
+   * Counts an abandoned request. To bound memory, abandoned requests are purged once they make up
+   * half of the queue.
+   */
   gaveUp(): void {
     if (2 * ++this.#givenUpCount < this.countOf(true) + this.countOf(false)) return;
     this.#givenUpCount = 0;
@@ -181,7 +187,8 @@ export class ShardQueue {
   }
 
   /**
-   * Moves the queued commands into `parts`. `once` commands need a session with window capacity.
+   * Moves the queued commands into `parts`. A `once` command is moved only if there is a session
+   * and its window has space.
    */
   takeWrites(parts: ShardBatch[], now: Micros, sessionTtlMicros: number): void {
     this.#takeAgain(false, parts);

@@ -23,7 +23,10 @@ export interface ShardRoutesHost extends Pick<StoreMapHost, 'controller' | 'paus
   gone(group: Group): void;
 }
 
-/** How long a client keeps retrying at a shard's new owner before it follows a redirect back. */
+/**
+ * How long a client keeps retrying at a shard's new owner before it follows a redirect to the old
+ * owner.
+ */
 const DUE_MICROS: Micros = 200_000;
 
 export class ShardRoutes {
@@ -94,7 +97,10 @@ export class ShardRoutes {
     }
   }
 
-  /** Refreshes the configuration after all replicas of a group failed; they may be replaced. */
+  /**
+   * Refreshes the configuration after requests to all replicas of a group have failed, because
+   * those replicas may have been replaced.
+   */
   doubt(group: Group): void {
     group.isSilent = true;
     this.#map.refresh();

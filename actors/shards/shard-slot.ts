@@ -15,7 +15,10 @@ import type {
 import type { Chunk, NextChunk, StepResult, WantedChunk } from './group-commands.js';
 import { type CopyLimits, ShardCopy } from './shard-copy.js';
 
-/** Copy ids are derived from the log index, this many per entry, so leaders do not reuse ids. */
+/**
+ * The number of copy ids reserved for each log index. Deriving the ids from the log index keeps
+ * different leaders from using the same id.
+ */
 const COPIES_PER_ENTRY = 1024;
 
 /** Incoming content. It is restored one chunk at a time, so that no turn takes long. */
@@ -39,7 +42,7 @@ export class ShardSlot {
   #lastCopy = 0;
   readonly #copyLimits: CopyLimits | undefined;
 
-  /** The simulator passes small `copyLimits` in order to reach them. */
+  /** The simulator passes small `copyLimits`, so that its runs reach those limits. */
   constructor(copyLimits?: CopyLimits) {
     this.#copyLimits = copyLimits;
   }
@@ -79,7 +82,10 @@ export class ShardSlot {
     return typeof chunk === 'string' ? undefined : chunk;
   }
 
-  /** Starts a copy. One that has only just started is reused, as the request may be a duplicate. */
+  /**
+   * Starts a copy. If the current copy has only just started, it is reused, because the request may
+   * be a duplicate.
+   */
   #beginCopy(index: number): void {
     if (this.content === undefined || this.#copy?.isFresh === true) return;
     this.dropCopy();
@@ -127,7 +133,10 @@ export class ShardSlot {
   }
 }
 
-/** Incoming content counts twice: once restored, and once as staged chunks. */
+/**
+ * The memory use of all shards. Incoming content counts twice, because it exists both as restored
+ * state and as staged chunks.
+ */
 export function memoryUseOf(slots: readonly ShardSlot[]): MemoryUse {
   let [keys, heapBytes, bufferBytes] = [0, 0, 0];
   for (const { machines, staged } of slots) {

@@ -1,17 +1,21 @@
 /**
- * Per-shard time. A shard's TTLs are measured in this time, so it moves with the shard and never
- * goes back. Each shard has an offset that relates its time to the Unix time of the group that
- * serves it.
+ * Each shard has its own clock, which its TTLs are measured against. The clock moves with the shard
+ * and never goes back. An offset relates the shard's time to the Unix time of the group that serves
+ * the shard.
  *
- * Two groups' logs lag behind real time by different amounts, so their difference does not measure
- * how long a move took. A shard's time therefore stops while the shard is frozen.
+ * The logs of two groups lag behind real time by different amounts, so the difference between their
+ * times does not show how long a move took. A shard's clock therefore stops while the shard is
+ * frozen.
  */
 import { NO_TIME_YET, SET_MICROS } from '../rsm/log-time.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type { ApplyContext, Whole } from '../rsm/state-machine.js';
 import { type ShardSlot, wholeOf } from './shard-slot.js';
 
-/** A shard's time stalls for at most this long to get the same offset as the other shards. */
+/**
+ * A shard's clock may pause for at most this long in order to get the same offset as the other
+ * shards.
+ */
 const STALL_MICROS_MAX = 60_000_000;
 /** Data format 1 counted the duration of a move, up to this limit. */
 const MOVE_MICROS_MAX = 60_000_000;
@@ -46,7 +50,10 @@ export class ShardTimes {
     this.#whole = wholeOf(this.#slots);
   }
 
-  /** Returns all shards as one store if the group has them all and none is ahead of its time. */
+  /**
+   * Returns all shards as one store, if the group has all of them and no shard's time is later than
+   * `unixMicros`.
+   */
   wholeAt(unixMicros: number): Whole | undefined {
     return unixMicros < this.#latestUnixMicros ? undefined : this.#whole;
   }
@@ -68,7 +75,10 @@ export class ShardTimes {
     this.#alignFormat1();
   }
 
-  /** Time passes in the group. A shard that is far ahead gets a new offset instead of stalling. */
+  /**
+   * Called when the group's time advances. If a shard's time is far ahead of the group's, the shard
+   * gets a new offset, so that its clock does not pause for long.
+   */
   advance(outer: ApplyContext): void {
     for (const content of this.#serving()) {
       const awayMicros = unixMicrosAt(outer) - unixMicrosAt(content);
@@ -102,8 +112,9 @@ export class ShardTimes {
   }
 
   /**
-   * A command can span shards only if one group has all of them with the same offset. Raising an
-   * offset stalls the shard's time, and lowering it would skip time, so all take the largest.
+   * Gives all shards the same offset, which a cross-shard command requires. Raising an offset
+   * pauses the shard's clock, and lowering it would make the clock jump ahead. All shards therefore
+   * take the largest offset.
    */
   #align(): void {
     const all = this.#serving();
@@ -122,7 +133,10 @@ export class ShardTimes {
   }
 }
 
-/** Offsets are whole milliseconds. Rounding up stalls the shard's time instead of skipping any. */
+/**
+ * Rounds up to whole milliseconds, the unit of offsets. Rounding up pauses the shard's clock
+ * briefly, whereas rounding down would make it jump ahead.
+ */
 function millisUp(micros: number): number {
   return 1000 * Math.ceil(micros / 1000);
 }

@@ -260,7 +260,8 @@ export class ShardedClient {
     if (this.#isClosed) return;
     const { group } = message;
     const isRoundOver = !group.isPausing && endsRound(group.route, miss);
-    // Advance even without waiters, or a client with short timeouts would never find the leader.
+    // Switch replicas even if no request is waiting. Otherwise a client with short timeouts would
+    // never find the leader.
     group.route = afterMiss(group.route, miss);
     this.#takeBack(message);
     if (!isRoundOver) return;

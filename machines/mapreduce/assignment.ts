@@ -22,7 +22,10 @@ import type { LiveAttempt, TaskState } from './task.js';
 
 /** An attempt is slow once it has run for this multiple of the median duration. */
 export const SLOW_FACTOR = 2;
-/** After this many tenths of the timeout, a slow attempt gets a backup whatever its progress. */
+/**
+ * A slow attempt gets a backup after this many tenths of the task timeout, regardless of its
+ * progress.
+ */
 export const BACKUP_AFTER_TENTHS = 6;
 
 export interface Choice {
@@ -53,7 +56,10 @@ function onlyAttempt(task: TaskState): LiveAttempt {
   return attempt;
 }
 
-/** Returns the index of the task that has been stalled longest, if it stalled by `since`. */
+/**
+ * Returns the index of the task that has been stalled longest. Only a task that has made no
+ * progress after the time `since` qualifies.
+ */
 function longestWaiting(running: readonly TaskState[], since: number): number | undefined {
   let found: number | undefined;
   let oldest = since;
@@ -114,7 +120,10 @@ function inputBytes(context: JobContext, kind: TaskKind, index: number): number 
   return bytes;
 }
 
-/** Builds the assignment for an attempt. It is not stored, but rebuilt for each reply. */
+/**
+ * Builds the assignment for an attempt. Assignments are not stored, so the coordinator rebuilds one
+ * for each reply.
+ */
 export function assignmentOf(
   context: JobContext,
   kind: TaskKind,

@@ -129,7 +129,10 @@ function checkGone(context: JobContext): string | undefined {
   return ghost === undefined ? undefined : `dead worker ${ghost[0]} is busy or parked`;
 }
 
-/** Each live attempt belongs to the current incarnation of a worker, which has no other. */
+/**
+ * Each live attempt belongs to the current incarnation of a worker, and no worker has more than one
+ * live attempt.
+ */
 function checkWorkers(context: JobContext): string | undefined {
   const seen = new Set<string>();
   return firstOf([...context.maps, ...context.reduces], (task) =>
@@ -180,7 +183,10 @@ function checkRaces(before: JobContext, after: JobContext): string | undefined {
   return isRight ? undefined : `the tally misses ${won} won or ${lost} lost backups`;
 }
 
-/** Phases advance in order. Only lost map output leads back, and an ended job stays ended. */
+/**
+ * Phases advance in order. A job returns to an earlier phase only if map output is lost, and a job
+ * that has ended never resumes.
+ */
 function checkOrder(
   from: string,
   to: string,

@@ -16,9 +16,15 @@ export type AppReference =
 
 /** How keys are assigned to reduce tasks. */
 export type Partitioning =
-  /** FNV-1a 32 over the key's UTF-8 bytes, `& 0x7fffffff`, mod N; or the app's own `partition`. */
+  /**
+   * By default, the partition is `(hash & 0x7fffffff) % reduces`, where `hash` is the 32-bit FNV-1a
+   * of the key's UTF-8 bytes. An app can supply its own `partition` function instead.
+   */
   | { readonly type: 'hash' }
-  /** Partition i holds the keys below `bounds[i]` and not below `bounds[i - 1]`, by UTF-8 bytes. */
+  /**
+   * Partition i holds the keys with `bounds[i - 1] <= key < bounds[i]`. Keys are compared by their
+   * UTF-8 bytes.
+   */
   | { readonly type: 'ranges'; readonly bounds: readonly string[] };
 
 /** Values of an app's own options, such as `pattern` of `grep`. */
@@ -56,7 +62,7 @@ export interface InputFingerprint {
   /** The file's `mtime` and `ctime`, in whole milliseconds. */
   readonly modifiedMs: number;
   readonly changedMs: number;
-  /** How many bytes the checksum covers at most. A larger file is sampled. */
+  /** The maximum number of bytes that the checksum covers. A larger file is sampled. */
   readonly sampleBytes: number;
   readonly checksum: number;
 }
@@ -72,7 +78,10 @@ export interface Split {
   /** The byte range. For the last split of a file, `end` is the file's size. */
   readonly start: number;
   readonly end: number;
-  /** Absent for a copy in the job's own directory, and in plans of earlier versions. */
+  /**
+   * Absent if the input is a copy in the job's own directory, or if an earlier version of Conclave
+   * planned the job.
+   */
   readonly fingerprint?: InputFingerprint;
 }
 
@@ -196,7 +205,7 @@ export interface Counters {
   readonly bytesOut: number;
   /** How often a full buffer was written to disk before the attempt finished. */
   readonly spills: number;
-  /** User plus system time of the thread that ran it. */
+  /** The user and system CPU time of the thread that ran the attempt. */
   readonly cpuMicros: number;
 }
 
@@ -233,7 +242,7 @@ export interface AttemptFailure {
   readonly file?: string;
   /** The current record, if the app is called once per record. */
   readonly record?: RecordId;
-  /** With `inputLost`: the attempt whose output is gone. */
+  /** For an `inputLost` failure, the map attempt whose output is lost. */
   readonly lostMap?: AttemptId;
 }
 

@@ -27,7 +27,10 @@ export interface WorkerRecord {
   readonly incarnation: number;
   /** The sequence number of the latest `nextTask` request, or 0 before the first. */
   readonly sequence: number;
-  /** The verdict on the attempt which that request reported, kept to answer a retry. */
+  /**
+   * The verdict on the attempt that the latest `nextTask` reported. The coordinator keeps it to
+   * answer a retry of that request.
+   */
   readonly verdict: NextTaskResult['previous'];
   /** The attempt last assigned to the worker, which may no longer be live. */
   readonly attempt: AttemptId | null;
@@ -52,11 +55,14 @@ export interface JobContext {
    * from earlier epochs are discarded, so all output comes from the same execution of each map.
    */
   readonly epoch: number;
-  /** Indexed by name. Dead workers stay, so the size is the number of workers ever spawned. */
+  /**
+   * The workers by name. Dead workers are not removed, so there is one record for every worker ever
+   * spawned.
+   */
   readonly workers: Readonly<Record<string, WorkerRecord>>;
   readonly tally: Tally;
   readonly skipped: readonly SkippedRecord[];
-  /** The latest `NOTES_MAX` notes. `notesCount` also counts the dropped ones. */
+  /** The latest `NOTES_MAX` notes. `notesCount` is the total, including dropped notes. */
   readonly notes: readonly Note[];
   readonly notesCount: number;
   readonly ended: 'succeeded' | 'failed' | 'cancelled' | null;

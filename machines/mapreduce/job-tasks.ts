@@ -68,7 +68,8 @@ export function changeTask(
     const splits = next.plan[index]?.splits ?? [];
     next = { ...next, failure: describeFailure(after, splits) };
   }
-  // The task has just finished, because any change to a finished task makes it idle.
+  // If the task is done, it finished in this step: any change to a task that was already done would
+  // have made it idle.
   return after.value === 'done' && hasOtherOutput(after) ? changeEpoch(next) : next;
 }
 
@@ -137,7 +138,10 @@ function fileOf(context: JobContext, input: number): string {
   return `input ${input}`;
 }
 
-/** Returns true if a re-executed map produced other output than reduces may already have read. */
+/**
+ * Returns true if a re-executed map produced different output than its previous winner. Reduce
+ * tasks may already have read the previous output.
+ */
 function hasOtherOutput({ context: { winner, lost } }: TaskState): boolean {
   return lost !== null && contentOf(winner?.files) !== contentOf(lost.files);
 }

@@ -66,7 +66,10 @@ export interface NextTask extends WorkerId {
 
 export interface NextTaskResult {
   readonly sequence: number;
-  /** `rejected`: another attempt won or this one timed out, so the worker deletes its files. */
+  /**
+   * The verdict on the reported attempt. `rejected` means that another attempt won or that this
+   * attempt timed out. The worker then deletes the attempt's files.
+   */
   readonly previous: 'accepted' | 'rejected' | 'none';
   readonly next:
     | { readonly type: 'task'; readonly assignment: Assignment }
@@ -82,7 +85,7 @@ export interface TaskProgress extends WorkerId {
 
 export interface TaskProgressResult {
   readonly attempt: AttemptId;
-  /** `abort`: the attempt can no longer win. */
+  /** `abort` tells the worker to stop the attempt, because the attempt can no longer win. */
   readonly verdict: 'continue' | 'abort';
 }
 
@@ -92,7 +95,7 @@ export interface TaskProgressResult {
  */
 export type WorkerLost = WorkerId;
 
-/** `jobStatus`: the client requests the status, and includes this update of its own. */
+/** The update that the client sends to the coordinator with each `jobStatus` request. */
 export type ClientNews =
   | { readonly type: 'none' }
   /** The output files have their final names. */
@@ -122,7 +125,10 @@ export interface Tally {
   /** Second attempts that lost to the first. */
   readonly backupsLost: number;
   readonly failures: number;
-  /** Attempts ended after twice the timeout: hung ones here, unresponsive workers in `silences`. */
+  /**
+   * `timeouts` and `silences` count attempts that made no progress for twice the task timeout.
+   * `timeouts` counts those that hung, and `silences` counts those whose worker was unresponsive.
+   */
   readonly timeouts: number;
   readonly silences: number;
   /** Attempts revoked because their worker died or dropped them, or their input became invalid. */
@@ -132,7 +138,8 @@ export interface Tally {
   /** Reports about an attempt that was not, or was no longer, assigned to the worker. */
   readonly rejectedReports: number;
   /**
-   * Duplicate requests. `staleCalls` counts those that a newer request or incarnation superseded.
+   * `repeatedCalls` counts duplicate requests. `staleCalls` counts requests that a newer request or
+   * a newer incarnation had superseded.
    */
   readonly repeatedCalls: number;
   readonly staleCalls: number;
@@ -171,7 +178,7 @@ export interface JobReport {
 
 /** Why a job failed permanently. */
 export interface JobFailure {
-  /** One line for the user, with advice where there is any. */
+  /** One line for the user. It includes advice if any is available. */
   readonly message: string;
   readonly cause: AttemptFailure | null;
 }
@@ -195,7 +202,9 @@ export interface JobStatusResult {
   /** The total number of notes so far. `notes` has only the latest ones. */
   readonly notesCount: number;
   readonly notes: readonly Note[];
-  /** In `commit` and `succeeded`: one file per partition, in order; else empty. */
+  /**
+   * One output file per partition, in order. Empty except in the `commit` and `succeeded` phases.
+   */
   readonly results: readonly ResultFile[];
   /** Null until the job has ended. */
   readonly report: JobReport | null;

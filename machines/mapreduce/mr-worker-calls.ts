@@ -116,7 +116,10 @@ export function wait(context: Context, event: On<'waitTold'>): Result {
   return [context, [{ type: 'setTimer', timer: 'ask', delayMicros: event.micros }]];
 }
 
-/** At most one heartbeat is in flight, so an outage uses up only one try per request timeout. */
+/**
+ * Sends a heartbeat unless one is already in flight. During an outage, the worker therefore uses
+ * only one of its `TRIES_MAX` tries per request timeout.
+ */
 export function sendHeartbeat(context: Context): Result {
   const { worker, incarnation, assignment, progress, timings } = context;
   if (assignment === null || timings === null)

@@ -124,7 +124,10 @@ interface MrWorkerTypes {
 
 const on = reducerFor<MrWorkerContext, MrWorkerEvent, MrWorkerEffect>();
 
-/** Both `calling` states handle a timeout this way. Their sibling state `pausing` retries. */
+/**
+ * The transitions that both `calling` states take when a request times out. The retry is sent from
+ * their sibling state, `pausing`.
+ */
 const UNANSWERED = [
   { guard: 'isLastTry', target: '#mr-worker.orphaned', actions: 'logGone' },
   { guard: 'isCurrentCall', target: 'pausing', actions: 'countTry' },
@@ -164,7 +167,8 @@ export const mrWorkerMachine = setup({
   initial: 'configuring',
   context: ({ input }) => ({
     ...input,
-    // Each incarnation has its own range, so a reply to an earlier one matches no request.
+    // Each incarnation has its own range of ids, so a reply to an earlier incarnation matches no
+    // request.
     correlation: firstCorrelation(input.incarnation),
     isBeatOut: false,
     sequence: 0,

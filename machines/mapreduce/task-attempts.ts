@@ -143,7 +143,10 @@ export function passDeadline(context: TaskContext, event: On<'deadlinePassed'>):
   return [next, effects];
 }
 
-/** Counts as a failure, so that output which keeps getting lost eventually fails the job. */
+/**
+ * Handles the loss of the task's output. The loss counts as a failure, so the job eventually fails
+ * if the output is lost repeatedly.
+ */
 export function loseOutput(context: TaskContext, event: On<'outputLost'>): Result {
   const { winner } = context;
   if (winner === null || winner.id !== event.attempt) {

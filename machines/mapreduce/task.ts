@@ -51,7 +51,10 @@ export interface LiveAttempt {
   /** Another attempt was live when this one began. */
   readonly isBackup: boolean;
   readonly startedAt: Micros;
-  /** When the attempt last made progress, or else started. The timeout counts from here. */
+  /**
+   * When the attempt last made progress, or when it started if it has made none. The task timeout
+   * counts from this time.
+   */
   readonly progressAt: Micros;
   /** When the last heartbeat for the attempt arrived. */
   readonly heardAt: Micros;
@@ -117,7 +120,10 @@ export type TaskEvent =
       readonly attempt: AttemptId;
       readonly failure: AttemptFailure;
     }
-  /** The worker died or dropped the attempt, or its input is lost. This is not a task failure. */
+  /**
+   * The attempt's worker died or dropped it, or the attempt's input is lost. This does not count as
+   * a task failure.
+   */
   | { readonly type: 'attemptRevoked'; readonly attempt: AttemptId }
   /** A periodic check that ends attempts which have stalled. */
   | { readonly type: 'deadlinePassed'; readonly now: Micros }
@@ -134,7 +140,7 @@ export type TaskEffect =
       readonly type: 'attemptEnded';
       readonly attempt: LiveAttempt;
       readonly end: AttemptEnd;
-      /** With `failed` and `timedOut`. */
+      /** Set if the attempt ended as `failed` or `timedOut`. */
       readonly failure: AttemptFailure | null;
     }
   | { readonly type: 'recordSkipped'; readonly record: RecordId; readonly cause: AttemptFailure };

@@ -61,7 +61,10 @@ function release(context: JobContext, record: WorkerRecord): JobContext {
   return changeTaskOf(context, record.attempt, event);
 }
 
-/** Marks an incarnation as dead and revokes its attempt. The worker may not have called yet. */
+/**
+ * Marks an incarnation as dead and revokes its attempt. This can happen before the worker has sent
+ * its first request.
+ */
 export function loseWorker(context: JobContext, event: On<'workerLost'>): Result {
   const { worker, incarnation } = event.worker;
   const record = context.workers[worker];

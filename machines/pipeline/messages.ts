@@ -1,7 +1,9 @@
 /**
  * The events, effects and context of the pipeline: a replicated log with a fixed leader, no
- * elections and no snapshots. It is a baseline for Raft. `bench pipeline` measures the cost of the
- * actor runtime with it, so the difference from Raft is the cost of the protocol.
+ * elections and no snapshots.
+ *
+ * The pipeline is a baseline for Raft. `bench pipeline` uses it to measure the cost of the actor
+ * runtime. The difference between that result and Raft's is the cost of the Raft protocol.
  */
 
 /** The name of a replica. */
@@ -48,7 +50,7 @@ export type PipelineEvent =
       readonly epoch: Epoch;
       readonly matchIndex: Index;
     }
-  /** This replica's writes are durable up to the token `upTo` (see `persist`). */
+  /** All of this replica's writes with a token up to `upTo` are on disk (see `persist`). */
   | { readonly type: 'persisted'; readonly upTo: number }
   /** The heartbeat timer fired, so the leader resends unacknowledged entries. */
   | { readonly type: 'heartbeat' };
@@ -96,7 +98,10 @@ export interface Progress {
   readonly matchIndex: Index;
   /** Next entry to send; `matchIndex < nextIndex`. */
   readonly nextIndex: Index;
-  /** Sent with every message until the follower replies from the leader's epoch. */
+  /**
+   * The truncation that the follower must perform. The leader sends it with every message until the
+   * follower replies in the leader's epoch.
+   */
   readonly cut: Cut | null;
 }
 

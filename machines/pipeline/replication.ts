@@ -78,7 +78,10 @@ export function append(context: PipelineContext, event: Event<'append'>): Result
   return [applied, [...effects, ...applies]];
 }
 
-/** Joins the message's epoch if the message has a matching cut. Also returns whether it did. */
+/**
+ * Moves the follower to the message's epoch and truncates its log, if the message has a cut for the
+ * follower's current epoch. Returns the context and whether the epoch changed.
+ */
 function follow(context: PipelineContext, event: Event<'append'>): [PipelineContext, boolean] {
   const { epoch, cut } = event;
   if (epoch === context.epoch || cut?.since !== context.epoch) return [context, false];

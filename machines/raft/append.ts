@@ -48,7 +48,8 @@ export function follows(
 function take(context: RaftContext, event: Append): Result {
   const { prevIndex, prevTerm, count } = event;
   const { log, commitIndex } = context;
-  // Committed entries match every leader's log, even if compacted here (Raft §5.4; B8).
+  // A committed entry is in every leader's log, so it matches even if this node has compacted it
+  // (Raft §5.4; B8).
   if (prevIndex < commitIndex) return [context, accept(context, event, commitIndex)];
   if (termAt(log, prevIndex) !== prevTerm) {
     return [context, [reject(context, event, prevIndex)]];
@@ -57,7 +58,8 @@ function take(context: RaftContext, event: Append): Result {
   const stored = store(context, event);
   const next = stored[0];
   const answered = joined(stored, [next, accept(next, event, matchIndex)]);
-  // Commit only entries that this message showed to match (Raft Figure 2, receiver rule 5; B3).
+  // Commit only entries that this message has verified to match the leader's log (Raft Figure 2,
+  // receiver rule 5; B3).
   return joined(answered, commitTo(next, Math.min(event.commitIndex, matchIndex)));
 }
 

@@ -98,7 +98,9 @@ function isMajority(voters: readonly NodeId[], agrees: (id: NodeId) => boolean):
   return count > voters.length / 2;
 }
 
-/** The largest number that a quorum has reached; 0 without members. */
+/**
+ * Returns the largest n such that a quorum has `reached(id) >= n`, or 0 if there are no members.
+ */
 export function quorumValue(configuration: Configuration, reached: (id: NodeId) => number): number {
   const { voters, outgoing } = configuration;
   const value = majorityValue(voters, reached);

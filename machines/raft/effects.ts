@@ -106,7 +106,10 @@ export type RaftEffect =
       readonly firstToken: number;
       readonly token: number;
     }
-  /** The snapshot is durable. Older snapshots and records before token `before` can be deleted. */
+  /**
+   * The snapshot is durable, so the host can delete older snapshots and the records before the
+   * token `before`.
+   */
   | { readonly type: 'forgetRecords'; readonly before: number; readonly snapshotIndex: Index }
   | {
       readonly type: 'send';
@@ -131,7 +134,7 @@ export type RaftEffect =
       readonly offset: number;
     }
   | { readonly type: 'releaseSnapshot'; readonly to: NodeId }
-  /** Deletes a snapshot from the service that a newer snapshot has already superseded. */
+  /** Deletes a snapshot that the service wrote, because a newer snapshot has superseded it. */
   | { readonly type: 'discardSnapshot'; readonly bytes: SnapshotBytes }
   /** Stores one chunk of an incoming snapshot. Offset 0 starts a new snapshot. */
   | { readonly type: 'storeChunk'; readonly offset: number; readonly bytes: Uint8Array }

@@ -34,9 +34,11 @@ export function adoptTerm(context: RaftContext, event: { readonly term: number }
 }
 
 /**
- * Whether this node may start an election. It must be a voter in the latest configuration or, while
- * that one is uncommitted, in the previous one. A node that is being removed may have the only log
- * that can win, so it campaigns without counting its own vote (thesis §4.2.2).
+ * Whether this node may start an election. The node must be a voter in the latest configuration.
+ * While that configuration is uncommitted, being a voter in the previous configuration is enough.
+ *
+ * A node that is being removed may be the only one whose log is recent enough to win. It therefore
+ * campaigns, but does not count its own vote (thesis §4.2.2).
  */
 export function canCampaign(context: RaftContext): boolean {
   const { id, log, commitIndex } = context;

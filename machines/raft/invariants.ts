@@ -27,7 +27,9 @@ export function roleOf({ value }: RaftSnapshot): string {
   throw new Error('a state without a role');
 }
 
-/** Checks one state. Skips the parts that it shares with `before`, which was already checked. */
+/**
+ * Checks one state. Parts that are unchanged from `before` were already checked and are skipped.
+ */
 export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): string | undefined {
   const { context } = snapshot;
   const { log, leader } = context;

@@ -104,7 +104,8 @@ export function stepDown(context: RaftContext): Result {
   if (waiters.length > 0) {
     effects.push({ type: 'refuse', request: 'read', waiters, error, term, leader: null });
   }
-  // Any step-down completes a transfer, even if a node other than the target is elected.
+  // A pending transfer succeeds when the leader steps down, even if the node that is elected is not
+  // the target.
   if (transfer !== null) effects.push(answerAdmin(transfer.waiter, { ok: true }));
   if (change !== null) {
     const outcome = failed(

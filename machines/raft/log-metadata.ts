@@ -171,8 +171,8 @@ export function truncateFrom(log: LogMetadata, first: Index): LogMetadata {
 }
 
 /**
- * Records a snapshot and drops the entries up to `upTo`. Passing less than the snapshot's index
- * keeps some entries for slightly lagging followers.
+ * Records a snapshot and drops the entries up to `upTo`. If `upTo` is below the snapshot's index,
+ * the log keeps some entries for followers that lag slightly.
  */
 export function compactTo(
   log: LogMetadata,
@@ -227,8 +227,8 @@ export function bytesOf(log: LogMetadata, first: Index, last: Index): number {
 }
 
 /**
- * The highest index up to `last` such that the entries from `first` fit in `bytes`. Includes at
- * least one entry if the range is not empty.
+ * Returns the highest index n, at most `last`, such that the entries `first … n` fit in `bytes`. If
+ * the range is not empty, the result includes at least one entry.
  */
 export function lastWithin(log: LogMetadata, first: Index, last: Index, bytes: number): Index {
   if (bytesOf(log, first, last) <= bytes) return last;

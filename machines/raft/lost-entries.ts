@@ -1,15 +1,15 @@
 /**
  * Recovery of a follower that has lost entries it acknowledged, for example because its data
- * directory was restored from an old copy. Raft assumes that this never happens, so a leader
- * normally never lowers a `matchIndex`, and such a follower would reject every message forever.
+ * directory was restored from an old copy. Raft assumes that this never happens. A leader normally
+ * never lowers a `matchIndex`, so such a follower would reject every message forever.
  *
- * The leader detects the loss, replicates the entries again, and tells the follower how far its log
- * has to reach. Until it does, the follower votes as if it still had the entries. Otherwise it
- * could help to elect a node that lacks entries which were committed with its acknowledgement.
+ * The leader detects the loss, replicates the entries again, and sends the follower the index that
+ * it must recover (`lostIndex`). Until its log reaches that index, the follower votes as if it
+ * still had the entries. Otherwise it could help to elect a node that lacks committed entries.
  *
- * This limits the damage, but does not make old copies safe. Only the leader that received the
- * acknowledgements has the evidence, and the follower votes by its short log until that leader
- * reaches it, after every restart.
+ * This limits the damage, but does not make it safe to restore an old copy. Only the leader that
+ * received the acknowledgements can detect the loss. After every restart, the follower also votes
+ * based on its shortened log until that leader contacts it.
  */
 import type { Draft } from './drafts.js';
 import type { RaftEffect } from './effects.js';
@@ -40,8 +40,9 @@ export function mayPredateLoss({ loss }: Progress, { round }: { readonly round: 
 }
 
 /**
- * The follower's old acknowledgements no longer count toward a commit. It may also have helped to
- * commit entries of earlier terms; all of those precede the first entry of this term.
+ * Resets the follower's `matchIndex`, so that its old acknowledgements no longer count toward a
+ * commit, and records the index that it must recover. That index is at least the first entry of
+ * this term, because the follower may also have helped to commit entries of earlier terms.
  */
 export function forgetMatch(leader: LeaderState, progress: Draft<Progress>): void {
   const index = Math.max(progress.matchIndex, leader.startIndex, progress.loss?.index ?? 0);
@@ -50,14 +51,15 @@ export function forgetMatch(leader: LeaderState, progress: Draft<Progress>): voi
   progress.matchRound = leader.round;
 }
 
-/** Every append repeats the notice until the follower has the entries again. */
+/** Adds `lostIndex` to every append until the follower has the lost entries again. */
 export function withLossNotice({ loss, matchIndex }: Progress, append: Replicate): Replicate {
   return loss === null || matchIndex >= loss.index ? append : { ...append, lostIndex: loss.index };
 }
 
 /**
- * The follower takes note of the notice. The floor is an entry of the leader's term, which no
- * candidate of that term has, so it also replaces a vote that the follower has forgotten.
+ * Records the leader's `lostIndex` as the follower's vote floor. The floor is an entry of the
+ * leader's term, and no candidate in that term has such an entry. The follower therefore cannot
+ * vote a second time in that term, even if it has lost the record of its first vote.
  */
 export function withVoteFloor(context: RaftContext, event: EventOf<'appendEntries'>): RaftContext {
   if (event.lostIndex === undefined) return context;
@@ -65,7 +67,7 @@ export function withVoteFloor(context: RaftContext, event: EventOf<'appendEntrie
   return meetsVoteFloor(context, voteFloor) ? changeContext(context, { voteFloor }) : context;
 }
 
-/** Whether a log is at least as up to date (Raft §5.4.1) as the one that this node has lost. */
+/** Whether `log` is at least as up to date (Raft §5.4.1) as the log that this node has lost. */
 export function meetsVoteFloor({ voteFloor }: RaftContext, log: LogEnd): boolean {
   if (voteFloor === null || log.lastTerm > voteFloor.lastTerm) return true;
   return log.lastTerm === voteFloor.lastTerm && log.lastIndex >= voteFloor.lastIndex;

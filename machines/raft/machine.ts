@@ -39,8 +39,8 @@ function isNewer({ context, event }: Guarded): boolean {
 }
 
 /**
- * Whether the election timeout has expired and the node may campaign. It does not start an election
- * until the current term is on disk: the next term would wait for the disk too.
+ * Whether the election timeout has expired and the node may campaign. The node does not start an
+ * election until its current term is on disk, because the next term would wait for the same disk.
  */
 function isDue({ context, event }: Guarded): boolean {
   const { now } = event as EventOf<'electionTimer'>;

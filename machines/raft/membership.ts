@@ -56,9 +56,11 @@ export function appendOwn(
 }
 
 /**
- * Accepts a membership change; only one can be pending. `advanceChange` starts it once the leader
- * has committed an entry in its term and any earlier leader's change has finished. A request with a
- * current epoch replaces the pending one, so a change that cannot finish blocks no other.
+ * Accepts a membership change. Only one change can be pending. `advanceChange` starts it once the
+ * leader has committed an entry in its term and any earlier leader's change has finished.
+ *
+ * A request with a current epoch replaces the pending change, so a change that cannot finish does
+ * not block later ones.
  */
 export function requestChange(context: RaftContext, event: EventOf<'changeRequested'>): Result {
   const { membership, waiter, now } = event;
@@ -115,7 +117,10 @@ function withLearners(current: Configuration, newcomers: readonly NodeId[]): Con
   return simpleConfiguration({ ...current, learners: [...current.learners, ...newcomers] });
 }
 
-/** A new voter must catch up before it counts, or commits would stall (thesis §4.2.1; D10). */
+/**
+ * Whether a new voter has caught up. Commits would stall if a lagging node counted toward the
+ * quorum (thesis §4.2.1; D10).
+ */
 function isCaughtUp(context: RaftContext, id: NodeId): boolean {
   const progress = progressOf(leaderOf(context), id);
   if (progress === undefined || progress.mode !== 'replicate') return false;

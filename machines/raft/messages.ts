@@ -49,7 +49,10 @@ export interface AppendEntries {
   /** The leader's heartbeat round. The follower echoes it to confirm reads (thesis §6.4). */
   readonly round: number;
   readonly runs: readonly TermCount[];
-  /** Present while the follower lacks entries that it once acknowledged: it needs this index. */
+  /**
+   * The index up to which the follower must recover its log. Present only while the follower lacks
+   * entries that it once acknowledged.
+   */
   readonly lostIndex?: Index;
 }
 

@@ -41,9 +41,9 @@ export function saveHardState(before: RaftContext, result: Result): Result {
 }
 
 /**
- * When to send a reply that depends on the current term but on no unsynced entry. The term must be
- * on disk first. After that, a node with a slow disk replies immediately. A node with a fast disk
- * waits for the sync, because an early reply would cost an extra message.
+ * Decides when to send a reply that depends on the current term but not on an unsynced entry. The
+ * term must be on disk first. After that, a node with a slow disk replies immediately. A node with
+ * a fast disk waits for the sync, because an early reply would cost an extra message.
  */
 export function replyTiming(
   { termToken, unsynced, slowDisk, options }: RaftContext,
@@ -71,7 +71,11 @@ export function withAppended(context: RaftContext, appended: Appended, now: Micr
   return next;
 }
 
-/** Records that entries from `from` onward are written under `token`. Merges nearby positions. */
+/**
+ * Records in `placed` that the entries from index `from` onward are written under `token`. To keep
+ * the list short, it adds no element until `rewrittenBytesMax / PLACES_PER_TAIL` bytes of entries
+ * follow the previous element.
+ */
 function withPlace(
   { placed, log, options }: RaftContext,
   from: Index,
@@ -97,7 +101,10 @@ export function recordsOf(
   return placed.findLast(([from]) => from <= first)?.[1];
 }
 
-/** After a truncation, caps pending writes at `last`, so they cannot mark new entries durable. */
+/**
+ * After a truncation, lowers the `lastIndex` of each pending write to at most `last`. Otherwise a
+ * write of the removed entries would mark their replacements as durable.
+ */
 export function cutWrites(writes: readonly Write[], last: number): readonly Write[] {
   return writes.map((it) => (it.lastIndex > last ? { ...it, lastIndex: last } : it));
 }
@@ -118,7 +125,8 @@ export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): 
     next.votes = [...context.votes, context.id];
     next.ballotToken = null;
   }
-  // Clean up after the newest durable snapshot. Waiting for later ones could take forever.
+  // Delete the records that the newest durable snapshot replaces. Do not wait for unsynced
+  // snapshots, because there may always be another one.
   const latest = unsyncedSnapshots.findLast(({ token }) => token <= upTo);
   if (latest === undefined) return [next, []];
   const { before, index: snapshotIndex } = latest;

@@ -18,7 +18,10 @@ import {
 
 const MILLION = 1_000_000;
 
-/** The most reads that may wait for the term's first commit. Further reads fail with `busy`. */
+/**
+ * The maximum number of reads that wait for the term's first commit. Further reads fail with
+ * `busy`.
+ */
 const EARLY_READS_MAX = 65_536;
 
 /**
@@ -47,8 +50,9 @@ export function askReads(context: RaftContext, event: EventOf<'readsRequested'>)
 }
 
 /**
- * Starts a round for waiting reads, unless earlier reads still wait for theirs. Reads that arrive
- * in the meantime share the next round. If a round is lost, the next heartbeat replaces it.
+ * Starts a heartbeat round for the waiting reads, unless a round for earlier reads is still in
+ * flight. Reads that arrive in the meantime share the next round. If a round is lost, the next
+ * heartbeat replaces it.
  */
 export function askNextRound(context: RaftContext, now: Micros): Result {
   const { reads, round } = leaderOf(context);
@@ -100,10 +104,11 @@ export function confirmRounds(context: RaftContext): Result {
 }
 
 /**
- * Whether the leader's lease is valid. A follower refuses votes for one election timeout after it
- * receives a round, which is later than the leader sent it. The lease is shortened to allow both
- * clocks to drift in opposite directions (thesis §6.4.1). A leadership transfer bypasses
- * stickiness, so it disables the lease (E4).
+ * Whether the leader's lease is valid. The lease starts when the leader sends a round. A follower
+ * receives that round later, and refuses votes for one election timeout from then on.
+ *
+ * The lease is shortened to allow both clocks to drift in opposite directions (thesis §6.4.1). A
+ * leadership transfer bypasses stickiness, so it disables the lease (E4).
  */
 export function holdsLease(context: RaftContext, now: Micros): boolean {
   const end = leaseEnd(context);

@@ -24,7 +24,10 @@ import {
 } from './state.js';
 import { shortestTimeout } from './timing.js';
 
-/** The most unconfirmed rounds whose send time is kept. Skipping one can only shorten the lease. */
+/**
+ * The maximum number of unconfirmed rounds whose send time the leader keeps. Omitting a round is
+ * safe, because that can only shorten the lease.
+ */
 const ROUNDS_MAX = 64;
 /** After this many election timeouts without a reply, a follower's old snapshot is released. */
 const SILENT_TIMEOUTS = 20;
@@ -267,8 +270,9 @@ export function sendChunk(
 }
 
 /**
- * Sends a heartbeat during a snapshot transfer, with `prevIndex` 0 so that it matches any log. On
- * the heartbeat timer, also resends the current chunk in case it was lost.
+ * Sends a heartbeat during a snapshot transfer. The heartbeat has `prevIndex` 0, so it matches any
+ * log. When the heartbeat timer fires, the leader also resends the current chunk in case it was
+ * lost.
  */
 function heartbeatDuringSnapshot(
   { context, to, cause, effects }: Sending,

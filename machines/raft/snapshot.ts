@@ -94,8 +94,8 @@ function writeSnapshot(
 }
 
 /**
- * Returns the token from which records must be kept, if the entries after the snapshot are too
- * large to rewrite. Returns undefined if they should be rewritten.
+ * If the entries after the snapshot are too large to rewrite, returns the token of the oldest
+ * record that must be kept for them. Returns undefined if the entries should be rewritten.
  */
 function tailThatStays(
   context: RaftContext,

@@ -111,9 +111,15 @@ export interface Progress {
 
 /** What a leader remembers about a follower that has lost entries (`lost-entries.ts`). */
 export interface DetectedLoss {
-  /** An entry of the leader's term, at or after every entry that the follower may have promised. */
+  /**
+   * The index that the follower must recover. It is an entry of the leader's term, at or after
+   * every entry that the follower may have acknowledged.
+   */
   readonly index: Index;
-  /** The leader's round at the time. Answers up to this round may predate the loss. */
+  /**
+   * The leader's round when it detected the loss. Replies to this round or an earlier one may
+   * predate the loss.
+   */
   readonly round: number;
 }
 
@@ -158,7 +164,10 @@ export interface LeaderState {
   readonly change: Change | null;
   /** Deferred followers, which get entries later and in batches. The others must form a quorum. */
   readonly reserve: readonly NodeId[];
-  /** Set during quorum selection: the first quorum to get past this point is selected. */
+  /**
+   * Set during quorum selection. The leader selects the first quorum that acknowledges a later
+   * index or a later round than these.
+   */
   readonly race: Reached | null;
   /** The last index and round when the deferred followers' timer was set; null if it is not set. */
   readonly awaited: Reached | null;
@@ -233,7 +242,10 @@ export interface RaftContext {
   readonly contactAt: Micros | null;
   /** The randomized election timeout; null until the minimum timeout has passed (`timing.ts`). */
   readonly electionMicros: Micros | null;
-  /** When the minimum timeout expires or, once `electionMicros` is set, the randomized one. */
+  /**
+   * When the minimum timeout expires. Once `electionMicros` is set, this is when the randomized
+   * timeout expires.
+   */
   readonly electionDeadline: Micros;
   /** When the election timer fires; null if it is not set. It may fire before the deadline. */
   readonly electionTimerAt: Micros | null;
@@ -252,8 +264,9 @@ export interface RaftContext {
   /** The last entry that is on the local disk. */
   readonly durableIndex: Index;
   /**
-   * Set when a leader reports that this node has lost entries. The node votes only for a log that
-   * reaches this point, and campaigns only when its own log does (`lost-entries.ts`).
+   * Set when a leader reports that this node has lost entries. The node votes only for a candidate
+   * whose log reaches this point, and campaigns only after its own log has reached it
+   * (`lost-entries.ts`).
    */
   readonly voteFloor: LogEnd | null;
   /** The nodes that granted the current vote or pre-vote. */
@@ -263,7 +276,10 @@ export interface RaftContext {
   /** Set exactly while this node is the leader. */
   readonly leader: LeaderState | null;
   readonly incoming: Incoming | null;
-  /** Snapshots not yet durable, oldest first. After a crash, any of them may be the latest. */
+  /**
+   * The snapshots that are not yet durable, oldest first. After a crash, recovery may find any of
+   * them as the latest snapshot.
+   */
   readonly unsyncedSnapshots: readonly SnapshotWrite[];
 }
 
@@ -297,7 +313,7 @@ export function initialContext(input: RaftInput): RaftContext {
     log,
     commitIndex: log.snapshot.index,
     leaderId: null,
-    // The previous incarnation may have backed a lease, so refuse votes for one timeout.
+    // A leader's lease may rely on the previous incarnation, so refuse votes for one timeout.
     contactAt: options.leaseReads && firstMicros === undefined ? now : null,
     electionMicros,
     electionDeadline: now + electionMicros,

@@ -43,7 +43,7 @@ export function endQuorumSelection(context: RaftContext): Result {
   const reached = { lastIndex: context.commitIndex, round: confirmedRound(context) };
   const isOver = reached.lastIndex > race.lastIndex || reached.round > race.round;
   if (!isOver) return [context, []];
-  // The followers committed before the leader's own disk did, so defer none of them.
+  // The followers formed a quorum before the leader's own write was durable. Defer none of them.
   if (!has(context, context.id, reached)) return [withLeader(context, { race: null }), []];
   const configuration = configurationOf(context);
   const isAble = (id: NodeId) => isVoter(configuration, id) && has(context, id, reached);

@@ -23,7 +23,8 @@ import {
 } from './state.js';
 
 /**
- * The candidate's vote and a voter's vote each take up to two syncs: one in flight, then its own.
+ * An election waits for two votes in sequence: the candidate's and a voter's. Each vote can wait
+ * for two syncs: the sync that is already in flight, and the sync that writes the vote.
  */
 const SYNCS_PER_ELECTION = 4;
 /** The cap on the minimum election timeout, however slow the disk is. */
@@ -69,7 +70,10 @@ export function armElection(context: RaftContext, now: Micros): Result {
   return [changeContext(context, { electionTimerAt: electionDeadline }), [effect]];
 }
 
-/** Entry action of the follower state. Restarts an expired timeout, such as a former leader's. */
+/**
+ * The entry action of the follower state. Restarts the election timeout if it has expired, as it
+ * has on a former leader.
+ */
 export function follow(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event);
   if (now === undefined) {

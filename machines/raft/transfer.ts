@@ -37,7 +37,10 @@ export function beginTransfer(context: RaftContext, event: Request): Result {
   );
 }
 
-/** Rejects a non-voter. A transfer to the leader itself succeeds: it may have just been elected. */
+/**
+ * Rejects a transfer to a non-voter. A transfer to the current leader succeeds, because the target
+ * may have just been elected.
+ */
 export function refuseTransfer(context: RaftContext, { target, waiter }: Request): Result {
   if (target === context.id) return [context, [answerAdmin(waiter, { ok: true })]];
   return [context, [answerAdmin(waiter, failed(context, 'invalid', `'${target}' is not a voter`))]];

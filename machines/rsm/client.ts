@@ -114,7 +114,10 @@ function giveUp(context: RsmClientContext, { batch }: EventOf<'givenUp'>): Resul
   return [change(context, { out, backlog: context.backlog.filter((it) => it !== batch) }), []];
 }
 
-/** Resends a failed batch. If the current target failed it, switches to another node first. */
+/**
+ * Resends a failed batch. If the batch failed at the current target, the client first switches to
+ * another node.
+ */
 function resend(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>): Result {
   const { batch } = event;
   const sent = context.out.find(([it]) => it === batch);
@@ -133,8 +136,8 @@ function hold(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>):
 }
 
 /**
- * Moves on from an unresponsive node even though its batch was abandoned. Otherwise a client whose
- * callers all use short timeouts would keep sending to a dead node.
+ * Switches away from an unresponsive node, even though the batch that was sent to it was abandoned.
+ * Otherwise a client whose callers all use short timeouts would keep sending to a dead node.
  */
 function skip(context: RsmClientContext, event: EventOf<'unheard'>): Result {
   return [moveOn(context, event, event.from), []];

@@ -73,7 +73,10 @@ export function pauseMicros({ misses, nodes }: Route, pauses: Pauses): number {
   return Math.min(pauses.pauseMicrosMax, pauses.pauseMicrosMin * 2 ** Math.min(rounds, 20));
 }
 
-/** A timeout from a hinted node outside `nodes` does not count, so a round tries all members. */
+/**
+ * Whether a failure counts toward the current round. A timeout from a hinted node that is not in
+ * `nodes` does not count, so that each round tries every member.
+ */
 function isCounted({ nodes }: Route, { asked, isRefusal }: Miss): boolean {
   return isRefusal || nodes.includes(asked);
 }

@@ -41,7 +41,7 @@ export type ChangeError =
   | 'invalid';
 
 export type Changed =
-  /** `configuration` is the unchanged newest one if the change has no effect. */
+  /** If the change has no effect, `configuration` is the current newest configuration. */
   | { readonly ok: true; readonly configuration: ShardConfiguration }
   | { readonly ok: false; readonly error: ChangeError; readonly detail: string };
 

@@ -12,7 +12,7 @@ export const NO_GROUP: GroupId = 0;
 
 export interface GroupSpec {
   readonly gid: GroupId;
-  /** The addresses of its replicas. */
+  /** The addresses of the group's replicas. */
   readonly servers: readonly string[];
   /** The group's relative share of the shards: an integer from 1 to `WEIGHT_MAX`. */
   readonly weight: number;
@@ -52,7 +52,10 @@ export function shardsOf(
   return owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
 }
 
-/** Returns the reason why a configuration is invalid in itself, or undefined if it is valid. */
+/**
+ * Validates a configuration without comparing it with others. Returns the reason why it is invalid,
+ * or undefined if it is valid.
+ */
 export function flawOf({ owners, groups }: ShardConfiguration): string | undefined {
   for (const [at, { gid, weight, servers }] of groups.entries()) {
     if (!isGroupId(gid)) return `a group has the number ${gid}`;

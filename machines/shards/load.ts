@@ -13,7 +13,10 @@ import type { GroupId, GroupSpec, Shard } from './configuration.js';
 const BEGIN_SHARE = 1.25;
 const ENOUGH_SHARE = 1.1;
 const GAIN_SHARE = 0.05;
-/** The most moves per configuration. Later measurements pick up any remaining imbalance. */
+/**
+ * The maximum number of moves per configuration. Later rebalancing corrects any remaining
+ * imbalance.
+ */
 const MOVES_MAX = 8;
 
 interface GroupLoad {

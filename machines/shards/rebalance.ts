@@ -54,7 +54,8 @@ function partsOf(owners: readonly GroupId[], groups: readonly GroupSpec[]): read
 }
 
 /**
- * Priority for rounding up: already has the extra shard, then largest remainder, then lowest id.
+ * Orders groups for rounding up. Groups that already have the extra shard come first. Ties go to
+ * the largest remainder, and then to the lowest id.
  */
 function byClaim(a: GroupShare, b: GroupShare): number {
   const keeps = Number(b.shards.length > b.floor) - Number(a.shards.length > a.floor);

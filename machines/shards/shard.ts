@@ -15,11 +15,13 @@ import { createResolver, createStepper } from '../step.js';
 import { type GroupId, NO_GROUP } from './configuration.js';
 
 export interface ShardContext {
-  /** The configuration in which the shard arrives or leaves; 0 if it was never here. */
+  /**
+   * The configuration in which the shard arrives or leaves; 0 if this group never had the shard.
+   */
   readonly number: number;
   /** The source or destination group of that move. */
   readonly peer: GroupId;
-  /** For an incoming shard: the id of the copy. `chunks` counts its chunks in the log. */
+  /** For an incoming shard, the id of the copy. `chunks` is the number of its chunks in the log. */
   readonly copy: number;
   readonly chunks: number;
 }

@@ -1,7 +1,7 @@
 /**
- * Converts a layout of version 1 into one that the controller owns. This is how a new store begins,
- * and how a store from an earlier release is migrated. Version 1 has no states, so they are derived
- * from the shard configurations.
+ * Converts a version 1 layout into a layout that the controller owns. This bootstraps a new store,
+ * and migrates a store from an earlier release. Version 1 has no group or replica states, so they
+ * are derived from the shard configurations.
  */
 import { groupIn, type ShardConfiguration } from '../shards/configuration.js';
 import type { LiveConfigurations } from './advance.js';
@@ -18,7 +18,7 @@ import { withDamage } from './repair.js';
 
 export function adopted(old: StoreLayout, live: LiveConfigurations): StoreLayout {
   const newest = live.at(-1) as ShardConfiguration;
-  // `withGroup` drops a move whose replicas do not have their states yet, so it is added last.
+  // Add the move last, because `withGroup` drops a move whose replicas have no states yet.
   const { moving, ...rest } = old;
   const layout = allGroups(old).reduce(
     (it, group) => withGroup(it, withStates(old, group, newest)),

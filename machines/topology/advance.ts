@@ -1,7 +1,7 @@
 /**
- * Keeps the layout and the shard configurations in step. The controller calls `nextStep` after each
- * log entry until it returns nothing. Each step depends only on the current state, so no server
- * has to remember or finish anything.
+ * Keeps the layout and the shard configurations consistent. The controller calls `nextStep` after
+ * each log entry until it returns nothing. Each step depends only on the current state, so no
+ * server has to track or resume an unfinished change.
  */
 import type { Change } from '../shards/changes.js';
 import { type GroupSpec, groupIn, type ShardConfiguration } from '../shards/configuration.js';

@@ -2,9 +2,9 @@
  * The commands that change the topology. The controller applies them in log order. A command only
  * records an intent or an observation; `advance.ts` and the servers do the work that follows.
  *
- * Every command is safe to repeat, to overlap with any other, and to deliver late. It is checked
- * against the layout at the moment it is applied, and it names the generation, epoch or disk that
- * its sender saw wherever that matters.
+ * Every command can safely be repeated, overlap with any other command, or arrive late. The
+ * controller checks each command against the layout when it applies the command. If a command
+ * depends on the generation, epoch or disk that its sender saw, the command includes that value.
  */
 import { GROUPS_MAX, type GroupId } from '../shards/configuration.js';
 import {
@@ -48,7 +48,7 @@ export interface NewGroup {
   readonly servers: readonly string[];
 }
 
-/** What an operator asks for. */
+/** A command from an operator. */
 export type OperatorCommand = { readonly unreachable: Unreachable } & (
   | { readonly type: 'join'; readonly groups: readonly NewGroup[] }
   | { readonly type: 'leave'; readonly gids: readonly GroupId[] }
@@ -66,14 +66,14 @@ export type OperatorCommand = { readonly unreachable: Unreachable } & (
   | { readonly type: 'loseDisk'; readonly server: string; readonly disk: string | null }
 );
 
-/** What a server observes or decides. */
+/** A command with which a server reports an observation or a placement decision. */
 export type ServerCommand =
   /** A store that began on one server becomes the first server of a cluster. */
   | { readonly type: 'formCluster'; readonly server: StoreServer }
   | { readonly type: 'admitServer'; readonly server: StoreServer }
-  /** A server whose disk was declared lost runs with this disk. */
+  /** A server whose disk was declared lost is now running with this disk. */
   | { readonly type: 'claimDisk'; readonly server: string; readonly disk: string }
-  /** The group has committed the voters that were wanted in this epoch. */
+  /** The group has committed the voters that the layout specified for this epoch. */
   | {
       readonly type: 'membersCommitted';
       readonly gid: GroupId;
@@ -81,7 +81,10 @@ export type ServerCommand =
       readonly epoch: number;
     }
   | { readonly type: 'startFailed'; readonly gid: GroupId; readonly node: string }
-  /** Replaces `from` by a new replica on `server`, if the layout still has this number. */
+  /**
+   * Replaces `from` with a new replica on `server`. Ignored unless the layout's number is still
+   * `number`.
+   */
   | {
       readonly type: 'moveReplica';
       readonly number: number;
@@ -89,7 +92,7 @@ export type ServerCommand =
       readonly from: string;
       readonly server: string;
     }
-  /** Abandons the move to this new replica. */
+  /** Cancels the move whose new replica is `node`. */
   | { readonly type: 'cancelMove'; readonly gid: GroupId; readonly node: string };
 
 export type RefusalCode = 'USAGE' | 'UNKNOWN_GROUP' | 'LAST_GROUP' | 'BUSY' | 'REFUSED';
@@ -233,7 +236,10 @@ function membersCommitted(layout: StoreLayout, command: Command<'membersCommitte
   return afterGroupEvent(next, gid, 'membersCommitted');
 }
 
-/** Cancels the `join` or the addition that needed this replica, unless it is too late for that. */
+/**
+ * Handles a replica that failed to start. Cancels the `join` or the replica addition that needed
+ * it, if that change can still be cancelled.
+ */
 function startFailed(layout: StoreLayout, command: Command<'startFailed'>): StoreLayout {
   const group = groupOf(layout, command.gid);
   if (group?.nodes.includes(command.node) !== true) return layout;
@@ -248,13 +254,16 @@ function moveReplica(layout: StoreLayout, command: Command<'moveReplica'>): Stor
   const group = requireGroup(layout, gid);
   const [next, to] = withNewReplica(layout, group, server);
   if (replicaState(group, from) === 'voting') return { ...next, moving: { gid, from, to } };
-  // The replica is still being added, so the new replica takes over that role.
+  // `from` is not a voter yet, so remove it and add the new replica instead.
   return afterReplicaEvent(next, { gid, node: from }, 'removeRequested');
 }
 
 // ---- servers
 
-/** A server that has lost its data is refused: its replicas have forgotten their votes. */
+/**
+ * Admits a server. A server that has lost its data is refused, because its replicas have lost the
+ * record of their votes.
+ */
 function admitServer(layout: StoreLayout, server: StoreServer): StoreLayout {
   const { servers } = layout;
   if (servers === undefined) refuse('it does not serve yet', 'REFUSED');
@@ -270,7 +279,8 @@ function admitServer(layout: StoreLayout, server: StoreServer): StoreLayout {
     refuse(`server '${name}' is known with another data directory: ${remedy}`, 'REFUSED');
   }
   if (known.disk === disk && known.place === place) return layout;
-  // Replicas that it was given after its disk was declared lost may have run on that disk too.
+  // The server may have received replicas after its disk was declared lost. Those replicas may also
+  // have run on the lost disk, so mark them as lost too.
   const from = known.disk === null ? withLostDisk(layout, name) : layout;
   return withServerFields(from, name, { disk, place });
 }
@@ -341,7 +351,7 @@ function assertUsable(layout: StoreLayout, server: string | undefined): void {
   refuse('the servers of the store have just changed: repeat the command', 'BUSY');
 }
 
-/** Why these voters have no majority that is up, or undefined if they have one. */
+/** Returns the reason why no majority of these voters is up, or undefined if a majority is up. */
 export function whyNoMajority(
   layout: StoreLayout,
   { gid, voters }: { readonly gid: GroupId; readonly voters: readonly string[] },
@@ -355,8 +365,9 @@ export function whyNoMajority(
 }
 
 /**
- * Refuses unless both the current and the wanted voters have a majority that is up. Otherwise the
- * change would wait, and could leave the group without a majority for good.
+ * Refuses the command unless a majority of the current voters and a majority of the wanted voters
+ * are up. Otherwise the change would stall, and could leave the group permanently without a
+ * majority.
  */
 function assertMajority(layout: StoreLayout, group: GroupLayout, unreachable: Unreachable): void {
   for (const voters of [committedVoters(group), wantedVoters(layout, group)]) {
@@ -366,8 +377,9 @@ function assertMajority(layout: StoreLayout, group: GroupLayout, unreachable: Un
 }
 
 /**
- * Prepares for moving a server's replicas away. A group there that has no majority is refused,
- * unless it has not joined yet: then it owns nothing, and its `join` is cancelled.
+ * Prepares to move a server's replicas to other servers. Refuses the command if a group with a
+ * replica on that server has no majority. The exception is a group that has not joined yet: it owns
+ * no shards, so its `join` is cancelled instead.
  */
 function withMovableReplicas(
   layout: StoreLayout,

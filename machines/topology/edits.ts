@@ -25,7 +25,10 @@ export function withGroup(layout: StoreLayout, group: GroupLayout): StoreLayout 
   return tidied({ ...layout, groups: groups.sort((a, b) => a.gid - b.gid) });
 }
 
-/** Drops references to retired replicas, and ends a move that one of its replicas has left. */
+/**
+ * Drops references to retired replicas. Also ends the pending move, unless its old replica is still
+ * `voting` and its new replica is still `adding`.
+ */
 function tidied(layout: StoreLayout): StoreLayout {
   const { moving, lost = [], ...rest } = layout;
   const nodes = allGroups(layout).flatMap((group) => group.nodes);
@@ -103,7 +106,7 @@ export function withServerFields(
   };
 }
 
-/** The layout remembers this many removed servers, and then forgets the oldest. */
+/** The maximum number of removed servers that the layout lists. The oldest is dropped first. */
 const REMOVED_MAX = 64;
 
 export function withoutServer(layout: StoreLayout, name: string): StoreLayout {

@@ -7,7 +7,7 @@ import { type Configuration, NO_MEMBERS, simpleConfiguration } from '../raft/con
 import type { GroupId } from '../shards/configuration.js';
 import type { GroupState, ReplicaState } from './lifecycle.js';
 
-/** The controller's replicas are managed like those of a group with this number. */
+/** The controller's replicas are managed like a group. This is the number of that group. */
 export const CONTROLLER_GROUP: GroupId = 0;
 
 /**
@@ -18,7 +18,7 @@ export const LAYOUT_VERSION = 2;
 
 export interface GroupLayout {
   readonly gid: GroupId;
-  /** The voters that this generation began with. The first name identifies the generation. */
+  /** The initial voters of this generation. The first name identifies the generation. */
   readonly founders: readonly string[];
   /** Every replica that is not retired, whatever its state. Empty for a retired group. */
   readonly nodes: readonly string[];
@@ -40,9 +40,12 @@ export interface GroupLayout {
 
 export interface StoreServer {
   readonly name: string;
-  /** The address at which the other servers reach it: `HOST:PORT`. */
+  /** The address at which the other servers reach this server: `HOST:PORT`. */
   readonly place: string;
-  /** The id of its data directory. Null: the disk is lost, and any directory is admitted. */
+  /**
+   * The id of the server's data directory. Null means that the disk is lost, and that the server
+   * may return with any directory.
+   */
   readonly disk: string | null;
   /** The server is being drained: it gets no new replicas, and its replicas move away. */
   readonly isLeaving?: boolean;
@@ -61,13 +64,13 @@ export interface ReplicaMove {
 export interface Damage {
   /** The deleted groups. */
   readonly groups: readonly GroupId[];
-  /** Their replicas. A server that still has the files of one keeps them. */
+  /** The replicas of the deleted groups. A server that still has their files keeps the files. */
   readonly replicas: readonly string[];
   /** The next step of the repair. */
   readonly phase: 'halting' | 'resetting' | 'done';
   /** The owner of each shard after the repair. Empty while halting. */
   readonly owners: readonly GroupId[];
-  /** The shards of which no copy was left, and which started again empty. */
+  /** The shards that had no remaining copy and were recreated empty. */
   readonly lostShards: readonly number[];
   /** The newest configuration before the repair. */
   readonly configuration: number;
@@ -88,7 +91,9 @@ export interface StoreLayout {
   readonly controller?: Omit<GroupLayout, 'gid' | 'nodes'>;
   /** Absent for a store on a single server, which needs no name. */
   readonly servers?: readonly StoreServer[];
-  /** The server that has the replicas whose names include no server: the store began there. */
+  /**
+   * The server on which the store was created. It hosts the replicas whose names include no server.
+   */
   readonly origin?: string;
   /** Increases by one with every change. Default 0. */
   readonly number?: number;
@@ -146,8 +151,8 @@ export function groupTitle(gid: GroupId): string {
 }
 
 /**
- * A new generation of a group, with one replica on each of `servers`. An undefined server stands
- * for the only server of a store that has no others.
+ * Creates a new generation of a group, with one replica on each of `servers`. In a single-server
+ * store, the server is undefined.
  */
 export function newGroup(
   gid: GroupId,
@@ -160,7 +165,7 @@ export function newGroup(
 
 // ---- replicas
 
-/** Such as `c1`, `g2n3` or `g2n3@b`. */
+/** Returns a replica's name, such as `c1`, `g2n3` or `g2n3@b`. */
 export function replicaName(gid: GroupId, number: number, server?: string): string {
   const name = gid === CONTROLLER_GROUP ? `c${number}` : `g${gid}n${number}`;
   return server === undefined ? name : `${name}@${server}`;
@@ -173,7 +178,10 @@ export function replicaNumber(gid: GroupId, node: string): number {
   return name === replicaName(gid, number) ? number : Number.NaN;
 }
 
-/** The Raft configuration of a replica with an empty log. A later replica waits to be added. */
+/**
+ * The Raft configuration of a replica with an empty log. A replica that is not an initial voter
+ * starts with no members and waits for the leader to add it.
+ */
 export function firstConfiguration({ founders }: GroupLayout, node: string): Configuration {
   if (!founders.includes(node)) return NO_MEMBERS;
   return simpleConfiguration({ voters: founders, learners: [] });
@@ -247,7 +255,7 @@ export function nodesOn(layout: StoreLayout, server: string): readonly string[] 
   return nodes.filter((node) => serverOf(layout, node) === server);
 }
 
-/** Whether some group would have no majority without this server, even with all others up. */
+/** Whether some group would lose its majority if only this server were down. */
 export function isNeeded(layout: StoreLayout, server: string): boolean {
   return allGroups(layout).some((group) => {
     const voters = committedVoters(group);

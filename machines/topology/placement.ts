@@ -17,13 +17,14 @@ import {
   wantedVoters,
 } from './layout.js';
 
-/** A replica moves when its server has more than this many replicas more than another server. */
+/** A replica moves when the replica counts of two servers differ by more than this. */
 const IMBALANCE_MAX = 1;
 
 /**
- * The servers for a new group. They differ as long as there are enough servers. An unreachable
- * server comes last, but is still preferred to a second replica on one server. The order depends
- * on the group's number, so that the replicas that campaign first are spread too.
+ * Chooses the servers for a new group. Each replica gets its own server if there are enough
+ * servers. An unreachable server is chosen last, but before any server gets a second replica. The
+ * order depends on the group's number, which spreads the replicas that campaign first over the
+ * servers.
  */
 export function serversForGroup(
   servers: readonly string[],
@@ -63,7 +64,7 @@ export function serverForReplica(
 export interface Reachability {
   /** The servers that cannot be reached now. They get no replicas. */
   readonly unreachable: readonly string[];
-  /** Those of them that have been unreachable for so long that groups stop waiting for them. */
+  /** The servers that have been unreachable for so long that groups stop waiting for them. */
   readonly givenUp: readonly string[];
 }
 
@@ -103,14 +104,17 @@ interface GroupView {
   readonly voters: readonly string[];
   /** See `targetServers`. */
   readonly targets: readonly string[];
-  /** Keeps the servers that have no intact replica of the group. */
+  /** Filters a list down to the servers that have no intact replica of the group. */
   readonly free: (servers: readonly string[]) => readonly string[];
 }
 
 /** Returns a replica that should move and its new server. Either is undefined if there is none. */
 type Rule = (view: GroupView) => readonly [from: string | undefined, server: string | undefined];
 
-/** A replica has lost its disk. If a free server exists but is down, the group waits for it. */
+/**
+ * Replaces a replica that has lost its disk. If the only servers without an intact replica of the
+ * group are down, the group waits for one of them.
+ */
 const replaceLost: Rule = ({ layout, voters, targets, free }) => {
   const isAnyFree = free(stayingServers(layout)).length > 0;
   return [voters.find((node) => isLost(layout, node)), (isAnyFree ? free(targets) : targets)[0]];
@@ -122,13 +126,13 @@ const emptyDraining: Rule = ({ layout, voters, targets, free }) => {
   return [from, free(targets)[0]];
 };
 
-/** One server has two replicas of the group, and another server has none. */
+/** Moves a replica if one server has two replicas of the group and another server has none. */
 const separate: Rule = ({ layout, voters, targets, free }) => {
   const homes = voters.map((node) => serverOf(layout, node));
   return [voters.find((_, at) => homes.indexOf(homes[at]) !== at), free(targets)[0]];
 };
 
-/** Other servers cannot reach a replica whose name includes no server. */
+/** Replaces a replica whose name includes no server, because other servers cannot reach it. */
 const rename: Rule = ({ layout, voters, targets }) => {
   const isShared = (layout.servers?.length ?? 0) > 1;
   const from = isShared ? voters.find((node) => !node.includes('@')) : undefined;
@@ -142,5 +146,5 @@ const balance: Rule = ({ layout, voters, targets, free }) => {
   return [from, free([least])[0]];
 };
 
-/** In order of urgency. */
+/** The placement rules, most urgent first. */
 const RULES: readonly Rule[] = [replaceLost, emptyDraining, separate, rename, balance];

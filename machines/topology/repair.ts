@@ -78,7 +78,7 @@ export function resetConfiguration(layout: StoreLayout, damage: Damage): ShardCo
   return { number: damage.configuration + 1, owners, groups };
 }
 
-/** Returns the same layout for a command from another phase. */
+/** Applies a repair command. Returns the same layout if the command belongs to another phase. */
 export function afterRepairStep(layout: StoreLayout, command: RepairCommand): StoreLayout {
   const { damage } = layout;
   if (command.type === 'groupsReset') {

@@ -1,6 +1,8 @@
 /**
- * An operator's request, as the server that received it sees it: the command to submit, and how to
- * tell from the layout that the request is finished. The server only watches. If it dies or stops
+ * Handles an operator's request on the server that received it. This module builds the command to
+ * submit, and determines from the layout whether the request has finished.
+ *
+ * After submitting the command, the server only watches the layout. If that server dies or stops
  * waiting, the controller and the other servers still finish the change.
  */
 import { MEMBERS_MAX } from '../raft/configuration.js';
@@ -30,7 +32,7 @@ import { serverForReplica, serversForGroup, usableServers } from './placement.js
 export interface JoiningGroup {
   readonly gid: GroupId;
   readonly weight: number;
-  /** Default: as many as the first groups had. */
+  /** Default: the number of replicas per group that the store was created with. */
   readonly replicas?: number;
 }
 
@@ -80,12 +82,13 @@ export function commandFor(
 }
 
 /**
- * Why this server cannot reach the controller, or undefined if it can. A command is refused then,
- * because it would otherwise wait and take effect at an unexpected time.
+ * Returns the reason why this server cannot reach the controller, or undefined if it can. The
+ * server refuses commands while it cannot, because they would take effect at an unexpected later
+ * time.
  */
 export function whyCutOff(layout: StoreLayout, unreachable: readonly string[]): string | undefined {
   const controller = requireGroup(layout, CONTROLLER_GROUP);
-  // While the voters change, either set may be in force.
+  // During a membership change, either the old or the new voters may be in effect.
   const [now, next] = [committedVoters(controller), wantedVoters(layout, controller)].map(
     (voters) => {
       return whyNoMajority(layout, { gid: CONTROLLER_GROUP, voters }, unreachable);
@@ -94,7 +97,10 @@ export function whyCutOff(layout: StoreLayout, unreachable: readonly string[]): 
   return next && now;
 }
 
-/** Without a count, a request that overlaps an earlier one waits for the same new replica. */
+/**
+ * Returns the number of replicas that the group should have. If the request has no count and a
+ * replica is already being added, the request waits for that replica instead of adding another.
+ */
 function replicaCountFor(
   { gid, count }: Extract<TopologyRequest, { type: 'addReplica' }>,
   layout: StoreLayout,

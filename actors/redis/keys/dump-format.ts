@@ -81,7 +81,7 @@ export function librariesIn(
   for (const reader = new StringReader(body); !reader.isAtEnd; ) {
     const source = reader.read(LIBRARY, leftBytes) ?? 'bad';
     if (typeof source === 'string') return source;
-    // An empty source counts too, so that their number is bounded.
+    // An empty source counts as one byte, so that the number of sources is bounded.
     leftBytes -= Math.max(1, source.length);
     sources.push(source);
   }
@@ -94,8 +94,9 @@ export function claimedLengthOf(dump: Uint8Array): number {
 }
 
 /**
- * Converts a dump of a newer Redis or Valkey to the version that replicas read. They encode strings
- * and libraries in the same way, so only the footer changes. Other input is returned unchanged.
+ * Converts a dump from a newer Redis or Valkey to the RDB version that replicas read. All these
+ * versions encode strings and libraries in the same way, so only the footer changes. Other input is
+ * returned unchanged.
  */
 export function withOwnVersion(dump: Uint8Array): Uint8Array {
   const end = dump.byteLength - FOOT_BYTES;
@@ -194,9 +195,11 @@ class StringReader {
 const REDIS_BYTES_MAX = 512 * 1024 * 1024;
 
 /**
- * Decompresses LZF and returns the length, or undefined if the input is malformed. Without `out` it
- * only validates and measures. A control byte below 32 is followed by that many literal bytes, plus
- * one. Any other gives the length and the distance of a copy of earlier output.
+ * Decompresses LZF and returns the length, or undefined if the input is malformed. Without `out`,
+ * it only validates the input and measures the length.
+ *
+ * A control byte n below 32 is followed by n + 1 literal bytes. Any other control byte starts a
+ * back-reference, which gives the length and the distance of earlier output to copy.
  */
 function unpack(packed: Uint8Array, out?: Uint8Array): number | undefined {
   let [from, to] = [0, 0];

@@ -105,7 +105,7 @@ export class ExpiryQueue {
     if (last > 0) this.#sink(0, last);
   }
 
-  /** Sifts the entry at `from` down from position `top`. */
+  /** Takes the entry at position `from` and sifts it down the heap, starting at position `top`. */
   #sink(top: number, from: number): void {
     const time = this.#times[from] as number;
     const creationNumber = this.#creationNumbers[from] as number;

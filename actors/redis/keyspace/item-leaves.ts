@@ -30,7 +30,8 @@ interface Leaf {
   /** The era in which the leaf was created or last copied. Each walk starts a new era. */
   era: number;
   /**
-   * Non-zero for slots whose record was written after the last copy, so no earlier walk needs it.
+   * Non-zero for each slot whose record was written after the leaf was last copied. No walk that
+   * began before that copy needs such a record.
    */
   fresh: Uint8Array | undefined;
 }

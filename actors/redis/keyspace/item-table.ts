@@ -131,7 +131,9 @@ export class ItemTable {
     this.#lastCreationNumber = 0;
   }
 
-  /** Removes all items. Creation numbers continue, and running walks keep their view. */
+  /**
+   * Removes all items. Creation numbers are not reset, and running walks still see the old items.
+   */
   clear(): void {
     this.#slabs = new Slabs(this.#warm);
     this.#leaves = new Leaves();
@@ -139,7 +141,9 @@ export class ItemTable {
     this.#size = 0;
   }
 
-  /** If there are many gaps, compacts one slab. This bounds the time that a call takes. */
+  /**
+   * Compacts one slab if there are many gaps. The limit of one slab bounds the duration of a call.
+   */
   compact(): void {
     const slabs = this.#slabs;
     const slab = slabs.worst(this.#leaves.isWalked);

@@ -49,7 +49,8 @@ export function unitsOf(keyLength: number, { length, expiresMs }: ItemState): nu
 
 /**
  * A short-lived accessor for a record. The keyspace stores only records, not `Item` objects. An
- * accessor becomes invalid when another one changes the item, or when the keyspace is compacted.
+ * accessor becomes invalid when another accessor changes the item, or when the keyspace is
+ * compacted.
  */
 export class Item implements ItemState {
   /** The item's position in the table; see `item-leaves.ts`. */

@@ -32,13 +32,19 @@ const PART_KEYS = 1024;
 const JOIN_SHARE = 1 / 4;
 
 const SLOTS_MIN = 8;
-/** The slots per key in a new partition. It is rebuilt when more than 7/8 of them are used. */
+/**
+ * The number of slots per key in a new partition. A partition is rebuilt when more than 7/8 of its
+ * slots are used.
+ */
 const SLOTS_PER_KEY = 1.5;
 const USED_MAX = 7 / 8;
 
 export class KeyIndex {
   #parts: Partition[] = [newPartition(0)];
-  /** Selects the low hash bits that number the partitions. Some numbers may not exist yet. */
+  /**
+   * Selects the low bits of a hash, which give the partition number. Some of these partitions may
+   * not exist yet.
+   */
   #mask = 0;
   #size = 0;
   /** The state of the current lookup, from which `next` continues. */
@@ -104,7 +110,10 @@ export class KeyIndex {
     throw new Error(`no key of this hash is at ${place}`);
   }
 
-  /** Returns a hash's partition. If that does not exist yet, uses the one it will be split from. */
+  /**
+   * Returns the partition number for a hash. If that partition does not exist yet, returns the
+   * partition that it will be split from.
+   */
   #numberOf(hash: number): number {
     const number = hash & this.#mask;
     return number < this.#parts.length ? number : number & (this.#mask >>> 1);

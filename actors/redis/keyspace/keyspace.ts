@@ -136,8 +136,8 @@ export class Keyspace {
   }
 
   /**
-   * Returns a number for `WATCH` that changes whenever the key does. It is the key's version, or
-   * for a missing key a negative number that differs after each deletion.
+   * Returns a number for `WATCH` that changes whenever the key changes. For an existing key, this
+   * is its version. For a missing key, it is a negative number that differs after each deletion.
    */
   watchVersion(key: Uint8Array, nowMs: number): number {
     const item = this.#table.get(key);
@@ -176,13 +176,14 @@ export class Keyspace {
   }
 
   /**
-   * Allocates a value of zeros, which the caller fills with `overwrite`. The unwritten bytes are
-   * replicated state too, so they must not depend on what this replica kept in that memory before.
+   * Allocates a zero-filled value, which the caller then writes with `overwrite`. The unwritten
+   * bytes are replicated state too, so they must not depend on the previous contents of this
+   * replica's memory.
    */
   reserve(key: Uint8Array, length: number, expiresMs: number): void {
     const before = this.#table.get(key);
     const item = this.#write(before, key, { expiresMs, length }, 0);
-    // A new large record has fresh memory. Filling it would fault in all its pages in one step.
+    // A new large record is already zeroed. Filling it would fault in all its pages at once.
     if (before !== undefined || !item.isLarge) item.value.fill(0);
   }
 

@@ -57,7 +57,9 @@ export class Slabs {
   /** The totals over all shared slabs, in units. */
   #used = 0;
   #gaps = 0;
-  /** After a search found no slab to compact, the next one waits until gaps reach this total. */
+  /**
+   * If a search finds no slab to compact, the next search waits until the gaps reach this total.
+   */
   #gapsSeen = 0;
 
   /** `warm` supplies pre-faulted memory for large records. */
@@ -73,7 +75,10 @@ export class Slabs {
     return this.#slabs[Math.floor(address / UNITS_PER_SLAB)] as Slab;
   }
 
-  /** Allocates uninitialized memory and returns its address. Large records get `spare` extra. */
+  /**
+   * Allocates uninitialized memory and returns its address. A large record gets `spare` additional
+   * units.
+   */
   allocate(units: number, spare = 0): number {
     if (units > SHARED_UNITS_MAX) {
       const sizeBytes = (units + spare) * UNIT_BYTES;

@@ -28,11 +28,17 @@ import { onOneLine, ReplyReader } from './values.js';
 
 /**
  * The step limit of a script. A step takes a few nanoseconds, so a script blocks its replica for
- * less than an election timeout. Libraries such as `cmsgpack` get a second budget of the same size,
- * which one of Redis's tests needs. Once both together exceed this limit, commands are refused.
+ * less than an election timeout.
+ *
+ * Libraries such as `cmsgpack` get a second budget of the same size, because one of Redis's tests
+ * needs it. A script can no longer call commands once its total use of both budgets exceeds this
+ * limit.
  */
 const STEPS_MAX = 50_000_000;
-/** The size of the cache of scripts, and of that of libraries. A short script takes about 60 KB. */
+/**
+ * The size limit of the script cache, and also of the library cache. A short script takes about 60
+ * KB.
+ */
 const CACHE_BYTES_MAX = 8 * 1024 * 1024;
 
 /** The maximum heap of a loaded library. Every function call starts by copying it. */
@@ -45,7 +51,10 @@ const WRITING_SCRIPT: ErrorReply = {
   error: 'ERR Can not execute a script with write flag using *_ro command.',
 };
 
-/** Adds the source and line to an error. If a C function raised it, its caller's are used. */
+/**
+ * Adds the source and line number to an error. If a C function raised the error, the handler uses
+ * the position of that function's caller.
+ */
 const ERROR_HANDLER = `
 local getinfo = debug.getinfo
 return function(failure)
@@ -80,7 +89,7 @@ type Loaded = Omit<Library, 'source'> & { readonly image: Image };
 
 export interface ScriptRun {
   readonly source: Uint8Array;
-  /** If set, `source` is a library and this function of it is called. */
+  /** If set, `source` is a library, and the engine calls the library's function of this name. */
   readonly functionName?: string | undefined;
   /** Set while memory or disk is low: the error for commands that would add data. */
   readonly shortage?: ErrorReply | undefined;
@@ -158,7 +167,8 @@ export class ScriptEngine {
     const isReading = flags?.has('no-writes') ?? script.isReading;
     if (script.isReading && !isReading) return WRITING_SCRIPT;
     const shortage = isReading || flags?.has('allow-oom') ? undefined : script.shortage;
-    // A script that declares flags without `no-writes` or `allow-oom` is rejected up front.
+    // While memory or disk is low, reject a script before it runs if it declares flags that include
+    // neither `no-writes` nor `allow-oom`.
     if (shortage !== undefined && flags !== undefined) return shortage;
     const lua = this.#lua;
     this.#json.reset();

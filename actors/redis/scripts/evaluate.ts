@@ -66,7 +66,10 @@ const OTHER_SHARD = refusal(
 /** The number of arguments before the keys: the command, the script and the key count. */
 const WORDS_BEFORE_KEYS = 3;
 
-/** Redis's blocking commands. They get its "not allowed" error although we do not support them. */
+/**
+ * Redis's blocking commands. Conclave does not support them, but a script that calls one gets the
+ * same "not allowed" error as in Redis.
+ */
 const BLOCKING = /^b(lpop|rpop|rpoplpush|lmove|zpopmin|zpopmax)$/i;
 
 const PUBLISHES = new Set(['publish', 'spublish']);
@@ -83,7 +86,8 @@ const BYTES_OF_STEP = 16;
 const STRLEN = bytesOf('STRLEN');
 
 export function evaluate(call: Call, spec: CommandSpec, scriptContext: ScriptContext): Reply {
-  // The server rewrites `EVALSHA` to `EVAL` if it has the script, so this one is unknown.
+  // The server rewrites `EVALSHA` to `EVAL` if it has the script. An `EVALSHA` that arrives here
+  // therefore names an unknown script.
   if (spec.name.startsWith('evalsha')) return NO_SCRIPT;
   if (spec.name === 'function') {
     return executeFunctionCommand(call, (source) => {
@@ -167,7 +171,10 @@ class KeyspaceCalls implements ScriptCalls {
     caller.charge(Math.floor(length / BYTES_OF_STEP));
   }
 
-  /** `PUBLISH` in a script returns 0: replicas do not know the subscribers and must all agree. */
+  /**
+   * `PUBLISH` in a script always returns 0. Replicas do not know the number of subscribers, and all
+   * replicas must return the same result.
+   */
   #publish({ name }: CommandSpec, argv: Argv, caller: Caller): Reply {
     if (caller.isReading) return NO_WRITES;
     const [, channel, message] = argv as readonly [Uint8Array, Uint8Array, Uint8Array];

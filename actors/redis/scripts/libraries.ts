@@ -79,7 +79,9 @@ export class Libraries {
     return true;
   }
 
-  /** Writes the full set to every accessible shard, which repairs any that missed a change. */
+  /**
+   * Writes all libraries to every accessible shard. This also repairs a shard that missed a change.
+   */
   #store(records: Records): void {
     for (const space of this.#databases.libraries()) {
       const keys = Array.from(space.items(), ({ key }) => stringOf(key));

@@ -198,7 +198,10 @@ const sha1hex: LuaFunction = (lua) => {
   return 1;
 };
 
-/** `redis.log` only validates its arguments. Scripts run on every replica and again on replay. */
+/**
+ * `redis.log` only validates its arguments. It logs nothing, because a script runs on every replica
+ * and again on replay.
+ */
 export const log: LuaFunction = (lua) => {
   if (lua.top < 2) return raise(lua, 'ERR redis.log() requires two arguments or more.');
   if (lua.api.lua_isnumber(lua.state, 1) === 0) {

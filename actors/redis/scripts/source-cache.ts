@@ -17,7 +17,10 @@ export class SourceCache<T extends { readonly image: Image }> {
   readonly #sizeBytesMax: number;
   /** The most recently used entry is the last. */
   readonly #bySource = new Map<string, T>();
-  /** A shortcut to that entry: scripts often repeat, and comparing is faster than hashing. */
+  /**
+   * The most recently used entry. The same script often runs repeatedly, and comparing its source
+   * is faster than hashing it.
+   */
   #last: { readonly source: Uint8Array; readonly compiled: T } | undefined;
   #sizeBytes = 0;
 

@@ -7,7 +7,10 @@ import { type ErrorReply, isError, type Reply } from '../reply.js';
 /** The maximum nesting depth of a returned table. Redis is limited by its stack instead. */
 const DEPTH_MAX = 500;
 const TOO_DEEP: ErrorReply = { error: 'ERR reached lua stack limit' };
-/** Items cost steps, because shared subtables can expand a small value into a huge reply. */
+/**
+ * The cost in steps of each item in a reply. Without this charge, shared subtables could expand a
+ * small value into a huge reply.
+ */
 const STEPS_OF_ITEM = 50;
 const SHORT_ITEMS = 8;
 

@@ -1,4 +1,7 @@
-/** Parses the options of `SET` and `GETEX`. As in Redis, a repeated option overrides itself. */
+/**
+ * Parses the options of `SET` and `GETEX`. As in Redis, if an option is repeated, the last
+ * occurrence applies.
+ */
 import type { Call } from '../call.js';
 import { type TimeUnit, UNITS } from '../keys/expire-time.js';
 
