@@ -4,7 +4,7 @@ import { warnOfUnknownOptions } from './misspelt.js';
 
 /** The option that every asynchronous call accepts. */
 export interface Abortable {
-  /** Aborting it ends the wait: the call rejects with `INTERRUPTED`. */
+  /** Aborting this signal ends the wait, and the call rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -90,8 +90,9 @@ export function abortableOn<T>(
 }
 
 /**
- * Runs a start function that closes what it has opened when the signal is aborted. Rejects with
- * `INTERRUPTED` only once nothing runs any more, so that the data directory can be opened again.
+ * Runs a start function, which must close everything it has opened when the signal is aborted.
+ * After an abort, this waits for that cleanup and then rejects with `INTERRUPTED`, so the caller
+ * can reopen the data directory immediately.
  */
 export async function abortableStart<T extends { close(): Promise<void> }>(
   what: string,

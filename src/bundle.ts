@@ -1,7 +1,7 @@
 /**
  * Locates the bundles that `build/bundles.mjs` makes. A bundle is one file that replaces the 100 to
- * 200 modules which a thread would otherwise resolve, read and link. It has its own copy of every
- * class, so only threads that load no user code can use it.
+ * 200 modules which a thread would otherwise resolve, read and link. A bundle has its own copy of
+ * every class, so a thread can use one only if it loads no user code.
  */
 import { statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -37,9 +37,10 @@ export class ConnectionLimit {
   }
 
   /**
-   * The oldest connection that has sent nothing, so that a flood of idle connections cannot
-   * interrupt a handshake; otherwise the oldest. The newer half is exempt, because a connection
-   * that was just accepted has had no time to send anything.
+   * Selects the connection to evict. It prefers the oldest connection that has sent nothing, so
+   * that a flood of idle connections cannot interrupt a handshake. If there is none, it selects the
+   * oldest connection. The newer half of the connections is exempt, because a connection that was
+   * just accepted has had no time to send anything.
    */
   #victim(): Socket | undefined {
     let candidates = this.#unauthenticated.size / 2;

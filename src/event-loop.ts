@@ -31,9 +31,11 @@ export interface EventLoop {
   soon(run: () => void): void;
   /**
    * Calls `run` in a microtask that it shares with all other pending `gather` callbacks. Clients
-   * flush their batches this way, so the messages of all clients in a thread leave together and
-   * share one buffer. Callers whose replies arrived together issue their next requests in
-   * microtasks that are already queued, so those requests join the same batch.
+   * flush their batches this way, so the messages of all clients in a thread are sent together in
+   * one buffer.
+   *
+   * When several replies arrive together, the microtasks that resume their callers are queued
+   * before this one. The next requests of those callers therefore join the same batch.
    */
   gather(run: () => void): void;
 }

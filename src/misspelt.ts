@@ -1,7 +1,8 @@
 /**
  * Checks the option names that public functions receive. An unknown option has no effect, which is
- * easy to miss: with `datadir` a store would be in memory. Unknown options produce a process
- * warning. The start functions refuse a name that is nearly that of an option.
+ * easy to miss. For example, a store started with `datadir` instead of `dataDir` would keep its
+ * data in memory. Unknown options therefore produce a process warning. The start functions throw if
+ * an unknown name closely resembles a known one.
  */
 import { ConclaveError } from './errors.js';
 
@@ -33,7 +34,8 @@ export function refuseMisspelt<Options extends object>(
   names: NamesOf<Options>,
 ): void {
   for (const { name, meant } of unknownOptions(options, names)) {
-    // `signal` was added to functions whose callers may already pass a similar name.
+    // Never reject a name for resembling `signal`. That option was added later, and existing
+    // callers may already pass a similar name.
     if (meant === undefined || meant === 'signal') continue;
     throw new ConclaveError('USAGE', `${where} has no option '${name}'; did you mean '${meant}'?`);
   }
@@ -78,7 +80,10 @@ function isNear(name: string, option: string): boolean {
   return a === b || (option.length >= LENGTH_MIN && isOneSlip(a, b));
 }
 
-/** True if one letter is missing, added or replaced, or two are swapped, after the first. */
+/**
+ * Returns true if the names differ by one typo: a missing, added or replaced letter, or two swapped
+ * letters. Their first letters must match.
+ */
 function isOneSlip(a: string, b: string): boolean {
   let start = 0;
   while (start < a.length && a[start] === b[start]) start++;

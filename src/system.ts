@@ -26,7 +26,10 @@ export const HAS_FILE_MODES = !isWindows;
 
 /** File systems are usually case-insensitive. */
 export const MAY_IGNORE_CASE = isWindows || isMac;
-/** A directory can redirect elsewhere without being a symbolic link, as a mounted drive does. */
+/**
+ * A directory can lead to another location without being a symbolic link, for example as the mount
+ * point of a drive.
+ */
 export const HIDES_LINKS = isWindows;
 /** Globs follow shell rules: they are case-sensitive, and `\` escapes a character. */
 export const HAS_SHELL_GLOBS = !isWindows;

@@ -10,7 +10,10 @@ import { ConclaveError } from './errors.js';
 /** The number of leading bytes that are used to detect a file's format. */
 export const HEAD_BYTES = 8192;
 
-/** The file is not readable text. The message explains why, to follow the file's name. */
+/**
+ * The file is not readable text. The message gives the reason, and is worded to follow the file
+ * name.
+ */
 export class NotTextError extends Error {}
 
 /** The file is in a compression format that cannot be decoded here. No encoding can read it. */

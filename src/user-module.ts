@@ -88,8 +88,8 @@ export class UserModule {
   }
 
   /**
-   * Returns the first default export that is a function or `fits`, or else the namespace if it
-   * fits.
+   * Returns the first default export that is a function or is accepted by `fits`. If there is none,
+   * returns the module namespace, provided that `fits` accepts it.
    */
   whole(fits: (candidate: Exports) => boolean): unknown {
     const [namespace, ...inner] = this.#layers;

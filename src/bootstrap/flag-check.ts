@@ -1,9 +1,10 @@
 /**
- * Compares the options of a restarting member with its data directory. The directory decides who
- * the server is and where its peers are, so options that contradict it would be silently ignored.
+ * Compares the options of a restarting member with its data directory. The directory determines the
+ * server's identity and its peers' addresses. Without this check, options that contradict the
+ * directory would be silently ignored.
  *
- * The options of the first start always stay valid, however the cluster has changed since. So do
- * options that describe the cluster as it is now.
+ * Two sets of options are always accepted: those of the first start, even if the cluster has
+ * changed since, and those that describe the cluster as it is now.
  */
 import { usage } from '../errors.js';
 import type { Member } from './introduction.js';
@@ -36,8 +37,9 @@ export function assertSameName(dataDir: string, stored: string, given: string | 
 
 /**
  * Throws `USAGE` if the options contradict the directory, and returns a warning if they are only
- * suspicious. Without a record of the first start a contradiction is only a warning too, because
- * the original command line may have relied on port forwarding or on another name for a host.
+ * suspicious. If the directory has no record of the first start's options, a contradiction also
+ * returns a warning. The original command line may have relied on port forwarding or on another
+ * name for a host.
  */
 export function checkAddressFlags(given: AddressFlags, stored: StoredMember): string | undefined {
   const mismatch = ownAddressMismatch(given, stored) ?? clusterMismatch(given, stored);
@@ -49,7 +51,7 @@ export function checkAddressFlags(given: AddressFlags, stored: StoredMember): st
   return `${ignored}: ${stored.dataDir} has no member there (see 'conclave admin servers')`;
 }
 
-/** The options put this server at another address than the one its peers dial. */
+/** Detects options that give this server a different address from the one its peers dial. */
 function ownAddressMismatch(given: AddressFlags, stored: StoredMember): string | undefined {
   const { dataDir, name, place, first } = stored;
   const mismatch = (flag: string, fix: string): string =>
@@ -60,7 +62,8 @@ function ownAddressMismatch(given: AddressFlags, stored: StoredMember): string |
     return mismatch(`--advertise is ${advertise}`, `use --advertise ${place}`);
   }
   const port = Number(place.slice(place.lastIndexOf(':') + 1));
-  // A newly added `--advertise` of the known address says that it is forwarded to `--peer-port`.
+  // If `--advertise` is new and names the address that the peers dial, assume that this address is
+  // forwarded to `--peer-port`.
   const isForwarded = advertise === place && advertise !== first?.advertise;
   if (peerPort !== port && peerPort !== first?.peerPort && !isForwarded) {
     return mismatch(`--peer-port is ${peerPort}`, `use --peer-port ${first?.peerPort ?? port}`);
@@ -73,7 +76,7 @@ function ownAddressMismatch(given: AddressFlags, stored: StoredMember): string |
   return undefined;
 }
 
-/** `--join` lists unknown servers and none of the peers: it describes another cluster. */
+/** Detects a `--join` list for another cluster: it has unknown servers and none of the peers. */
 function clusterMismatch(given: AddressFlags, stored: StoredMember): string | undefined {
   const { dataDir, place, peers } = stored;
   if (unknownAddresses(given, stored).length === 0) return undefined;
@@ -85,7 +88,7 @@ function clusterMismatch(given: AddressFlags, stored: StoredMember): string | un
   return `${mismatch} ${members}: use that list, or an empty directory to join another cluster`;
 }
 
-/** The addresses in `--join` that are neither members nor from the first start. */
+/** The `--join` addresses that belong to no member and were not listed at the first start. */
 function unknownAddresses({ join }: AddressFlags, { place, peers, first }: StoredMember): string[] {
   const known = [place, ...peers, ...(first?.join ?? [])];
   return join.filter((address) => !known.includes(address));

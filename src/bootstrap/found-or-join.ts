@@ -176,8 +176,9 @@ class Search {
     this.#places = places;
     this.#transport = transport;
     const own = agreed?.members.find(({ name }) => name === agreed.name);
-    // An existing single-server store becomes a cluster of one without waiting for anyone. A layout
-    // that lists servers is different: it was left by a crash while joining them.
+    // An existing single-server store becomes a cluster of one without waiting for other servers.
+    // This does not apply if the stored layout lists servers. Such a layout means that this server
+    // crashed while it was joining them.
     const found = agreed === undefined ? readStoreLayout(seeker.dataDir) : undefined;
     const hasStore = found !== undefined && found.servers === undefined;
     this.#self = {
@@ -293,7 +294,10 @@ class Search {
     }
   }
 
-  /** Joins a cluster. It may be one that this server agreed to and the others already started. */
+  /**
+   * Joins a running cluster. This server may have agreed to create that cluster, and the other
+   * servers may then have started it first.
+   */
   async #join(cluster: string, place: string): Promise<Membership | undefined> {
     const { dataDir } = this.#seeker;
     const agreed = readClusterFile(dataDir);

@@ -18,7 +18,7 @@ export interface HomeOptions extends JoinOptions {
   readonly onEvent?: (event: LogLine) => void;
 }
 
-/** The defaults for a new cluster. See `groupsOfNew` for those of a single server. */
+/** The default size of a new cluster. For a single server, see `groupsOfNew`. */
 const FIRST = { groups: 1, replicas: 3, shards: 16 };
 
 /**

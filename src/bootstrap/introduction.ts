@@ -109,7 +109,8 @@ function agreement(
   const sorted = [...founders].sort((a, b) => (a.name < b.name ? -1 : 1));
   const cluster = clusterOf(sorted);
   if (self.consent !== null && self.consent !== cluster) {
-    // The agreed cluster may already be running. Only an operator can know that it is not.
+    // The cluster that was agreed earlier may already be running. Only an operator can rule that
+    // out.
     const remedy =
       'restore that directory, or empty the data directories of all servers and start again';
     return wait(

@@ -27,7 +27,10 @@ export function checkJoinOptions({ join: list = [], name, advertise, certs }: Jo
   throw new ConclaveError('INPUT', `${join(certs, 'server.crt')} ${trouble}`);
 }
 
-/** Throws `USAGE` unless the certificate names `host`. Peers would never trust this member. */
+/**
+ * Throws `USAGE` unless the certificate names `host`, because peers would otherwise never trust
+ * this server.
+ */
 export function assertNamed(folder: string, host: string): void {
   const own = new X509Certificate(new Certificates(folder).credentials.cert);
   if (certificateNames(own, host)) return;

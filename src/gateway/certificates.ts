@@ -117,7 +117,10 @@ const CERTIFICATE_ERRORS: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'is not valid for this host: issue one that names it',
 };
 
-/** Explains why verification failed. `certificate` is the subject of the sentence. */
+/**
+ * Explains why verification failed. `certificate` is the phrase that the message uses to refer to
+ * the certificate.
+ */
 export function describeCertificateError(certificate: string, code: string): string {
   const other = `was issued by another authority than ca.crt (${code}): use one for all servers`;
   return `${certificate} ${CERTIFICATE_ERRORS[code] ?? other}`;

@@ -19,7 +19,7 @@ export const actor: EndpointBinding = {
     const questions = new Questions();
     const relay = context.openRelay((message) => gateway?.send(message));
     context.onStop(async () => {
-      // Let the last messages of the stopped actors arrive, so that they are still sent.
+      // Wait for the last messages of the stopped actors, so that the gateway still forwards them.
       await nextTurn();
       await gateway?.close();
     });

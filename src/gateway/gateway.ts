@@ -42,7 +42,7 @@ export interface GatewayOptions {
   readonly answer: Answerer;
   /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
   readonly onMet: (server: string, disk: ServerIdentity) => void;
-  /** The time on which a majority of servers agree has changed, or there is a warning about it. */
+  /** Called when the time that a majority of servers agree on changes, or with a clock warning. */
   readonly onClock: (agreed: ClockSample | undefined, warning: string | undefined) => void;
 }
 
@@ -130,7 +130,8 @@ export class Gateway implements KnownPeers {
     const peer = to && this.#peers.get(to.server);
     if (to === undefined || peer === undefined) return;
     const from = splitAddress(message.from);
-    // If the sender's name already ends in this server's name, strip that: the receiver adds it.
+    // Remove this server's name from the sender's address, because the receiving gateway appends
+    // it.
     const hasServerPart = from?.server === serverAddress(this.#options.self.server);
     peer.send(message, hasServerPart ? from.name : message.from, to.name);
   }

@@ -15,7 +15,10 @@ export interface Identity {
   /** The cluster's name, shared by all its servers. */
   readonly cluster: string;
   readonly server: string;
-  /** A random id per start. It reveals a connection to oneself, and two servers with one name. */
+  /**
+   * A random id, generated at each start. It is used to detect a server that connects to itself,
+   * and two servers that use the same name.
+   */
   readonly instance: string;
   /** The identity stored in the data directory. Absent if the server has none. */
   readonly disk?: ServerIdentity | undefined;

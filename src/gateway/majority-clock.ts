@@ -1,11 +1,15 @@
 /**
  * Finds the time on which a majority of the cluster's servers agree. If a majority of the clocks
- * are right, every agreeing majority contains a right clock, so the true time lies within the range
- * of its members. Without such a majority there is no agreed time.
+ * are correct, then any majority includes at least one correct clock. The true time therefore lies
+ * between the earliest and the latest clock of an agreeing majority. If no majority agrees, there
+ * is no agreed time.
  */
 import type { Micros } from '../../actors/ports.js';
 
-/** A wall clock, relative to this server's monotonic clock: a local step does not affect it. */
+/**
+ * A wall clock reading, stored relative to this server's monotonic clock. It stays valid when the
+ * local wall clock is changed.
+ */
 export interface ClockSample {
   /** The Unix time that the clock showed when the monotonic clock was 0. */
   readonly epochMicros: number;
@@ -15,17 +19,23 @@ export interface ClockSample {
 
 /** Clocks agree when they differ by less than this. */
 const AGREE_MICROS = 1_000_000;
-/** An agreement outlasts its majority by this much, so that a shutdown does not void it. */
+/**
+ * The agreed time stays valid for this long after the majority is lost, so that it is still
+ * available while the servers shut down.
+ */
 const VALID_MICROS = 10_000_000;
-/** Added to the published error, so that jitter does not publish a new agreement. */
+/** Added to the published error bound, so that jitter does not cause a new time to be published. */
 const PADDING_MICROS = 5_000;
-/** A published error that is too large by more than this is lowered. */
+/** The time is published again if its error bound exceeds the measured one by more than this. */
 const EXCESS_MICROS = 20_000;
 
 export class MajorityClock {
   #agreed: ClockSample | undefined;
   #confirmed = { at: 0, servers: 0 };
-  /** What the operator was last told: how far this server's clock is behind, or a disagreement. */
+  /**
+   * The last state reported to the operator: how far this server's clock is behind, in
+   * microseconds, or that the clocks disagree.
+   */
   #reported: number | 'disagreement' = 0;
 
   /** The agreed time. The object stays the same for as long as it is accurate. */

@@ -32,7 +32,7 @@ const QUEUE_TIMEOUT_TICKS = 5;
 const DIAL_TICKS_MAX = 15;
 /** A ping measures the peer's clock to within half its round trip, so a slower one is imprecise. */
 const SLOW_PING_MICROS = 500_000;
-/** A clock sample loses this fraction of its age in accuracy, as two clocks drift apart. */
+/** The error of a clock sample grows by this fraction of its age, because clocks drift apart. */
 const CLOCK_DRIFT = 1 / 1000;
 
 const ENDED = 'it closed the connection';
@@ -119,7 +119,7 @@ export class OutgoingLane {
     return this.#earlierBytes + this.#sentBytes + this.#writer.sizeBytes;
   }
 
-  /** How many of those bytes, from the start, are acknowledged or lost. */
+  /** The number of bytes at the start of the stream that have been acknowledged or lost. */
   get settledBytes(): number {
     return this.#earlierBytes + this.#arrivedBytes;
   }
@@ -223,7 +223,8 @@ export class OutgoingLane {
       this.#end(refusal);
       return;
     }
-    // The peer has restarted. Drop the queue, or it could mistake old replies for new ones.
+    // The peer has restarted. Drop the queue, so that the peer does not mistake old replies for
+    // replies to its new requests.
     if ('instance' in answer && answer.instance !== this.#instance) {
       if (this.#instance !== undefined) this.#dropQueue();
       this.#instance = answer.instance;
@@ -236,7 +237,8 @@ export class OutgoingLane {
     this.#sample = undefined;
     this.#options.onChange(true, undefined);
     this.#pump();
-    // The first leader after a restart needs the clocks to count the downtime.
+    // Sample the peer's clock now. The first leader after a restart needs the agreed time to
+    // measure the downtime.
     if (this.#options.lane === 'control') this.#sendPing();
   }
 
@@ -252,7 +254,10 @@ export class OutgoingLane {
     this.#ping = undefined;
   }
 
-  /** The other server read its clock, in whole milliseconds, at some point of the round trip. */
+  /**
+   * Records a sample of the peer's clock. The peer read its clock at an unknown point in the round
+   * trip and in whole milliseconds, so the error is half the round trip plus 1 ms.
+   */
   #sampleClock(unixMicros: number, at: number, roundTripMicros: number): void {
     const errorMicros = Math.ceil(roundTripMicros / 2) + 1000;
     const epochMicros = unixMicros - at - Math.floor(roundTripMicros / 2);
@@ -276,8 +281,8 @@ export class OutgoingLane {
 
   #checkLiveness(): void {
     const verdict = this.#watch.tick(this.#sentBytes);
-    // Measure the round trip and the clock on the control lane. It must ping even when it is busy,
-    // as it always is on an active follower.
+    // Measure the round trip and the clock on the control lane. That lane must ping even when it is
+    // busy, because it is always busy on an active follower.
     const isMeasuring = this.#options.lane === 'control' && this.#ping === undefined;
     if (verdict === 'silent') {
       this.#end('it stopped responding');

@@ -36,7 +36,10 @@ export class Peer {
   readonly #lanes: Readonly<Record<Lane, OutgoingLane>>;
   readonly #incoming = new Map<Lane, IncomingConnection>();
   readonly #backpressure: RaftBackpressure;
-  /** A second process claimed the peer's name while the connection `of` was open. */
+  /**
+   * Set when a second process claims the peer's name. `of` is the connection that the first process
+   * had open at that time.
+   */
   #suspect:
     | { readonly of: IncomingConnection; readonly onDuplicate: () => void; ticks: number }
     | undefined;
@@ -78,9 +81,9 @@ export class Peer {
   }
 
   /**
-   * Handles a second process that claims this peer's name. It may be a restart after a crash that
-   * we have not detected yet. If the current connection stays alive instead, it is a duplicate, and
-   * `onDuplicate` is called.
+   * Handles a second process that claims this peer's name. The peer may have crashed and restarted
+   * before this server noticed. If the current connection stays alive, the second process is a
+   * duplicate, and `onDuplicate` is called.
    */
   suspectDuplicate(onDuplicate: () => void): void {
     const of = this.#incoming.get('control');

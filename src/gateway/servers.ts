@@ -1,6 +1,6 @@
 /**
- * Manages the peers on the main thread. It registers each peer in the directory, placed in the
- * gateway's thread, and sends the list of peers to each incarnation of that thread.
+ * Manages the peers from the main thread. It registers each peer in the directory as a name hosted
+ * by the gateway's thread. It also sends the list of peers to each incarnation of that thread.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
@@ -191,8 +191,8 @@ export class Servers {
   }
 
   /**
-   * Called when any thread starts. If it is the gateway's, configures it and places the peers
-   * there.
+   * Called when any thread starts. If it is the gateway's thread, this configures the gateway and
+   * routes the peers' names to that thread.
    */
   lived(thread: ActorThread): void {
     if (!thread.seats.some(({ name }) => name === this.address)) return;
@@ -254,7 +254,10 @@ export class Servers {
     }
   }
 
-  /** Replicas read the time from the directory. A server without peers trusts its own clock. */
+  /**
+   * Writes the agreed time to the directory, where replicas read it. A server without peers uses
+   * its own clock.
+   */
   #publishClock(agreed: ClockSample | undefined): void {
     this.#agreedClock = agreed;
     this.#options.directory.setClock(this.#peers.size === 0 ? 'alone' : agreed);

@@ -33,9 +33,9 @@ export class SocketConnection implements Connection {
   }
 
   /**
-   * Aborts a self-connection. When a local port has no listener, a socket can be assigned the very
-   * port that it dials. It must be reset, because a normal close would leave the port in
-   * TIME_WAIT and keep the real server from listening for a minute.
+   * Resets a socket that has connected to itself. This can happen when a socket dials a local port
+   * that has no listener, and is assigned that same port as its source port. A normal close would
+   * leave the port in TIME_WAIT, and the real server could not listen on it for a minute.
    */
   abortSelfConnection(): void {
     this.#error = Object.assign(new Error('connected to itself'), { code: 'ECONNREFUSED' });

@@ -24,7 +24,7 @@ import type {
   Transport,
 } from './transport.js';
 
-/** Incoming connections, authenticated or not. Each peer opens three, one per lane. */
+/** The maximum number of incoming connections, authenticated or not. Each peer opens three. */
 const CONNECTIONS_MAX = 256;
 const HANDSHAKE_TIMEOUT_MS = 2_000;
 /** Connect timeout per address of a host. Node's default of 250 ms is too short across regions. */
@@ -113,7 +113,8 @@ export class SocketTransport implements Transport {
     const tls = createTlsServer({
       ...credentials,
       requestCert: true,
-      // `whyUntrusted` rejects instead, so that the peer learns the reason.
+      // `whyUntrusted` checks the certificate instead, so that the peer can be told why it was
+      // refused.
       rejectUnauthorized: false,
       handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
     });

@@ -27,7 +27,9 @@ export interface ConnectionHandler {
   received(bytes: Buffer): void;
   /** All queued bytes have been passed to the network. */
   drained(): void;
-  /** Called once, whichever side closed the connection. Has a reason if there is a useful one. */
+  /**
+   * Called once, whichever side closed the connection. `reason` is set if a useful one is known.
+   */
   closed(reason: string | undefined): void;
 }
 
@@ -38,7 +40,10 @@ export interface Accepted {
   readonly refusal: string | undefined;
   /** Returns a reason if the peer's credentials do not match that host. */
   checkHost(host: string): string | undefined;
-  /** Call when the hello is accepted. A transport without TLS then stops evicting the peer. */
+  /**
+   * Call when the hello is accepted. A transport without TLS then protects this connection from
+   * eviction.
+   */
   welcomed?(): void;
 }
 

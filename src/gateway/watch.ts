@@ -1,13 +1,14 @@
 /**
- * Detects an unresponsive peer, which can take TCP alone 15 minutes. It counts ticks instead of
- * time, so a process that was paused reads the data that arrived meanwhile before it declares a
- * peer dead.
+ * Detects an unresponsive peer. TCP alone can take 15 minutes to do that. This module counts ticks
+ * instead of elapsed time. After a pause of this process, the data that arrived during the pause is
+ * therefore read before any peer is declared dead.
  */
 
 /** The interval between a gateway's ticks. */
 export const TICK_MS = 350;
 /**
- * The silent ticks after which a peer counts as dead. Detection takes at most one more: under 2 s.
+ * A peer counts as dead after this many ticks without data. Detection takes at most one more tick,
+ * which is under 2 s in total.
  */
 export const SILENT_TICKS = 4;
 

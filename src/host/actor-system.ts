@@ -108,7 +108,8 @@ export class ActorSystem {
     try {
       const system = new ActorSystem(options, data);
       await system.#servers?.open(system);
-      // An actor's thread blocks during a sync, and cannot tell whether the process was paused.
+      // An actor's thread blocks during a sync, so it cannot detect a pause of the process. This
+      // thread advances the liveness ticks for it.
       if (data !== undefined) system.#stopTicking = livenessTicks.start();
       return system;
     } catch (error) {

@@ -1,10 +1,11 @@
 /**
  * The main thread's view of one incarnation of an actor thread: its control port, its pause flag
- * and its exit.
+ * and its exit. A thread counts as dead when its control port closes, and only then may its storage
+ * be reopened.
  *
- * A thread counts as dead when its control port closes, and only then may its storage be reopened.
- * The rejection of its Piscina task comes too early: a killed thread was seen writing to its file
- * 88 ms after the rejection, but never after the port had closed.
+ * The rejection of the thread's Piscina task does not prove that the thread has stopped. A killed
+ * thread was seen writing to its file 88 ms after the rejection, but never after the port had
+ * closed.
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
@@ -95,8 +96,9 @@ export class ActorThread {
   }
 
   /**
-   * Connects this thread to another. The port is sent over the control channel, not with the task,
-   * because it could no longer be transferred if its other end died while this thread starts.
+   * Connects this thread to another. The port is sent over the control channel, not with the
+   * Piscina task. The task is transferred only once the thread has started, and that transfer would
+   * fail if the port's other end had died in the meantime.
    */
   connect(peer: Peer): void {
     this.#post({ type: 'connect', peer }, [peer.port]);
@@ -215,7 +217,10 @@ export class ActorThread {
     this.#running.abort();
   }
 
-  /** The thread exits by itself after this message. The abort is a safeguard. */
+  /**
+   * Handles a failure that the thread reports. The thread then exits by itself, and is aborted only
+   * as a safeguard.
+   */
   #failed(message: Extract<FromThread, { type: 'failed' }>): void {
     const { actor, error } = message;
     this.#death ??= { cause: 'failed', actor, error: failureError(error) };

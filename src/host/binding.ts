@@ -43,7 +43,7 @@ export interface ThreadContext {
   guard(work: () => void): void;
   /**
    * Makes the writes of all earlier turns durable, even with `fsync: false`. Use it for data that
-   * other nodes rely on after a power failure. Throws `STORAGE`.
+   * must survive a power failure because other nodes rely on it. Throws `STORAGE`.
    */
   secureLog(): void;
   /** The highest recent fsync latency, or 0 if there has been no fsync. */
@@ -56,7 +56,10 @@ export interface ThreadContext {
   clusterClock(): ClusterClock;
   /** Reads back the actor's records. Undefined if the log does not support that. */
   readonly archive: RecordArchive | undefined;
-  /** Opens the store for large snapshots. Undefined: they go in the log. Throws `STORAGE`. */
+  /**
+   * Opens the store for large snapshots. Returns undefined if snapshots are stored in the log
+   * instead. Throws `STORAGE`.
+   */
   openSnapshots(): SnapshotFiles | undefined;
 }
 

@@ -33,7 +33,10 @@ export class Cell {
   #thread!: ActorThread;
   /** The backoff timer of the supervisor's restart. */
   #restartTimer: NodeJS.Timeout | undefined;
-  /** Counts operator commands. The supervisor does not restart a thread that received one. */
+  /**
+   * Counts operator commands. The supervisor does not restart a thread if an operator command has
+   * arrived since that thread started.
+   */
   #commandCount = 0;
   #hasBooted = false;
 

@@ -105,8 +105,9 @@ export interface LogLine {
 /** The index of the word in `flags` that is 1 while the thread should pause between turns. */
 export const PAUSE_FLAG = 0;
 /**
- * The index of the word that is 1 while the main thread has not yet received a batch of events. An
- * acknowledgement message would wake every thread of a busy system ten times a second.
+ * The index of the word in `flags` that is 1 while a batch of events is on its way to the main
+ * thread. A flag is used because acknowledgement messages would wake every thread of a busy system
+ * ten times a second.
  */
 export const UNTAKEN_FLAG = 1;
 export const FLAG_WORDS = 4;

@@ -1,7 +1,7 @@
 /**
  * The name table of a system. It maps each actor and endpoint to its id, thread and incarnation.
- * The table is in shared memory: only the main thread writes it (`registrar.ts`), and any thread
- * looks up an unknown id or name, so new actors need not be announced.
+ * The table is in shared memory, and only the main thread writes it (`registrar.ts`). Any thread
+ * can look up an id or name that it does not know yet, so new actors need not be announced.
  *
  * A slot may be reassigned during a read. The writer invalidates the slot's id first and sets the
  * new id last. A reader that sees the same id before and after its read has consistent data.
@@ -36,8 +36,9 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new TextEncoder();
 
 /**
- * The time on which a majority of servers agree: Unix time when the system's clock was 0, and how
- * far that may be off. Undefined: no majority agrees. `alone`: there are no other servers.
+ * The time on which a majority of servers agree. It consists of the Unix time at which the system's
+ * clock was 0, and an error bound. The value is undefined if no majority agrees, and `alone` if
+ * there are no other servers.
  */
 export type ClusterClock =
   | { readonly epochMicros: number; readonly errorMicros: number }

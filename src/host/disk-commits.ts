@@ -70,7 +70,8 @@ export class DiskCommits {
       this.#begin(this.#disk);
       return false;
     }
-    // This thread is about to block, so the ticks come from the thread that started the system.
+    // This thread is about to block. The thread that started the system advances the ticks
+    // meanwhile.
     const ticksBefore = ticks.count();
     log.sync();
     this.#turnCount = 0;
@@ -107,7 +108,8 @@ export class DiskCommits {
     this.#turnCount = 0;
     const started = this.#options.now();
     const ticksBefore = this.#options.ticks.count();
-    // The thread that started the system may be busy with the user's code, so this one ticks too.
+    // The thread that started the system may be busy with the user's code, so this thread advances
+    // the ticks too.
     const stopTicking = this.#options.ticks.start();
     disk.settleSoon(() => {
       stopTicking();
@@ -131,11 +133,11 @@ export class DiskCommits {
     return true;
   }
 
-  /** Records a finished sync. Returns its duration without pauses of the process. */
+  /** Records a finished sync. Returns its duration, excluding time when the process was paused. */
   #note(started: Micros, ticksBefore: number): Micros {
     const now = this.#options.now();
     const micros = now - started;
-    // Background syncs are cheap enough to use even if the delay was only a pause.
+    // Switch to background syncs even if a process pause caused the delay. They cost little.
     if (micros > SLOW_MICROS) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
     return this.#meter.note(micros, (this.#options.ticks.count() - ticksBefore) >>> 0);
   }

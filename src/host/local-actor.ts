@@ -221,7 +221,8 @@ export class LocalActor implements Mailbox, Resident {
   }
 
   deliver(envelope: Envelope): DropReason | undefined {
-    // Check this first, so that a request whose reply is dropped still times out.
+    // Check for a full mailbox first. A request whose reply is dropped must stay pending, so that
+    // it times out.
     if (this.#inbox.length >= MAILBOX_INPUTS_MAX) {
       this.#droppedCount++;
       return 'overflow';

@@ -1,6 +1,6 @@
 /**
  * The main thread's side of the directory, which assigns ids to names. A name keeps its id while it
- * is in use, including while its actor is dead but can be restarted. After that it keeps the id
+ * is in use, including while its actor is dead but can be restarted. A released name keeps its id
  * until the table is full. The slot that was released longest ago is then reused under a new id.
  */
 import type { Address } from '../../actors/ports.js';
@@ -117,9 +117,9 @@ export class Registrar extends Directory {
   }
 
   /**
-   * A name's last incarnation number. It never decreases, because a late reply to an earlier
-   * incarnation must not match a later one's request. For names evicted long ago it is an upper
-   * bound.
+   * Returns a name's last incarnation number, or an upper bound if the name was evicted long ago.
+   * The number must never decrease. Otherwise a late reply to an earlier incarnation could match a
+   * request of a later one.
    */
   #lastIncarnationOf(name: Address): number {
     const incarnation = this.#evictedIncarnations.get(name) ?? this.#otherIncarnationsMax;

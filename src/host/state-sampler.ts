@@ -1,7 +1,8 @@
 /**
  * Samples an actor's state for observers: the machine's snapshot and the ports' summary, as plain
- * data. A sample is taken after a state transition, and when events are sent if anything has
- * changed. A large state is sampled less often, which bounds the share of time spent on sampling.
+ * data. A sample is taken after a state transition. Another is taken before a batch of events is
+ * sent, if the state has changed. A large state is sampled less often, which bounds the share of
+ * time spent on sampling.
  */
 
 import type { Address, Micros } from '../../actors/ports.js';
@@ -11,7 +12,10 @@ import type { StateValue, TraceBody } from '../trace/record.js';
 
 /** The interval between samples is at least this multiple of the last sample's duration. */
 const COST_FACTOR = 50;
-/** The sampling interval of a state that keeps changing. A change after idling is not delayed. */
+/**
+ * The sampling interval of a state that keeps changing. The first change after an idle period is
+ * sampled without this delay.
+ */
 const PAUSE_MICROS = 250_000;
 /** The maximum number of transitions per batch that trigger an immediate sample. */
 const MOVES_MAX = 8;

@@ -1,7 +1,7 @@
 /**
- * A Piscina pool that handles threads that fail to start, either because of the thread limit or
- * because a thread dies before its first task. Piscina would keep the task queued, possibly
- * forever. This pool rejects the task and never runs it.
+ * A Piscina pool that handles threads that fail to start. That happens when the thread limit is
+ * reached, or when a thread dies before its first task. Piscina would keep the task queued,
+ * possibly forever. This pool rejects the task and never runs it.
  */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -1,7 +1,8 @@
 /**
- * Attempts to get a lock whose callers have stopped waiting. Each one still has to leave the queue
- * or release a late grant. The client's next attempt for that lock waits for them. Otherwise it
- * could find the lock held, and a caller that retries without a majority would pile up requests.
+ * Tracks lock attempts whose callers have stopped waiting. Each abandoned attempt still has to
+ * leave the queue or release a late grant. The client's next attempt for the same lock waits for
+ * that cleanup. Otherwise the new attempt could find the lock held by the old one, and retries
+ * would pile up requests while the store has no majority.
  */
 import type { Asker } from '../rsm/asker.js';
 

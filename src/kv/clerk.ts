@@ -217,7 +217,10 @@ export class Clerk {
     return this.#ask(method, key, options, kind, () => encodeGet(checkedName(key)), decode);
   }
 
-  /** Invalid arguments reject too. An async function would allocate one more promise. */
+  /**
+   * Sends a request. Invalid arguments cause a rejection, not an exception. The method is not
+   * `async`, because that would allocate one more promise.
+   */
   #ask<T>(
     method: string,
     key: string,

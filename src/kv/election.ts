@@ -29,8 +29,8 @@ export interface Leader {
 
 const TTL_MS = 5_000;
 /**
- * A leader renews after `RENEW_SHARE` of its TTL. It checks its deadline every `MARGIN_SHARE` of
- * the TTL, and steps down when less than two such intervals remain.
+ * A leader renews its lock after `RENEW_SHARE` of the TTL. It checks its deadline at intervals of
+ * `MARGIN_SHARE` of the TTL, and steps down when less than two such intervals remain.
  */
 const RENEW_SHARE = 1 / 3;
 const MARGIN_SHARE = 1 / 10;
@@ -82,7 +82,8 @@ export class Election {
 }
 
 /**
- * A candidate's period as leader. It is renewed in the background until it is resigned or lost.
+ * A candidate's period as leader. The leadership is renewed in the background until the leader
+ * resigns or loses it.
  *
  * @example
  * const leadership = await clerk.election('scheduler').campaign({ value: 'host-1' });
@@ -107,7 +108,10 @@ export class Leadership implements Leader {
     void this.#keep();
   }
 
-  /** Whether this candidate still leads. Reads the clock, since a stalled thread misses timers. */
+  /**
+   * Whether this candidate is still the leader. It checks the clock, because the timers of a
+   * stalled thread fire late.
+   */
   get isLeading(): boolean {
     this.#check();
     return !this.#end.signal.aborted;

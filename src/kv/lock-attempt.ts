@@ -22,11 +22,11 @@ import { clearTimeout, performance, setTimeout } from '../timers.js';
 import { AbandonedAttempts } from './abandoned-attempts.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
-/** A place in the queue has the lock's TTL, within these bounds. */
+/** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
 const PLACE_MS_MIN = 1_500;
 const PLACE_MS_MAX = 6_000;
 const HEARTBEATS_PER_PLACE = 3;
-/** The store has at least this long for each answer, however short the caller's timeout is. */
+/** An attempt waits at least this long for each reply, even if the caller's timeout is shorter. */
 export const ANSWER_MS_MIN = 1_000;
 
 export interface AttemptOptions<Held> {
@@ -35,13 +35,18 @@ export interface AttemptOptions<Held> {
   readonly ttlMicros: number;
   /** False: the attempt ends after the first answer, and takes no place in the queue. */
   readonly isWaiting: boolean;
-  /** For the whole attempt. One that does not wait has exactly this long for its answer. */
+  /**
+   * The timeout of the whole attempt. If `isWaiting` is false, it is the timeout of the single
+   * request, and `ANSWER_MS_MIN` does not apply.
+   */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   /** The store's client, which stays open while the clerk closes. */
   readonly client: Asker;
   readonly session: LockSession;
-  /** Makes the caller's handle of a grant. Undefined: the lock has been lost again. */
+  /**
+   * Creates the caller's handle for a granted lock. Returns undefined if the lock is already lost.
+   */
   readonly hold: (token: number, askedMs: number) => Promise<Held | undefined>;
 }
 
@@ -53,7 +58,7 @@ export class LockAttempt<Held> implements LockClaim {
   readonly #ticket = randomUUID();
   readonly #endMs: number;
   readonly #placeMs: number;
-  /** Settles when the attempt has no request in flight any more. Undefined: it has sent none. */
+  /** Settles when the attempt has no more requests in flight. Undefined until it has sent one. */
   #running: Promise<unknown> | undefined;
   #resolve: (held: Held | undefined) => void = () => {};
   #reject: (error: unknown) => void = () => {};

@@ -30,7 +30,10 @@ export interface AcquireOptions {
   readonly signal?: AbortSignal | undefined;
   /** The name that other clients see as the holder; default: a random UUID for each `Lock`. */
   readonly owner?: string;
-  /** False: the lock outlives its clerk and store, until its TTL ends; default true. */
+  /**
+   * If false, the lock stays held after its clerk or store closes, until its TTL ends; default
+   * true.
+   */
   readonly releaseOnClose?: boolean;
 }
 
@@ -58,7 +61,9 @@ export interface LockContext {
 }
 
 const TTL_MS = 10_000;
-/** The store guarantees this share of a TTL. The rest allows for clock drift. */
+/**
+ * The holder can rely on the lock for this fraction of its TTL. The rest allows for clock drift.
+ */
 const GUARANTEED_SHARE = 0.999;
 const OPTIONS = { ttlMs: 0, timeoutMs: 0, signal: 0, owner: 0, releaseOnClose: 0 };
 

@@ -9,8 +9,8 @@ import { sleep } from '../timers.js';
 import type { Deadline } from './leader-watch.js';
 
 /**
- * The initial backoff. Each transfer attempt blocks writes for up to an election timeout, so the
- * backoff doubles to limit the time that an unreachable target blocks them.
+ * The initial backoff. Each leadership transfer attempt blocks writes for up to an election
+ * timeout. The backoff doubles, so that an unreachable target does not keep writes blocked.
  */
 const PAUSE_MS = 150;
 

@@ -1,8 +1,9 @@
 /**
  * Streams applied entries to consumers in other threads. Each consumer has a position in the log,
- * and is sent entries from the log cache at most one window ahead of what it has consumed. A slow
- * consumer therefore neither blocks the node nor uses extra memory. If the log is compacted past
- * its position, the consumer gets the snapshot instead, like a lagging Raft follower.
+ * and receives entries from the log cache. The node sends at most one flow-control window of
+ * entries that the consumer has not processed yet. A slow consumer therefore neither blocks the
+ * node nor uses extra memory. If the log is compacted past its position, the consumer gets the
+ * snapshot instead, like a lagging Raft follower.
  */
 import type { LogCache } from '../../actors/log-cache.js';
 import type { NodeService, RestoreSink } from '../../actors/raft/paced-service.js';

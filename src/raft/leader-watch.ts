@@ -47,7 +47,7 @@ export class LeaderWatch {
   /** Resolves with the leader as soon as there is one. Rejects with `TIMEOUT` or `CLOSED`. */
   async leader(deadline: Deadline, newerThan = 0): Promise<NodeLink> {
     for (;;) {
-      // The caller has been rejected already. Nothing may be sent on its behalf any more.
+      // The caller's promise has already been rejected, so no request may be sent on its behalf.
       deadline.signal?.throwIfAborted();
       const leader = this.current(newerThan);
       if (leader !== undefined) return leader;

@@ -58,7 +58,8 @@ export type FromNode =
     }
   /**
    * One chunk of a snapshot that replaces the compacted entries up to `index`. Chunks arrive in
-   * order. The consumer returns the credit for each chunk on arrival, except for the last.
+   * order. The consumer grants new flow-control credit as soon as a chunk arrives, unless it is the
+   * last chunk.
    */
   | {
       readonly type: 'restored';

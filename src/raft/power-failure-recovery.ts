@@ -1,8 +1,8 @@
 /**
- * Recovery after a power failure hits all replicas of a group that ran without fsync. Each replica
- * keeps its log as of a different moment, which breaks Raft's assumption that acknowledged writes
- * are durable. The group could reuse a term, or elect a leader that lacks entries which another
- * replica holds only in a snapshot.
+ * Recovers a group that ran without fsync after a power failure has hit all of its replicas. Each
+ * replica's log survives up to a different point, which breaks Raft's assumption that acknowledged
+ * writes are durable. The group could reuse a term, or elect a leader that lacks entries which
+ * another replica holds only in a snapshot.
  *
  * Before any replica starts, this module finds the most complete log and copies its entries to the
  * others. Writes that reached no disk are lost, but the result is a valid state of the group.

@@ -47,7 +47,10 @@ export interface Waiting extends Abortable {
   readonly timeoutMs?: number;
 }
 
-/** The log position that a leader gave a command. It is applied there, or not at all. */
+/**
+ * The log position that a leader assigned to a command. The command is either applied at this
+ * position or not applied at all.
+ */
 export interface Placed {
   readonly node: NodeName;
   readonly index: number;

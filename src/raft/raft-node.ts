@@ -94,8 +94,8 @@ class Owners {
   /** Called after each turn. The turn's writes may not be durable yet. */
   see(context: RaftContext, at: number): void {
     const { log, unsyncedSnapshots: unsynced } = context;
-    // A snapshot that has left the unsynced list is durable. If the list is empty, so is the
-    // latest.
+    // A snapshot that is no longer in the unsynced list is durable. If the list is empty, the
+    // latest snapshot is durable.
     const settled = this.#unsynced.findLast((it) => !unsynced.includes(it));
     const onDisk = unsynced.length === 0 ? log.snapshot : settled;
     this.#unsynced = unsynced;

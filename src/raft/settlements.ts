@@ -1,6 +1,6 @@
 /**
- * Determines whether proposals were committed or lost. It asks the leader that accepted a proposal
- * and every later leader, because the first may be partitioned. Any node that has applied a
+ * Determines whether proposals were committed or lost. It asks the leader that accepted a proposal.
+ * That leader may be partitioned, so it also asks every later leader. Any node that has applied a
  * different entry at the same index knows that the proposal is lost.
  */
 

@@ -17,20 +17,25 @@ import { performance, setImmediate, setTimeout } from '../timers.js';
 /** A slice ends at this time limit or byte limit, whichever comes first. */
 const SLICE = { ms: 2, bytes: 256 * 1024 } as const;
 /**
- * The limits used once the log has grown `OUTRUN_BYTES` more than the snapshot has. Large slices
- * run without pauses; otherwise the in-memory log could grow to several times the state's size.
+ * The limits of a large slice. Large slices are used once the log's growth exceeds the snapshot
+ * bytes written so far by `OUTRUN_BYTES`. They run without pauses, because the in-memory log could
+ * otherwise grow to several times the size of the state.
  */
 const LARGE_SLICE = { ms: 6, bytes: 4 * 1024 * 1024 } as const;
-/** A slower slice halves the next large slice, because the log's syncs share the same disk. */
+/**
+ * If writing a slice takes longer than this, the next large slice is half the size, because the
+ * log's syncs share the same disk.
+ */
 const WRITTEN_MS_MAX = 50;
 const OUTRUN_BYTES = 16 * 1024 * 1024;
 /** The node counts as busy if other work takes more than this share of a `LOOK_MS` interval. */
 const WANTED_SHARE = 0.5;
 const LOOK_MS = 50;
 /**
- * A busy node pauses for this multiple of the last slice's duration, including its write, because
- * all replicas of a group take snapshots at about the same time. After `LATE_AFTER_MS` the pauses
- * get shorter, so that the snapshot finishes before the log grows too large.
+ * After each slice, a busy node pauses for this multiple of the slice's duration, including its
+ * write. The pause matters because all replicas of a group take snapshots at about the same time.
+ * After `LATE_AFTER_MS` the pauses get shorter, so that the snapshot finishes before the log grows
+ * too large.
  */
 const PAUSES_PER_SLICE = 9;
 const LATE_AFTER_MS = 15_000;

@@ -1,10 +1,11 @@
 /**
- * Lets the server's own OS user run `conclave admin` without the password.
+ * Lets the server's own OS user run `conclave admin` without the password. At each start the server
+ * writes a random token to a file that only its user can read. A client on loopback asks for the
+ * path (`CONCLAVE.ADMIN token-file`), reads the file and authenticates with `AUTH local-admin
+ * <proof>`.
  *
- * At each start the server writes a random token to a file that only its user can read. A client
- * on loopback asks for the path (`CONCLAVE.ADMIN token-file`), reads the file and authenticates
- * with `AUTH local-admin <proof>`. The proof is an HMAC of the connection's two addresses, so the
- * token is never sent, and a program that poses as a server gets nothing that it could reuse.
+ * The proof is an HMAC of the connection's two addresses. The token itself is never sent, so a
+ * program that poses as a server gets nothing that it could reuse.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { mkdtempSync, readFileSync, statSync } from 'node:fs';
@@ -39,9 +40,9 @@ export interface ConnectionEnds {
 }
 
 /**
- * Writes a new token to the data directory, which the caller must have locked. Uses a private
- * temporary directory if there is no data directory, or if that one is full or cannot keep a file
- * private. Throws the system's error if that fails too.
+ * Writes a new token to the data directory, which the caller must have locked. Falls back to a
+ * private temporary directory if the data directory is absent, is full, or does not support file
+ * permissions. Throws the system's error if the fallback fails too.
  */
 export function createAdminToken(dataDir: string | undefined): AdminToken {
   if (dataDir !== undefined && HAS_FILE_MODES) {

@@ -10,7 +10,10 @@ export interface PortAddress {
 export interface Announced {
   /** If undefined, each client is given the host that it connected to. */
   readonly host: string | undefined;
-  /** Replaces the first port; 0 keeps it. Ports of other groups shift by the same amount. */
+  /**
+   * The port to advertise for the server's first port, or 0 to advertise the real one. The ports of
+   * other groups shift by the same amount.
+   */
   readonly port: number;
 }
 

@@ -132,7 +132,7 @@ function holds(status: Status | null, leader: Status): boolean {
 
 /**
  * Counts the caught-up followers in each group and returns the minimum. `marks` stores each
- * leader's status from the first call, so that the target does not move.
+ * leader's status from the first call, so that later calls compare with the same commit index.
  */
 async function holdersOf(services: PortServices, marks: Map<GroupId, Status>): Promise<number> {
   const groups = await groupReports(services);

@@ -37,8 +37,9 @@ export function noteReads(
 }
 
 /**
- * A transaction that contains `CLIENT TRACKING` or `CLIENT CACHING` has read its keys before that
- * command took effect. A change may have been missed, so they are invalidated after the reply.
+ * Handles a transaction that contains `CLIENT TRACKING` or `CLIENT CACHING`. The store reads the
+ * transaction's keys before that command takes effect, so a change to a key may be missed. The keys
+ * are therefore invalidated after the reply.
  */
 export function noteUntrackedReads(
   services: ClientServices,

@@ -49,8 +49,8 @@ async function statusDocument(services: PortServices, more: object = {}): Promis
 const NO_AUTH = refusal('NOAUTH Authentication required.');
 
 /**
- * Requires authentication even on loopback, where a proxy may forward remote clients. The one
- * exception is the request for the path of the admin token, which `conclave admin` uses to
+ * Requires authentication even on loopback, because a local proxy may forward remote clients. Only
+ * the request for the path of the admin token is exempt. `conclave admin` uses that token to
  * authenticate without the password.
  */
 const admin: LocalCommand = async ({ argv, client, services }) => {

@@ -31,7 +31,10 @@ import { type AnyRequest, isReply, isRequest } from './store-request.js';
 /** Shared by all connections. They run on one thread, and each flushes before the next writes. */
 const writer = new ReplyWriter();
 
-/** After closing its side, the server discards input for this long so the last reply arrives. */
+/**
+ * After closing its side of a connection, the server reads and discards input for this long, so
+ * that the client receives the last reply.
+ */
 const LINGER_MS = 1_000;
 
 /** The start of an HTTP request. Such clients are dropped to prevent cross-protocol attacks. */
@@ -66,7 +69,7 @@ export class Connection implements ConnectedClient {
   /** For the slow log: the unanswered commands, and the time at which the first one arrived. */
   #pending: Arguments[] = [];
   #pendingSinceMs = 0;
-  /** Cancels the store requests of the current run. */
+  /** Cancels the current run's requests to the store. */
   #giveUp: (() => void) | undefined;
   /** The buffer for push messages. Created on the first push. */
   #pushes: Pushes | undefined;
@@ -175,7 +178,8 @@ export class Connection implements ConnectedClient {
       return nowMs - this.#takenMs >= share * times.stalledMs;
     }
     this.#takenMs = 0;
-    // The server is the one that is behind, so the client's input may be waiting unparsed.
+    // Do not time out the client while the server is busy: the rest of its request may already be
+    // buffered.
     if (this.#run !== undefined || this.#isWaitingForRoom) return false;
     const sinceMs = this.#partialSinceMs;
     if (sinceMs !== 0 && !this.#isPaused && nowMs - sinceMs >= times.partialMs) return true;
@@ -304,7 +308,7 @@ export class Connection implements ConnectedClient {
       }
       run.ask(step);
     } else {
-      // Its reply must not overtake those of the commands before it.
+      // A deferred reply must not overtake the replies to earlier commands.
       if (run.isEmpty) this.#await(step);
       else this.#held = step;
       return false;
@@ -385,7 +389,10 @@ export class Connection implements ConnectedClient {
     slowLog?.record(this.state, answered, micros);
   }
 
-  /** Writes earlier push messages, then the replies. Pushes caused by the run follow later. */
+  /**
+   * Writes the push messages that are already buffered, and then the replies. Push messages that
+   * the run itself causes are written later.
+   */
   #write(run: Run): void {
     this.#pushes?.flush();
     writer.errors = this.#options.services.errors;

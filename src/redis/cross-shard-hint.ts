@@ -1,7 +1,8 @@
 /**
  * A hint on whether to attempt atomic cross-shard requests, which succeed only if one group owns
- * all shards. Only the group can decide that, at execution time, because shards may be moving. The
- * hint remembers its last answer, so that a store with several groups is not asked every time.
+ * all shards. Shards may be moving, so only the group can check that, when it executes the request.
+ * The hint remembers the group's last answer, so that a store with several groups does not receive
+ * a futile attempt for every command.
  */
 
 /** After a refusal, requests that have a per-shard fallback skip the attempt for this long. */

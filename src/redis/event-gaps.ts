@@ -1,6 +1,6 @@
 /**
- * Detects that key events from the leaders may have been lost, either by a gap in the batch numbers
- * or because the leader of a group has stopped sending heartbeats.
+ * Detects that key events from the leaders may have been lost. The signs are a gap in the batch
+ * numbers, or a group whose leader has stopped sending heartbeats.
  */
 import type { Address } from '../../actors/ports.js';
 import type { BatchNumber } from '../../actors/redis/key-events.js';
@@ -10,7 +10,10 @@ import { splitAddress } from '../router/server-address.js';
 /** A group counts as silent after this many checks in a row without a batch. */
 export const SILENT_CHECKS = 5;
 
-/** A replica of this server may be named with or without the server. */
+/**
+ * Removes the server part of an address, because a local replica can be addressed with or without
+ * it.
+ */
 function localName(address: Address): Address {
   return splitAddress(address)?.name ?? address;
 }

@@ -62,12 +62,15 @@ const ALONE = new Set([
   'sunsubscribe',
 ]);
 
-/** The subcommands of `CLIENT` that change how earlier commands of a pipeline would be answered. */
+/**
+ * `CLIENT` subcommands that are never batched, because they would change the replies to earlier
+ * commands in the pipeline.
+ */
 const CLIENT_ALONE = new Set(['reply', 'tracking', 'kill']);
 
 /**
- * Commands that are rejected after `MULTI`. They reply asynchronously, but the reply to `EXEC` is
- * built synchronously, after the store has already executed the rest of the transaction.
+ * Commands that are rejected after `MULTI`, because they reply asynchronously. The reply to `EXEC`
+ * is built synchronously, after the store has executed the rest of the transaction.
  */
 const NEVER_COLLECTED = new Set(['info', 'wait', 'conclave.status', 'conclave.admin']);
 const CLUSTER_NEVER_COLLECTED = new Set(['info', 'countkeysinslot', 'getkeysinslot']);
@@ -79,7 +82,10 @@ function isNeverCollected({ name, flags }: CommandSpec, argv: Argv): boolean {
   return CLUSTER_NEVER_COLLECTED.has(wordAt(argv, 1).toLowerCase());
 }
 
-/** The commands allowed to a RESP2 subscriber, which cannot tell other replies from messages. */
+/**
+ * The commands that a RESP2 subscriber may send. It could not distinguish the replies to other
+ * commands from published messages.
+ */
 const WHILE_SUBSCRIBED = new Set([
   ...['subscribe', 'psubscribe', 'ssubscribe', 'unsubscribe', 'punsubscribe', 'sunsubscribe'],
   ...['ping', 'quit', 'reset'],

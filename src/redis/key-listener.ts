@@ -78,7 +78,7 @@ export class KeyListener {
     return this.#options.settings.keyEvents | (this.#isTracking ? CHANGES : 0);
   }
 
-  /** `isNew`: tracking has just begun, so no client can have missed an invalidation. */
+  /** `isNew` is true if tracking has just begun, so no client can have missed an invalidation. */
   #begin(isNew: boolean): void {
     this.#loop.cancel(this.#timer);
     this.#timer = undefined;

@@ -23,7 +23,10 @@ export interface LeaderPollerOptions {
 export class LeaderPoller {
   readonly #ports: LeaderPorts;
   readonly #options: LeaderPollerOptions;
-  /** Servers with a poll in flight. One at a time, so a timeout cannot undo a later answer. */
+  /**
+   * The servers with a poll in flight. Each server has at most one, so that the timeout of an old
+   * poll cannot override the answer to a newer one.
+   */
   readonly #asked = new Set<Address>();
 
   constructor(ports: LeaderPorts, options: LeaderPollerOptions) {

@@ -10,12 +10,16 @@ import { wordAt } from './local-command.js';
 
 /** The first byte of compiled Lua. */
 const ESCAPE = 0x1b;
-/** After a space the interpreter parses that byte as source, and reports the error Redis does. */
+/**
+ * Replaces a script that is bytecode. The leading space makes the interpreter parse `ESCAPE` as
+ * source code, so it reports the same error as Redis.
+ */
 const NOT_SOURCE = Uint8Array.of(0x20, ESCAPE);
 
 /**
- * Lua does not verify bytecode, so a crafted chunk could corrupt the interpreter. A library or a
- * script that starts with `#!` is always parsed as source, and `lua/standard.ts` guards `load`.
+ * Prevents a script from being loaded as bytecode. Lua does not verify bytecode, so a crafted chunk
+ * could corrupt the interpreter. Libraries, and scripts that start with `#!`, need no check because
+ * they are always parsed as source. `lua/standard.ts` guards Lua's `load` function.
  */
 function withoutBytecode(script: Uint8Array): Uint8Array {
   return script[0] === ESCAPE ? NOT_SOURCE : script;

@@ -1,4 +1,7 @@
-/** Commands that Redis rejects in cluster mode (which has only database 0) or outside it. */
+/**
+ * Commands that Redis rejects depending on whether cluster mode is on. For example, cluster mode
+ * has only database 0.
+ */
 
 import { databaseIn } from '../../actors/redis/call.js';
 import type { CommandSpec } from '../../actors/redis/commands.js';

@@ -1,6 +1,7 @@
 /**
- * The main thread's handle on the Redis thread. It opens the ports, again after each restart of the
- * thread, reports which replicas are alive, and runs admin commands on the thread's behalf.
+ * The main thread's handle to the Redis thread. It opens the ports at startup and after each
+ * restart of the thread. It also tells the thread which replicas are alive, and runs admin commands
+ * on the thread's behalf.
  */
 
 import type { MessagePort } from 'node:worker_threads';

@@ -32,7 +32,10 @@ const BACKPRESSURE_POLL_MS = 5;
 /** A read has failed, or the client is gone. */
 class ExportAborted extends Error {}
 
-/** The replies to the first requests, at least one: a replica stops after about 1 MiB. */
+/**
+ * Sends read requests and resolves with their replies. A replica stops after about 1 MiB, so only
+ * the first requests may be answered. There is always at least one reply.
+ */
 function read(store: StoreLink, shard: number, requests: readonly Pipelined[]): Promise<Reply[]> {
   return new Promise((resolve, reject) => {
     store.ask(shard, 'read', encodePipeline(requests), (answer) => {

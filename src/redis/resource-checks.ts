@@ -30,10 +30,11 @@ export function exhaustedResource(
 }
 
 /**
- * Returns true if a script may run although memory or disk is low. The script can then read and
- * delete, for example to release a lock, and fails if its first write adds data. A script that has
- * already deleted a key is not stopped halfway and can still add data. No script therefore starts
- * beyond the hard limits above.
+ * Returns true if a script may run although memory or disk is low. Such a script can read and
+ * delete, for example to release a lock. It fails if its first write adds data.
+ *
+ * Once a script has deleted a key, it must run to completion, so it can still add data. For that
+ * reason no script may start when usage exceeds the hard limits above.
  */
 export function mayRunScriptUnderShortage(
   { memory, space }: Room,

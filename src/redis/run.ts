@@ -203,7 +203,7 @@ export class Run {
   }
 }
 
-/** Push messages ignore `CLIENT REPLY OFF`, so they must be told apart from replies. */
+/** Detects push messages. Unlike replies, they are sent even after `CLIENT REPLY OFF`. */
 function isPush(reply: Reply): boolean {
   return typeof reply === 'object' && reply !== null && 'pushes' in reply;
 }

@@ -1,6 +1,6 @@
 /**
- * The Lua engine shared by all keyspaces of a thread. It is created for the first script, which
- * takes tens of milliseconds and a few megabytes.
+ * The Lua engine shared by all keyspaces of a thread. It is created only when the first script
+ * runs, because creating it takes tens of milliseconds and a few megabytes.
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,7 @@
 /**
- * The Sentinel queries by which clients find a master. Every server accepts writes, so each names
- * itself unless it is cut off. A client that loses its server asks the next one on its list.
+ * The Sentinel queries that clients use to find a master. Every server accepts writes, so each one
+ * reports itself as the master unless it is cut off from the cluster. A client that loses its
+ * server asks the next one on its list.
  */
 import { createHash } from 'node:crypto';
 import type { Reply } from '../../actors/redis/reply.js';
@@ -21,7 +22,7 @@ import type { PortServices } from './port-services.js';
 /** Each server decides by itself whether another is down, so the quorum is 1. */
 const QUORUM = 1;
 
-/** Newer connections stay open on a cut-off server, because they may be health checks. */
+/** A cut-off server keeps connections younger than this open, because they may be health checks. */
 const NEW_MS = 2_000;
 
 const IN_CLUSTER = refusal(
@@ -57,7 +58,7 @@ function masterAs(name: string, call: LocalCall): Reply {
   });
 }
 
-/** A query that names its master may use any name. */
+/** Returns the master name in a query. Any name is accepted. */
 function nameIn({ argv, services }: LocalCall): string {
   const name = wordAt(argv, 2);
   services.sentinel.noteName(name);
@@ -66,7 +67,10 @@ function nameIn({ argv, services }: LocalCall): string {
 
 const master: LocalCommand = (call) => masterAs(nameIn(call), call);
 
-/** Never an error: redis-py would raise it, whereas `s_down` makes it ask the next server. */
+/**
+ * `SENTINEL MASTERS`. A cut-off server replies with the `s_down` flag, not an error. redis-py would
+ * raise an error, whereas the flag makes it ask the next server.
+ */
 const masters: LocalCommand = (call) => {
   return call.services.sentinel.names.map((name) => masterAs(name, call));
 };
@@ -111,8 +115,9 @@ function unlessCutOff(command: LocalCommand): LocalCommand {
 }
 
 /**
- * Makes the clients of a cut-off server fail over. Some clients query Sentinel again when their
- * connection closes, and others only after a `+sdown` event, so this does both.
+ * Makes the clients of a cut-off server fail over, by publishing `+sdown` and closing their
+ * connections. Some clients query Sentinel again when their connection closes, and others only
+ * after the event.
  */
 export function triggerClientFailover(services: PortServices, clients: Iterable<Connection>): void {
   services.sentinel.publishDown();

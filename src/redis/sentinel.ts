@@ -13,7 +13,10 @@ const DEFAULT_MASTER_NAMES: readonly string[] = ['conclave', 'mymaster'];
 export const PROBE_MS = 1_000;
 /** A server is down after this many failed probes in a row. */
 const FAILURES_MAX = 2;
-/** Events also go to this many of the names that clients asked for most recently. */
+/**
+ * Events are also published for the master names that clients asked for most recently, up to this
+ * many.
+ */
 const ASKED_NAMES_MAX = 64;
 const NAME_BYTES_MAX = 256;
 
@@ -39,11 +42,14 @@ export interface SentinelOptions {
 }
 
 interface Peer {
-  /** The last address at which it served. Undefined once `+switch-master` has been published. */
+  /**
+   * The address at which the server last served clients. Undefined once `+switch-master` has been
+   * published.
+   */
   address: PortAddress | undefined;
   /** The number of failed probes in a row. */
   failures: number;
-  /** The last probe got no answer, so queries of clients do not wait for this server. */
+  /** The last probe got no answer, so client queries do not wait for this server. */
   isSilent: boolean;
 }
 
@@ -106,7 +112,8 @@ export class Sentinel {
     const down = [...this.#peers.values()].filter(({ address, failures }) => {
       return address !== undefined && failures >= FAILURES_MAX;
     });
-    // To a server that is cut off all others seem to be down. It must not attract their clients.
+    // A server that is cut off sees all other servers as down. It must not announce itself as their
+    // replacement.
     if (down.length > 0 && (await this.#options.canServe())) {
       for (const peer of down) this.#publishSwitch(peer);
     }

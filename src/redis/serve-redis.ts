@@ -49,7 +49,8 @@ export interface RedisServerOptions
     JoinOptions {
   /**
    * The number of replica groups that share the shards. An existing data directory keeps its
-   * groups. Default: 1, or with `cluster` 2 or one per server in `join`.
+   * groups. Default: 1. With `cluster`, the default is 2 on a single server, or one per server in
+   * `join`.
    */
   readonly groups?: number;
   /**
@@ -66,20 +67,20 @@ export interface RedisServerOptions
   readonly cluster?: boolean;
   /**
    * The address to advertise to clients, as `HOST[:PORT]`. Set it behind a NAT or in a container.
-   * Default: the address that the client connected to. With `join`, it is `host`, or this server's
-   * peer host if `host` is a wildcard.
+   * Default: the address that the client connected to. With `join`, the default is `host`, or this
+   * server's peer host if `host` is a wildcard.
    */
   readonly announce?: string;
   /**
-   * The master names that `SENTINEL MASTERS` lists, for clients such as redis-py that look for
-   * theirs there. Default: `conclave` and `mymaster`.
+   * The master names that `SENTINEL MASTERS` lists. Clients such as redis-py look for their
+   * master's name in that list. Default: `conclave` and `mymaster`.
    */
   readonly sentinelNames?: readonly string[];
   /** The password that clients must send with `AUTH`. Default: none. */
   readonly password?: string;
   /**
-   * Lets any loopback client run `CONCLAVE.ADMIN` without the password, which includes every
-   * client of a local proxy; default false.
+   * Lets any loopback client run `CONCLAVE.ADMIN` without the password. That includes every client
+   * that connects through a local proxy. Default: false.
    */
   readonly adminTrustLoopback?: boolean;
   /** The maximum number of client connections. Default: 10,000. */

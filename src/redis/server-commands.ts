@@ -165,7 +165,7 @@ const backgroundSave: LocalCommand = (call) => {
   return ['', 'schedule'].includes(options.join(' ')) ? save(call) : SYNTAX_ERROR;
 };
 
-/** Redis reports its start time until it has saved anything. */
+/** `LASTSAVE` returns the current time if writes are durable, and otherwise the start time. */
 const lastSave: LocalCommand = (call) => {
   return Math.floor((save(call) === 'OK' ? call.loop.unixMs() : call.services.startedMs) / 1000);
 };

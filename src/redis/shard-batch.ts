@@ -41,7 +41,8 @@ export class ShardBatch {
   #long: LongRead | undefined;
   #longAt = -1;
   /**
-   * The number of remaining requests up to and including the last write. If 0, a query suffices.
+   * The number of remaining requests up to and including the last write. If it is 0, the remaining
+   * requests are all reads and can bypass the log.
    */
   #untilWritten = 0;
 

@@ -23,7 +23,7 @@ interface Entry {
   readonly id: number;
   readonly unixSeconds: number;
   readonly micros: number;
-  /** Copies, with one character per byte. */
+  /** Copies of the arguments, as strings with one character per byte. */
   readonly words: readonly string[];
   readonly address: string;
   readonly name: string;

@@ -20,11 +20,20 @@ import type { Settings } from './settings.js';
 import type { StoreLink } from './store-link.js';
 import { type Step, StoreRequest } from './store-request.js';
 
-/** From this threshold on there are no trials: the step limit would end the script first. */
+/**
+ * Trials are disabled if `busy-reply-threshold` is at least this long, because the step limit would
+ * end the script before the threshold is reached.
+ */
 const THRESHOLD_MS_MAX = 1000;
-/** A grace period for the first trial, which includes transit and creating the interpreter. */
+/**
+ * Extra time before the first trial counts as slow. It covers the network round trip and the
+ * creation of the interpreter.
+ */
 const WAY_MS = 100;
-/** The step limits of the first trial (milliseconds) and of the last (seconds). */
+/**
+ * The step limits of the first and the last trial. The first allows a few milliseconds of
+ * execution, and the last a few seconds.
+ */
 const STEPS_FIRST = 2 ** 20;
 const STEPS_LAST = 2 ** 29;
 
@@ -115,7 +124,8 @@ export class SlowScripts {
     if (own.length === 0) return busy(slow[0]);
     for (const tried of own) {
       this.#tried.delete(tried);
-      // Deferred: the killed client resumes at once, but the current run is not written yet.
+      // Defer the reply. The killed script's client would resume immediately, before the replies of
+      // the current run have been written.
       this.#loop.soon(() => tried.done(KILLED));
     }
     return 'OK';

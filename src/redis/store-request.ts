@@ -18,7 +18,7 @@ export interface StoreRequestOptions {
   readonly isWhole?: boolean;
   /** Converts the store's reply into the client's reply. */
   readonly finish?: ((reply: Reply) => Reply) | undefined;
-  /** The reply is that of `EXEC`, so null is encoded as a null array. */
+  /** The request is an `EXEC`, so a null reply is encoded as a null array. */
   readonly isTransaction?: boolean;
   /** `finish` affects other clients, so it must run even if this client disconnects. */
   readonly hasSideEffects?: boolean;

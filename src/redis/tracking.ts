@@ -15,7 +15,10 @@ export interface TrackingOptions {
   /** `BCAST`: invalidate every key that matches `prefixes`, whether or not the client read it. */
   readonly isBroadcast: boolean;
   readonly prefixes: readonly string[];
-  /** Which reads are tracked: all, only after `CLIENT CACHING yes`, or except after `no`. */
+  /**
+   * Which reads are tracked. `optin` tracks only reads that follow `CLIENT CACHING yes`. `optout`
+   * tracks all reads except those that follow `CLIENT CACHING no`.
+   */
   readonly mode: 'all' | 'optin' | 'optout';
   readonly isNoLoop: boolean;
 }
@@ -115,7 +118,8 @@ export class Tracking {
 
   /**
    * Invalidates the oldest keys until an eighth of the table is free. A client with a read in
-   * flight, such as `reader`, is notified after its reply: it would ignore an earlier invalidation.
+   * flight, such as `reader`, is notified after its reply. It would ignore an invalidation that
+   * arrived before the reply.
    */
   #evict(reader: Client): void {
     for (const [key, clients] of this.#byKey) {

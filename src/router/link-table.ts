@@ -237,8 +237,8 @@ export class LinkTable {
   }
 
   /**
-   * Sums the counters of every link from one of `fromIds` to one of `toIds`. There may be a
-   * million, so rows are read in memory order, and an unused row costs only a read of its owner.
+   * Sums the counters of every link from one of `fromIds` to one of `toIds`. There may be a million
+   * links, so rows are read in memory order. For an unused row, only the `OWNER` field is read.
    */
   sum(fromIds: readonly number[], toIds: readonly number[]): LinkCounters {
     const sent = this.#sumRows(this.#sender, fromIds, toIds);

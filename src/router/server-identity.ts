@@ -11,8 +11,8 @@ export interface ServerIdentity {
   /** The incarnation: the number of starts on this disk. Persisted before the server connects. */
   readonly life: number;
   /**
-   * A random mark for each recent incarnation, newest last. A copy of the disk counts incarnations
-   * like the original, but generates different marks.
+   * A random value (a mark) for each recent incarnation, newest last. A copy of the disk produces
+   * the same incarnation numbers as the original, but different marks.
    */
   readonly marks?: readonly string[];
   /** Stored only by peers: the marks of copies that ran at the same time as this incarnation. */

@@ -252,8 +252,8 @@ export class ThreadRouter {
   }
 
   /**
-   * Sends a loss notice to the requester: back to the sender for a lost request, and on to the
-   * receiver for a lost reply. The notice has the delay of the lost message.
+   * Sends a loss notice to the requester, which is the sender of a lost request or the receiver of
+   * a lost reply. The notice has the delay of the lost message.
    */
   #reportLoss(header: FrameHeader): void {
     const notice = { ...header, lost: true, inOrder: false };
@@ -285,7 +285,10 @@ export class ThreadRouter {
     port.on('message', (packed: Uint8Array) => this.#receive(packed));
   }
 
-  /** Whether a thread is alive as far as this one knows. One that is not yet connected counts. */
+  /**
+   * Whether a thread is alive, as far as this thread knows. A thread that is not connected yet
+   * counts as alive.
+   */
   #isAlive(thread: number): boolean {
     if (thread === NOWHERE) return false;
     return thread > this.#lastConnected || this.#ports.has(thread) || thread === this.#thread;

@@ -19,7 +19,10 @@ export interface RequestOptions extends Abortable {
 
 const REQUEST_OPTIONS = { timeoutMs: 0, signal: 0 };
 
-/** The last two arguments of `Asker.result` for a call of the public method `where`. */
+/**
+ * Converts a caller's options to the last two arguments of `Asker.result`. `where` is the name of
+ * the public method that was called.
+ */
 export function limitsOf(
   where: string,
   options: RequestOptions | undefined,

@@ -1,7 +1,9 @@
 /**
- * Reads the wall clock for a replica. It compares Unix time, which can be set, with the actor's
- * monotonic clock, which stops while the machine is suspended, and with the machine's uptime, which
- * does not. In a cluster, the time on which a majority of servers agree replaces the local one.
+ * Reads the wall clock for a replica, and detects clock changes and suspensions of the machine. It
+ * compares three clocks. Unix time can be changed. The actor's monotonic clock stops while the
+ * machine is suspended. The machine's uptime keeps running during a suspension.
+ *
+ * In a cluster, the time on which a majority of servers agree replaces the local Unix time.
  */
 import { uptime } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
@@ -62,8 +64,8 @@ export class ClockWatch {
   }
 
   /**
-   * The current reading. The replica calls this in every turn, so that it never stamps an entry
-   * before it has noticed a suspension or a step.
+   * The current reading. The replica calls this in every turn, so that it notices a suspension or a
+   * clock change before it timestamps an entry.
    */
   read(): ClockReading {
     const { unixMs, now, clusterClock } = this.#options;
@@ -84,14 +86,15 @@ export class ClockWatch {
     const [epochMicros, upMicros] = [this.#measureEpoch(), this.#measureUptime()];
     const stepMicros = epochMicros - this.#epochMicros;
     if (Math.abs(stepMicros) < CHANGE_MICROS / 2) return;
-    // A suspension advances both clocks. The smaller advance cannot overstate it by rounding.
+    // A suspension advances both Unix time and the uptime. Use the smaller advance, so that
+    // rounding cannot overstate the suspension.
     const sleptMicros = Math.min(stepMicros, (upMicros ?? 0) - (this.#upMicros ?? Infinity));
     const hasSlept = sleptMicros >= SLEEP_MICROS;
     this.#epochMicros = epochMicros;
     this.#upMicros = upMicros;
     if (hasSlept) this.#sleptMicros += Math.floor(sleptMicros);
     if (this.#cluster === 'alone') this.#reading = this.#readingBy('alone');
-    // The agreement is relative to the monotonic clock, so a suspension voids it.
+    // The agreed time is relative to the monotonic clock, so a suspension invalidates it.
     else if (hasSlept) this.#reading = this.#readingBy(undefined);
   }
 

@@ -9,7 +9,10 @@ import { type DiskSpace, isShort } from './disk-space.js';
 
 /** The time limit for the snapshots. Docker kills a process 10 s after SIGTERM. */
 const LIMIT_MS = 5_000;
-/** No snapshot is taken if the log to replay is below this size, or this share of the state. */
+/**
+ * A snapshot is taken only if the log to replay is at least `REPLAYED_BYTES_MIN`, and at least
+ * `REPLAYED_SHARE_MIN` of the size of the state.
+ */
 const REPLAYED_BYTES_MIN = 1024 * 1024;
 const REPLAYED_SHARE_MIN = 1 / 16;
 

@@ -1,7 +1,7 @@
 /**
  * Computes the memory that a server's data uses, and the limit at which writes are refused. A store
- * that ran out of memory could neither delete keys nor restart. The data size is counted, not
- * measured, because a measurement would include garbage and deleted keys.
+ * that ran out of memory could neither delete keys nor restart. The size is computed from the
+ * stored keys and values, because a measurement of the heap would include garbage and deleted keys.
  */
 
 import { totalmem } from 'node:os';

@@ -18,7 +18,10 @@ import type { Endpoint } from '../host/endpoint.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { performance, setTimeout } from '../timers.js';
 
-/** A client that is notified when a replica dies, so that it can retry without a timeout. */
+/**
+ * A client that is notified when a replica dies, so that it can retry without waiting for a
+ * timeout.
+ */
 export interface DeathListener {
   nodeDied(node: string): void;
 }
@@ -201,7 +204,8 @@ export class Replicas {
   async snapshot(nodes: readonly string[], upTo?: number): Promise<void> {
     const alive = nodes.filter((node) => !this.#dead.has(node));
     const failures: unknown[] = [];
-    // One at a time: the others keep serving, and each snapshot frees disk space for the next.
+    // Snapshot one replica at a time. The other replicas keep serving, and each snapshot frees disk
+    // space for the next.
     for (const node of alive) {
       await this.#snapshotOf(node, upTo).catch((failure: unknown) => failures.push(failure));
     }

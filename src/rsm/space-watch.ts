@@ -17,7 +17,10 @@ export interface SpaceWatchOptions {
 }
 
 const POLL_MS = 1_000;
-/** The interval between compactions while space is low. Deletes free space only at the next one. */
+/**
+ * The interval between compactions while space is low. Deleting keys frees disk space only at the
+ * next compaction.
+ */
 const COMPACT_MS = 60_000;
 
 export class SpaceWatch {

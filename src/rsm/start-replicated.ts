@@ -110,7 +110,10 @@ async function start({ stateMachine, ...options }: ReplicatedOptions): Promise<R
   return new ReplicatedMachine(group, { watch, code, isSnapshottedOnClose, warn: report });
 }
 
-/** Only warns. Conclave cannot know which operations add data, so it refuses none. */
+/**
+ * Returns a warning about heap usage. No operation is refused, because Conclave cannot know which
+ * operations add data.
+ */
 function heapAdviceOn(space: MemorySpace): string {
   const [used, max] = [space.heapBytes, 2 * space.heapMaxBytes].map((it) =>
     Math.ceil(it / 2 ** 20),
@@ -132,7 +135,10 @@ export class ReplicatedMachine {
   readonly #group: ReplicaGroup;
   readonly #client: RsmEndpoint;
   readonly #companions: Companions;
-  /** A restart might replay operations: the last run left some, or this one has submitted some. */
+  /**
+   * True if a restart might replay operations. Either the last run left operations that no snapshot
+   * covers, or this run has submitted new ones.
+   */
   #needsSnapshot: boolean;
   #closing: Promise<void> | undefined;
 
@@ -243,7 +249,10 @@ export class ReplicatedMachine {
     }
   }
 
-  /** First revives dead and disconnected replicas, because each would replay its own log. */
+  /**
+   * Snapshots all replicas. Dead and disconnected replicas are restarted or reconnected first,
+   * because a replica without the snapshot would replay its log at the next start.
+   */
   async #snapshotAll(code: CodeRecord): Promise<void> {
     const group = this.#group;
     group.network.heal();
@@ -282,7 +291,10 @@ export class ReplicatedMachine {
     return this.#withCause(this.#client.result(kind, bytes, resultOf, ...limits));
   }
 
-  /** A timeout while a replica is down after a crash has that replica's error as its `cause`. */
+  /**
+   * If the request times out while a crashed replica is down, sets that replica's error as the
+   * `cause` of the timeout.
+   */
   #withCause<T>(pending: Promise<T>): Promise<T> {
     return pending.catch((error: unknown) => {
       const cause = this.#group.crash;

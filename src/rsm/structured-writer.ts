@@ -16,8 +16,9 @@ export class NotCloneable extends Error {
 
 export interface StructuredOptions {
   /**
-   * True: functions, promises and similar values are refused. False: a function becomes undefined
-   * and a thread-bound object becomes an empty object, so states and results may have methods.
+   * If true, functions, promises and similar values are refused. If false, a function becomes
+   * undefined and a thread-bound object becomes an empty object, so states and results may have
+   * methods.
    */
   readonly isStrict: boolean;
 }

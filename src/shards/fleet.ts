@@ -40,7 +40,7 @@ const QUESTION_MS = 2_000;
 export class Fleet {
   /** Called when a replica on another server becomes reachable or unreachable. */
   onTurned: (node: string, isAlive: boolean) => void = () => {};
-  /** Called with the reason while this server is cut off; see `ReachWatch`. */
+  /** Called with the reason while this server is cut off from the cluster; see `ReachWatch`. */
   onCutOff: (why: string | undefined) => void = () => {};
   readonly #store: ShardedSystem;
   readonly #reach: ReachWatch;
@@ -109,7 +109,7 @@ export class Fleet {
     await Promise.allSettled(handed);
   }
 
-  /** Called once the store serves. */
+  /** Called once the store is serving requests. */
   begin(): void {
     void this.#spreadLeaders();
     void this.#watchReach();
@@ -189,8 +189,9 @@ export class Fleet {
   }
 
   /**
-   * The layout decides which disk belongs to a server. A server whose disk was declared lost stays
-   * known by its old disk until a new one is admitted, so that an old copy is not let in.
+   * Tells the gateway which disk the layout assigns to a server. If that disk was declared lost,
+   * the gateway still remembers it until a new disk is admitted, so that an old copy is not
+   * accepted.
    */
   #expectDisks(): void {
     for (const { name, disk } of this.#servers) {
@@ -203,7 +204,10 @@ export class Fleet {
     if (!this.#isClosed) this.#reachTimer = setTimeout(() => void this.#watchReach(), LOOK_MS);
   }
 
-  /** Uses a connection of its own, because the gateway of a peer refuses a removed server. */
+  /**
+   * Asks a server for its layout. This uses a separate connection, because the peer's gateway would
+   * refuse this server if it has been removed.
+   */
   async #learnFrom(server: string): Promise<void> {
     const { cluster, certs } = this.#home;
     const place = this.#servers.find(({ name }) => name === server)?.place;
@@ -222,9 +226,9 @@ export class Fleet {
   }
 
   /**
-   * A server connects before its replicas have booted, and messages to them are lost until then. A
-   * client that looks for a leader would wait for a full timeout, so a replica counts as dead until
-   * it has answered.
+   * Treats a replica as dead until it has answered a request. A server connects before its replicas
+   * have booted, and messages to them are lost until then. Without this check, a client that looks
+   * for a leader would wait for a full timeout.
    */
   async #awaitReplica(server: string, node: string): Promise<void> {
     const { replicas } = this.#store;
@@ -260,7 +264,8 @@ export class Fleet {
       throw usage('a joining server must send its name, its address and its disk');
     }
     const command = { type: 'admitServer', server: { name, place, disk } } as const;
-    // A refusal must not need a majority: the servers that ask may be the majority that is missing.
+    // Check the command against the local layout first. Refusing it must not require a majority,
+    // because the controller may have none without the servers that are asking to join.
     execute(this.#layout, command);
     const result = await new Promise<TopologyResult | undefined>((resolve) => {
       this.#store.placement.submit(command, resolve);
@@ -276,7 +281,7 @@ export class Fleet {
     this.#leaderTimer = setTimeout(() => void this.#spreadLeaders(), SPREAD_LEADERS_MS);
   }
 
-  /** Takes over a group from a server that leads too many. */
+  /** Takes over the leadership of one group from a server that leads too many groups. */
   async #takeOverGroup(): Promise<void> {
     const { name: server } = this.#home;
     const layout = this.#layout;

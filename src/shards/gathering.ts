@@ -2,9 +2,10 @@
  * Decides when a client flushes its requests. A message costs the replicas about as much as 20
  * small commands, so it should carry every request that is available without waiting.
  *
- * Callers that were just answered often send again while others are still being answered, and those
- * requests sit in socket buffers. The flush is therefore delayed for as long as each event loop
- * iteration brings more requests. No timer is used, so a lone request does not wait.
+ * A caller often sends its next request as soon as it has its reply, while the server is still
+ * replying to other callers. Those new requests wait in socket buffers. The flush is therefore
+ * delayed for as long as each event loop iteration brings more requests. No timer is used, so a
+ * single request does not wait.
  */
 import type { EventLoop } from '../event-loop.js';
 

@@ -26,8 +26,9 @@ export interface GroupReplicaInput extends RsmSpawnInput {
 }
 
 /**
- * Syncs the log after every step of a move, even if `fsync` is off. The source deletes a shard once
- * the destination reports that it has it, so that report must survive a power failure.
+ * Syncs the log after every step of a shard move, even if `fsync` is off. The source group deletes
+ * a shard once the destination confirms that it has stored the shard. The destination's copy must
+ * therefore survive a power failure.
  */
 class SecureGroup extends GroupMachine {
   readonly #secure: () => void;

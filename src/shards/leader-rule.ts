@@ -9,7 +9,7 @@ export interface LeaderView {
   readonly server: string;
   readonly serverOf: (node: string) => string | undefined;
   readonly now: readonly Standing[];
-  /** The standings at the previous check. */
+  /** The health of each group at the previous check. */
   readonly before: readonly Standing[];
 }
 

@@ -65,7 +65,8 @@ export class LocalReplicas {
   boots(): readonly Promise<void>[] {
     return [...this.#running].map(([node, booted]) =>
       booted.catch((error: unknown) => {
-        // A replica that was replaced while this server was down is stopped as it boots.
+        // Ignore the error if the replica was stopped during its boot. That happens if it was
+        // replaced while this server was down.
         if (this.#running.has(node)) throw error;
       }),
     );
@@ -77,7 +78,7 @@ export class LocalReplicas {
     return current.controllers.map((node) => addressOf(current, node));
   }
 
-  /** Moves aside what a crash has left of retired replicas. */
+  /** Moves aside any files of retired replicas that a crash left in place. */
   open(): void {
     const { given, layout } = this.#options;
     const { dataDir, home } = given;
@@ -88,7 +89,10 @@ export class LocalReplicas {
     }
   }
 
-  /** Called once the store serves. A store that cannot start may need its retired files. */
+  /**
+   * Starts deleting retired files. Called only once the store is serving, because those files may
+   * be needed to recover a store that cannot start.
+   */
   startCleanup(): void {
     this.#cleanupTimer = setInterval(() => this.deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
   }
@@ -161,7 +165,8 @@ export class LocalReplicas {
       options,
       configuration: firstConfiguration(group, name),
       rsm,
-      // In a cluster, the other replicas of a group may have run ahead, except at the first start.
+      // In a cluster, the group's other replicas may already be running, unless this is the first
+      // start.
       beginTogether: given.home === undefined || layout.isNew,
       shards: layout.current.shards,
     };

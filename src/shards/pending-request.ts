@@ -1,7 +1,7 @@
 /**
- * Carries one operator request through the server that received it: fetches the newest layout,
- * submits the command, and watches the layout until the change is finished. Nothing is undone when
- * the caller stops waiting. The simulator runs this class unchanged.
+ * Runs one operator request on the server that received it. It fetches the newest layout, submits
+ * the command, and watches the layout until the change is finished. Nothing is undone when the
+ * caller stops waiting. The simulator runs this class unchanged.
  */
 import { type OperatorCommand, TopologyRefusal } from '../../machines/topology/commands.js';
 import {

@@ -33,7 +33,8 @@ export class ReachWatch {
   /** Call this every `LOOK_MS`. Calls must not overlap. */
   async look(nowMs: number): Promise<void> {
     const { isAnyAway, whyUnserved, electionMs, tell } = this.#options;
-    // If all servers are reachable, slow replies mean overload, and other servers are no better.
+    // If all servers are reachable, slow replies mean overload. Sending clients to another server
+    // would not help.
     const why = isAnyAway() ? await whyUnserved() : undefined;
     if (why === undefined) {
       if (this.#isTold) tell(undefined);

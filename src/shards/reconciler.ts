@@ -1,10 +1,11 @@
 /**
- * Makes one server match the layout that the controller owns. The reconciler follows the layout,
- * starts and retires the server's replicas, asks the leaders on this server to commit their wanted
- * voters, and reports the results to the controller.
+ * Makes one server match the layout that the controller owns. The reconciler watches the layout,
+ * and starts and retires the server's replicas. It asks the leaders on this server to change their
+ * groups' voters to match the layout, and reports the results to the controller.
  *
- * It decides nothing irreversible and stores nothing but its copy of the layout. It can therefore
- * be killed, paused or out of date at any moment. The simulator runs this class unchanged.
+ * The reconciler decides nothing irreversible and stores nothing but its copy of the layout. It can
+ * therefore be killed, paused or out of date at any moment. The simulator runs this class
+ * unchanged.
  */
 import { type AdminRequest, decodeAdminResult, decodeStatus } from '../../actors/raft/clients.js';
 import type { RequestKind } from '../../actors/rsm/requests.js';
@@ -72,7 +73,9 @@ const POLL_MS_MAX = 500;
 const POLL_MS_WATCHED = 50;
 /** An unanswered request is abandoned after this time, and made again if it is still needed. */
 const REQUEST_MS = 2_000;
-/** The minimum time between two replica moves, which also limits the rate of failing ones. */
+/**
+ * The minimum time between two replica moves. It also limits how often a failing move is retried.
+ */
 const PLACEMENT_MS = 1_000;
 /** A new replica is abandoned when its server has been unreachable for this long. */
 const GIVE_UP_MS = 10_000;
@@ -168,8 +171,9 @@ export class Reconciler {
 
   /** Submits a command. `done` receives undefined if the outcome is unknown. */
   submit(command: TopologyCommand, done: (result: TopologyResult | undefined) => void): void {
-    // The session keeps a duplicated message from applying an operator's command a second time,
-    // after a later command has undone it. All other commands name the state that they apply to.
+    // Operator commands use a session. Without one, a duplicated message could apply a command
+    // again after a later command has undone it. Other commands need no session, because they name
+    // the state that they apply to.
     const kind = 'unreachable' in command || command.type === 'admitServer' ? 'once' : 'plain';
     ask(this.#host.controller, kind, encodeTopology(command), (reply) => {
       const result = reply && decodeTopologyResult(reply);
@@ -263,7 +267,10 @@ export class Reconciler {
 
   // ---- membership
 
-  /** Each server asks only its own replicas. The one that leads the group makes the change. */
+  /**
+   * Each server sends the membership change only to its own replicas. The replica that leads the
+   * group makes the change.
+   */
   #changeMembers(group: GroupLayout): void {
     const { gid, epoch = 0, founders } = group;
     const membership = { voters: wantedVoters(this.#layout, group), learners: [], epoch };
@@ -284,7 +291,10 @@ export class Reconciler {
 
   // ---- placement
 
-  /** Only the server with the controller's leader moves replicas, so one view of outages counts. */
+  /**
+   * Moves replicas between servers. Only the server that runs the controller's leader does this, so
+   * all moves are based on one server's view of which servers are down.
+   */
   #place(): void {
     if (this.#layout.servers === undefined) return;
     const nowMs = this.#host.loop.elapsedMs();
@@ -307,7 +317,9 @@ export class Reconciler {
 
   // ---- repair
 
-  /** Takes all groups through the current phase. Several servers may do so at the same time. */
+  /**
+   * Runs the current phase of the repair on all groups. Several servers may do so at the same time.
+   */
   #repair(damage: Damage): void {
     const layout = this.#layout;
     const configuration = resetConfiguration(layout, damage);

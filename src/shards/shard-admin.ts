@@ -83,7 +83,7 @@ export interface StoreReport {
   readonly shards: number;
   readonly controller: Omit<GroupReport, 'gid' | 'shards'>;
   readonly groups: readonly GroupReport[];
-  /** Shards that an earlier release deleted, and that started again empty. Usually absent. */
+  /** Shards that an earlier release deleted and that were recreated empty. Usually absent. */
   readonly lostShards?: readonly Shard[];
 }
 
@@ -113,9 +113,9 @@ export interface AdminOptions {
   /** Aborting it rejects the pending commands with `INTERRUPTED`. The changes may still happen. */
   readonly signal?: AbortSignal;
   /**
-   * Treats a repeated command as done, as `conclave admin` does. By default a repeated `join`,
-   * `leave` or `removeReplica` changes nothing but rejects. `addReplica` needs a `count` to be
-   * repeatable after it has finished.
+   * Makes a repeated command succeed without effect, as `conclave admin` does. By default a
+   * repeated `join`, `leave` or `removeReplica` changes nothing and rejects. Repeating a finished
+   * `addReplica` adds another replica, unless the call has a `count`.
    */
   readonly idempotent?: boolean;
 }
@@ -259,7 +259,8 @@ export class ShardAdmin {
       if ((count ?? length + 1) > length) await this.#assertRoom({ verb: 'add-replica', gid });
       const request = { type: 'addReplica', gid, ...(count !== undefined && { count }) } as const;
       const mustAdd = !this.#isIdempotent && count === undefined;
-      // A request that overlaps another one only waits for that one's replica.
+      // If another `addReplica` is in progress, this request only waits for it to finish. Repeat
+      // the request in that case, so that this call adds a replica too.
       while (!(await this.#request(request, signal)) && mustAdd);
       const node = committedVoters(this.#group(gid)).at(-1) as string;
       await this.#announced(gid);
@@ -295,8 +296,9 @@ export class ShardAdmin {
   }
 
   /**
-   * Drains `server` and removes it, provided that `by` is a running member. With the same name
-   * twice, it lets a server that has lost its disk join again with an empty data directory.
+   * Drains `server` and removes it, provided that `by` is a running member. If `server` and `by`
+   * are the same name, that server may rejoin with an empty data directory. Use this after it has
+   * lost its disk.
    */
   replace(server: string, by: string, options?: Abortable): Promise<void> {
     return this.#changeServers({ type: 'replace', server, by }, options);
@@ -430,7 +432,8 @@ export class ShardAdmin {
     try {
       return await abortable(request.type, signal, () => new Promise<boolean>(begin));
     } catch (error) {
-      // The controller cancels a command whose replica cannot boot. That failure is the reason.
+      // The controller cancels a command whose replica cannot boot. Report the boot failure as the
+      // reason.
       const isBootFailure = hasCode(error, 'BUSY') && local.lastFailure !== failureBefore;
       throw isBootFailure ? asItsCause(local.lastFailure) : error;
     } finally {

@@ -55,8 +55,8 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
   /** The number of shards, the units in which keys move; default 16. It can never change. */
   readonly shards?: number;
   /**
-   * The interval of load reports, which move busy shards automatically; default: shards move only
-   * on command, or when groups join or leave.
+   * The interval at which groups report their load, so that busy shards move automatically;
+   * default: shards move only on command, or when groups join or leave.
    */
   readonly balanceMs?: number;
   /** The rate limit and timing of shard moves. */
@@ -81,7 +81,10 @@ export class ShardedSystem {
   /** Keeps this server's replicas in line with the controller's layout. */
   readonly placement: Reconciler;
   readonly local: LocalReplicas;
-  /** Resolves when an operator has removed this server from its cluster. Its owner closes it. */
+  /**
+   * Resolves when an operator has removed this server from its cluster. The caller must then close
+   * this system.
+   */
   readonly removed = new Promise<void>((resolve) => {
     this.#resolveRemoved = resolve;
   });
@@ -171,7 +174,7 @@ export class ShardedSystem {
     this.#rsm = rsmOptions(given, system);
     const warn = (message: string): void => this.#warn(message);
     this.local = new LocalReplicas({ system, layout, options, rsm: this.#rsm, given, warn });
-    // The failure of a group or a replica that is still being added loses nothing.
+    // Exclude groups and replicas that are still being added, because their failure loses no data.
     const groups = () =>
       allGroups(layout.current)
         .filter(({ state }) => state !== 'starting')

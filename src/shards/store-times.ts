@@ -8,8 +8,9 @@ export const ELECTION_MS = [300, 600] as const;
 export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
 const HEARTBEAT_BETWEEN_MS = 100;
 /**
- * The delay for deferred followers. Under load a commit takes several milliseconds, and a shorter
- * delay would send them each entry separately instead of in batches.
+ * How long a leader delays sending entries to a deferred follower. Under load a commit takes
+ * several milliseconds. With a shorter delay, the follower would receive each entry separately
+ * instead of in batches.
  */
 const RESERVE_MICROS = 20_000;
 const RESERVES_PER_HEARTBEAT = 5;

@@ -1,7 +1,7 @@
 /** Memory limits for the threads of a sharded store. */
 
 /**
- * Most allocations are short-lived, and the Redis server's keys are off the heap. The default young
- * generation of 48 MB would cost every thread that memory for little gain.
+ * Limits the young generation. Most allocations are short-lived, and the Redis server's keys are
+ * off the heap. V8's default would cost 48 MB per thread for little gain.
  */
 export const LIMITS_OF_THREADS = { maxYoungGenerationSizeMb: 12 } as const;

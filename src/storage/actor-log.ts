@@ -63,15 +63,16 @@ export interface ActorLog {
    */
   sync(): number;
   /**
-   * Deletes the segments that hold only records with a sequence number below `sequence`. The caller
-   * must first make their replacement durable, and append and sync again any of those records that
-   * it still needs. Deletes at most `segmentsMax` segments, and returns true if more could be
-   * deleted.
+   * Deletes the segments that hold only records with a sequence number below `sequence`. Before
+   * calling this, make the data that replaces those records durable. If any of them are still
+   * needed, append them again and sync. Deletes at most `segmentsMax` segments, and returns true if
+   * more could be deleted.
    */
   truncateBefore(sequence: number, segmentsMax?: number): boolean;
   /**
    * Forces everything passed to `sync` so far onto the disk, even with the policy `never`. Use it
-   * for records that other actors rely on after a power failure. Throws `STORAGE`.
+   * for records that must survive a power failure because other actors rely on them. Throws
+   * `STORAGE`.
    */
   secure?(): void;
   /** The sequence number of the oldest record, or of the next record if the log is empty. */

@@ -6,7 +6,7 @@ export interface BackgroundSyncResult {
   readonly error: Error | null;
   /** The duration of the sync. */
   readonly micros: number;
-  /** The file was also published. That is durable unless `error` is set. */
+  /** The file was also renamed to its final name. The rename is durable unless `error` is set. */
   readonly isPublished: boolean;
 }
 

@@ -55,18 +55,20 @@ function syncEntry(directory: string): void {
 
 const SNAPSHOTS = 'snapshots';
 const SNAPSHOT_ID_BYTES = 8;
-/** Takes about 6 ms to sync on a disk that writes 40 MB/s. */
+/** The snapshot bytes written between two syncs. Each sync takes about 6 ms at 40 MB/s. */
 const SNAPSHOT_SYNC_BYTES = 256 * 1024;
 
 /**
- * Opens the snapshot files in an actor's directory. Pass `isLogAhead` if a log with fsync is about
- * to be recovered there: recovery syncs the directory, so this function need not. Throws `STORAGE`.
+ * Opens the snapshot files in an actor's directory. Set `isLogAhead` if a log with fsync is about
+ * to be recovered in the same directory. Log recovery syncs the directory, so this function can
+ * skip that sync. Throws `STORAGE`.
  */
 export function openDiskSnapshots(directory: string, isLogAhead = false): StoredSnapshots {
   const path = join(directory, SNAPSHOTS);
   try {
     mkdirSync(path, { recursive: true, mode: PRIVATE_DIRECTORY });
-    // Sync even if it existed: the incarnation that created it may have died before syncing.
+    // Sync even if the snapshot directory already existed. The incarnation that created it may have
+    // died before syncing.
     if (!isLogAhead) syncDirectory(directory);
   } catch (cause) {
     const message = `${path} cannot be used: ${messageOf(cause)}`;

@@ -5,14 +5,15 @@ import { HAS_FILE_MODES } from '../system.js';
 export const PRIVATE_FILE = 0o600;
 export const PRIVATE_DIRECTORY = 0o700;
 
-/** Closes an existing directory to other users, if this user may change its mode. */
+/** Removes other users' access to an existing directory, if this user may change its mode. */
 export function makePrivate(directory: string): void {
   restrict(directory, () => 0);
 }
 
 /**
- * Closes a directory to the users who cannot write to it. A directory that the umask has made
- * writable for a group stays open to that group, whose members may have work to do in it.
+ * Removes all access to a directory from users who have no write permission for it. If the umask
+ * has made the directory group-writable, the group keeps its access, because its members may need
+ * to work there.
  */
 export function closeToReaders(directory: string): void {
   restrict(directory, (mode) => (mode & 0o020 ? 0o070 : 0) | (mode & 0o002 ? 0o007 : 0));

@@ -53,7 +53,7 @@ export function freeBytesReader(
   return async () => {
     const numbers = await source.statfs(path);
     if (isPlain(numbers)) return freeBytesIn(numbers, numbers.bsize);
-    // 0 records that `df` did not know, so it is not run again.
+    // If `df` cannot report the size, store 0 so that it is not run again.
     blockBytes ??= Math.round(((await source.totalBytes(path)) ?? 0) / Math.max(1, numbers.blocks));
     return freeBytesIn(numbers, blockBytes);
   };

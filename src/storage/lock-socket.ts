@@ -24,7 +24,8 @@ const SOCKET_NAME = /^lock-(\d+)-[0-9a-f]+\.sock$/;
 const PATH_BYTES_MAX = 100;
 /**
  * How long to wait for an answer before assuming that the other process holds the lock. A killed
- * process lingers until its last disk request completes, and a stopped or busy one does not answer.
+ * process stays alive until its last disk request completes. A stopped or busy process does not
+ * answer at all.
  */
 const ANSWER_TIMEOUT_MS = 5_000;
 /** Transient errors, which do not mean that the file system lacks sockets. */
@@ -89,8 +90,8 @@ export async function lockBySocket(
 
 /**
  * Whether an error means that sockets are unsupported here. File systems and sandboxes use many
- * codes for that, some unknown to Node. Any system error that is not transient counts, so that a
- * directory that earlier releases could open still opens.
+ * codes for that, some unknown to Node. Every system error that is not transient is treated this
+ * way, so that any directory that earlier releases could open still opens.
  */
 export function isSocketUnsupported(error: unknown): boolean {
   const isOfSystem = typeof (error as { errno?: unknown } | null)?.errno === 'number';
@@ -162,7 +163,10 @@ class LockSocket {
     for (const contender of this.#contenders) contender.destroy();
   }
 
-  /** Publishes the socket only once it is listening. Until then it would look like a dead one. */
+  /**
+   * Gives the socket its final name only once it is listening. Before that, other processes would
+   * mistake it for the socket of a dead process.
+   */
   async #listen(directory: string, place: string): Promise<void> {
     const unpublished = `new-${this.name}`;
     const all = { readableAll: true, writableAll: true };

@@ -108,7 +108,10 @@ export interface RecoveryOptions {
   readonly durable: boolean;
   /** This incarnation has just created the log, so there is nothing to repair. */
   readonly isNew: boolean;
-  /** If more than this is unused in the last segment, start a new one instead of zeroing it. */
+  /**
+   * If the last segment has more unused bytes than this, recovery starts a new segment instead of
+   * zeroing them.
+   */
   readonly clearedBytesMax: number;
 }
 
@@ -155,10 +158,14 @@ export function* recoverRecords(
  * cache. After a failed sync the cache can hold data that never reached the disk and still be
  * marked clean (fsyncgate). Only the last batch can be in that state, so it is written again.
  *
- * The zeros after that batch are written again too, for the length of the largest batch. An earlier
- * recovery may have failed to zero them in the same way, and part of the old tail would then
- * reappear after the next batch. If that is too much to zero, the next batch starts a new segment
- * instead. A crash during this repair leaves another torn tail.
+ * The zeros after the last batch have the same problem. An earlier recovery may have zeroed a torn
+ * tail in the cache only, and part of that tail could later reappear after the next batch. This
+ * function therefore zeroes the space after the last batch again, up to `BATCH_BYTES_MAX` bytes.
+ *
+ * If the segment has more than `clearedBytesMax` unused bytes and the disk has space, only the torn
+ * tail is zeroed, and the next batch starts a new segment.
+ *
+ * A crash during this repair leaves another torn tail, which the next recovery discards.
  */
 function repairTail(
   files: LogFiles,
@@ -196,9 +203,9 @@ function clear(file: SegmentFile, from: number, length: number): void {
 }
 
 /**
- * Replaces a segment of at most one batch with a copy. The directory sync that published the
- * segment may have failed. The name is then visible but perhaps not on disk, and another sync would
- * find nothing to write.
+ * Replaces a segment that holds at most one batch with a copy of itself. The directory sync that
+ * published the segment may have failed. The file name is then visible but may not be on disk.
+ * Syncing again would not help, because the kernel considers the directory clean.
  */
 function rewriteSegment(files: LogFiles, { file, segment, offset }: SegmentReader): void {
   const copy = files.create(segment.header.capacityBytes);
@@ -214,13 +221,14 @@ function rewriteSegment(files: LogFiles, { file, segment, offset }: SegmentReade
 }
 
 /**
- * Call before an incarnation deletes its first segment. The directory sync of an earlier deletion
- * may have failed. That segment is then invisible but perhaps still on disk, and another sync would
- * find nothing to write (fsyncgate). After the next deletion, a power failure could leave a gap in
- * the segment numbers.
+ * Makes the previous segment deletion durable. Call this before an incarnation deletes its first
+ * segment.
  *
- * To prevent that, this creates an empty segment with the old name and deletes it durably. It skips
- * the step on a full disk, where freeing space matters more.
+ * The directory sync of that earlier deletion may have failed. The segment is then invisible but
+ * may still be on disk, and another sync would find nothing to write (fsyncgate). After the next
+ * deletion, a power failure could leave a gap in the segment numbers. To prevent that, this
+ * function creates an empty segment with the old name and deletes it durably. It does nothing on a
+ * full disk, where freeing space matters more.
  */
 export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment): void {
   if (header.number === 1) return;

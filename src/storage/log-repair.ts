@@ -1,8 +1,8 @@
 /**
- * Repairs a log without fsync after a power failure. Any block may be missing: in the middle of a
- * segment, in a header, or a whole segment that has others after it. Repair keeps the valid prefix,
- * which is a state that the log once had, and discards the rest. In a log with fsync the same
- * corruption means a bad disk, and is an error.
+ * Repairs a log that ran without fsync, after a power failure. Any block may be missing, whether in
+ * a header or in the middle of a segment. A whole segment may be missing even though later ones
+ * exist. Repair keeps the valid prefix, which is a state that the log once had, and discards the
+ * rest. In a log with fsync the same corruption means a bad disk, and is an error.
  *
  * Use this only when a whole system starts, because then all its replicas have lost their latest
  * writes together. A replica that truncated its log while the others kept running would forget
@@ -75,7 +75,10 @@ function readAll({ files: make, crc, logId, read }: RepairOptions): SegmentedLog
   }
 }
 
-/** Deletes later segments first, newest first, so that repair can resume after a crash. */
+/**
+ * Truncates the log at the corruption. The later segments are deleted first, starting with the
+ * newest, so that the repair can resume after a crash.
+ */
 function cut(files: LogFiles, { path, offset }: CorruptLogError): void {
   const names = files.list();
   const at = names.findIndex((name) => path.endsWith(name));

@@ -9,7 +9,7 @@ import { dirname } from 'node:path';
  */
 export function makeDirectories(path: string, made?: (path: string) => void, mode = 0o777): void {
   if (isDirectory(path)) return;
-  // Nothing is above a drive that is not there.
+  // The root of a missing drive has no parent to create.
   if (dirname(path) !== path) makeDirectories(dirname(path), made);
   try {
     mkdirSync(path, mode);

@@ -34,9 +34,10 @@ import { SyncThread } from './sync-thread.js';
 const SEGMENT_NAME = /^\d{8,}\.log$/;
 const UNNAMED = /^segment-[0-9a-f]+\.tmp$/;
 /**
- * Preallocation writes chunks of this size, and after each pauses `PAUSE_FACTOR` times as long as
- * the chunk took. Three replicas start a segment at the same moment. Without pauses, their 32 MiB
- * each kept two cores busy for 100 ms and delayed clients.
+ * Preallocation writes chunks of this size. After each chunk it pauses for `PAUSE_FACTOR` times the
+ * duration of the write. The pauses matter because all replicas start a segment at the same moment.
+ * Without them, three replicas that zeroed 32 MiB each kept two cores busy for 100 ms and delayed
+ * clients.
  */
 const ZEROS_BYTES = 128 * 1024;
 const PAUSE_FACTOR = 2;
@@ -47,7 +48,8 @@ const SLOW_PAUSE_FACTOR = 20;
 /** `create` zeroes a file up to this size immediately. Larger ones need `prepare` for that. */
 const FILL_NOW_BYTES = 1024 * 1024;
 /**
- * A file that is not preallocated grows by this much after a write of `GROWN_BY_BYTES_MAX` or less.
+ * When a small write extends a file that is not preallocated, the file grows by this much. A write
+ * is small if it has at most `GROWN_BY_BYTES_MAX` bytes.
  */
 const GROWTH_BYTES = 256 * 1024;
 const GROWN_BY_BYTES_MAX = 32 * 1024;
@@ -130,7 +132,10 @@ class GrowingFile extends NodeFile {
     this.#endBytes = end + this.#grow(end, Math.min(growth, GROWTH_BYTES));
   }
 
-  /** Ignores a full disk, which may still have space for the actual data. */
+  /**
+   * Extends the file with zeros. A disk-full error is ignored, because the disk may still have
+   * space for the actual data.
+   */
   #grow(from: number, length: number): number {
     if (length <= 0) return 0;
     try {

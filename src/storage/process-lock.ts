@@ -1,16 +1,17 @@
 /**
- * Ensures that only one process uses a directory. The kernel holds the lock through a socket where
- * the directory supports one (`lock-socket.ts`), and on Windows through an open file
- * (`lock-exclusive.ts`). Lock files cover all other cases, including processes of older releases. A
- * lock file identifies its process by pid, start time and boot id, so a reused pid is not mistaken
- * for the process that died.
+ * Ensures that only one process uses a directory. Where the directory supports sockets, the kernel
+ * holds the lock through a socket (`lock-socket.ts`). On Windows it holds the lock through an open
+ * file (`lock-exclusive.ts`). Lock files cover all other cases, including processes of older
+ * releases.
  *
- * Each process writes a lock file with a unique name and then looks for others. If two start at
- * once, at least one sees the other and gives up, so they never both hold the lock (both may give
- * up). The lock file of a dead process is deleted immediately.
+ * A lock file identifies its process by pid, start time and boot id, so a reused pid is not
+ * mistaken for the process that died. Each process writes a lock file with a unique name and then
+ * looks for others. If two start at once, at least one sees the other and gives up, so they never
+ * both hold the lock (both may give up). The lock file of a dead process is deleted immediately.
  *
- * Without sockets there are two limits. Processes on different machines or in different pid
- * namespaces are not kept apart. And without /proc, a reused pid counts as the process that died.
+ * Lock files alone have two limitations. They do not exclude processes on other machines or in
+ * other pid namespaces. And without /proc, a new process that reuses the pid is mistaken for the
+ * holder.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -154,8 +155,8 @@ function holderOf(error: HeldError): string {
 }
 
 /**
- * Whether a live process wrote this lock file into another directory, of which this one is a copy.
- * The evidence is that the process has actor files open in the other directory.
+ * Whether this lock file was copied from another directory that a live process has locked. The
+ * evidence is that the process has actor files open in the other directory.
  */
 function isOfCopy(directory: string, lock: string, pid: number): boolean {
   const inode = (path: string): number | undefined => {
@@ -211,7 +212,10 @@ function isAlive(owner: Owner): boolean {
   }
 }
 
-/** Describes the process with this pid. The start time is null without the process or /proc. */
+/**
+ * Describes the process with this pid. The start time is null if the process does not exist or
+ * /proc is unavailable.
+ */
 function ownerOf(pid: number): Owner {
   return { pid, startTime: startTimeOf(pid), bootId: readText('/proc/sys/kernel/random/boot_id') };
 }

@@ -79,7 +79,7 @@ export class SegmentedLog implements ActorLog {
   /** A new segment whose first batch is flushed, and which is not yet published. */
   #unpublished: { file: SegmentFile; segment: OpenSegment } | undefined;
   readonly #pending = new PendingBatches();
-  /** Reads back the durable records, including those of earlier incarnations. */
+  /** Reads durable records back from disk, including those of earlier incarnations. */
   readonly archive: StoredRecords;
   #flushed = 0;
   #settled = 0;
@@ -217,7 +217,10 @@ export class SegmentedLog implements ActorLog {
     return (this.#segments[0] as OpenSegment).header.firstSequence;
   }
 
-  /** For tests: the offset of the last durable batch. Errors before it cannot be torn writes. */
+  /**
+   * For tests: the offset of the last durable batch. Invalid data before this offset is corruption,
+   * not a torn write.
+   */
   lastBatchOffset(): number {
     this.#ready();
     return this.#lastOffset;

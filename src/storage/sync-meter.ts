@@ -6,7 +6,10 @@ const SYNCS = 8;
 
 /** The period of the timer that shows that the process is running. */
 export const TICK_MICROS = 25_000;
-/** One tick vouches for this much time, so a timer that is late under load loses nothing. */
+/**
+ * Each tick counts as up to this much running time. It is twice the tick period, so that a timer
+ * that fires late under load is not mistaken for a process pause.
+ */
 export const MICROS_PER_TICK = 2 * TICK_MICROS;
 
 export class SyncMeter {
@@ -15,7 +18,7 @@ export class SyncMeter {
 
   /**
    * Records a sync that took `micros` by the clock, during which the timer fired `ticks` times.
-   * Returns the part of that time that counts.
+   * Returns its duration, excluding time when the process was paused.
    */
   note(micros: number, ticks: number): number {
     const running = Math.min(micros, (ticks + 1) * MICROS_PER_TICK);
