@@ -24,8 +24,9 @@ import { slowDiskOf } from './timing.js';
 export const SNAPSHOT_TOKENS = 2 ** 20;
 
 /**
- * `placed` gets a new element about every `rewrittenBytesMax / PLACES_PER_TAIL` bytes of entries,
- * and holds at most `PLACES_MAX` elements.
+ * `placed` is a sparse index from log entries to the disk writes that contain them. The index gets
+ * `PLACES_PER_TAIL` elements for every `rewrittenBytesMax` bytes of entries, and holds at most
+ * `PLACES_MAX` elements.
  */
 const PLACES_PER_TAIL = 4;
 const PLACES_MAX = 256;

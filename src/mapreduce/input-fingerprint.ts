@@ -37,7 +37,7 @@ export function takeFingerprint(fd: number, filesCount: number): InputFingerprin
   };
 }
 
-/** Throws BadInputError if the open file no longer has the planned bytes. `file` is its name. */
+/** Throws BadInputError if the file named `file` has changed since the job was planned. */
 export function requireUnchanged(fd: number, file: string, planned?: InputFingerprint): void {
   if (planned === undefined) return;
   const { sizeBytes, sampleBytes } = planned;

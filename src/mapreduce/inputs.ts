@@ -231,7 +231,8 @@ function statsOf(path: string): Stats | undefined {
 }
 
 /**
- * Node.js lists a name that is not UTF-8 with U+FFFD in it, and cannot open the file by that name.
+ * Throws if a file name is not valid UTF-8. Node.js replaces the invalid bytes with U+FFFD when it
+ * lists a directory, and then cannot open the file by that name.
  */
 function requireUtf8Name(reached: string, path: string): void {
   if (!path.includes('\ufffd')) return;

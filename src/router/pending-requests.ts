@@ -80,7 +80,7 @@ export class PendingRequests<P extends Pending = Pending> {
     }
   }
 
-  /** Ends the requests that are due at `now`, and returns an input for each in deadline order. */
+  /** Times out the overdue requests. Returns one `NoReply` per request, in deadline order. */
   expire(now: Micros): NoReply[] {
     return this.closeDue(now).map(noReply);
   }

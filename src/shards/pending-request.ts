@@ -24,7 +24,7 @@ export class PendingRequest {
   readonly #listener: RequestListener;
   readonly #unwatch: () => void;
   #command: OperatorCommand | undefined;
-  /** Set once the controller has accepted the command: the layout that first included it. */
+  /** The first layout that included the command. Undefined until the controller accepts it. */
   #accepted: { readonly number: number; readonly isNew: boolean } | undefined;
   /** An attempt had no answer, so this request may be the one that made the change. */
   #isInDoubt = false;

@@ -232,7 +232,8 @@ export class Keyspace {
   changePlaces(other: Keyspace, nowMs: number): void {
     const versionMax = Math.max(this.#versionMax, other.#versionMax);
     for (const space of [this, other]) {
-      // Delete expired keys first, so that they leave the same floors as deleted keys.
+      // Remove expired keys first. Like any deletion, that raises the minimum version (the floor)
+      // from which a key of the same name continues.
       space.sweep(nowMs, Number.POSITIVE_INFINITY);
       space.#raiseFloors();
     }
