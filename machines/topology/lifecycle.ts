@@ -28,7 +28,7 @@ export const groupMachine = setup({
   types: {} as { events: { type: GroupEvent } },
 }).createMachine({
   id: 'group',
-  description: 'One generation of a group, from `admin join` to the removal of its files.',
+  description: 'One generation of a group, from its join to the removal of its files.',
   initial: 'starting',
   states: {
     starting: {
@@ -70,7 +70,7 @@ export const groupMachine = setup({
       },
     },
     retired: {
-      description: 'Owns nothing and never will. Servers move its files aside.',
+      description: 'Can never own a shard again. Servers move its files to retired/.',
       meta,
       type: 'final',
     },
@@ -106,7 +106,7 @@ export const replicaMachine = setup({
       on: { membersCommitted: { target: 'retired', description: 'group commits its removal' } },
     },
     retired: {
-      description: 'Is not a member and never will be. Its server moves its files aside.',
+      description: 'Can never be a member again. Its server moves its files to retired/.',
       meta,
       type: 'final',
     },

@@ -8,13 +8,19 @@ import type { Output } from './output.js';
 import { passwordIn } from './password-file.js';
 import { renderTable } from './table.js';
 
+const READ_ONLY: readonly string[] = ['status', 'servers', 'query'];
+const CONTINUES = 'a change that has begun continues: repeat the command to wait for it again';
+
 export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   // Report invalid arguments before connecting.
   const { verb } = parseAdminRequest(operands);
   const { host, port, passwordFile } = values;
   const password = passwordIn(passwordFile);
-  const text = await askServer({ host, port, password }, operands, signal);
+  const text = await askServer({ host, port, password }, operands, signal).catch((error) => {
+    if (signal.aborted && !READ_ONLY.includes(verb)) output.note(CONTINUES);
+    throw error;
+  });
   if (verb === 'status') show(output, JSON.parse(text), showStatus);
   else if (verb === 'servers') show(output, JSON.parse(text), showServers);
   else if (verb === 'query') show(output, JSON.parse(text), showConfiguration);

@@ -80,8 +80,8 @@ function connected(socket: Socket, { host, port }: ServerAddress): Promise<void>
 }
 
 const GONE =
-  'the server closed the connection before it answered; the change may have been made: see admin ' +
-  'query';
+  'the server closed the connection before it answered; the change may have been made, so ' +
+  'repeat the command at any server';
 
 interface Asked {
   readonly resolve: (text: string) => void;

@@ -84,5 +84,6 @@ async function whyWaiting({ placement, replicas }: ShardedSystem): Promise<strin
       silent.length === 0 ? 'it is electing a leader' : `no answer from ${silent.join(', ')}`;
     return `${groupTitle(gid)} (${why})`;
   });
-  return `not ready: waiting for ${reasons.join(' and for ') || 'shards to finish moving'}`;
+  const awaited = reasons.join(' and for ') || 'the groups to receive their shards';
+  return `not ready: waiting for ${awaited}`;
 }

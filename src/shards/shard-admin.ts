@@ -128,7 +128,7 @@ export interface AddReplicaOptions extends Abortable {
 
 type Work<T> = (signal: AbortSignal | undefined) => Promise<T>;
 
-export const ALONE = 'the store is on this server alone: start it with --join to add other servers';
+export const ALONE = 'this server is not part of a cluster: restart it with --join to add servers';
 
 /**
  * Changes the groups, replicas, servers and shard assignment of a store while it serves.

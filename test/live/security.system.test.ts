@@ -164,7 +164,7 @@ test('live page, from a socket: tokens, nonsense, size, haste', async (t) => {
     const found = heard.filter((it) => it.type === 'answer');
     return found.length === 200 ? found : undefined;
   });
-  t.ok(answers.some((it) => it.type === 'answer' && it.isError && /in a second/.test(it.text)));
+  t.ok(answers.some((it) => it.type === 'answer' && it.isError && /per second/.test(it.text)));
 });
 
 test('live page: who does not read is left out, and told how much', (t) => {
