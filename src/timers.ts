@@ -18,14 +18,15 @@ export const {
   setTimeout,
 } = globalThis;
 
-// In a browser the global has another type, and no `eventLoopUtilization`.
+// In a browser the global has no `eventLoopUtilization`. The simulator also loads in a bare
+// JavaScript context, which has no `performance` at all.
 const realPerformance = globalThis.performance as unknown as typeof NodePerformance;
 
 /** The parts of the global `performance` that the library uses. */
 export const performance = {
-  now: realPerformance.now.bind(realPerformance),
-  timeOrigin: realPerformance.timeOrigin,
-  eventLoopUtilization: realPerformance.eventLoopUtilization,
+  now: realPerformance?.now.bind(realPerformance),
+  timeOrigin: realPerformance?.timeOrigin,
+  eventLoopUtilization: realPerformance?.eventLoopUtilization,
 };
 
 /** `Date.now()`. */

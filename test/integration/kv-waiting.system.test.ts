@@ -64,7 +64,7 @@ test('store: a leadership ends when its clerk closes, or the store', async (t) =
       clerks.map((it, at) => it.election(`e${at}`).campaign({ value: 'me', ttlMs: 600_000 })),
     );
     const ended = () => leaderships.map(({ signal }) => signal.aborted);
-    clerks[0]?.close();
+    void clerks[0]?.close();
     t.same(ended(), [true, false, false]);
     await store.close();
     t.same(ended(), [true, true, true]);
