@@ -5,16 +5,16 @@
 
 /** Everything that the simulator and the page run; the thread router and the hosts are not. */
 const PURE =
-  '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz))/|^src/bootstrap/introduction[.]';
+  '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz|redis/(store|lua)))/|^src/bootstrap/introduction[.]';
 const NOT_PURE =
-  '^src/(router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|sync-thread|sync-worker|write-behind)[.])';
+  '^src/(checker/public[.]|router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|sync-thread|sync-worker|write-behind)[.])';
 
 /**
  * The way of a request through the Redis port, which the simulator runs as it is. Its types may name
  * what only threads have.
  */
 const PORT =
-  '^src/(aborted|event-loop|gateway/majority-clock|misspelt|timers|redis/(addresses|announced|client-(socket|state)|command-observers|connection(-commands)?|cross-shard-hint|deferred-reply|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|output-limit|placement|port-services|pushes|reply-writer|request-builder|request-parser|resource-checks|run|scan-shards|script-texts|send-single|settings|shard-batch|slow-scripts|spread|store-link|store-request|subscriptions|tracking(-commands)?|upload)|rsm/(asker|calls|disk-time|rsm-endpoint|shortage)|shards/(gathering|pending-request|reconciler|shard-endpoint))[.]';
+  '^src/(support/(aborted|event-loop|misspelt|timers)|gateway/majority-clock|redis/[a-z]+/(addresses|announced|client-(socket|state)|command-observers|connection(-commands)?|cross-shard-hint|deferred-reply|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|output-limit|placement|port-services|pushes|reply-writer|request-builder|request-parser|resource-checks|run|scan-shards|script-texts|send-single|settings|shard-batch|slow-scripts|spread|store-link|store-request|subscriptions|tracking(-commands)?|upload)|rsm/(asker|calls|disk-time|rsm-endpoint|shortage)|shards/(gathering|pending-request|reconciler|shard-endpoint))[.]';
 
 module.exports = {
   forbidden: [
@@ -31,6 +31,14 @@ module.exports = {
       severity: 'error',
       from: { path: '^actors/' },
       to: { pathNot: '^(machines|actors)/|node_modules/(xstate|msgpackr)/' },
+    },
+    {
+      name: 'replicated-redis-code-imports-only-actors',
+      comment:
+        'The keyspace, its commands and Lua run inside replicas, under the rules of actors/.',
+      severity: 'error',
+      from: { path: '^src/redis/(store|lua)/' },
+      to: { pathNot: '^(machines|actors|src/redis/(store|lua))/|node_modules/(xstate|msgpackr)/' },
     },
     {
       name: 'nothing-imports-test-or-bench',
@@ -55,10 +63,10 @@ module.exports = {
     },
     {
       name: 'pure-code-imports-pure-code',
-      comment: 'What it imports runs in the page too. src/errors.ts is plain classes.',
+      comment: 'What it imports runs in the page too. src/support/errors.ts is plain classes.',
       severity: 'error',
       from: { path: PURE, pathNot: NOT_PURE },
-      to: { path: '^src/', pathNot: `${PURE}|${PORT}|^src/(errors|host/binding)` },
+      to: { path: '^src/', pathNot: `${PURE}|${PORT}|^src/(support/errors|host/binding)` },
     },
     {
       name: 'the-port-runs-in-the-simulator',
@@ -67,7 +75,7 @@ module.exports = {
       from: { path: PORT },
       to: {
         path: '^(src/|node:|node_modules/)',
-        pathNot: `${PURE}|${PORT}|^src/errors`,
+        pathNot: `${PURE}|${PORT}|^src/support/errors`,
         dependencyTypesNot: ['type-only'],
       },
     },

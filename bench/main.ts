@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { hanging } from '../src/cli/hanging.js';
-import { ConclaveError, messageOf } from '../src/errors.js';
+import { ConclaveError, messageOf } from '../src/support/errors.js';
 import type { Benchmark } from './framework/benchmark.js';
 import type { BenchmarkDocument } from './framework/document.js';
 import { htmlReport } from './framework/html-report.js';

@@ -1,6 +1,6 @@
 /**
  * Builds the bundles: one for a server's main thread, one for each built-in actor that has its own
- * thread, and one for the live visualizer. `src/bundle.ts` explains when they are used.
+ * thread, and one for the live visualizer. `src/platform/bundle.ts` explains when they are used.
  * `npm run build` runs this script after the compiler.
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -75,14 +75,14 @@ async function make(name, contents, plugins = []) {
   });
   await writeFile(file, `${code}//# sourceMappingURL=${name}.code.cjs.map\n`);
   await writeFile(`${file}.map`, map);
-  const run = `require('../src/compiled.cjs')(module, require('node:path').join(__dirname, '${name}'));\n`;
+  const run = `require('../src/platform/compiled.cjs')(module, require('node:path').join(__dirname, '${name}'));\n`;
   await writeFile(join(OUT, `${name}.cjs`), run);
 }
 
 const actors = ACTORS.map((module) => {
   const entry = `
     import runThread from './host/worker-entry.js';
-    import { UserModule } from './user-module.js';
+    import { UserModule } from './support/user-module.js';
     import * as actors from './${module}.js';
     export default (boot) => runThread(boot, async () => UserModule.of(actors));
   `;

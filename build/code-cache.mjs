@@ -1,5 +1,5 @@
 /**
- * Records the V8 code cache of each bundle (`src/compiled.cts`) by running stores for a few seconds.
+ * Records the V8 code cache of each bundle (`src/platform/compiled.cts`) by running stores for a few seconds.
  * `npm ci` runs this script after the build. If the stores cannot run, no cache is written.
  *
  * A cache is valid only for the build of Node.js that recorded it, so the package does not ship it.
@@ -20,11 +20,11 @@ const names = readdirSync(BUNDLES)
   .filter((name) => name.endsWith('.code.cjs'))
   .map((name) => name.slice(0, -'.code.cjs'.length));
 
-/** A temporary entry point that runs the bundle like `src/compiled.cts`, then writes its cache. */
+/** A temporary entry point that runs the bundle like `src/platform/compiled.cts`, then writes its cache. */
 const recorder = (name) => `
   const { readFileSync, renameSync, writeFileSync } = require('node:fs');
   const { Script } = require('node:vm');
-  const { encodeCache, wrapped } = require('../src/compiled.cjs');
+  const { encodeCache, wrapped } = require('../src/platform/compiled.cjs');
   const file = __dirname + '/${name}';
   const code = file + '.code.cjs';
   const script = new Script(wrapped(readFileSync(code, 'latin1')), { filename: code });

@@ -2,7 +2,17 @@
  * `conclave`: the main entry point, with the APIs that most applications need. Self-contained parts
  * also have subpaths, such as `conclave/machines` and `conclave/actors`.
  */
-export { ConclaveError, ERROR_CODES, type ErrorCode } from './errors.js';
+
+export {
+  type CheckOptions,
+  type CheckResult,
+  checkLinearizable,
+  HistoryError,
+  type Model,
+  models,
+  type Operation,
+  type OperationResult,
+} from './checker/public.js';
 export type { GatewayStats } from './gateway/gateway.js';
 export type { Servers } from './gateway/servers.js';
 export { ActorSystem } from './host/actor-system.js';
@@ -37,17 +47,7 @@ export {
   startStore,
   type UserStateMachine,
 } from './kv/index.js';
-export {
-  type CheckOptions,
-  type CheckResult,
-  checkLinearizable,
-  HistoryError,
-  type Model,
-  models,
-  type Operation,
-  type OperationResult,
-} from './linearizability.js';
-export { mapReduce } from './mapreduce/job.js';
+export { mapReduce } from './mapreduce/job/job.js';
 export type {
   JobControl,
   JobEvent,
@@ -69,4 +69,5 @@ export type { Delay, LinkSettings } from './router/link-settings.js';
 export { Network, type NetworkTotals } from './router/network.js';
 export { PRESETS, type PresetName } from './router/presets.js';
 export { type SimulateOptions, type SimulationResult, simulate } from './sim/index.js';
+export { ConclaveError, ERROR_CODES, type ErrorCode } from './support/errors.js';
 export type { StateValue, TraceBody, TraceEvent } from './trace/record.js';

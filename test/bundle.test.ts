@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { bundle, bundleOfActors } from '../src/bundle.js';
+import { bundle, bundleOfActors } from '../src/platform/bundle.js';
 
 const source = (place: string): string => new URL(`../src/${place}`, import.meta.url).href;
 

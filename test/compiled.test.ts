@@ -11,7 +11,7 @@ interface Compiled {
   encodeCache(source: Buffer, data: Buffer): Buffer;
 }
 
-const compiled = createRequire(import.meta.url)('../src/compiled.cjs') as Compiled;
+const compiled = createRequire(import.meta.url)('../src/platform/compiled.cjs') as Compiled;
 const SOURCE = Buffer.from("module.exports = 'cached';");
 const DATA = new Script(compiled.wrapped(SOURCE.toString())).createCachedData();
 

@@ -7,7 +7,7 @@ import typescript from 'typescript';
 import { loadApp } from '../src/mapreduce/app-loader.js';
 import { loadService } from '../src/raft/service.js';
 import { loadStateMachine } from '../src/rsm/plain-machine.js';
-import { moduleUrl, UserModule } from '../src/user-module.js';
+import { moduleUrl, UserModule } from '../src/support/user-module.js';
 
 const { ModuleKind, ScriptTarget } = typescript;
 const tsc = (source: string, target = ScriptTarget.ES2022): string => {

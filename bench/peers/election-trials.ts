@@ -9,9 +9,9 @@
  * and later restarted from disk, which slows the other nodes on a two-core machine.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { codeOf } from '../../src/errors.js';
 import { type NodeStateEvent, RaftCluster, type RaftClusterEvent } from '../../src/raft/index.js';
 import { type Prng, stream } from '../../src/random/prng.js';
+import { codeOf } from '../../src/support/errors.js';
 
 export interface ElectionSetup {
   readonly dataDir: string;

@@ -6,9 +6,9 @@
  */
 import { createServer } from 'node:net';
 import { stringOf } from '../../actors/codec/byte-strings.js';
-import type { Reply } from '../../actors/redis/reply.js';
-import { ReplyWriter } from '../../src/redis/reply-writer.js';
-import { type Arguments, Refusal, RequestParser } from '../../src/redis/request-parser.js';
+import { ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
+import { type Arguments, Refusal, RequestParser } from '../../src/redis/protocol/request-parser.js';
+import type { Reply } from '../../src/redis/store/reply.js';
 
 const values = new Map<string, Uint8Array>();
 const writer = new ReplyWriter();

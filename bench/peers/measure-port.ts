@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { usage } from '../../src/errors.js';
+import { usage } from '../../src/support/errors.js';
 import type { Comparison, Row, RunContext } from '../framework/benchmark.js';
 import { checkPort } from './answer-check.js';
 import { etcdLoad, type Load, type LoadResult, redisLoad } from './port-load.js';

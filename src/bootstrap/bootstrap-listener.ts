@@ -13,7 +13,7 @@ import type {
   Place,
   Transport,
 } from '../gateway/transport.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 
 /** Every connection is closed after this long, even if it has not finished its query. */
 const CONNECTION_TIMEOUT_MS = 5_000;

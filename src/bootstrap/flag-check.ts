@@ -6,7 +6,7 @@
  * Two sets of options are always accepted: those of the first start, even if the cluster has
  * changed since, and those that describe the cluster as it is now.
  */
-import { usage } from '../errors.js';
+import { usage } from '../support/errors.js';
 import type { Member } from './introduction.js';
 
 /** The options that say where the servers are. Every address is a normalized `HOST:PORT`. */

@@ -7,7 +7,6 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { StoreLayout } from '../../machines/topology/layout.js';
-import { ConclaveError, messageOf, usage } from '../errors.js';
 import { Certificates } from '../gateway/certificates.js';
 import { IdentityFile } from '../gateway/identity-file.js';
 import { isLoopback, PEER_PORT, parsePlace } from '../gateway/place.js';
@@ -16,7 +15,8 @@ import { SocketTransport } from '../gateway/socket-transport.js';
 import type { Place, Transport } from '../gateway/transport.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
-import { performance, sleep } from '../timers.js';
+import { ConclaveError, messageOf, usage } from '../support/errors.js';
+import { performance, sleep } from '../support/timers.js';
 import { openBootstrapListener } from './bootstrap-listener.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
 import { type AddressFlags, assertSameName, checkAddressFlags } from './flag-check.js';

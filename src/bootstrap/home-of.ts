@@ -1,8 +1,9 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
-import { usage } from '../errors.js';
+
 import type { LogLine } from '../host/control-protocol.js';
 import { type Home, removalNotice } from '../shards/home.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
+import { usage } from '../support/errors.js';
 import { readClusterFile } from './cluster-file.js';
 import { foundOrJoin, type JoinOptions, listenPlace } from './found-or-join.js';
 import { checkJoinOptions } from './join-check.js';

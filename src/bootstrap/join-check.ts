@@ -5,11 +5,11 @@
 
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { ConclaveError, usage } from '../errors.js';
 import { Certificates, certificateNames } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { checkedName } from '../gateway/servers.js';
-import { unixMs } from '../timers.js';
+import { ConclaveError, usage } from '../support/errors.js';
+import { unixMs } from '../support/timers.js';
 import type { JoinOptions } from './found-or-join.js';
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;

@@ -3,7 +3,7 @@
  * the result. Times are integer nanoseconds from any origin. Operation a precedes operation b if
  * and only if `a.return < b.call`.
  */
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 
 /**
  * The reply that a client received.

@@ -1,7 +1,7 @@
 /** Runs `conclave cert`: creates a CA or a server certificate, and prints the next step. */
 import { join } from 'node:path';
-import { ConclaveError } from '../errors.js';
 import { makeAuthority, makeServerCertificate } from '../gateway/make-certificates.js';
+import { ConclaveError } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import type { CertInvocation } from './commands/cert.js';
 

@@ -1,12 +1,7 @@
 /** Detects violations that may come from how a history was recorded, not from the store. */
 import { describeOperation } from '../checker/describe.js';
 import { type Model, outcomeIn } from '../checker/model.js';
-import {
-  checkLinearizable,
-  type Failure,
-  type Operation,
-  withMissing,
-} from '../linearizability.js';
+import { checkLinearizable, type Failure, type Operation, withMissing } from '../checker/public.js';
 
 const LIMITS = { timeoutMs: 1000, explain: false } as const;
 

@@ -1,6 +1,6 @@
 /** Prints a linearizability violation: the operations, and where every ordering of them fails. */
 import { describeOperation } from '../checker/describe.js';
-import type { Failure, LinearizedStep, Operation } from '../linearizability.js';
+import type { Failure, LinearizedStep, Operation } from '../checker/public.js';
 import type { Output } from './output.js';
 import { plural } from './quantities.js';
 import { type Column, renderTable } from './table.js';

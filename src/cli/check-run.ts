@@ -3,8 +3,6 @@ import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { Model } from '../checker/model.js';
 import { historyPage } from '../checker/page/history-page.js';
-import { examine, explainBudget } from '../checker/verify.js';
-import { ConclaveError, messageOf } from '../errors.js';
 import {
   type CheckResult,
   HistoryError,
@@ -12,8 +10,10 @@ import {
   type Operation,
   parseHistory,
   withMissing,
-} from '../linearizability.js';
-import { requireEncoding } from '../text-encoding.js';
+} from '../checker/public.js';
+import { examine, explainBudget } from '../checker/verify.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { requireEncoding } from '../text/text-encoding.js';
 import { adviceOnFailed, failedInDoubt, missingText } from './check-advice.js';
 import { printFailure } from './check-report.js';
 import type { ExitCode } from './command.js';

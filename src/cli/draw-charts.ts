@@ -12,8 +12,8 @@ import {
   toScxml,
   toSvg,
 } from '../charts/index.js';
-import { ConclaveError, messageOf } from '../errors.js';
 import { makeDirectories } from '../storage/make-directories.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import type { ChartsInvocation } from './commands/charts.js';
 import { hanging } from './hanging.js';

@@ -1,7 +1,10 @@
-/** Loads the CLI. `serve` and `mapreduce --task` load it from a single bundle (see bundle.ts). */
+/**
+ * Loads the CLI. `serve` and `mapreduce --task` load it from a single bundle (see
+ * platform/bundle.ts).
+ */
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { bundle } from '../bundle.js';
+import { bundle } from '../platform/bundle.js';
 
 type Run = typeof import('./run.js');
 

@@ -1,6 +1,7 @@
 /** Converts any error into an exit code, a stable error code and a message for the user. */
-import { ConclaveError, codeOf, messageOf } from '../errors.js';
+
 import { startFailure } from '../host/start-failure.js';
+import { ConclaveError, codeOf, messageOf } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 
 export interface Failure {

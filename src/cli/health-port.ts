@@ -4,10 +4,10 @@
  * counts as alive, because a restart would not help it.
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
-import { ConnectionLimit } from '../connection-limit.js';
-import { codeOf, messageOf } from '../errors.js';
-import { hostAndPort } from '../redis/addresses.js';
-import { listenAt, listenError, portOf } from '../redis/listening.js';
+import { ConnectionLimit } from '../platform/connection-limit.js';
+import { hostAndPort } from '../redis/server/addresses.js';
+import { listenAt, listenError, portOf } from '../redis/server/listening.js';
+import { codeOf, messageOf } from '../support/errors.js';
 
 const TIMES = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 const CONNECTIONS_MAX = 256;

@@ -1,7 +1,7 @@
 /** Reads a whole input file as text. */
 import { fstatSync, readFileSync, statSync } from 'node:fs';
-import { ConclaveError, messageOf } from '../errors.js';
-import { decodeText } from '../text-encoding.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { decodeText } from '../text/text-encoding.js';
 
 /** A larger file would exceed the maximum length of a JavaScript string. */
 const FILE_BYTES_MAX = 500_000_000;

@@ -3,8 +3,9 @@
  * asks the command to stop cleanly. A second signal, unless it is SIGHUP, ends the process
  * immediately.
  */
-import { ConclaveError } from '../errors.js';
-import { OUTLIVES_TERMINAL, STOP_SIGNALS } from '../system.js';
+
+import { OUTLIVES_TERMINAL, STOP_SIGNALS } from '../platform/system.js';
+import { ConclaveError } from '../support/errors.js';
 
 type StopSignal = keyof typeof STOP_SIGNALS;
 

@@ -3,9 +3,9 @@
  * Hadoop Streaming, Spark's `pipe` and the shell.
  */
 import { once } from 'node:events';
-import { ConclaveError } from '../errors.js';
-import { type FilterOptions, filterMap, filterReduce } from '../mapreduce/filters.js';
-import { linesOf } from '../mapreduce/pair-lines.js';
+import { type FilterOptions, filterMap, filterReduce } from '../mapreduce/external/filters.js';
+import { linesOf } from '../mapreduce/external/pair-lines.js';
+import { ConclaveError } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 

@@ -1,12 +1,12 @@
 /** Runs a job for `conclave mapreduce`, shows its progress, and prints a summary. */
 import { relative } from 'node:path';
 import type { TaskKind } from '../../machines/mapreduce/job-spec.js';
-import { ConclaveError } from '../errors.js';
-import { mapReduce } from '../mapreduce/job.js';
-import { manifestOf, nameOf, podOptionsOf } from '../mapreduce/kubernetes.js';
+import { manifestOf, nameOf, podOptionsOf } from '../mapreduce/external/kubernetes.js';
+import { planElsewhere } from '../mapreduce/external/plan-elsewhere.js';
+import { runOnSlurm } from '../mapreduce/external/slurm-job.js';
+import { mapReduce } from '../mapreduce/job/job.js';
 import type { MapReduceOptions, MapReduceReport, PhaseReport } from '../mapreduce/options.js';
-import { planElsewhere } from '../mapreduce/plan-elsewhere.js';
-import { runOnSlurm } from '../mapreduce/slurm-job.js';
+import { ConclaveError } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 import type { Output } from './output.js';

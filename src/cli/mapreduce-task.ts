@@ -1,11 +1,11 @@
 /** `conclave mapreduce --task`: runs one task of a planned job. */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { ConclaveError } from '../errors.js';
-import { outputName } from '../mapreduce/output-directory.js';
-import { PlannedJob } from '../mapreduce/planned-job.js';
-import { hostOf, runPlannedTask } from '../mapreduce/planned-task.js';
-import { VISIBILITY_TIMEOUT_MS, waitUntilVisible } from '../mapreduce/visibility-wait.js';
+import { PlannedJob } from '../mapreduce/external/planned-job.js';
+import { hostOf, runPlannedTask } from '../mapreduce/external/planned-task.js';
+import { VISIBILITY_TIMEOUT_MS, waitUntilVisible } from '../mapreduce/external/visibility-wait.js';
+import { outputName } from '../mapreduce/job/output-directory.js';
+import { ConclaveError } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 import { describeFailure } from './failures.js';

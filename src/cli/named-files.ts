@@ -1,7 +1,7 @@
 /** Detects two paths that name the same file, so that an output does not overwrite an input. */
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { MAY_IGNORE_CASE } from '../system.js';
+import { MAY_IGNORE_CASE } from '../platform/system.js';
 
 /**
  * Whether both paths resolve to one file, following links. Devices such as /dev/null never match.

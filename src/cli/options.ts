@@ -3,7 +3,7 @@
  * The parser rejects bad values with a message that says what is accepted. `program.ts` passes the
  * options to commander, and the types of a command's values are inferred from its option table.
  */
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 
 export interface OptionSpec<T> {
   /**

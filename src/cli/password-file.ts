@@ -1,5 +1,5 @@
 /** Reads a server's password from a file, which keeps it out of the process list. */
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import { readInputText } from './input-text.js';
 
 /**

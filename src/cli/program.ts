@@ -4,7 +4,7 @@
  * newer Node.js, and `util.parseArgs` has neither help nor subcommands.)
  */
 import { Command, CommanderError, Option } from 'commander';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import type { Colours } from './colours.js';
 import type { CommandSpec } from './command.js';
 import type { OptionSpec, OptionTable } from './options.js';

@@ -1,6 +1,7 @@
 /** Runs `conclave replay`: reads a trace file, reruns its seed and compares the events. */
-import { ConclaveError, messageOf } from '../errors.js';
+
 import { replayTrace, type TraceReplay } from '../sim/index.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import { readTrace, type Trace } from '../trace/trace-file.js';
 import type { ExitCode } from './command.js';
 import { readInputText } from './input-text.js';

@@ -2,8 +2,8 @@
  * Parses the command line, runs the command and turns the outcome into an exit code. This is the
  * only place that exits the process. On a normal exit it flushes the output first.
  */
-import { packageVersion } from '../package-version.js';
-import { SENDS_SIGNALS } from '../system.js';
+import { packageVersion } from '../platform/package-version.js';
+import { SENDS_SIGNALS } from '../platform/system.js';
 import { coloursFor } from './colours.js';
 import type { Invocation } from './command.js';
 import { COMMANDS } from './commands.js';

@@ -2,21 +2,21 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
-import { ConclaveError, messageOf, usage } from '../errors.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { assertPortFree, DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
 import { exhibitOf } from '../live/redis-exhibit.js';
 import { feedPages } from '../live/server-feed.js';
-import { hostAndPort, plainHost } from '../redis/addresses.js';
-import { PORT_THREAD_NAME } from '../redis/port-thread-link.js';
+import { slashed } from '../platform/system.js';
+import { hostAndPort, plainHost } from '../redis/server/addresses.js';
+import { PORT_THREAD_NAME } from '../redis/server/port-thread-link.js';
 import {
   DEFAULT_HOST,
   type RedisServer,
   type RedisServerOptions,
   startServer,
-} from '../redis/serve-redis.js';
+} from '../redis/server/serve-redis.js';
 import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../shards/store-times.js';
-import { slashed } from '../system.js';
+import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import { type HealthPort, openHealthPort } from './health-port.js';
 import { readInputText } from './input-text.js';

@@ -1,7 +1,8 @@
 /** Aggregates the transition and code coverage of many seeds for `conclave sim --coverage`. */
-import { ConclaveError } from '../errors.js';
+
 import { type ChartTransition, TRANSITIONS } from '../sim/coverage.js';
 import { reasonOfCode, reasonOfTransition, type Side } from '../sim/coverage-reasons.js';
+import { ConclaveError } from '../support/errors.js';
 import type { SeedCoverage } from './sim-coverage-worker.js';
 import { type CodeReport, type UncoveredBlock, UncoveredCode } from './uncovered-code.js';
 

@@ -2,9 +2,9 @@
 import { randomInt } from 'node:crypto';
 import { accessSync, constants, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
-import { ConclaveError, messageOf } from '../errors.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import { TraceHash } from '../trace/hash.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';

@@ -1,8 +1,8 @@
 /** Runs one seed on a worker thread, so that the main thread can still handle signals. */
 import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import { messageOf } from '../errors.js';
 import { type Histories, type Simulation, simulateVerified, usualNodes } from '../sim/index.js';
+import { messageOf } from '../support/errors.js';
 import { formatTrace, type Trace } from '../trace/trace-file.js';
 import { crashedRun, type SeedResult } from './seed-runs.js';
 import type { SeedCoverage } from './sim-coverage-worker.js';

@@ -8,7 +8,7 @@ import type { RunCode } from './code-coverage.js';
 /** The root of the compiled output. */
 const BUILD = new URL('../../', import.meta.url);
 /** Folders whose files all count towards coverage. */
-const WHOLE = ['machines/', 'actors/'];
+const WHOLE = ['machines/', 'actors/', 'src/redis/store/', 'src/redis/lua/'];
 /** Folders that the simulator uses only in part. Only the files that it loads count. */
 const PARTLY = ['src/redis/', 'src/rsm/', 'src/shards/', 'src/storage/'];
 const PRODUCT = [...WHOLE, ...PARTLY];

@@ -3,7 +3,7 @@
  * '--reduce'`) and suggestion, and adds a pointer to the right help.
  */
 import type { CommanderError } from 'commander';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import type { CommandSpec } from './command.js';
 
 export function usageErrorOf(

@@ -8,7 +8,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { checkServerIdentity, createSecureContext } from 'node:tls';
-import { ConclaveError, messageOf } from '../errors.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 
 const FILES = ['ca.crt', 'server.crt', 'server.key'] as const;
 

@@ -2,9 +2,9 @@
 
 import { randomUUID } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
-import { ConclaveError, messageOf } from '../errors.js';
 import type { EndpointBinding, EndpointContext, Relay } from '../host/binding.js';
-import { nextTurn, setImmediate, setInterval, unixMs } from '../timers.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { nextTurn, setImmediate, setInterval, unixMs } from '../support/timers.js';
 import { Certificates } from './certificates.js';
 import { Gateway } from './gateway.js';
 import type { FromGateway, ToGateway } from './gateway-protocol.js';

@@ -1,8 +1,8 @@
 /** The messages between the main thread and the gateway's thread, on a dedicated port. */
 
 import type { Micros } from '../../actors/ports.js';
-import type { ErrorCode } from '../errors.js';
 import type { ServerIdentity } from '../router/server-identity.js';
+import type { ErrorCode } from '../support/errors.js';
 import type { GatewayStats } from './gateway.js';
 import type { ClockSample } from './majority-clock.js';
 import type { Place } from './transport.js';

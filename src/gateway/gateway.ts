@@ -8,7 +8,7 @@ import type { Address, Envelope } from '../../actors/ports.js';
 import type { Relay } from '../host/binding.js';
 import { serverAddress, splitAddress } from '../router/server-address.js';
 import { type ServerIdentity, withTwin } from '../router/server-identity.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../timers.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../support/timers.js';
 import {
   answerMismatch,
   diskMismatch,

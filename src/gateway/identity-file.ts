@@ -5,9 +5,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { ConclaveError } from '../errors.js';
 import { nextIncarnation, type ServerIdentity } from '../router/server-identity.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
+import { ConclaveError } from '../support/errors.js';
 
 const FILE = 'server.json';
 const VERSION = 1;

@@ -5,7 +5,7 @@
 
 import type { Envelope } from '../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
-import { unixMs } from '../timers.js';
+import { unixMs } from '../support/timers.js';
 import {
   BadFrame,
   FRAME_BYTES_MAX,

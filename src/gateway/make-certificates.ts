@@ -2,16 +2,16 @@
  * Creates the certificates for mutual TLS between servers: a private certificate authority for the
  * cluster, and a certificate signed by it for each server.
  */
-import { unixMs } from '../timers.js';
+import { unixMs } from '../support/timers.js';
 import 'reflect-metadata';
 import { createPrivateKey, randomBytes, webcrypto } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
-import { ConclaveError, messageOf } from '../errors.js';
 import { writeFileAtomic } from '../storage/atomic-file.js';
 import { makeDirectories } from '../storage/make-directories.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const SIGNS = ['sign', 'verify'] as const;

@@ -6,7 +6,7 @@
 
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
-import { queueMicrotask, unixMs } from '../timers.js';
+import { queueMicrotask, unixMs } from '../support/timers.js';
 import { BadFrame, FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
 import type { ClockSample } from './majority-clock.js';

@@ -1,5 +1,5 @@
 /** Parses server addresses: `HOST:PORT`, `HOST` or `[IPV6]:PORT`. */
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import type { Place } from './transport.js';
 
 /** The default peer port. It is below 32768, outside the range of ephemeral ports. */

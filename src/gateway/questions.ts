@@ -4,8 +4,8 @@
  * discover each other during bootstrap, and to ask to join a cluster.
  */
 
-import { ConclaveError, messageOf } from '../errors.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import { BadFrame, FrameReader, frameOf, QUESTION } from './frames.js';
 import type { Connection, Place, Transport } from './transport.js';
 

@@ -4,13 +4,13 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
-import { type Abortable, abortableCall } from '../aborted.js';
-import { ConclaveError, messageOf } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import type { ActorThread } from '../host/actor-thread.js';
 import type { Registrar } from '../host/registrar.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import { serverAddress } from '../router/server-address.js';
+import { type Abortable, abortableCall } from '../support/aborted.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import type { GatewayStats } from './gateway.js';
 import type { FromGateway, ToGateway } from './gateway-protocol.js';
 import { IdentityFile } from './identity-file.js';

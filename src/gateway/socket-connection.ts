@@ -1,6 +1,6 @@
 /** Adapts a socket to the gateway's `Connection`, and describes socket errors for the operator. */
 import type { Socket } from 'node:net';
-import { codeOf, messageOf } from '../errors.js';
+import { codeOf, messageOf } from '../support/errors.js';
 import { describeCertificateError } from './certificates.js';
 import type { Connection, ConnectionHandler } from './transport.js';
 

@@ -10,9 +10,9 @@ import {
   type TLSSocket,
   connect as tlsConnect,
 } from 'node:tls';
-import { ConnectionLimit } from '../connection-limit.js';
-import { ConclaveError } from '../errors.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { ConnectionLimit } from '../platform/connection-limit.js';
+import { ConclaveError } from '../support/errors.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import { type Certificates, certificateNames, describeCertificateError } from './certificates.js';
 import { describeSocketError, SocketConnection } from './socket-connection.js';
 import type {

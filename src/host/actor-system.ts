@@ -7,6 +7,12 @@
 import { stat } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
+import { Servers } from '../gateway/servers.js';
+import { LinkPolicy } from '../router/link-policy.js';
+import { LinkTable } from '../router/link-table.js';
+import { Network } from '../router/network.js';
+import { ThreadRouter } from '../router/thread-router.js';
+import { DataDirectory } from '../storage/data-directory.js';
 import {
   type Abortable,
   abortableCall,
@@ -14,16 +20,10 @@ import {
   interrupted,
   onAbort,
   signalOf,
-} from '../aborted.js';
-import { ConclaveError } from '../errors.js';
-import { Servers } from '../gateway/servers.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
-import { LinkPolicy } from '../router/link-policy.js';
-import { LinkTable } from '../router/link-table.js';
-import { Network } from '../router/network.js';
-import { ThreadRouter } from '../router/thread-router.js';
-import { DataDirectory } from '../storage/data-directory.js';
-import { setImmediate } from '../timers.js';
+} from '../support/aborted.js';
+import { ConclaveError } from '../support/errors.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { setImmediate } from '../support/timers.js';
 import type { Interest } from '../trace/event-ring.js';
 import { ActorThread, type ThreadDeath } from './actor-thread.js';
 import { ActorThreadPool } from './actor-thread-pool.js';

@@ -3,8 +3,8 @@
  * pool, a task whose thread failed to start would stay queued for the next thread, and two threads
  * could end up running the same actor.
  */
-import { bundleOfActors } from '../bundle.js';
-import { messageOf } from '../errors.js';
+import { bundleOfActors } from '../platform/bundle.js';
+import { messageOf } from '../support/errors.js';
 import type { ThreadBoot } from './control-protocol.js';
 import { NoThreadError, TaskPool } from './task-pool.js';
 

@@ -10,8 +10,8 @@
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { Address } from '../../actors/ports.js';
-import { ConclaveError, messageOf } from '../errors.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { ActorThreadPool, ResourceLimits, RunningThread } from './actor-thread-pool.js';
 import {

@@ -4,9 +4,9 @@
  * incarnation never starts while the previous one is running. The operator's latest command wins.
  */
 
-import { ConclaveError } from '../errors.js';
-import { clearTimeout, performance, setTimeout } from '../timers.js';
-import { moduleUrl } from '../user-module.js';
+import { ConclaveError } from '../support/errors.js';
+import { clearTimeout, performance, setTimeout } from '../support/timers.js';
+import { moduleUrl } from '../support/user-module.js';
 import type { ActorThread, ThreadDeath } from './actor-thread.js';
 import { Supervisor } from './supervision.js';
 import type { ActorSpec, ThreadOptions } from './system-options.js';

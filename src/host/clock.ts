@@ -5,7 +5,7 @@
  */
 
 import type { ClockPort, Micros } from '../../actors/ports.js';
-import { hrtimeNanos, performance } from '../timers.js';
+import { hrtimeNanos, performance } from '../support/timers.js';
 
 /** Monotonic time in microseconds, with the same origin in all threads of the process. */
 export function processMicros(): Micros {

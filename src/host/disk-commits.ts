@@ -11,7 +11,7 @@ import type { Micros } from '../../actors/ports.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import { SyncMeter } from '../storage/sync-meter.js';
-import { setTimeout } from '../timers.js';
+import { setTimeout } from '../support/timers.js';
 import type { LivenessTicks } from './liveness-ticks.js';
 
 /**

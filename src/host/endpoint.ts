@@ -5,12 +5,12 @@
 
 import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
 import { firstCorrelation } from '../../machines/correlation.js';
-import { type Abortable, abortable, signalOf } from '../aborted.js';
-import { ConclaveError } from '../errors.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
 import { type Pending, PendingRequests } from '../router/pending-requests.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
-import { queueMicrotask } from '../timers.js';
+import { type Abortable, abortable, signalOf } from '../support/aborted.js';
+import { ConclaveError } from '../support/errors.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { queueMicrotask } from '../support/timers.js';
 import type { DropReason } from '../trace/record.js';
 import type { Resident } from './thread-host.js';
 

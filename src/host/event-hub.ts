@@ -5,7 +5,7 @@
  */
 
 import type { Micros } from '../../actors/ports.js';
-import { clearInterval, setInterval } from '../timers.js';
+import { clearInterval, setInterval } from '../support/timers.js';
 import { type EventBatch, type UnplacedEvent, unpackEvents } from '../trace/event-ring.js';
 import type { TraceEvent } from '../trace/record.js';
 

@@ -2,7 +2,13 @@
  * Converts an actor's error to plain data that can be sent between threads. Structured cloning
  * would lose the error's class and code, and throws on values that it cannot clone.
  */
-import { ConclaveError, codeOf, ERROR_CODES, type ErrorCode, messageOf } from '../errors.js';
+import {
+  ConclaveError,
+  codeOf,
+  ERROR_CODES,
+  type ErrorCode,
+  messageOf,
+} from '../support/errors.js';
 
 export interface Failure {
   readonly name: string;

@@ -5,7 +5,7 @@
  */
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { TICK_MICROS } from '../storage/sync-meter.js';
-import { clearInterval, setInterval } from '../timers.js';
+import { clearInterval, setInterval } from '../support/timers.js';
 
 const KEY = 'conclave.livenessTicks';
 

@@ -14,7 +14,7 @@ import { openDiskSnapshots } from '../storage/disk-log.js';
 import { MemorySnapshots } from '../storage/memory-snapshots.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import { TokenSequences } from '../storage/token-sequences.js';
-import { setImmediate, unixMs } from '../timers.js';
+import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import type { DropReason } from '../trace/record.js';
 import { encodeRecording } from '../trace/recording-codec.js';

@@ -6,7 +6,7 @@
 
 import type { Address, Micros } from '../../actors/ports.js';
 import type { ThreadRouter } from '../router/thread-router.js';
-import { sleep } from '../timers.js';
+import { sleep } from '../support/timers.js';
 import { ALL_EVENTS, type EventBatch, type Interest } from '../trace/event-ring.js';
 import type { TraceBody } from '../trace/record.js';
 import type { ActorThread, ThreadDeath } from './actor-thread.js';

@@ -4,8 +4,8 @@
  * until the table is full. The slot that was released longest ago is then reused under a new id.
  */
 import type { Address } from '../../actors/ports.js';
-import { ConclaveError } from '../errors.js';
 import { GENERATIONS, generationOf, idOfSlot, slotOf } from '../router/address-id.js';
+import { ConclaveError } from '../support/errors.js';
 import { Directory, directoryBuffer, encodeName, NAMES_MAX_DEFAULT, NOWHERE } from './directory.js';
 
 /** How many evicted names keep their exact incarnation number; see `#lastIncarnationOf`. */

@@ -6,7 +6,7 @@
  */
 
 import type { Address, Micros } from '../../actors/ports.js';
-import { performance } from '../timers.js';
+import { performance } from '../support/timers.js';
 import { plainCopy } from '../trace/plain-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
 

@@ -6,7 +6,7 @@
  * restarted indefinitely, so that it recovers once the resource is available. After data corruption
  * it is never restarted, because it would read the same data again.
  */
-import { hasCode, isDiskFull } from '../errors.js';
+import { hasCode, isDiskFull } from '../support/errors.js';
 
 /** When and how quickly a crashed actor is restarted. */
 export interface SupervisionPolicy {

@@ -1,5 +1,5 @@
 /** The option names of an actor system, used to detect misspellings. */
-import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
+import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
 import type { ResourceLimits } from './actor-thread-pool.js';
 import { DEFAULT_SUPERVISION } from './supervision.js';
 import type { ActorSpec, ActorSystemOptions, ThreadOptions } from './system-options.js';

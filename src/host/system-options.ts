@@ -1,7 +1,7 @@
 /** The options of an actor system, and the events that it reports. */
 import type { Address, Micros } from '../../actors/ports.js';
-import { ConclaveError, messageOf } from '../errors.js';
 import type { PresetName } from '../router/presets.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import type { ThreadDeath } from './actor-thread.js';
 import type { ResourceLimits } from './actor-thread-pool.js';
 import type { ActorSeat, LogLine } from './control-protocol.js';

@@ -6,7 +6,7 @@
 
 import type { Address, Micros } from '../../actors/ports.js';
 import type { ThreadRouter } from '../router/thread-router.js';
-import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
+import { clearTimeout, setImmediate, setTimeout } from '../support/timers.js';
 import { PAUSE_FLAG } from './control-protocol.js';
 
 /** An actor or an endpoint that takes turns in a thread. */

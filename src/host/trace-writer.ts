@@ -5,8 +5,8 @@
  */
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
-import { ConclaveError, messageOf } from '../errors.js';
 import { PRIVATE_FILE } from '../storage/file-modes.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import { TRACE_VERSION, type TraceEvent, type TraceHeader } from '../trace/record.js';
 import { formatTrace } from '../trace/trace-file.js';
 import type { ActorSystem } from './actor-system.js';

@@ -6,7 +6,6 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Envelope } from '../../actors/ports.js';
-import { messageOf } from '../errors.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { ThreadRouter } from '../router/thread-router.js';
@@ -15,9 +14,10 @@ import { openDiskLog } from '../storage/disk-log.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
-import { performance } from '../timers.js';
+import { messageOf } from '../support/errors.js';
+import { performance } from '../support/timers.js';
+import { UserModule } from '../support/user-module.js';
 import type { Interest } from '../trace/event-ring.js';
-import { UserModule } from '../user-module.js';
 import {
   ACTOR,
   type ActorBinding,

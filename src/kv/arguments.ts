@@ -2,7 +2,7 @@
  * Validates a clerk's arguments in the calling thread. An error from the replicas would arrive
  * later, and could only describe the encoded bytes.
  */
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 
 /** A value to store: bytes, or a string, which is stored as UTF-8. */
 export type Value = Uint8Array | string;

@@ -2,11 +2,12 @@
  * Protects a store from filling its memory or its data disk. Near either limit, clerks' writes that
  * add data are refused. Reads and deletes continue.
  */
-import { ConclaveError } from '../errors.js';
+
 import { adviceOn, type DiskSpace, isShort } from '../rsm/disk-space.js';
 import { isMemoryShort, memoryAdviceOn } from '../rsm/memory-space.js';
 import { MemoryWatch, type MemoryWatchOptions } from '../rsm/memory-watch.js';
 import { SpaceWatch } from '../rsm/space-watch.js';
+import { ConclaveError } from '../support/errors.js';
 
 export interface CapacityGuardOptions {
   /** Reads the free disk space. Undefined if the store has no data directory. */

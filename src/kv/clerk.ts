@@ -15,9 +15,9 @@ import {
   encodePutIf,
 } from '../../actors/kv/commands.js';
 import type { RequestKind } from '../../actors/rsm/requests.js';
-import { usage } from '../errors.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
 import { type Asker, failure, limitsOf, type RequestOptions } from '../rsm/asker.js';
+import { usage } from '../support/errors.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { bytesOf, checkedName, checkedVersion, type Value } from './arguments.js';
 import { Election } from './election.js';
 import { Lock, type LockContext } from './lock.js';

@@ -4,9 +4,9 @@
  * another candidate can be elected.
  */
 
-import { refuseMisspelt } from '../misspelt.js';
 import type { Asker, RequestOptions } from '../rsm/asker.js';
-import { clearInterval, performance, setInterval, sleep } from '../timers.js';
+import { refuseMisspelt } from '../support/misspelt.js';
+import { clearInterval, performance, setInterval, sleep } from '../support/timers.js';
 import { type HeldLock, Lock, type LockContext } from './lock.js';
 
 /** The options of `Election.campaign`. */

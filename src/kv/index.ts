@@ -10,7 +10,6 @@
 export type { Holder } from '../../actors/kv/commands.js';
 export type { ApplyContext, ReadContext } from '../../actors/rsm/state-machine.js';
 export type { ShardConfiguration } from '../../machines/shards/configuration.js';
-export type { Abortable } from '../aborted.js';
 export type { RequestOptions } from '../rsm/asker.js';
 export type { CreateStateMachine, UserStateMachine } from '../rsm/plain-machine.js';
 export type { ReplicaGroupOptions } from '../rsm/replica-group.js';
@@ -29,6 +28,7 @@ export type {
   ShardAdmin,
   StoreReport,
 } from '../shards/shard-admin.js';
+export type { Abortable } from '../support/aborted.js';
 export type { Value } from './arguments.js';
 export type { Clerk, ClerkOptions, PutIfResult } from './clerk.js';
 export type { CampaignOptions, Election, Leader, Leadership } from './election.js';

@@ -1,5 +1,5 @@
 /** Routes each key to the client of the group or shard that owns it. */
-import { shardOf, slotOf } from '../../actors/redis/slots.js';
+import { shardOf, slotOf } from '../redis/store/slots.js';
 import type { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import type { ShardEndpoint } from '../shards/shard-endpoint.js';
 import type { KeyRouter } from './clerk.js';

@@ -15,10 +15,10 @@ import {
   encodeWait,
   type WaitOutcome,
 } from '../../actors/kv/commands.js';
-import { interrupted, onAbort } from '../aborted.js';
-import { ConclaveError } from '../errors.js';
 import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
-import { clearTimeout, performance, setTimeout } from '../timers.js';
+import { interrupted, onAbort } from '../support/aborted.js';
+import { ConclaveError } from '../support/errors.js';
+import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import { AbandonedAttempts } from './abandoned-attempts.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 

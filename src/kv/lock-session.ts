@@ -4,7 +4,7 @@
  */
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import type { ActorSystem } from '../host/actor-system.js';
-import { performance, sleep } from '../timers.js';
+import { performance, sleep } from '../support/timers.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
 const RELEASE_MS_MAX = 2_000;

@@ -12,10 +12,10 @@ import {
   encodeRenew,
   type Holder,
 } from '../../actors/kv/commands.js';
-import { signalOf } from '../aborted.js';
-import { refuseMisspelt } from '../misspelt.js';
 import { type Asker, limitsOf, type RequestOptions } from '../rsm/asker.js';
-import { performance } from '../timers.js';
+import { signalOf } from '../support/aborted.js';
+import { refuseMisspelt } from '../support/misspelt.js';
+import { performance } from '../support/timers.js';
 import { ttlMicrosOf } from './arguments.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
 import type { LockClaim, LockSession } from './lock-session.js';

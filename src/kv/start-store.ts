@@ -1,16 +1,8 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
-import {
-  type Abortable,
-  abortableCall,
-  abortableOn,
-  abortableStart,
-  signalOf,
-} from '../aborted.js';
+
 import type { JoinOptions } from '../bootstrap/found-or-join.js';
 import { homeOf } from '../bootstrap/home-of.js';
-import { ConclaveError, usage } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
-import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';
 import { type DiskSpace, diskSpaceReader } from '../rsm/disk-space.js';
 import { type MemoryOptions, memoryBounds } from '../rsm/memory-space.js';
@@ -25,6 +17,15 @@ import type { AdminOptions, ShardAdmin } from '../shards/shard-admin.js';
 import { replicaCountOf } from '../shards/sharded-layout.js';
 import { ShardedSystem } from '../shards/sharded-system.js';
 import { hasLayout } from '../storage/layout-file.js';
+import {
+  type Abortable,
+  abortableCall,
+  abortableOn,
+  abortableStart,
+  signalOf,
+} from '../support/aborted.js';
+import { ConclaveError, usage } from '../support/errors.js';
+import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
 import { CapacityGuard } from './capacity-guard.js';
 import { Clerk, type ClerkOptions, type KeyRouter } from './clerk.js';
 import { groupRouter, shardRouter } from './key-router.js';

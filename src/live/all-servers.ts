@@ -11,7 +11,7 @@ import type { BatchListener } from '../host/observation.js';
 import { serverAddress } from '../router/server-address.js';
 import type { Fleet, ServerReport } from '../shards/fleet.js';
 import type { SimAction } from '../sim/actions.js';
-import { clearInterval, setInterval } from '../timers.js';
+import { clearInterval, setInterval } from '../support/timers.js';
 import { batchOf, firstMessageOf, type Interest, type UnplacedEvent } from '../trace/event-ring.js';
 import { REAL_LINKS } from '../viz/live/protocol.js';
 import {

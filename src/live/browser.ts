@@ -7,7 +7,13 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { WebSocket } from 'ws';
 import type { HistoryOperation } from '../sim/history.js';
-import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../timers.js';
+import {
+  clearInterval,
+  clearTimeout,
+  performance,
+  setInterval,
+  setTimeout,
+} from '../support/timers.js';
 import type { TraceEvent } from '../trace/record.js';
 import { type BrowserRequest, readFromPage, type ToPage } from '../viz/live/protocol.js';
 

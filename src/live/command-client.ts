@@ -4,9 +4,9 @@
  */
 
 import { connect, type Socket } from 'node:net';
-import { ConclaveError } from '../errors.js';
-import { ReplyReader } from '../redis/reply-reader.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { ReplyReader } from '../redis/protocol/reply-reader.js';
+import { ConclaveError } from '../support/errors.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import type { CommandPort } from './live-protocol.js';
 
 const REPLY_MS_MAX = 15_000;

@@ -6,11 +6,11 @@
 import type { MessagePort } from 'node:worker_threads';
 import { WebSocketServer } from 'ws';
 import type { Address, Micros } from '../../actors/ports.js';
-import { messageOf } from '../errors.js';
 import { SystemClock } from '../host/clock.js';
 import { EventHub } from '../host/event-hub.js';
 import type { HistoryOperation } from '../sim/history.js';
-import { setTimeout } from '../timers.js';
+import { messageOf } from '../support/errors.js';
+import { setTimeout } from '../support/timers.js';
 import type { TraceEvent } from '../trace/record.js';
 import { OperationLog } from '../viz/live/operation-log.js';
 import {

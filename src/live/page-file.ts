@@ -1,6 +1,6 @@
 /** Reads the built visualizer, which is a single self-contained HTML file. */
 import { readFileSync } from 'node:fs';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import type { Content } from './page-server.js';
 
 const PAGE = new URL('../../playground/index.html', import.meta.url);

@@ -8,7 +8,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type AddressInfo, connect } from 'node:net';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { ConnectionLimit } from '../connection-limit.js';
+import { ConnectionLimit } from '../platform/connection-limit.js';
 
 export const LOOPBACK = '127.0.0.1';
 const TIMES = { headersMs: 5000, requestMs: 10_000 };

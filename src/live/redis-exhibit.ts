@@ -1,5 +1,5 @@
 /** Describes a Redis server to the live visualizer: its actors and its command port. */
-import type { RedisServer } from '../redis/serve-redis.js';
+import type { RedisServer } from '../redis/server/serve-redis.js';
 import { countText } from '../viz/model/words.js';
 import { AllServers } from './all-servers.js';
 import type { Shown } from './live-page.js';

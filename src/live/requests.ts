@@ -2,7 +2,7 @@
  * Translates the `ask` requests of simulated runs into Redis commands, so that the visualizer's
  * buttons work the same way on a live store.
  */
-import { SLOTS, slotOf } from '../../actors/redis/slots.js';
+import { SLOTS, slotOf } from '../redis/store/slots.js';
 import type { ScenarioRequest } from '../sim/scenario.js';
 
 type Words = readonly (string | number)[];

@@ -5,12 +5,12 @@
  */
 
 import type { Address, Micros } from '../../actors/ports.js';
-import { hasCode, messageOf } from '../errors.js';
-import { PORT_THREAD_NAME } from '../redis/port-thread-link.js';
+import { PORT_THREAD_NAME } from '../redis/server/port-thread-link.js';
 import { serverAddress } from '../router/server-address.js';
 import type { ShardedSystem } from '../shards/sharded-system.js';
 import type { SimAction } from '../sim/actions.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { hasCode, messageOf } from '../support/errors.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import { type UnplacedEvent, unpackEvents } from '../trace/event-ring.js';
 import {
   decodeFeed,

@@ -6,7 +6,7 @@
 
 import type { Micros } from '../../actors/ports.js';
 import type { HistoryOperation } from '../sim/history.js';
-import { sleep, unixMs } from '../timers.js';
+import { sleep, unixMs } from '../support/timers.js';
 import { CommandClient } from './command-client.js';
 import type { CommandPort } from './live-protocol.js';
 

@@ -1,20 +1,20 @@
 /**
  * Finds and loads apps: built-in apps by name, and user modules by path. `findApp` validates an app
  * without running user code. A job calls `loadApp` for a user module only in an isolated thread
- * (attempt-worker.ts).
+ * (attempt/attempt-worker.ts).
  */
 import { existsSync, statSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { AppOptions, AppReference } from '../../machines/mapreduce/job-spec.js';
-import { ConclaveError, messageOf } from '../errors.js';
-import { localPath, moduleUrl, UserModule } from '../user-module.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { localPath, moduleUrl, UserModule } from '../support/user-module.js';
 import type { App, Combine, MapBytesFunction, MapFunction, ReduceFunction } from './app.js';
 import { makeGrep } from './apps/grep.js';
 import * as indexer from './apps/indexer.js';
 import * as sort from './apps/sort.js';
 import * as wc from './apps/wc.js';
-import { AppError, WrongExportsError } from './attempt-errors.js';
+import { AppError, WrongExportsError } from './attempt/attempt-errors.js';
 
 export const BUILTIN_APPS = ['wc', 'indexer', 'grep', 'sort'] as const;
 

@@ -13,7 +13,7 @@ export type {
   Pairs,
   ReduceFunction,
 } from './app.js';
-export { mapReduce } from './job.js';
+export { mapReduce } from './job/job.js';
 export type {
   JobControl,
   JobEvent,

@@ -5,7 +5,7 @@
 import type { RecordId, TaskKind } from '../../machines/mapreduce/job-spec.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
-import type { NamesOf } from '../misspelt.js';
+import type { NamesOf } from '../support/misspelt.js';
 
 /**
  * The options of `mapReduce()`. The defaults are the same as on the command line.

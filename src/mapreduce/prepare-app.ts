@@ -3,10 +3,10 @@
  * process, so it cannot exit, block or modify the calling process.
  */
 import type { AppOptions, AppReference } from '../../machines/mapreduce/job-spec.js';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import { type AppTraits, traitsOf } from './app.js';
 import { findApp, loadApp } from './app-loader.js';
-import { ProcessPool } from './process-pool.js';
+import { ProcessPool } from './attempt/process-pool.js';
 
 /** The timeout for loading a module. */
 const LOAD_MILLIS_MAX = 30_000;

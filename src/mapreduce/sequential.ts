@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { AppOptions, AppReference } from '../../machines/mapreduce/job-spec.js';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import { loadApp } from './app-loader.js';
 
 /** An app in its simplest form. `map` can emit or return its pairs, and may be asynchronous. */

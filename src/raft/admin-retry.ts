@@ -5,7 +5,7 @@
 
 import type { AdminRequest } from '../../actors/raft/clients.js';
 import type { AdminOutcome, Refusal } from '../../machines/raft/effects.js';
-import { sleep } from '../timers.js';
+import { sleep } from '../support/timers.js';
 import type { Deadline } from './leader-watch.js';
 
 /**

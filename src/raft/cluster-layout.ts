@@ -9,13 +9,13 @@ import {
   NO_MEMBERS,
   simpleConfiguration,
 } from '../../machines/raft/configuration.js';
-import { ConclaveError } from '../errors.js';
 import {
   assertLayoutKind,
   LAYOUT_FILES,
   readLayoutFile,
   writeLayoutFile,
 } from '../storage/layout-file.js';
+import { ConclaveError } from '../support/errors.js';
 import type { NodeName } from './cluster-options.js';
 
 const VERSION = 1;

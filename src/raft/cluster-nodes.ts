@@ -6,15 +6,15 @@
 import type { MessageKind } from '../../actors/message-kinds.js';
 import type { Envelope } from '../../actors/ports.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
-import { signalOf } from '../aborted.js';
-import { ConclaveError } from '../errors.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import { NETWORK_OPTIONS } from '../host/system-names.js';
 import type { SystemEvent } from '../host/system-options.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
 import type { Network } from '../router/network.js';
-import { queueMicrotask } from '../timers.js';
+import { signalOf } from '../support/aborted.js';
+import { ConclaveError } from '../support/errors.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { queueMicrotask } from '../support/timers.js';
 import { ClusterLayout } from './cluster-layout.js';
 import {
   type NodeName,

@@ -1,10 +1,10 @@
 /** The options and events of `RaftCluster`. */
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../machines/raft/state.js';
-import { usage } from '../errors.js';
 import type { SystemEvent } from '../host/system-options.js';
-import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
 import type { PresetName } from '../router/presets.js';
-import { moduleUrl } from '../user-module.js';
+import { usage } from '../support/errors.js';
+import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
+import { moduleUrl } from '../support/user-module.js';
 import type { NodeState } from './node-protocol.js';
 import { SERVICE, type ServiceSeat, type ServiceSpec } from './service.js';
 

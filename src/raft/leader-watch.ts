@@ -1,7 +1,7 @@
 /** Tracks the leader from the state that the nodes report, and lets callers wait for changes. */
 
-import { ConclaveError } from '../errors.js';
-import { clearTimeout, performance, setTimeout } from '../timers.js';
+import { ConclaveError } from '../support/errors.js';
+import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import type { NodeLink } from './node-link.js';
 
 /** How long a call may still wait. No time remains once its signal is aborted. */

@@ -1,8 +1,8 @@
 /** The owner's handle to one node across restarts: its state, streams and pending requests. */
 
 import type { MessagePort } from 'node:worker_threads';
-import { ConclaveError } from '../errors.js';
-import { queueMicrotask } from '../timers.js';
+import { ConclaveError } from '../support/errors.js';
+import { queueMicrotask } from '../support/timers.js';
 import type { ApplyStream } from './apply-stream.js';
 import type { FromNode, NodeState, Outcome, ToNode } from './node-protocol.js';
 

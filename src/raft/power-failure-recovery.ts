@@ -25,7 +25,6 @@ import {
   lastTerm,
   termAt,
 } from '../../machines/raft/log-metadata.js';
-import { hasCode } from '../errors.js';
 import { syncDirectory, syncFile } from '../storage/atomic-file.js';
 import { actorPath } from '../storage/data-directory.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
@@ -36,6 +35,7 @@ import { CorruptLogError } from '../storage/log-recovery.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import type { SegmentedLog } from '../storage/segmented-log.js';
 import { isInDoubt, SYNC_MARK, syncMarkOf } from '../storage/sync-mark.js';
+import { hasCode } from '../support/errors.js';
 
 const PIECE_BYTES = 1024 * 1024;
 

@@ -14,6 +14,8 @@ import {
 } from '../../actors/raft/clients.js';
 import type { Membership } from '../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
+import type { ThreadStats } from '../host/control-protocol.js';
+import type { Network } from '../router/network.js';
 import {
   type Abortable,
   abortable,
@@ -22,11 +24,9 @@ import {
   abortableStart,
   onAbort,
   signalOf,
-} from '../aborted.js';
-import { ConclaveError, usage } from '../errors.js';
-import type { ThreadStats } from '../host/control-protocol.js';
-import { refuseMisspelt, warnOfUnknownOptions } from '../misspelt.js';
-import type { Network } from '../router/network.js';
+} from '../support/aborted.js';
+import { ConclaveError, usage } from '../support/errors.js';
+import { refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
 import { retryAdminRequest } from './admin-retry.js';
 import { ApplyStream } from './apply-stream.js';
 import { ClusterNodes } from './cluster-nodes.js';

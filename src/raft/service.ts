@@ -4,8 +4,8 @@
  */
 import type { Address } from '../../actors/ports.js';
 import type { NodeService } from '../../actors/raft/paced-service.js';
-import { ConclaveError, messageOf } from '../errors.js';
-import { UserModule } from '../user-module.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { UserModule } from '../support/user-module.js';
 
 /** The argument that a node passes to `CreateService`. */
 export interface ServiceContext {

@@ -4,8 +4,8 @@
  * different entry at the same index knows that the proposal is lost.
  */
 
-import { ConclaveError } from '../errors.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { ConclaveError } from '../support/errors.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import type { Deadline } from './leader-watch.js';
 import type { NodeLink, Settled } from './node-link.js';
 

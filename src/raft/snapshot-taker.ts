@@ -12,7 +12,7 @@ import {
   type SnapshotWriter,
 } from '../../actors/raft/snapshot-store.js';
 import type { PortContext } from '../host/binding.js';
-import { performance, setImmediate, setTimeout } from '../timers.js';
+import { performance, setImmediate, setTimeout } from '../support/timers.js';
 
 /** A slice ends at this time limit or byte limit, whichever comes first. */
 const SLICE = { ms: 2, bytes: 256 * 1024 } as const;

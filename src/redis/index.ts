@@ -6,5 +6,5 @@
  * // redis-cli -p 6380 set k v
  * await server.close();
  */
-export { DEFAULT_TIMES, type PortTimes } from './port-thread-protocol.js';
-export { type RedisServer, type RedisServerOptions, startServer } from './serve-redis.js';
+export { DEFAULT_TIMES, type PortTimes } from './server/port-thread-protocol.js';
+export { type RedisServer, type RedisServerOptions, startServer } from './server/serve-redis.js';

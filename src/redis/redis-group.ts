@@ -1,9 +1,10 @@
 /** The actor module for a group replica in which each shard holds a Redis keyspace. */
-import { EventSpeaker } from '../../actors/redis/event-speaker.js';
-import { PipelineMachine } from '../../actors/redis/pipeline.js';
-import { RedisMachine } from '../../actors/redis/redis-machine.js';
+
 import { groupReplica } from '../shards/group-replica.js';
 import { scriptEngine } from './script-engine.js';
+import { EventSpeaker } from './store/event-speaker.js';
+import { PipelineMachine } from './store/pipeline.js';
+import { RedisMachine } from './store/redis-machine.js';
 
 export const actor = groupReplica(
   (shard, shards, events) => {

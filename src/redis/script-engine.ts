@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { ScriptEngine } from '../../actors/redis/scripts/engine.js';
+import { ScriptEngine } from './store/scripts/engine.js';
 
 /** Written by `npm run build`. */
 const MODULE = new URL('../../lua/lua5.1.wasm', import.meta.url);

@@ -6,7 +6,7 @@
  * actor starts.
  */
 import type { Address } from '../../actors/ports.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
 import type { LinkSettings } from './link-settings.js';
 import { PLAIN_LINK } from './link-settings.js';
 import {

@@ -2,11 +2,11 @@
 
 import type { Done, Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { COMMAND_BYTES_MAX } from '../../actors/rsm/wire.js';
-import { type Abortable, interrupted, onAbort, signalOf } from '../aborted.js';
-import { ConclaveError, type ErrorCode } from '../errors.js';
-import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
-import { queueMicrotask } from '../timers.js';
+import { type Abortable, interrupted, onAbort, signalOf } from '../support/aborted.js';
+import { ConclaveError, type ErrorCode } from '../support/errors.js';
+import { type EventLoop, THREAD_LOOP, type Timer } from '../support/event-loop.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { queueMicrotask } from '../support/timers.js';
 
 /** The longest delay that a Node.js timer supports. */
 export const TIMEOUT_MS_MAX = 2 ** 31 - 1;

@@ -4,8 +4,8 @@
  */
 import { AdaptiveTimeout } from '../../actors/rsm/adaptive-timeout.js';
 import type { Call } from '../../actors/rsm/requests.js';
-import { type EventLoop, THREAD_LOOP } from '../event-loop.js';
 import type { Endpoint } from '../host/endpoint.js';
+import { type EventLoop, THREAD_LOOP } from '../support/event-loop.js';
 
 export interface CallOptions {
   /**

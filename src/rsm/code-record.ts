@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readLayoutFile, writeLayoutFile } from '../storage/layout-file.js';
-import { localPath } from '../user-module.js';
+import { localPath } from '../support/user-module.js';
 
 const FILE = 'state-machine.json';
 const VERSION = 1;

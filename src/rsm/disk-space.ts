@@ -4,9 +4,9 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ConclaveError } from '../errors.js';
 import { ACTORS } from '../storage/data-directory.js';
 import { freeBytesReader } from '../storage/free-space.js';
+import { ConclaveError } from '../support/errors.js';
 import { isShort } from './shortage.js';
 
 export { isShort };

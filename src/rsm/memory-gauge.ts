@@ -10,7 +10,7 @@ import { type MessagePort, resourceLimits } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
 import type { Replicated } from '../../actors/rsm/replicated.js';
 import type { MemoryUse } from '../../actors/rsm/state-machine.js';
-import { clearTimeout, performance, setTimeout } from '../timers.js';
+import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import type { ReplicaMemory } from './memory-space.js';
 
 /** The message that subscribes to memory reports on a replica's channel. */

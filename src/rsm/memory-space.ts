@@ -7,8 +7,8 @@
 import { totalmem } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
-import { cgroupMemoryLimit } from '../cgroup.js';
-import { usage } from '../errors.js';
+import { cgroupMemoryLimit } from '../platform/cgroup.js';
+import { usage } from '../support/errors.js';
 import { isMemoryShort } from './shortage.js';
 
 export { isMemoryShort };

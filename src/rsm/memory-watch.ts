@@ -5,8 +5,8 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
-import { hasCode } from '../errors.js';
-import { clearInterval, performance, setInterval } from '../timers.js';
+import { hasCode } from '../support/errors.js';
+import { clearInterval, performance, setInterval } from '../support/timers.js';
 import { WATCH_MEMORY } from './memory-gauge.js';
 import {
   isMemoryShort,

@@ -5,8 +5,8 @@
  */
 
 import type { ApplyContext, ReadContext, StateMachine } from '../../actors/rsm/state-machine.js';
-import { ConclaveError, messageOf } from '../errors.js';
-import { UserModule } from '../user-module.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import { UserModule } from '../support/user-module.js';
 import { decodeStructured, encodeStructured } from './structured.js';
 
 /**

@@ -12,11 +12,11 @@ import {
   type Status,
 } from '../../actors/raft/clients.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
-import { ConclaveError, hasCode, isDiskFull, messageOf, usage } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { SystemEvent } from '../host/system-options.js';
-import { performance, setTimeout } from '../timers.js';
+import { ConclaveError, hasCode, isDiskFull, messageOf, usage } from '../support/errors.js';
+import { performance, setTimeout } from '../support/timers.js';
 
 /**
  * A client that is notified when a replica dies, so that it can retry without waiting for a

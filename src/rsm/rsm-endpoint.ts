@@ -4,7 +4,7 @@
  */
 import { callOf, RsmClient, type RsmClientSettings } from '../../actors/rsm/client.js';
 import type { Done, Request, RequestKind } from '../../actors/rsm/requests.js';
-import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
+import { type EventLoop, THREAD_LOOP, type Timer } from '../support/event-loop.js';
 import { Asker } from './asker.js';
 import { type CallingEndpoint, type CallOptions, Calls } from './calls.js';
 

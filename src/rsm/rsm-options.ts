@@ -1,9 +1,9 @@
 /** Validates a user's replica options and converts them to the replicas' units. */
 
 import { DEFAULT_RSM_OPTIONS, type RsmOptions } from '../../actors/rsm/rsm.js';
-import { usage } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
-import { unixMs } from '../timers.js';
+import { usage } from '../support/errors.js';
+import { unixMs } from '../support/timers.js';
 
 export interface GivenRsmOptions {
   /** The log size in bytes that forces a snapshot; default 64 MiB. -1 disables snapshots. */

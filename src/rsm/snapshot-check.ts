@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ApplyContext, ReadContext } from '../../actors/rsm/state-machine.js';
-import { messageOf } from '../errors.js';
+import { messageOf } from '../support/errors.js';
 import { PlainMachine, type UserStateMachine } from './plain-machine.js';
 import { decodeStructured, encodeStructured } from './structured.js';
 

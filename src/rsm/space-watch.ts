@@ -3,7 +3,7 @@
  * less space than its snapshots need. A log can only be compacted after a snapshot, so a store with
  * a completely full disk could not even delete keys.
  */
-import { clearTimeout, performance, setTimeout } from '../timers.js';
+import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import { type DiskSpace, isShort } from './disk-space.js';
 
 export interface SpaceWatchOptions {

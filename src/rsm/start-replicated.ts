@@ -1,5 +1,6 @@
 /** `startReplicated()`: a user's state machine, replicated on worker threads. */
 
+import type { Network } from '../router/network.js';
 import {
   type Abortable,
   abortable,
@@ -7,12 +8,11 @@ import {
   abortableOn,
   abortableStart,
   signalOf,
-} from '../aborted.js';
-import { ConclaveError, hasCode, messageOf } from '../errors.js';
-import { refuseMisspelt } from '../misspelt.js';
-import type { Network } from '../router/network.js';
-import { clearTimeout, setTimeout } from '../timers.js';
-import { moduleUrl } from '../user-module.js';
+} from '../support/aborted.js';
+import { ConclaveError, hasCode, messageOf } from '../support/errors.js';
+import { refuseMisspelt } from '../support/misspelt.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
+import { moduleUrl } from '../support/user-module.js';
 import { limitsOf } from './asker.js';
 import { CodeRecord } from './code-record.js';
 import { timeWithDisk } from './disk-time.js';

@@ -17,13 +17,13 @@ import {
 } from '../../machines/topology/layout.js';
 import { introductionOf } from '../bootstrap/introduction.js';
 import { certificateEnd } from '../bootstrap/join-check.js';
-import { ConclaveError, usage } from '../errors.js';
 import { Certificates } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';
 import type { ServerEvent } from '../host/system-options.js';
-import { clearTimeout, performance, setTimeout, sleep } from '../timers.js';
+import { ConclaveError, usage } from '../support/errors.js';
+import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
 import { type Standing, standingsOf, whyUnserved } from './group-standing.js';
 import type { Home } from './home.js';
 import { nextTakeover } from './leader-rule.js';

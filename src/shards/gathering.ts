@@ -7,7 +7,7 @@
  * delayed for as long as each event loop iteration brings more requests. No timer is used, so a
  * single request does not wait.
  */
-import type { EventLoop } from '../event-loop.js';
+import type { EventLoop } from '../support/event-loop.js';
 
 /** A batch this large is sent immediately, so that replicas work while the next batch fills. */
 const ENOUGH_REQUESTS = 64;

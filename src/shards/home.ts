@@ -1,8 +1,8 @@
 /** The identity of this server within a multi-server cluster. */
 
 import type { StoreServer } from '../../machines/topology/layout.js';
-import { ConclaveError, hasCode, messageOf } from '../errors.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
+import { ConclaveError, hasCode, messageOf } from '../support/errors.js';
 
 export interface Home extends Pick<ActorSystemOptions, 'listen' | 'certs'> {
   /** This server's name in the cluster. */

@@ -11,12 +11,12 @@ import {
   retiredNames,
 } from '../../machines/topology/layout.js';
 import { isRepairing } from '../../machines/topology/repair.js';
-import { hasCode, messageOf } from '../errors.js';
 import type { ActorSystem } from '../host/actor-system.js';
 import type { ActorSpec } from '../host/system-options.js';
 import { serverAddress } from '../router/server-address.js';
 import { deleteRetired, retireActorDirectory } from '../storage/retired-files.js';
-import { clearInterval, setInterval, unixMs } from '../timers.js';
+import { hasCode, messageOf } from '../support/errors.js';
+import { clearInterval, setInterval, unixMs } from '../support/timers.js';
 import type { ControllerReplicaInput } from './controller-replica.js';
 import type { GroupReplicaInput } from './group-replica.js';
 import type { ShardedLayout } from './sharded-layout.js';

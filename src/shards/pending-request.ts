@@ -10,7 +10,7 @@ import {
   type TopologyRequest,
   whyCutOff,
 } from '../../machines/topology/requests.js';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import type { Reconciler } from './reconciler.js';
 
 export interface RequestListener {

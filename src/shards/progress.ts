@@ -14,9 +14,9 @@ import {
   type GroupStatus,
 } from '../../actors/shards/group-commands.js';
 import type { GroupId, ShardConfiguration } from '../../machines/shards/configuration.js';
-import { ConclaveError } from '../errors.js';
 import type { RsmEndpoint } from '../rsm/rsm-endpoint.js';
-import { performance, setTimeout } from '../timers.js';
+import { ConclaveError } from '../support/errors.js';
+import { performance, setTimeout } from '../support/timers.js';
 import type { ShardEndpoint } from './shard-endpoint.js';
 
 const AGAIN_MS = 10;

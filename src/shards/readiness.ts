@@ -8,8 +8,8 @@ import {
   LAYOUT_VERSION,
 } from '../../machines/topology/layout.js';
 import { isRepairing } from '../../machines/topology/repair.js';
-import { hasCode } from '../errors.js';
-import { sleep } from '../timers.js';
+import { hasCode } from '../support/errors.js';
+import { sleep } from '../support/timers.js';
 import { standingsOf } from './group-standing.js';
 import type { ShardedSystem } from './sharded-system.js';
 

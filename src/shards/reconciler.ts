@@ -36,8 +36,8 @@ import {
 } from '../../machines/topology/layout.js';
 import { nextPlacement } from '../../machines/topology/placement.js';
 import { isRepairing, resetConfiguration } from '../../machines/topology/repair.js';
-import type { EventLoop, Timer } from '../event-loop.js';
 import type { Asker } from '../rsm/asker.js';
+import type { EventLoop, Timer } from '../support/event-loop.js';
 
 /** Receives the reply, or undefined if none came in time. */
 export type OnReply = (reply: Uint8Array | undefined) => void;

@@ -34,14 +34,14 @@ import {
   type TopologyRequest,
   whyCutOff,
 } from '../../machines/topology/requests.js';
-import { type Abortable, abortable, signalOf } from '../aborted.js';
-import { ConclaveError, type ErrorCode, hasCode, usage } from '../errors.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
 import { retryAdminRequest } from '../raft/admin-retry.js';
 import { Deadline } from '../raft/leader-watch.js';
 import { TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { asItsCause } from '../rsm/replicas.js';
-import { clearTimeout, setTimeout, sleep } from '../timers.js';
+import { type Abortable, abortable, signalOf } from '../support/aborted.js';
+import { ConclaveError, type ErrorCode, hasCode, usage } from '../support/errors.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { clearTimeout, setTimeout, sleep } from '../support/timers.js';
 import { PendingRequest } from './pending-request.js';
 import { assertRoomFor, type ChangeOfHolders } from './room-for-change.js';
 import type { ShardEndpoint } from './shard-endpoint.js';

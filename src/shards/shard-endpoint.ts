@@ -6,10 +6,10 @@ import type { Done, Outcome, Request, RequestKind } from '../../actors/rsm/reque
 import type { ShardRequest, TimeLimit } from '../../actors/shards/shard-queue.js';
 import { ShardedClient } from '../../actors/shards/sharded-client.js';
 import type { Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
-import { type EventLoop, THREAD_LOOP, type Timer } from '../event-loop.js';
 import { Asker } from '../rsm/asker.js';
 import { type CallingEndpoint, type CallOptions, Calls } from '../rsm/calls.js';
 import { PAUSES } from '../rsm/rsm-endpoint.js';
+import { type EventLoop, THREAD_LOOP, type Timer } from '../support/event-loop.js';
 import { Gathering } from './gathering.js';
 
 export interface ShardEndpointOptions extends CallOptions {

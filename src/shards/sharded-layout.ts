@@ -13,13 +13,13 @@ import {
   type StoreServer,
 } from '../../machines/topology/layout.js';
 import { serversForGroup } from '../../machines/topology/placement.js';
-import { ConclaveError } from '../errors.js';
 import {
   assertLayoutKind,
   LAYOUT_FILES,
   readLayoutFile,
   writeLayoutFile,
 } from '../storage/layout-file.js';
+import { ConclaveError } from '../support/errors.js';
 
 /** A new layout has version 1 until the controller adopts it. */
 const FIRST_VERSION = 1;

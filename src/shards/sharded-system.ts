@@ -18,9 +18,6 @@ import {
   groupOf,
   type StoreLayout,
 } from '../../machines/topology/layout.js';
-import { aborted } from '../aborted.js';
-import { ConclaveError, hasCode, messageOf, usage } from '../errors.js';
-import { THREAD_LOOP } from '../event-loop.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { SystemEvent } from '../host/system-options.js';
@@ -31,7 +28,10 @@ import type { ReplicaGroupOptions } from '../rsm/replica-group.js';
 import { asItsCause, Replicas } from '../rsm/replicas.js';
 import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { rsmOptions } from '../rsm/rsm-options.js';
-import { setImmediate } from '../timers.js';
+import { aborted } from '../support/aborted.js';
+import { ConclaveError, hasCode, messageOf, usage } from '../support/errors.js';
+import { THREAD_LOOP } from '../support/event-loop.js';
+import { setImmediate } from '../support/timers.js';
 import { Fleet } from './fleet.js';
 import type { ContentSpec } from './group-replica.js';
 import { type Home, removalNotice, systemOptionsOf, withPortAdvice } from './home.js';

@@ -1,5 +1,5 @@
 /** Upper limits on the size of a sharded store. */
-import { usage } from '../errors.js';
+import { usage } from '../support/errors.js';
 
 const LIMITS = { groups: 64, replicas: 31, shards: 16_384 } as const;
 

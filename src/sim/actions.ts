@@ -3,7 +3,7 @@
  * data, so that a link or a trace can store them and a replay can repeat them at the same point.
  */
 import type { Address, Micros } from '../../actors/ports.js';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import type { ScenarioRequest, ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
 

@@ -33,7 +33,7 @@ interface Piece {
 
 /** The files that parse the arguments of Redis commands. */
 const REDIS_ARGUMENTS = new RegExp(
-  '^actors/redis/(call|commands|counters|errors|expire-time|expiring|glob|integers|keys|' +
+  '^src/redis/store/(call|commands|counters|errors|expire-time|expiring|glob|integers|keys|' +
     'long-double|ranges|reply|scanning|set-options|slots|strings)\\.ts$',
 );
 const CONSTANT = /^(0|-1|1|''|\[\]|undefined|null|new Uint8Array\(\d?\))$/;

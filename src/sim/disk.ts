@@ -4,7 +4,6 @@
  * schedules the syncs, and `synced-records.ts` checks the result of each recovery.
  */
 import type { RecordArchive } from '../../actors/ports.js';
-import { ConclaveError, isDiskFull, messageOf } from '../errors.js';
 import type { Prng } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
 import type { LogFiles } from '../storage/log-files.js';
@@ -18,6 +17,7 @@ import {
 } from '../storage/simulated-disk.js';
 import type { StoredSnapshots } from '../storage/snapshot-files.js';
 import type { SyncMeter } from '../storage/sync-meter.js';
+import { ConclaveError, isDiskFull, messageOf } from '../support/errors.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
 import { SyncTimer } from './sync-timer.js';
 import { NOTHING_SYNCED, type SyncedCopy, SyncedRecords } from './synced-records.js';

@@ -4,9 +4,9 @@
  */
 
 import type { Micros } from '../../actors/ports.js';
-import type { NamesOf } from '../misspelt.js';
 import { parseSeed, type Seed, stream } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
+import type { NamesOf } from '../support/misspelt.js';
 import { type Recorder, TRACE_VERSION, type TraceHeader } from '../trace/record.js';
 import { type DrivenRun, type PlacedAction, perform } from './actions.js';
 import type { Watchdogs } from './kernel.js';

@@ -1,5 +1,5 @@
 /** Reruns the seed of a recorded trace, and compares the two runs event by event. */
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import { isSameEvent, type TraceEvent } from '../trace/record.js';
 import type { Trace } from '../trace/trace-file.js';
 import { type SimulationResult, simulate } from './simulate.js';

@@ -1,6 +1,6 @@
 /** Interactive simulation: runs a scenario step by step, with manual actions in between. */
 import type { Micros } from '../../actors/ports.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
 import type { Recorder, TraceHeader } from '../trace/record.js';
 import { type DrivenRun, type PlacedAction, perform, type SimAction } from './actions.js';
 import type { Violation } from './kernel.js';

@@ -3,11 +3,11 @@
  * incarnation can be killed between two events or, with a failpoint, between two effects of a turn.
  */
 import type { Address, Envelope, Micros } from '../../actors/ports.js';
-import { ConclaveError, messageOf } from '../errors.js';
 import type { ActorBinding } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
 import type { Crash } from '../storage/simulated-disk.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import type { ActorRecording } from '../trace/actor-recording.js';
 import type { DropReason, ExitReason } from '../trace/record.js';
 import { SimClock } from './clock.js';

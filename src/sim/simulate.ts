@@ -1,7 +1,7 @@
 /** `simulate()`: runs one seed of one scenario synchronously, or replays an interactive session. */
 import type { Micros } from '../../actors/ports.js';
-import { warnOfUnknownOptions } from '../misspelt.js';
 import { parseSeed, type Seed } from '../random/prng.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { MemoryRecorder } from '../trace/record.js';
 import type { Trace } from '../trace/trace-file.js';
 import { readDriven } from './actions.js';

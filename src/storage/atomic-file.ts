@@ -6,9 +6,9 @@
 import { randomBytes } from 'node:crypto';
 import { close, closeSync, fsync, fsyncSync, open, openSync, writeSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { codeOf } from '../errors.js';
-import { SYNCS_DIRECTORIES, SYNCS_WRITERS_ONLY } from '../system.js';
-import { queueMicrotask } from '../timers.js';
+import { SYNCS_DIRECTORIES, SYNCS_WRITERS_ONLY } from '../platform/system.js';
+import { codeOf } from '../support/errors.js';
+import { queueMicrotask } from '../support/timers.js';
 import { removeFile, renameFile } from './held-files.js';
 
 /** The suffix of `writeFileAtomic`'s temporary files. The directory's owner may delete them. */

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { ConclaveError, messageOf } from '../errors.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import type { FsyncPolicy } from './actor-log.js';
 import { syncDirectory } from './atomic-file.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';

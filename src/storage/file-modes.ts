@@ -1,6 +1,6 @@
 /** Permissions for files and directories that hold users' data: only the owner has access. */
 import { chmodSync, statSync } from 'node:fs';
-import { HAS_FILE_MODES } from '../system.js';
+import { HAS_FILE_MODES } from '../platform/system.js';
 
 export const PRIVATE_FILE = 0o600;
 export const PRIVATE_DIRECTORY = 0o700;

@@ -4,8 +4,8 @@
  * its directory can be renamed or deleted.
  */
 import { existsSync, renameSync, rmSync, unlinkSync } from 'node:fs';
-import { codeOf } from '../errors.js';
-import { RENAMES_OPEN_FILES } from '../system.js';
+import { RENAMES_OPEN_FILES } from '../platform/system.js';
+import { codeOf } from '../support/errors.js';
 
 /** `ENOTEMPTY` is included because a deleted file stays listed until every handle is closed. */
 const HELD = ['EPERM', 'EACCES', 'EBUSY', 'ENOTEMPTY'];

@@ -1,7 +1,7 @@
 /** Reads and atomically writes the small JSON files that describe a data directory's contents. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ConclaveError, messageOf } from '../errors.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import { writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 

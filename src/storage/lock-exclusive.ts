@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { codeOf } from '../errors.js';
+import { codeOf } from '../support/errors.js';
 
 export const EXCLUSIVE_NAME = 'lock-open';
 

@@ -14,9 +14,9 @@ import { once } from 'node:events';
 import { closeSync, openSync, readdirSync, symlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join, resolve } from 'node:path';
-import { codeOf } from '../errors.js';
-import { HAS_PROC } from '../system.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { HAS_PROC } from '../platform/system.js';
+import { codeOf } from '../support/errors.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import { removeFile, renameFile } from './held-files.js';
 
 const SOCKET_NAME = /^lock-(\d+)-[0-9a-f]+\.sock$/;

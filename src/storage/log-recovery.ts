@@ -2,7 +2,7 @@
  * Log recovery: verifies every batch, yields the records, and finds and repairs the end of the log.
  * It writes nothing until the whole log has been verified, so a corrupt log is left unchanged.
  */
-import { ConclaveError, isDiskFull } from '../errors.js';
+import { ConclaveError, isDiskFull } from '../support/errors.js';
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import {

@@ -22,8 +22,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { isDiskFull } from '../errors.js';
-import { performance, setTimeout } from '../timers.js';
+import { isDiskFull } from '../support/errors.js';
+import { performance, setTimeout } from '../support/timers.js';
 import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import { freeBytesNow } from './free-space.js';

@@ -24,8 +24,8 @@ import {
 } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { ConclaveError } from '../errors.js';
-import { EXCLUSIVE_OPEN } from '../system.js';
+import { EXCLUSIVE_OPEN } from '../platform/system.js';
+import { ConclaveError } from '../support/errors.js';
 import { removeFile, renameFile } from './held-files.js';
 import { EXCLUSIVE_NAME, lockExclusively } from './lock-exclusive.js';
 import { HeldError, isSocketName, lockBySocket } from './lock-socket.js';

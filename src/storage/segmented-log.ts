@@ -8,7 +8,7 @@
  * relies on each batch being written only after the previous one is synced (`log-format.ts`).
  * Calling `settleSoon()` in between runs the fsync in the background.
  */
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import {
   type ActorLog,
   assertRecordBytes,

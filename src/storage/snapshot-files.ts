@@ -18,7 +18,7 @@ import type {
   SnapshotSource,
   SnapshotWriter,
 } from '../../actors/raft/snapshot-store.js';
-import { ConclaveError, messageOf } from '../errors.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 

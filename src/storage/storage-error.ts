@@ -1,5 +1,5 @@
 /** Converts a file error into the error that a log throws. */
-import { ConclaveError, isDiskFull, messageOf } from '../errors.js';
+import { ConclaveError, isDiskFull, messageOf } from '../support/errors.js';
 
 /** Returns a `ConclaveError` such as `DATA_CORRUPT` unchanged, and wraps the rest as `STORAGE`. */
 export function storageError(path: string, what: string, cause: unknown): ConclaveError {

@@ -6,7 +6,7 @@
 
 import { fdatasync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
-import { clearTimeout, performance, setTimeout } from '../timers.js';
+import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import type { SyncedMessage } from './sync-worker.js';
 
 type Done = (error: Error | null) => void;

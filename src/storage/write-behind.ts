@@ -5,7 +5,7 @@
  * disk.
  */
 import { close, constants, openSync, writev } from 'node:fs';
-import { WRITE_THROUGH } from '../system.js';
+import { WRITE_THROUGH } from '../platform/system.js';
 import type { BlockDisk } from './snapshot-files.js';
 
 interface Piece {

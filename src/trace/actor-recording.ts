@@ -10,8 +10,8 @@ import { Actor, type ActorHost } from '../../actors/actor.js';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
 import { codeOfKind } from '../../actors/message-kinds.js';
 import type { ActorPorts, Address, Boot, Input, Micros, Outgoing } from '../../actors/ports.js';
-import { messageOf } from '../errors.js';
 import { payloadCopy } from '../router/payload.js';
+import { messageOf } from '../support/errors.js';
 import { hashOf, TraceHash } from './hash.js';
 
 export const RECORDING_VERSION = 1;

@@ -2,7 +2,7 @@
 import { decode, type Encodable, encode } from '../../actors/codec/positional.js';
 import { codeOfKind, kindOfCode } from '../../actors/message-kinds.js';
 import type { Envelope, Input, Micros } from '../../actors/ports.js';
-import { ConclaveError } from '../errors.js';
+import { ConclaveError } from '../support/errors.js';
 import { type ActorRecording, RECORDING_VERSION } from './actor-recording.js';
 
 /**

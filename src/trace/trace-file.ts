@@ -3,7 +3,7 @@
  * capped, unknown fields and types are rejected, and every error includes its line number.
  */
 import { MESSAGE_KINDS } from '../../actors/message-kinds.js';
-import { ConclaveError, messageOf } from '../errors.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 import { depthOf } from './json-depth.js';
 import { TRACE_VERSION, type TraceBody, type TraceEvent, type TraceHeader } from './record.js';
 

@@ -5,7 +5,7 @@
 import { loadavg } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Test } from 'tap';
-import { checkLinearizable, models, type Operation } from '../../src/linearizability.js';
+import { checkLinearizable, models, type Operation } from '../../src/checker/public.js';
 import { stream } from '../../src/random/prng.js';
 import { count, drive, nanos } from '../redis/recorded-clients.js';
 import { WireClient } from '../redis/wire-client.js';

@@ -2,8 +2,8 @@ import { runInNewContext } from 'node:vm';
 import { test } from 'tap';
 import { Budget } from '../../src/checker/budget.js';
 import { historyPage } from '../../src/checker/page/history-page.js';
+import { models, type Operation } from '../../src/checker/public.js';
 import { examine } from '../../src/checker/verify.js';
-import { models, type Operation } from '../../src/linearizability.js';
 import { FakeDocument } from './fake-document.js';
 import { append, get, put } from './operations.js';
 

@@ -4,14 +4,14 @@ import { test } from 'tap';
 import { type HistoryShape, linearizableHistory } from '../../bench/histories.js';
 import { Budget } from '../../src/checker/budget.js';
 import { type HistoryPart, partsOf, searchOf } from '../../src/checker/check.js';
-import { quietOrder } from '../../src/checker/quiet-search.js';
 import {
   checkLinearizable,
   type Model,
   models,
   type Operation,
   withMissing,
-} from '../../src/linearizability.js';
+} from '../../src/checker/public.js';
+import { quietOrder } from '../../src/checker/quiet-search.js';
 import { bruteForce } from './brute-force.js';
 import { acquire, append, get, put, putIf, release, remove } from './operations.js';
 

@@ -8,7 +8,7 @@ import { asksForJson, parseCommandLine } from '../../src/cli/program.js';
 import { progressLine } from '../../src/cli/progress.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../../src/cli/quantities.js';
 import { renderTable } from '../../src/cli/table.js';
-import { ConclaveError } from '../../src/errors.js';
+import { ConclaveError } from '../../src/support/errors.js';
 
 const plain = coloursFor({ isTerminal: false, env: {}, isPlain: true });
 

@@ -1,6 +1,6 @@
 /** Runs one seed of one lab test on a worker thread. */
 import { crc32 } from 'node:zlib';
-import { messageOf } from '../../src/errors.js';
+import { messageOf } from '../../src/support/errors.js';
 import { MemoryRecorder, TRACE_VERSION } from '../../src/trace/record.js';
 import { formatTrace } from '../../src/trace/trace-file.js';
 import { LAB_TESTS } from './labs.js';

@@ -4,10 +4,10 @@ import { test } from 'tap';
 import { BENCHMARKS } from '../../bench/registry.js';
 import { DEFAULT_OPTIONS } from '../../machines/raft/state.js';
 import { serveOptions } from '../../src/cli/serve-options.js';
-import { ERROR_CODES } from '../../src/errors.js';
 import { DEFAULT_SUPERVISION } from '../../src/host/supervision.js';
-import { DEFAULT_TIMES } from '../../src/redis/port-thread-protocol.js';
+import { DEFAULT_TIMES } from '../../src/redis/server/port-thread-protocol.js';
 import { LABS, SCENARIOS } from '../../src/sim/index.js';
+import { ERROR_CODES } from '../../src/support/errors.js';
 import { Declarations } from './declared-options.js';
 import { DOCUMENTS, ROOT, unpadded } from './documents.js';
 import { injectedFaults, namedFaults } from './fault-codes.js';
@@ -23,8 +23,8 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/kv/start-store.ts',
   'src/mapreduce/options.ts',
   'src/raft/cluster-options.ts',
-  'src/redis/port-thread-protocol.ts',
-  'src/redis/serve-redis.ts',
+  'src/redis/server/port-thread-protocol.ts',
+  'src/redis/server/serve-redis.ts',
   'src/rsm/memory-space.ts',
   'src/rsm/replica-group.ts',
   'src/rsm/rsm-options.ts',

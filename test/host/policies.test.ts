@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { test } from 'tap';
-import { ConclaveError } from '../../src/errors.js';
 import { Directory, NOWHERE } from '../../src/host/directory.js';
 import { describeFailure, failureError } from '../../src/host/failure.js';
 import { Registrar } from '../../src/host/registrar.js';
 import { Supervisor } from '../../src/host/supervision.js';
+import { ConclaveError } from '../../src/support/errors.js';
 
 test('directory: every thread sees names, places and lives that the main thread writes', (t) => {
   const main = new Registrar({ capacity: 4 });

@@ -1,7 +1,7 @@
 import { t as file, test } from 'tap';
-import { shardOf, slotOf } from '../../actors/redis/slots.js';
+import { checkLinearizable, models } from '../../src/checker/public.js';
 import { startStore } from '../../src/kv/index.js';
-import { checkLinearizable, models } from '../../src/linearizability.js';
+import { shardOf, slotOf } from '../../src/redis/store/slots.js';
 import { RecordedLoad } from './recorded-load.js';
 
 file.setTimeout(0);

@@ -8,7 +8,7 @@ import { Election, Leadership } from '../../src/kv/election.js';
 import { Lock, type LockContext } from '../../src/kv/lock.js';
 import { LockHub, LockSession } from '../../src/kv/lock-session.js';
 import { Asker } from '../../src/rsm/asker.js';
-import { performance } from '../../src/timers.js';
+import { performance } from '../../src/support/timers.js';
 
 interface Asked {
   isOver: boolean;

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { t as file, test } from 'tap';
 import { CommandClient } from '../../src/live/command-client.js';
 import { LivePage } from '../../src/live/live-page.js';
-import { ReplyReader } from '../../src/redis/reply-reader.js';
+import { ReplyReader } from '../../src/redis/protocol/reply-reader.js';
 import { cutting, eachChunk, listening, writeCut } from '../cut-streams.js';
 import { ask, BrowserLine } from './browser-line.js';
 

@@ -12,7 +12,7 @@ import type {
   RecordId,
   ResultFile,
 } from '../../machines/mapreduce/job-spec.js';
-import { PiscinaTasks } from '../../src/mapreduce/piscina-tasks.js';
+import { PiscinaTasks } from '../../src/mapreduce/attempt/piscina-tasks.js';
 import { prepareApp } from '../../src/mapreduce/prepare-app.js';
 import { makeJob, scratchDirectory } from './engine.js';
 
@@ -319,8 +319,8 @@ test('attempts: modules of all kinds are loaded, and what they print is not on s
     'console.log("chatter"); exports["map"] = async (f, c) => { console.log(c); return [["k", 1]] }; exports["reduce"] = (k, v) => v[0];';
   const attempt = mapAttempt(directory, source, { type: 'cjs' });
   const program = `
-    import { AttemptPool } from ${JSON.stringify(new URL('../../src/mapreduce/attempt-pool.js', import.meta.url).href)};
-    import { makeProgressBuffer } from ${JSON.stringify(new URL('../../src/mapreduce/attempt-progress.js', import.meta.url).href)};
+    import { AttemptPool } from ${JSON.stringify(new URL('../../src/mapreduce/attempt/attempt-pool.js', import.meta.url).href)};
+    import { makeProgressBuffer } from ${JSON.stringify(new URL('../../src/mapreduce/attempt/attempt-progress.js', import.meta.url).href)};
     const pool = new AttemptPool();
     const reply = await pool.run(${JSON.stringify(attempt)}, makeProgressBuffer()).ended;
     await pool.close();

@@ -1,8 +1,8 @@
 /** Compares the optimized byte loops of counting jobs with simple implementations. */
 import { t as file, test } from 'tap';
-import { ByteTable } from '../../src/mapreduce/byte-table.js';
-import { countLineFeeds } from '../../src/mapreduce/split-reader.js';
-import { forEachWord, WORD } from '../../src/mapreduce/words.js';
+import { countLineFeeds } from '../../src/mapreduce/input/split-reader.js';
+import { forEachWord, WORD } from '../../src/mapreduce/input/words.js';
+import { ByteTable } from '../../src/mapreduce/sort/byte-table.js';
 
 file.setTimeout(0);
 

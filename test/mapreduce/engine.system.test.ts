@@ -7,7 +7,7 @@ import { t as file, test } from 'tap';
 import type { AppReference } from '../../machines/mapreduce/job-spec.js';
 import type { App } from '../../src/mapreduce/app.js';
 import { loadApp } from '../../src/mapreduce/app-loader.js';
-import { findInputs } from '../../src/mapreduce/inputs.js';
+import { findInputs } from '../../src/mapreduce/input/inputs.js';
 import {
   runSequentially,
   type SequentialApp,

@@ -9,13 +9,16 @@ import type {
   ResultFile,
 } from '../../machines/mapreduce/job-spec.js';
 import type { App } from '../../src/mapreduce/app.js';
-import { makeProgressBuffer, ProgressWriter } from '../../src/mapreduce/attempt-progress.js';
-import { BackgroundWork } from '../../src/mapreduce/background-work.js';
-import { findInputs } from '../../src/mapreduce/inputs.js';
-import { runMapAttempt } from '../../src/mapreduce/map-attempt.js';
-import { runReduceAttempt } from '../../src/mapreduce/reduce-attempt.js';
-import { sampleBounds } from '../../src/mapreduce/sample.js';
-import { planMapTasks } from '../../src/mapreduce/splits.js';
+import {
+  makeProgressBuffer,
+  ProgressWriter,
+} from '../../src/mapreduce/attempt/attempt-progress.js';
+import { BackgroundWork } from '../../src/mapreduce/attempt/background-work.js';
+import { runMapAttempt } from '../../src/mapreduce/attempt/map-attempt.js';
+import { runReduceAttempt } from '../../src/mapreduce/attempt/reduce-attempt.js';
+import { findInputs } from '../../src/mapreduce/input/inputs.js';
+import { sampleBounds } from '../../src/mapreduce/input/sample.js';
+import { planMapTasks } from '../../src/mapreduce/input/splits.js';
 
 /** A directory that is removed when the test ends. */
 export function scratchDirectory(t: { teardown(cleanup: () => void): void }): string {

@@ -1,5 +1,10 @@
 import { test } from 'tap';
-import { groupsOf, type KeyValues, lineOfPair, linesOf } from '../../src/mapreduce/pair-lines.js';
+import {
+  groupsOf,
+  type KeyValues,
+  lineOfPair,
+  linesOf,
+} from '../../src/mapreduce/external/pair-lines.js';
 
 /** As they arrive through a pipe, which cuts anywhere. */
 async function* pieces(text: string, size: number): AsyncGenerator<Uint8Array> {

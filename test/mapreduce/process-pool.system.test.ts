@@ -4,8 +4,11 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
-import { makeProgressBuffer, ProgressReader } from '../../src/mapreduce/attempt-progress.js';
-import { ProcessPool } from '../../src/mapreduce/process-pool.js';
+import {
+  makeProgressBuffer,
+  ProgressReader,
+} from '../../src/mapreduce/attempt/attempt-progress.js';
+import { ProcessPool } from '../../src/mapreduce/attempt/process-pool.js';
 import { makeJob, scratchDirectory } from './engine.js';
 
 file.setTimeout(90_000);

@@ -2,7 +2,12 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { causeOf, pendingElements, requireSlurm, scriptOf } from '../../src/mapreduce/slurm.js';
+import {
+  causeOf,
+  pendingElements,
+  requireSlurm,
+  scriptOf,
+} from '../../src/mapreduce/external/slurm.js';
 
 const inShell = { skip: process.platform === 'win32' && 'needs the /bin/sh of a node of Slurm' };
 

@@ -3,8 +3,8 @@ import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { askServer } from '../../src/redis/admin-client.js';
-import { ADMIN_VERBS } from '../../src/redis/admin-request.js';
+import { askServer } from '../../src/redis/admin/admin-client.js';
+import { ADMIN_VERBS } from '../../src/redis/admin/admin-request.js';
 import { type RedisServerOptions, startServer } from '../../src/redis/index.js';
 import { conclave } from '../cli/child.js';
 import { served } from '../cli/served.js';

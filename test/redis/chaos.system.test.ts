@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { checkLinearizable, models, type Operation } from '../../src/linearizability.js';
+import { checkLinearizable, models, type Operation } from '../../src/checker/public.js';
 import { type RedisServer, startServer } from '../../src/redis/index.js';
 import { served } from '../cli/served.js';
 import { count, drive, nanos } from './recorded-clients.js';

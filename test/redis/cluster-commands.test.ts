@@ -1,12 +1,12 @@
 import { test } from 'tap';
-import type { Reply } from '../../actors/redis/reply.js';
 import type { ShardConfiguration } from '../../machines/shards/configuration.js';
-import type { Announced } from '../../src/redis/announced.js';
-import { ClientState } from '../../src/redis/client-state.js';
-import { CLUSTER_COMMANDS } from '../../src/redis/cluster-commands.js';
-import { ClusterMap } from '../../src/redis/cluster-map.js';
-import type { LocalCall } from '../../src/redis/local-command.js';
-import { SENTINEL_COMMANDS } from '../../src/redis/sentinel-commands.js';
+import type { Announced } from '../../src/redis/cluster/announced.js';
+import { CLUSTER_COMMANDS } from '../../src/redis/cluster/cluster-commands.js';
+import { ClusterMap } from '../../src/redis/cluster/cluster-map.js';
+import { SENTINEL_COMMANDS } from '../../src/redis/cluster/sentinel-commands.js';
+import type { LocalCall } from '../../src/redis/commands/local-command.js';
+import { ClientState } from '../../src/redis/connection/client-state.js';
+import type { Reply } from '../../src/redis/store/reply.js';
 
 function nodes(announced: Announced): readonly string[][] {
   const cluster = new ClusterMap(2);

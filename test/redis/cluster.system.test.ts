@@ -6,7 +6,7 @@ import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:c
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { t as file, test } from 'tap';
-import { checkLinearizable, models, type Operation } from '../../src/linearizability.js';
+import { checkLinearizable, models, type Operation } from '../../src/checker/public.js';
 import { startServer } from '../../src/redis/index.js';
 import { WireClient } from './wire-client.js';
 

@@ -1,8 +1,8 @@
 import { test } from 'tap';
-import { commandOf } from '../../actors/redis/commands.js';
-import { HiddenGrowth } from '../../src/redis/hidden-growth.js';
-import { VALUE_BYTES_MAX } from '../../src/redis/limits.js';
-import { bulk } from '../../src/redis/local-command.js';
+import { bulk } from '../../src/redis/commands/local-command.js';
+import { HiddenGrowth } from '../../src/redis/dispatch/hidden-growth.js';
+import { VALUE_BYTES_MAX } from '../../src/redis/protocol/limits.js';
+import { commandOf } from '../../src/redis/store/commands.js';
 
 test('memory: what a command adds beside its words counts until replicas have told of it', (t) => {
   const growth = new HiddenGrowth();

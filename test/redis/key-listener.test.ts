@@ -2,13 +2,13 @@
 import fc from 'fast-check';
 import { test } from 'tap';
 import type { Envelope, Input, RouterPort } from '../../actors/ports.js';
-import { EventSpeaker } from '../../actors/redis/event-speaker.js';
-import { EVENT } from '../../actors/redis/key-events.js';
 import type { ShardConfiguration } from '../../machines/shards/configuration.js';
-import { THREAD_LOOP } from '../../src/event-loop.js';
-import { SILENT_CHECKS } from '../../src/redis/event-gaps.js';
-import { KeyListener } from '../../src/redis/key-listener.js';
-import { Settings } from '../../src/redis/settings.js';
+import { Settings } from '../../src/redis/commands/settings.js';
+import { SILENT_CHECKS } from '../../src/redis/pubsub/event-gaps.js';
+import { KeyListener } from '../../src/redis/pubsub/key-listener.js';
+import { EventSpeaker } from '../../src/redis/store/event-speaker.js';
+import { EVENT } from '../../src/redis/store/key-events.js';
+import { THREAD_LOOP } from '../../src/support/event-loop.js';
 
 const LEADER = 'g1n0@b';
 const CONFIGURATION = { groups: [{ gid: 1, servers: [LEADER] }] } as unknown as ShardConfiguration;

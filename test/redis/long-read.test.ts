@@ -1,12 +1,12 @@
 /** Reading a long value in chunks while other clients write. */
 import { test } from 'tap';
-import { LIMITS } from '../../actors/redis/errors.js';
-import { PipelineMachine } from '../../actors/redis/pipeline.js';
-import { RedisMachine } from '../../actors/redis/redis-machine.js';
-import { decodeReply } from '../../actors/redis/reply.js';
-import { encodeCommand } from '../../actors/redis/request.js';
-import { ShardBatch } from '../../src/redis/shard-batch.js';
-import type { StoreLink } from '../../src/redis/store-link.js';
+import { ShardBatch } from '../../src/redis/dispatch/shard-batch.js';
+import type { StoreLink } from '../../src/redis/dispatch/store-link.js';
+import { LIMITS } from '../../src/redis/store/errors.js';
+import { PipelineMachine } from '../../src/redis/store/pipeline.js';
+import { RedisMachine } from '../../src/redis/store/redis-machine.js';
+import { decodeReply } from '../../src/redis/store/reply.js';
+import { encodeCommand } from '../../src/redis/store/request.js';
 
 const CONTEXT = { index: 1, timeMicros: 1, nowMicros: 1 };
 const LENGTH = LIMITS.valueBytes + 1;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import type { Reply } from '../../actors/redis/reply.js';
-import { type ProtocolVersion, ReplyWriter } from '../../src/redis/reply-writer.js';
+import { type ProtocolVersion, ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
+import type { Reply } from '../../src/redis/store/reply.js';
 
 function written(reply: Reply, version: ProtocolVersion): string {
   const writer = new ReplyWriter();

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { type CommandSpec, commandOf } from '../../actors/redis/commands.js';
-import { mayRunScriptUnderShortage } from '../../src/redis/resource-checks.js';
+import { mayRunScriptUnderShortage } from '../../src/redis/dispatch/resource-checks.js';
+import { type CommandSpec, commandOf } from '../../src/redis/store/commands.js';
 
 function isBegun(line: string, usedBytes: number, freeBytes: number): boolean {
   const argv = line.split(' ').map((word) => Buffer.from(word));

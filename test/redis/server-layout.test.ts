@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { test } from 'tap';
-import { groupsOfNew } from '../../src/redis/server-layout.js';
+import { groupsOfNew } from '../../src/redis/server/server-layout.js';
 import { ShardedLayout } from '../../src/shards/sharded-layout.js';
 
 test('serve: a new store has one group, a cluster has several, and another keeps its own', (t) => {

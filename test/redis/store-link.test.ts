@@ -1,13 +1,13 @@
 import { test } from 'tap';
 import { ByteWriter } from '../../actors/codec/bytes.js';
-import { encodeReply } from '../../actors/redis/reply.js';
 import type { Done, Outcome } from '../../actors/rsm/requests.js';
 import { ShardedClient } from '../../actors/shards/sharded-client.js';
-import { ReplyWriter } from '../../src/redis/reply-writer.js';
-import { Run } from '../../src/redis/run.js';
-import { spreadOverKeys } from '../../src/redis/spread.js';
-import { type Answer, type AskedShards, StoreLink } from '../../src/redis/store-link.js';
-import { type SpreadRequest, StoreRequest } from '../../src/redis/store-request.js';
+import { Run } from '../../src/redis/dispatch/run.js';
+import { spreadOverKeys } from '../../src/redis/dispatch/spread.js';
+import { type Answer, type AskedShards, StoreLink } from '../../src/redis/dispatch/store-link.js';
+import { type SpreadRequest, StoreRequest } from '../../src/redis/dispatch/store-request.js';
+import { ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
+import { encodeReply } from '../../src/redis/store/reply.js';
 import type { ShardEndpoint } from '../../src/shards/shard-endpoint.js';
 
 /** After these some clients send a command again without asking anybody. */

@@ -1,14 +1,14 @@
 /** Dumps and scripts from clients: what is accepted, and how much memory it may take. */
 import { test } from 'tap';
-import { commandOf } from '../../actors/redis/commands.js';
-import { crc64 } from '../../actors/redis/keys/crc64.js';
-import { lengthBytes } from '../../actors/redis/keys/dump-format.js';
-import { ErrorCounts } from '../../src/redis/error-counts.js';
-import { HiddenGrowth } from '../../src/redis/hidden-growth.js';
+import { ErrorCounts } from '../../src/redis/connection/error-counts.js';
+import { HiddenGrowth } from '../../src/redis/dispatch/hidden-growth.js';
+import { ScriptTexts } from '../../src/redis/dispatch/script-texts.js';
 import { newEngine } from '../../src/redis/script-engine.js';
-import { ScriptTexts } from '../../src/redis/script-texts.js';
-import { ALONE, ScriptServer } from '../actors/redis/scripts/script-server.js';
+import { commandOf } from '../../src/redis/store/commands.js';
+import { crc64 } from '../../src/redis/store/keys/crc64.js';
+import { lengthBytes } from '../../src/redis/store/keys/dump-format.js';
 import { InProcessClient, type Line } from './in-process.js';
+import { ALONE, ScriptServer } from './store/scripts/script-server.js';
 
 const MIB = 2 ** 20;
 const fromHex = (hex: string): string => Buffer.from(hex, 'hex').toString('latin1');

@@ -1,10 +1,10 @@
 import { test } from 'tap';
-import { THREAD_LOOP } from '../../src/event-loop.js';
-import type { ClientState } from '../../src/redis/client-state.js';
-import { LONG_WORD_BYTES } from '../../src/redis/limits.js';
-import type { StoreLink } from '../../src/redis/store-link.js';
-import { StoreRequest } from '../../src/redis/store-request.js';
-import { Upload } from '../../src/redis/upload.js';
+import type { ClientState } from '../../src/redis/connection/client-state.js';
+import type { StoreLink } from '../../src/redis/dispatch/store-link.js';
+import { StoreRequest } from '../../src/redis/dispatch/store-request.js';
+import { Upload } from '../../src/redis/dispatch/upload.js';
+import { LONG_WORD_BYTES } from '../../src/redis/protocol/limits.js';
+import { THREAD_LOOP } from '../../src/support/event-loop.js';
 
 test('upload: after a part others have the log for as long as it took, up to a bound', (t) => {
   let nowMs = 0;

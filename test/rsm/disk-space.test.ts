@@ -1,7 +1,6 @@
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { ConclaveError, codeOf, isDiskFull, messageOf } from '../../src/errors.js';
 import { describeFailure, failureError } from '../../src/host/failure.js';
 import { diskSpaceOf, diskSpaceReader, isShort } from '../../src/rsm/disk-space.js';
 import {
@@ -10,6 +9,7 @@ import {
   type Numbers,
   SYSTEM,
 } from '../../src/storage/free-space.js';
+import { ConclaveError, codeOf, isDiskFull, messageOf } from '../../src/support/errors.js';
 
 const MB = 1024 * 1024;
 

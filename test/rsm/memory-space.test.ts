@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
-import { Keyspace } from '../../actors/redis/keyspace/keyspace.js';
+import { Keyspace } from '../../src/redis/store/keyspace/keyspace.js';
 import {
   defaultMaxBytes,
   isMemoryShort,

@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
+import { slashed } from '../../src/platform/system.js';
 import { SCENARIOS } from '../../src/sim/index.js';
-import { slashed } from '../../src/system.js';
 
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
 

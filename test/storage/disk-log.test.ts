@@ -16,12 +16,12 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'tap';
-import type { ConclaveError } from '../../src/errors.js';
 import type { FsyncPolicy } from '../../src/storage/actor-log.js';
 import { openDiskLog } from '../../src/storage/disk-log.js';
 import { LOG_ID_BYTES } from '../../src/storage/log-format.js';
 import { NodeFiles } from '../../src/storage/node-files.js';
 import { SegmentedLog } from '../../src/storage/segmented-log.js';
+import type { ConclaveError } from '../../src/support/errors.js';
 
 const SMALL = { firstBytes: 4096, maxBytes: 8192 };
 const FIRST = '00000001.log';

@@ -2,7 +2,7 @@
 import { mkdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
-import { newJobId, OutputDirectory } from '../../src/mapreduce/output-directory.js';
+import { newJobId, OutputDirectory } from '../../src/mapreduce/job/output-directory.js';
 import { startServer } from '../../src/redis/index.js';
 import { isLockName } from '../../src/storage/process-lock.js';
 import { freePorts } from '../bootstrap/fleet.js';

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { codeOf } from '../../src/errors.js';
 import { retryWhileHeld } from '../../src/storage/held-files.js';
+import { codeOf } from '../../src/support/errors.js';
 
 /** What comes of a change that fails so many times. */
 function outcomeOf(times: number, code: string, shouldRetry = true) {

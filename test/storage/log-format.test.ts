@@ -9,7 +9,6 @@ import {
 import { join } from 'node:path';
 import { crc32 as nodeCrc32 } from 'node:zlib';
 import { test } from 'tap';
-import type { ConclaveError } from '../../src/errors.js';
 import { stream } from '../../src/random/prng.js';
 import type { ActorLog } from '../../src/storage/actor-log.js';
 import { crc32 } from '../../src/storage/crc32.js';
@@ -24,6 +23,7 @@ import {
   splitBody,
 } from '../../src/storage/log-format.js';
 import { MemoryLog } from '../../src/storage/memory-log.js';
+import type { ConclaveError } from '../../src/support/errors.js';
 
 const PLACE = { seed: 77, offset: 1000 };
 

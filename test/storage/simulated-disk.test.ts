@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import type { ConclaveError } from '../../src/errors.js';
 import { stream } from '../../src/random/prng.js';
 import { SEGMENT_HEADER_BYTES } from '../../src/storage/log-format.js';
 import { type Crash, SimulatedDisk, type SimulatedLog } from '../../src/storage/simulated-disk.js';
+import type { ConclaveError } from '../../src/support/errors.js';
 
 const SIZES = { firstBytes: 2048, maxBytes: 4096 };
 

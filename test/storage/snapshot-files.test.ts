@@ -12,13 +12,13 @@ import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { test } from 'tap';
 import type { SnapshotFile } from '../../actors/raft/snapshot-store.js';
-import type { ConclaveError } from '../../src/errors.js';
+import { SYNCS_DIRECTORIES } from '../../src/platform/system.js';
 import { Prng } from '../../src/random/prng.js';
 import { openDiskSnapshots } from '../../src/storage/disk-log.js';
 import { NodeFiles } from '../../src/storage/node-files.js';
 import { SimulatedDisk } from '../../src/storage/simulated-disk.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from '../../src/storage/snapshot-files.js';
-import { SYNCS_DIRECTORIES } from '../../src/system.js';
+import type { ConclaveError } from '../../src/support/errors.js';
 
 const BLOCK = 64;
 const HEADER = 32;

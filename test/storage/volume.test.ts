@@ -2,7 +2,7 @@
 import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { findInputs } from '../../src/mapreduce/inputs.js';
+import { findInputs } from '../../src/mapreduce/input/inputs.js';
 import { diskSpaceOf } from '../../src/rsm/disk-space.js';
 import { DataDirectory } from '../../src/storage/data-directory.js';
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { encodePipeline, IN_PORTIONS, ON_ALL_SHARDS } from '../../actors/redis/pipeline.js';
 import { encodeQueries } from '../../actors/rsm/wire.js';
+import { encodePipeline, IN_PORTIONS, ON_ALL_SHARDS } from '../../src/redis/store/pipeline.js';
 import { queriesText, shortened } from '../../src/viz/model/command-text.js';
 import { answerText } from '../../src/viz/model/words.js';
 

@@ -1,5 +1,5 @@
 /** `conclave admin`: inspects or changes a running store. */
-import { ADMIN_VERBS } from '../../redis/admin-request.js';
+import { ADMIN_VERBS } from '../../redis/admin/admin-request.js';
 import { defineCommand, type Invocation } from '../command.js';
 import { integer, text, type ValuesOf } from '../options.js';
 

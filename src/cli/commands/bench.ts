@@ -1,5 +1,5 @@
 /** `conclave bench`: runs the benchmarks of `bench/`. */
-import { ConclaveError } from '../../errors.js';
+import { ConclaveError } from '../../support/errors.js';
 import { defineCommand } from '../command.js';
 import { assignments, decimal, integer, text, toggle } from '../options.js';
 

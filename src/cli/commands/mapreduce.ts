@@ -1,5 +1,5 @@
 /** `conclave mapreduce`: runs a MapReduce job over files. */
-import { ConclaveError } from '../../errors.js';
+import { ConclaveError } from '../../support/errors.js';
 import { defineCommand, type Invocation } from '../command.js';
 import {
   bytes,

@@ -1,5 +1,5 @@
 /** `conclave sim`: the deterministic simulator. */
-import { ConclaveError } from '../../errors.js';
+import { ConclaveError } from '../../support/errors.js';
 import { defineCommand, type Invocation } from '../command.js';
 import {
   decimal,

@@ -2,13 +2,14 @@
  * A client of the demo's store that runs on the main thread. It sends Redis commands with
  * exactly-once semantics and records each operation for the linearizability checker.
  */
-import { encodePipeline, repliesIn } from '../../../actors/redis/pipeline.js';
-import { decodeReply, isError, type Reply } from '../../../actors/redis/reply.js';
-import { encodeCommand } from '../../../actors/redis/request.js';
-import { shardOf, slotOf } from '../../../actors/redis/slots.js';
-import { ConclaveError } from '../../errors.js';
-import type { Operation } from '../../linearizability.js';
+
+import type { Operation } from '../../checker/public.js';
+import { encodePipeline, repliesIn } from '../../redis/store/pipeline.js';
+import { decodeReply, isError, type Reply } from '../../redis/store/reply.js';
+import { encodeCommand } from '../../redis/store/request.js';
+import { shardOf, slotOf } from '../../redis/store/slots.js';
 import type { ShardEndpoint } from '../../shards/shard-endpoint.js';
+import { ConclaveError } from '../../support/errors.js';
 
 const COMMANDS = { get: 'GET', put: 'SET', append: 'APPEND' } as const;
 

@@ -1,6 +1,7 @@
 /** The demo's sharded store, and the clerks that keep it under load while faults are injected. */
-import { shardOf, slotOf } from '../../../actors/redis/slots.js';
-import type { RedisServer } from '../../redis/serve-redis.js';
+
+import type { RedisServer } from '../../redis/server/serve-redis.js';
+import { shardOf, slotOf } from '../../redis/store/slots.js';
 import { DemoClerk, History } from './demo-clerk.js';
 
 const CLERKS = 6;

@@ -5,7 +5,7 @@
 import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ConclaveError } from '../../errors.js';
+import { ConclaveError } from '../../support/errors.js';
 
 export interface Documents {
   /** Absolute paths, sorted, each file once. */

@@ -2,8 +2,9 @@
  * Injects the demo's faults while the job runs: kills a worker, kills a Raft leader and moves a
  * shard. Each fault starts when a given fraction of the map tasks is done.
  */
-import { messageOf } from '../../errors.js';
+
 import type { JobControl, JobProgress } from '../../mapreduce/options.js';
+import { messageOf } from '../../support/errors.js';
 import { formatDuration } from '../quantities.js';
 import type { DemoStore } from './demo-store.js';
 import type { StageContext, StageRow } from './stage.js';

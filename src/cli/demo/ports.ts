@@ -1,5 +1,5 @@
 /** Chooses the demo's ports: the requested port, or else the default port or any free one. */
-import { ConclaveError } from '../../errors.js';
+import { ConclaveError } from '../../support/errors.js';
 
 /** Returns the ports to try, in order. An explicitly requested port has no fallback. */
 export function portsFrom(asked: number | undefined, usual: number): readonly number[] {

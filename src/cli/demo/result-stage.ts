@@ -2,7 +2,7 @@
  * The demo's last stage. It writes the index to the store and reads it back, then stops the clerks
  * and checks their history for linearizability.
  */
-import { checkLinearizable, models } from '../../linearizability.js';
+import { checkLinearizable, models } from '../../checker/public.js';
 import { formatCount, formatDuration, plural } from '../quantities.js';
 import type { DemoClerk } from './demo-clerk.js';
 import type { DemoStore } from './demo-store.js';

@@ -2,11 +2,11 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ConclaveError } from '../../errors.js';
 import { DEFAULT_HTTP_PORT, LivePage } from '../../live/live-page.js';
 import { exhibitOf } from '../../live/redis-exhibit.js';
-import { DEFAULT_PORT, type RedisServer } from '../../redis/serve-redis.js';
+import { DEFAULT_PORT, type RedisServer } from '../../redis/server/serve-redis.js';
 import { removeTree } from '../../storage/held-files.js';
+import { ConclaveError } from '../../support/errors.js';
 import type { ExitCode, Invocation } from '../command.js';
 import type { Output } from '../output.js';
 import { formatDuration, plural } from '../quantities.js';

@@ -1,6 +1,6 @@
 /** Starts the demo's Redis server: two groups of three replicas and a shard controller. */
 import { join } from 'node:path';
-import { startServer } from '../../redis/serve-redis.js';
+import { startServer } from '../../redis/server/serve-redis.js';
 import { formatDuration, plural } from '../quantities.js';
 import { DemoStore } from './demo-store.js';
 import { atFirstFree } from './ports.js';

@@ -3,7 +3,7 @@
  * `--bug all`) and of the mutation tester. This lets a long measurement be split into shorter runs.
  */
 import { readFileSync } from 'node:fs';
-import { ConclaveError, messageOf } from '../../errors.js';
+import { ConclaveError, messageOf } from '../../support/errors.js';
 import { joinRuns, type ScenarioRuns } from '../seed-runs.js';
 import type { BugResult } from '../sim-bugs.js';
 import { type CoverageReport, SimCoverage } from '../sim-coverage.js';

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { arch, cpus, platform, release } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { packageVersion } from '../../package-version.js';
+import { packageVersion } from '../../platform/package-version.js';
 import type { Origin } from './evidence.js';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));

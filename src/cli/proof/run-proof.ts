@@ -2,7 +2,7 @@
  * Runs `conclave proof`: reads earlier results, measures the missing parts and writes the report.
  */
 import { writeFileSync } from 'node:fs';
-import { ConclaveError, messageOf } from '../../errors.js';
+import { ConclaveError, messageOf } from '../../support/errors.js';
 import type { ExitCode } from '../command.js';
 import type { ProofInvocation } from '../commands/proof.js';
 import { plural } from '../quantities.js';

@@ -3,8 +3,8 @@
  * file is listed by its base name, or by its path if several files share that base name.
  */
 import type { Emit } from '../app.js';
-import { compareStrings } from '../key-order.js';
-import { WORD } from '../words.js';
+import { WORD } from '../input/words.js';
+import { compareStrings } from '../sort/key-order.js';
 
 /** Files can be split, because `reduce` removes duplicate names. */
 export const splittable = true;

@@ -1,7 +1,7 @@
 /**
  * Sorts lines by their bytes, ignoring the LF or CRLF at the end. Each line is a key, and the
- * engine already sorts by key. Sampled key ranges (sample.ts) make the order continue from one
- * output file to the next.
+ * engine already sorts by key. Sampled key ranges (input/sample.ts) make the order continue from
+ * one output file to the next.
  */
 import type { EmitBytes } from '../app.js';
 

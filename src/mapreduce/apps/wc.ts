@@ -4,7 +4,7 @@
  * allocated per occurrence.
  */
 import type { EmitBytes } from '../app.js';
-import { forEachWord } from '../words.js';
+import { forEachWord } from '../input/words.js';
 
 /** A word never spans lines, so a file can be split at any line. */
 export const splittable = true;

@@ -1,5 +1,5 @@
 /** The scenario registry. `swarm` picks from `SCENARIOS` by seed, so only append to that list. */
-import { ConclaveError } from '../../errors.js';
+import { ConclaveError } from '../../support/errors.js';
 import type { Scenario } from '../scenario.js';
 import { exactlyOnce } from './exactly-once.js';
 import { fuzzersScenario, SINGLE_FUZZERS } from './fuzzers/fuzzers.js';

@@ -69,7 +69,7 @@ export function spawnReplicas(
   new CoordinatorProxy(sim, coordinator, rsm.sessionTtlMicros);
 }
 
-/** What `src/mapreduce/replicated-coordinator.ts` is on threads. */
+/** What `src/mapreduce/job/replicated-coordinator.ts` is on threads. */
 class CoordinatorProxy {
   readonly #sim: Simulation;
   readonly #endpoint: Endpoint;

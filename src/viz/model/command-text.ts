@@ -2,15 +2,15 @@
 
 import { ByteReader } from '../../../actors/codec/bytes.js';
 import * as kv from '../../../actors/kv/commands.js';
-import { commandOf as redisCommandOf, SESSION_WORDS } from '../../../actors/redis/commands.js';
-import { isMark } from '../../../actors/redis/pipeline.js';
-import { type Argv, decodeRequest } from '../../../actors/redis/request.js';
 import { decodeAnswer, decodeQueries, readEntry } from '../../../actors/rsm/wire.js';
 import {
   decodeControllerCommand,
   decodeControllerQuery,
 } from '../../../actors/shards/controller-commands.js';
 import { decodeGroupCommand, decodeGroupQuery } from '../../../actors/shards/group-commands.js';
+import { commandOf as redisCommandOf, SESSION_WORDS } from '../../redis/store/commands.js';
+import { isMark } from '../../redis/store/pipeline.js';
+import { type Argv, decodeRequest } from '../../redis/store/request.js';
 
 /** The kind of state machine that executes a command. It determines how the bytes are decoded. */
 export type Executor = 'controller' | 'group' | 'store';

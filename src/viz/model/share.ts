@@ -1,6 +1,7 @@
 /** Encodes a run in a URL fragment: scenario, seed, settings and the user's actions. */
-import { ConclaveError } from '../../errors.js';
+
 import { type DrivenRun, findScenario, readDriven } from '../../sim/index.js';
+import { ConclaveError } from '../../support/errors.js';
 import type { Setup } from './player.js';
 
 export interface SharedRun {

@@ -2,8 +2,9 @@
  * The visualizer's state and its animation loop. Each frame advances the player and lets the views
  * draw the current moment. The loop stops while nothing changes.
  */
-import { messageOf } from '../../errors.js';
+
 import type { DrivenRun, SimAction } from '../../sim/index.js';
+import { messageOf } from '../../support/errors.js';
 import type { Flight } from '../model/flights.js';
 import type { MarkKind } from '../model/marks.js';
 import type { Playback } from '../model/playback.js';

@@ -1,5 +1,5 @@
 /** The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. */
-import { messageOf } from '../../errors.js';
+import { messageOf } from '../../support/errors.js';
 import { DEFAULT_SETUP, Player } from '../model/player.js';
 import { fromHash } from '../model/share.js';
 import { ActionsBar } from './actions-bar.js';

@@ -5,8 +5,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { messageOf } from '../../../src/errors.js';
 import { type Clerk, startStore } from '../../../src/kv/index.js';
+import { messageOf } from '../../../src/support/errors.js';
 import type { Outcome } from '../suite.js';
 
 /** Writes number `at`, and says what is wrong. */

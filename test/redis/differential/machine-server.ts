@@ -1,27 +1,28 @@
 /**
  * An in-process server around the state machine: `conclave serve` without the network and the log.
  */
-import { databaseIn } from '../../../actors/redis/call.js';
-import { commandOf, hasArity } from '../../../actors/redis/commands.js';
-import { EXEC_ABORTED, unknownCommand, wrongArity } from '../../../actors/redis/errors.js';
+
+import type { ApplyContext, ReadContext, Whole } from '../../../actors/rsm/state-machine.js';
+import { ScriptTexts } from '../../../src/redis/dispatch/script-texts.js';
+import { scriptEngine } from '../../../src/redis/script-engine.js';
+import { databaseIn } from '../../../src/redis/store/call.js';
+import { commandOf, hasArity } from '../../../src/redis/store/commands.js';
+import { EXEC_ABORTED, unknownCommand, wrongArity } from '../../../src/redis/store/errors.js';
 import {
   encodePipeline,
   ON_ALL_SHARDS,
   PipelineMachine,
   repliesIn,
-} from '../../../actors/redis/pipeline.js';
-import { RedisMachine } from '../../../actors/redis/redis-machine.js';
-import { decodeReply, type Reply } from '../../../actors/redis/reply.js';
+} from '../../../src/redis/store/pipeline.js';
+import { RedisMachine } from '../../../src/redis/store/redis-machine.js';
+import { decodeReply, type Reply } from '../../../src/redis/store/reply.js';
 import {
   type Argv,
   encodeCommand,
   encodeTransaction,
   encodeVersions,
   type Watched,
-} from '../../../actors/redis/request.js';
-import type { ApplyContext, ReadContext, Whole } from '../../../actors/rsm/state-machine.js';
-import { scriptEngine } from '../../../src/redis/script-engine.js';
-import { ScriptTexts } from '../../../src/redis/script-texts.js';
+} from '../../../src/redis/store/request.js';
 import { encodeResp2, type Frame, frameOf } from './resp2.js';
 import type { Connection, RedisServer } from './servers.js';
 

@@ -3,8 +3,9 @@
  * Expiry times are far in the future or in the past, except in `pause`, so that two servers a few
  * milliseconds apart agree on which keys exist.
  */
-import { dumpOf } from '../../../actors/redis/keys/dump-format.js';
+
 import type { Prng } from '../../../src/random/prng.js';
+import { dumpOf } from '../../../src/redis/store/keys/dump-format.js';
 
 export type Argv = readonly Uint8Array[];
 

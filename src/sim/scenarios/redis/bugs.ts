@@ -3,16 +3,16 @@
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { RestoreSink } from '../../../../actors/raft/paced-service.js';
 import { concatenate } from '../../../../actors/raft/snapshot-store.js';
-import { RedisMachine } from '../../../../actors/redis/redis-machine.js';
+import { closing } from '../../../../actors/rsm/closing.js';
+import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
+import { RedisMachine } from '../../../redis/store/redis-machine.js';
 import {
   decodeRequest,
   encodeCommand,
   encodePart,
   encodeTransaction,
-} from '../../../../actors/redis/request.js';
-import type { Scripts } from '../../../../actors/redis/scripts/evaluate.js';
-import { closing } from '../../../../actors/rsm/closing.js';
-import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
+} from '../../../redis/store/request.js';
+import type { Scripts } from '../../../redis/store/scripts/evaluate.js';
 import type { LifeOfReplica } from '../kv/replica.js';
 
 interface Mutant {

@@ -4,7 +4,6 @@
  * keys, and send miscellaneous commands.
  */
 import type { Input } from '../../../../actors/ports.js';
-import type { Watched } from '../../../../actors/redis/request.js';
 import {
   RsmClient,
   type RsmClientHost,
@@ -12,6 +11,7 @@ import {
 } from '../../../../actors/rsm/client.js';
 import type { Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
+import type { Watched } from '../../../redis/store/request.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import { ANYTHING, fill } from './anything.js';

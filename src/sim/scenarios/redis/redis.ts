@@ -5,12 +5,12 @@
  * the production front end (`port/port-run.ts`).
  */
 
-import type { Scripts } from '../../../../actors/redis/scripts/evaluate.js';
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { RaftOptions } from '../../../../machines/raft/state.js';
+import type { Scripts } from '../../../redis/store/scripts/evaluate.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';

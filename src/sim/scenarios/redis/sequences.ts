@@ -5,10 +5,10 @@
  */
 import { bytesOf } from '../../../../actors/codec/byte-strings.js';
 import { ByteWriter } from '../../../../actors/codec/bytes.js';
-import { PARTS_GONE } from '../../../../actors/redis/errors.js';
-import { commandBytes, encodePart, writeCommand } from '../../../../actors/redis/request.js';
 import type { RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
+import { PARTS_GONE } from '../../../redis/store/errors.js';
+import { commandBytes, encodePart, writeCommand } from '../../../redis/store/request.js';
 import { command, type PlainReply, transaction, versionsOf, watched } from './words.js';
 
 /** Above 16 KiB a value gets a slab of its own. */

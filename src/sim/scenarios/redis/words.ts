@@ -1,12 +1,12 @@
 /** Encodes Redis commands from strings, for the simulated clients. */
 import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
-import { decodeReply, type Reply } from '../../../../actors/redis/reply.js';
+import { decodeReply, type Reply } from '../../../redis/store/reply.js';
 import {
   encodeCommand,
   encodeTransaction,
   encodeVersions,
   type Watched,
-} from '../../../../actors/redis/request.js';
+} from '../../../redis/store/request.js';
 
 /** Bulk strings are texts, errors begin with a hyphen. */
 export type PlainReply = string | number | null | readonly PlainReply[];

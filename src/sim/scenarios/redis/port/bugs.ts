@@ -1,13 +1,13 @@
 /** Injected bugs for the Redis front end. Each wraps or replaces a component. */
 import { ByteWriter } from '../../../../../actors/codec/bytes.js';
-import { IN_PORTIONS, pipelinedBytes, repliesIn } from '../../../../../actors/redis/pipeline.js';
 import type { Done, Outcome, RequestKind } from '../../../../../actors/rsm/requests.js';
 import type { Whole } from '../../../../../actors/rsm/state-machine.js';
 import type { ShardRequest } from '../../../../../actors/shards/shard-queue.js';
-import type { ClientSocket } from '../../../../redis/client-socket.js';
-import { Execution } from '../../../../redis/execution.js';
-import type { ClientServices } from '../../../../redis/port-services.js';
-import { type Answer, StoreLink } from '../../../../redis/store-link.js';
+import type { ClientSocket } from '../../../../redis/connection/client-socket.js';
+import { Execution } from '../../../../redis/dispatch/execution.js';
+import { type Answer, StoreLink } from '../../../../redis/dispatch/store-link.js';
+import type { ClientServices } from '../../../../redis/server/port-services.js';
+import { IN_PORTIONS, pipelinedBytes, repliesIn } from '../../../../redis/store/pipeline.js';
 import type { CallingEndpoint } from '../../../../rsm/calls.js';
 import { WatchedGroup } from '../../shards/replica.js';
 import type { AskedShards, PortParts } from './port-process.js';

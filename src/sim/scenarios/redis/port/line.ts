@@ -5,7 +5,7 @@
  */
 import type { Micros } from '../../../../../actors/ports.js';
 import type { Prng } from '../../../../random/prng.js';
-import type { ClientSocket } from '../../../../redis/client-socket.js';
+import type { ClientSocket } from '../../../../redis/connection/client-socket.js';
 import type { Simulation } from '../../../simulation.js';
 import type { SimThread } from './thread.js';
 

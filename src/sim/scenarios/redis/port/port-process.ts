@@ -3,20 +3,20 @@
  * knows the front end's internals; the other files check bytes.
  */
 import type { Micros } from '../../../../../actors/ports.js';
-import type { ClientSocket } from '../../../../redis/client-socket.js';
-import { ClientState } from '../../../../redis/client-state.js';
-import { Connection } from '../../../../redis/connection.js';
-import { CONNECTION_COMMANDS } from '../../../../redis/connection-commands.js';
-import { ErrorCounts } from '../../../../redis/error-counts.js';
-import { Execution } from '../../../../redis/execution.js';
-import { HiddenGrowth } from '../../../../redis/hidden-growth.js';
-import { Monitors } from '../../../../redis/monitors.js';
-import type { ClientServices } from '../../../../redis/port-services.js';
-import { ScriptTexts } from '../../../../redis/script-texts.js';
-import { Settings } from '../../../../redis/settings.js';
-import { StoreLink } from '../../../../redis/store-link.js';
-import { Subscriptions } from '../../../../redis/subscriptions.js';
-import { Tracking } from '../../../../redis/tracking.js';
+import { CONNECTION_COMMANDS } from '../../../../redis/commands/connection-commands.js';
+import { Settings } from '../../../../redis/commands/settings.js';
+import type { ClientSocket } from '../../../../redis/connection/client-socket.js';
+import { ClientState } from '../../../../redis/connection/client-state.js';
+import { Connection } from '../../../../redis/connection/connection.js';
+import { ErrorCounts } from '../../../../redis/connection/error-counts.js';
+import { Execution } from '../../../../redis/dispatch/execution.js';
+import { HiddenGrowth } from '../../../../redis/dispatch/hidden-growth.js';
+import { ScriptTexts } from '../../../../redis/dispatch/script-texts.js';
+import { StoreLink } from '../../../../redis/dispatch/store-link.js';
+import { Monitors } from '../../../../redis/pubsub/monitors.js';
+import { Subscriptions } from '../../../../redis/pubsub/subscriptions.js';
+import { Tracking } from '../../../../redis/pubsub/tracking.js';
+import type { ClientServices } from '../../../../redis/server/port-services.js';
 import type { CallingEndpoint } from '../../../../rsm/calls.js';
 import { ShardEndpoint } from '../../../../shards/shard-endpoint.js';
 import { WatchedGroup } from '../../shards/replica.js';

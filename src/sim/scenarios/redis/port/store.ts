@@ -3,13 +3,13 @@
  * hold the production keyspace and move while clients write.
  */
 import type { Micros } from '../../../../../actors/ports.js';
-import { PipelineMachine } from '../../../../../actors/redis/pipeline.js';
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { DEFAULT_MOVER } from '../../../../../actors/shards/mover.js';
 import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import type { GroupId, GroupSpec } from '../../../../../machines/shards/configuration.js';
+import { PipelineMachine } from '../../../../redis/store/pipeline.js';
 import type { World } from '../../../scenario.js';
 import type { Simulation } from '../../../simulation.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../../kv/options.js';

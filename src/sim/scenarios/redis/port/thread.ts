@@ -4,10 +4,10 @@
  */
 import type { Envelope, Input, Micros } from '../../../../../actors/ports.js';
 import { firstCorrelation } from '../../../../../machines/correlation.js';
-import { ConclaveError, messageOf } from '../../../../errors.js';
-import type { EventLoop, Timer } from '../../../../event-loop.js';
 import type { Prng } from '../../../../random/prng.js';
 import type { CallingEndpoint } from '../../../../rsm/calls.js';
+import { ConclaveError, messageOf } from '../../../../support/errors.js';
+import type { EventLoop, Timer } from '../../../../support/event-loop.js';
 import type { ScheduledEvent } from '../../../kernel.js';
 import type { Endpoint, Simulation } from '../../../simulation.js';
 import { EPOCH_MICROS } from '../../kv/options.js';

@@ -1,0 +1,33 @@
+/**
+ * The exceptions that an attempt throws inside its thread. attempt/attempt-worker.ts converts them
+ * to an `AttemptFailure`, from which the coordinator decides whether to retry.
+ */
+import type { AttemptId } from '../../../machines/mapreduce/job-spec.js';
+
+/** An input could not be read, or a result could not be written. */
+export class IoError extends Error {}
+
+/** An input is not valid text, or it changed during the job. A retry cannot help. */
+export class BadInputError extends Error {}
+
+/** A section of a map's output is missing, truncated or corrupt. */
+export class InputLostError extends Error {
+  readonly lostMap: AttemptId;
+
+  constructor(lostMap: AttemptId, message: string) {
+    super(message);
+    this.lostMap = lostMap;
+  }
+}
+
+/** A line or word does not fit into the thread's heap. A retry would have the same heap. */
+export class TooLargeError extends Error {}
+
+/** A key or value cannot be written in the output format. A retry cannot help. */
+export class BadOutputError extends Error {}
+
+/** The app's module cannot be loaded. */
+export class AppError extends Error {}
+
+/** The module loaded, but does not have the exports of an app. */
+export class WrongExportsError extends AppError {}

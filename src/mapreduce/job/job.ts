@@ -1,0 +1,172 @@
+/**
+ * `mapReduce()` runs one job on worker threads. The calling thread is the job's client: it polls
+ * the coordinator, and commits the output once every task has finished. The commit is synchronous,
+ * so a signal handler cannot interrupt it.
+ */
+
+import { decodeJobStatusResult, encodeClientNews } from '../../../actors/mapreduce/wire.js';
+import type { ClientNews, JobStatusResult } from '../../../machines/mapreduce/messages.js';
+import { ConclaveError } from '../../support/errors.js';
+import { refuseMisspelt } from '../../support/misspelt.js';
+import { performance, setTimeout } from '../../support/timers.js';
+import { JOB_OPTIONS, type MapReduceOptions, type MapReduceReport } from '../options.js';
+import { JobActors } from './job-actors.js';
+import { asJobFailed } from './job-failure.js';
+import { type JobPlan, planJob } from './job-plan.js';
+import { JobProgressReporter } from './job-progress.js';
+import { reportOf } from './report.js';
+
+/**
+ * The polling interval, which bounds how long the client takes to notice that the job has ended.
+ */
+const POLL_MILLIS = 15;
+const ANSWER_MILLIS_MAX = 500;
+
+/**
+ * Runs a MapReduce job, and resolves with its report once the output files are in place.
+ *
+ * Rejects with a `ConclaveError`: `USAGE`, `APP`, `INPUT` or `OUTPUT` before the job starts,
+ * `JOB_FAILED` if a task fails permanently, and `INTERRUPTED` if `signal` aborts. In every case the
+ * job removes its temporary files from the output directory.
+ *
+ * @example
+ * const report = await mapReduce({ app: 'wc', inputs: ['books'], out: 'counts' });
+ * console.log(report.files); // the absolute paths of mr-out-0 to mr-out-9
+ */
+export async function mapReduce(options: MapReduceOptions): Promise<MapReduceReport> {
+  refuseMisspelt('mapReduce', options, JOB_OPTIONS);
+  throwIfAborted(options.signal);
+  const startedAt = performance.now();
+  const plan = await planJob(options).catch((error: unknown) => {
+    throwIfAborted(options.signal);
+    throw error;
+  });
+  try {
+    throwIfAborted(options.signal);
+    return await runJob(plan, options, startedAt);
+  } finally {
+    plan.output.close();
+  }
+}
+
+async function runJob(
+  plan: JobPlan,
+  options: MapReduceOptions,
+  startedAt: number,
+): Promise<MapReduceReport> {
+  const input = { spec: plan.spec, plan: plan.tasks };
+  const actors = await JobActors.start(input, plan.workersCount, options);
+  const client = new JobClient(plan, actors, new JobProgressReporter(options, plan.tasks));
+  // An abort after the commit has no effect.
+  const interruption = interruptionOf(options.signal, () => !client.isCommitted);
+  try {
+    options.onStart?.(actors);
+    await Promise.race([client.run(), actors.lost, interruption.interrupted]);
+    const { status, files } = client.outcome();
+    const wallSeconds = (performance.now() - startedAt) / 1000;
+    return reportOf({ plan, status, files, wallSeconds });
+  } finally {
+    interruption.end();
+    client.stop();
+    await actors.close();
+  }
+}
+
+class JobClient {
+  readonly #plan: JobPlan;
+  readonly #actors: JobActors;
+  readonly #progress: JobProgressReporter;
+  #news: ClientNews = { type: 'none' };
+  #files: readonly string[] = [];
+  #status: JobStatusResult | undefined;
+  #isStopped = false;
+
+  constructor(plan: JobPlan, actors: JobActors, progress: JobProgressReporter) {
+    this.#plan = plan;
+    this.#actors = actors;
+    this.#progress = progress;
+  }
+
+  get isCommitted(): boolean {
+    return this.#news.type === 'committed';
+  }
+
+  /** Stops polling, and prevents any later commit. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Polls until the job has ended, and commits the output when it is ready. */
+  async run(): Promise<void> {
+    while (!this.#isStopped) {
+      const status = await this.#requestStatus();
+      if (this.#isStopped) return;
+      if (status !== undefined) {
+        this.#status = status;
+        this.#progress.report(status);
+        if (status.report !== null) return;
+        if (status.phase === 'commit' && this.#news.type === 'none') {
+          this.#files = this.#plan.output.commit(status.results);
+          this.#news = { type: 'committed' };
+          continue;
+        }
+      }
+      await new Promise((resolve) => setTimeout(resolve, POLL_MILLIS));
+    }
+  }
+
+  /** Returns the result of a successful job, or throws its failure. */
+  outcome(): { status: JobStatusResult; files: readonly string[] } {
+    if (this.#status === undefined) throw new Error('the job has not ended');
+    if (this.#status.phase === 'succeeded') return { status: this.#status, files: this.#files };
+    throw asJobFailed(this.#status.failure);
+  }
+
+  /** Returns undefined if the request or its reply was lost. The caller retries. */
+  async #requestStatus(): Promise<JobStatusResult | undefined> {
+    try {
+      const reply = await this.#actors.client.request({
+        to: this.#actors.coordinator,
+        kind: 'jobStatus',
+        payload: encodeClientNews(this.#news),
+        timeoutMs: ANSWER_MILLIS_MAX,
+      });
+      return decodeJobStatusResult(reply.payload);
+    } catch (error) {
+      if (error instanceof ConclaveError && error.code === 'TIMEOUT') return undefined;
+      throw error;
+    }
+  }
+}
+
+function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) throw interrupted(signal);
+}
+
+function interrupted(signal: AbortSignal): ConclaveError {
+  return new ConclaveError('INTERRUPTED', 'the job was interrupted; no output was written', {
+    cause: signal.reason,
+  });
+}
+
+/** Returns a promise that rejects when the signal aborts, and a function that stops listening. */
+function interruptionOf(
+  signal: AbortSignal | undefined,
+  isWanted: () => boolean,
+): {
+  readonly interrupted: Promise<never>;
+  end(): void;
+} {
+  let end = () => {};
+  const promise = new Promise<never>((_, reject) => {
+    if (signal === undefined) return;
+    const abort = () => {
+      if (isWanted()) reject(interrupted(signal));
+    };
+    signal.addEventListener('abort', abort, { once: true });
+    end = () => signal.removeEventListener('abort', abort);
+    if (signal.aborted) abort();
+  });
+  promise.catch(() => {});
+  return { interrupted: promise, end };
+}

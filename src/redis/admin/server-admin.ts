@@ -1,0 +1,114 @@
+/** Runs admin commands on the main thread. Each resolves when its change is complete. */
+
+import {
+  type GroupId,
+  type ShardConfiguration,
+  shardsOf,
+} from '../../../machines/shards/configuration.js';
+import type { Fleet } from '../../shards/fleet.js';
+import { ALONE, type ShardAdmin } from '../../shards/shard-admin.js';
+import type { ShardedSystem } from '../../shards/sharded-system.js';
+import { usage } from '../../support/errors.js';
+import { type AdminRequest, type JoiningGroup, parseAdminRequest } from './admin-request.js';
+
+export interface ServerOwner {
+  /** Opens a port for the group if each group has its own. Otherwise does nothing. */
+  openPort(gid: GroupId): Promise<void>;
+  /** Stops the server after the reply to the current command has been sent. */
+  stopSoon(): void;
+}
+
+export class ServerAdmin {
+  readonly #store: ShardedSystem;
+  readonly #admin: ShardAdmin;
+  readonly #owner: ServerOwner;
+
+  constructor(store: ShardedSystem, owner: ServerOwner) {
+    this.#store = store;
+    this.#admin = store.adminWith({ idempotent: true });
+    this.#owner = owner;
+  }
+
+  /** Resolves with `OK` or a JSON document. Rejects with `USAGE` or an error of `ShardAdmin`. */
+  async execute(words: readonly string[]): Promise<string> {
+    const request = parseAdminRequest(words);
+    if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
+    if (request.verb === 'servers') return JSON.stringify(await this.#fleet.measure());
+    if (request.verb === 'status') return JSON.stringify(this.#status());
+    await this.#change(request);
+    return 'OK';
+  }
+
+  async #change(request: Exclude<AdminRequest, { verb: 'query' | 'servers' }>): Promise<void> {
+    switch (request.verb) {
+      case 'status':
+        return;
+      case 'stop':
+        this.#owner.stopSoon();
+        return;
+      case 'join':
+        return this.#join(request.groups);
+      case 'leave':
+        return this.#admin.leave(request.gids);
+      case 'move':
+        return this.#admin.move(request.shards, request.gid);
+      case 'transfer':
+        return this.#admin.transfer(request.gid, request.node);
+      case 'add-replica':
+        await this.#admin.addReplica(request.gid, { count: request.count });
+        return;
+      case 'remove-replica':
+        return this.#admin.removeReplica(request.gid, request.node);
+      case 'snapshot':
+        return this.#admin.snapshot(request.gid);
+      case 'drain':
+        return this.#admin.drain(request.server);
+      case 'undrain':
+        return this.#admin.undrain(request.server);
+      case 'remove':
+        return this.#admin.remove(request.server);
+      case 'replace':
+        return this.#admin.replace(request.server, request.by);
+    }
+  }
+
+  /** The status fields that only the main thread knows. The Redis thread adds the rest. */
+  #status(): object {
+    const { lostShards = [] } = this.#store.placement.current.damage ?? {};
+    return lostShards.length > 0 ? { lostShards } : {};
+  }
+
+  get #fleet(): Fleet {
+    const { fleet } = this.#store;
+    if (fleet !== undefined) return fleet;
+    throw usage(ALONE);
+  }
+
+  /** Opens the ports first, because clients are redirected as soon as a group owns a slot. */
+  async #join(groups: readonly JoiningGroup[]): Promise<void> {
+    for (const { gid } of groups) await this.#owner.openPort(gid);
+    await this.#admin.join(
+      groups.map(({ gid, replicas }) => ({ gid, ...(replicas !== undefined && { replicas }) })),
+    );
+  }
+
+  async #query(number: number | undefined): Promise<object> {
+    const configuration = await this.#admin.query(number);
+    const { complete } = await this.#store.progress.now();
+    return documentOf(configuration, complete);
+  }
+}
+
+function documentOf(configuration: ShardConfiguration, complete: number): object {
+  const { number, groups } = configuration;
+  return {
+    number,
+    isComplete: number <= complete,
+    groups: groups.map(({ gid, servers, weight }) => ({
+      group: gid,
+      replicas: servers,
+      weight,
+      shards: shardsOf(configuration, gid),
+    })),
+  };
+}

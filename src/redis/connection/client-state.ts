@@ -1,0 +1,98 @@
+/** Per-connection state that persists between commands. */
+
+import type { GroupId } from '../../../machines/shards/configuration.js';
+import { THREAD_LOOP } from '../../support/event-loop.js';
+import type { ProtocolVersion } from '../protocol/reply-writer.js';
+import type { Subscribed } from '../pubsub/subscriptions.js';
+import type { Tracked } from '../pubsub/tracking.js';
+import { hostIn } from '../server/addresses.js';
+import type { Argv, Watched } from '../store/request.js';
+
+/** The commands queued since `MULTI`. */
+export interface Collected {
+  readonly commands: Argv[];
+  sizeBytes: number;
+  /** A command was rejected while queueing, so `EXEC` will fail. */
+  isAborted: boolean;
+  /** A queued command is not a key command, so it may read or change the connection's state. */
+  usesConnection: boolean;
+  /** A queued command may subscribe or publish: it is a pub/sub command or a script. */
+  hasSideEffects: boolean;
+}
+
+export class ClientState {
+  readonly id: number;
+  readonly address: string;
+  readonly localAddress: string;
+  /** In cluster mode, the group whose port the client connected to. */
+  readonly gid: GroupId | undefined;
+  readonly connectedMs: number;
+  version: ProtocolVersion = 2;
+  name = '';
+  libraryName = '';
+  libraryVersion = '';
+  isAuthenticated: boolean;
+  passwordFailures = 0;
+  lastCommand = '';
+  lastUsedMs: number;
+  collected: Collected | undefined;
+  watched: Watched[] = [];
+  /** The client's subscriptions. Undefined until it first subscribes. */
+  subscribed: Subscribed | undefined;
+  /** The size of the large arguments that are being uploaded to the store. */
+  uploadBytes = 0;
+  /** The state of `CLIENT TRACKING`. Undefined while tracking is off. */
+  tracked: Tracked | undefined;
+  /** The number of upcoming replies to suppress (`CLIENT REPLY`). */
+  muted = 0;
+  /** The index of the selected database. */
+  database = 0;
+  /** The client sent `REPLCONF rdb-only 1`: it wants an export and is not a replica. */
+  wantsRdbOnly = false;
+
+  constructor(options: {
+    readonly id: number;
+    readonly address: string;
+    readonly localAddress: string;
+    readonly gid?: GroupId | undefined;
+    readonly isAuthenticated: boolean;
+    /** Unix time in milliseconds. Defaults to now. */
+    readonly connectedMs?: number;
+  }) {
+    this.connectedMs = options.connectedMs ?? THREAD_LOOP.unixMs();
+    this.lastUsedMs = this.connectedMs;
+    this.id = options.id;
+    this.address = options.address;
+    this.localAddress = options.localAddress;
+    this.gid = options.gid;
+    this.isAuthenticated = options.isAuthenticated;
+  }
+
+  /** The server address that the client connected to, without the port. */
+  get localHost(): string {
+    return hostIn(this.localAddress);
+  }
+
+  /** The size of the client's names and tracking prefixes. */
+  get textBytes(): number {
+    const { name, libraryName, libraryVersion, tracked } = this;
+    let sizeBytes = name.length + libraryName.length + libraryVersion.length;
+    for (const prefix of tracked?.options.prefixes ?? []) sizeBytes += prefix.length;
+    return sizeBytes;
+  }
+
+  get isSubscribed(): boolean {
+    return this.subscribed?.isEmpty === false;
+  }
+
+  /** Implements `RESET`. The caller must end subscriptions, tracking and monitoring itself. */
+  reset(isAuthenticated: boolean): void {
+    this.version = 2;
+    this.name = '';
+    this.isAuthenticated = isAuthenticated;
+    this.collected = undefined;
+    this.watched = [];
+    this.muted = 0;
+    this.database = 0;
+  }
+}

@@ -1,0 +1,74 @@
+/** Reports commands to the features that observe them: monitors and client tracking. */
+
+import { bulk, wordAt } from '../commands/local-command.js';
+import type { ClientServices, ConnectedClient } from '../server/port-services.js';
+import { type CommandSpec, commandOf, keysOf } from '../store/commands.js';
+import type { Argv } from '../store/request.js';
+import type { ClientState } from './client-state.js';
+
+/** Called before a command is executed or queued for `EXEC`. */
+export function noteCommand(
+  services: ClientServices,
+  client: ClientState,
+  spec: CommandSpec,
+  argv: Argv,
+  unixMs: number,
+): void {
+  if (!services.monitors.isEmpty && spec.name !== 'monitor') {
+    services.monitors.show(client, withoutPassword(spec, argv), unixMs);
+  }
+  if (client.tracked !== undefined && client.collected === undefined) {
+    noteReads(services, client, [argv]);
+  }
+}
+
+/** Tracks the keys that the commands read, so that the client is notified when they change. */
+export function noteReads(
+  services: ClientServices,
+  client: ClientState,
+  commands: readonly Argv[],
+): void {
+  const { tracked } = client;
+  const own = services.clients.get(client.id);
+  if (tracked === undefined || own === undefined) return;
+  for (const argv of commands) {
+    const spec = commandOf(argv);
+    if (spec?.kind === 'read') services.tracking.read(own, keysOf(argv, spec));
+  }
+}
+
+/**
+ * Handles a transaction that contains `CLIENT TRACKING` or `CLIENT CACHING`. The store reads the
+ * transaction's keys before that command takes effect, so a change to a key may be missed. The keys
+ * are therefore invalidated after the reply.
+ */
+export function noteUntrackedReads(
+  services: ClientServices,
+  { id, tracked }: ClientState,
+  commands: readonly Argv[],
+): void {
+  const own = services.clients.get(id);
+  if (tracked === undefined || own === undefined) return;
+  if (!commands.some((argv) => commandOf(argv)?.name === 'client')) return;
+  for (const argv of commands) {
+    const spec = commandOf(argv);
+    if (spec?.kind === 'read') services.tracking.readUntracked(own, keysOf(argv, spec));
+  }
+  tracked.caching = undefined;
+}
+
+const HIDDEN = bulk('(redacted)');
+
+export function withoutPassword({ name }: CommandSpec, argv: Argv): Argv {
+  if (name !== 'auth' && name !== 'hello') return argv;
+  const from =
+    name === 'auth' ? 1 : argv.findIndex((_, at) => /^auth$/i.test(wordAt(argv, at))) + 1;
+  return from === 0 ? argv : argv.map((word, at) => (at < from ? word : HIDDEN));
+}
+
+/** Ends the client's subscriptions, tracking and monitoring. */
+export function stopAllPushes(client: ConnectedClient, services: ClientServices): void {
+  services.subscriptions.leave(client);
+  services.tracking.stop(client);
+  services.monitors.delete(client);
+}

@@ -1,0 +1,55 @@
+/**
+ * Buffers the push messages for one client and writes them together. Otherwise a pipeline of 1,000
+ * `PUBLISH` commands would cost 1,000 socket writes per subscriber.
+ */
+
+import { concatBytes } from '../protocol/fresh-bytes.js';
+import { OutputWatch } from './output-limit.js';
+
+/** Larger messages are written separately, because copying them costs more than a write. */
+const COPIED_BYTES_MAX = 16 * 1024;
+
+export class Pushes {
+  readonly watch = new OutputWatch();
+  readonly #write: (bytes: Uint8Array) => void;
+  #pieces: Uint8Array[] = [];
+  #sizeBytes = 0;
+
+  constructor(write: (bytes: Uint8Array) => void) {
+    this.#write = write;
+  }
+
+  /** The number of buffered bytes. */
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  /** Buffers a message without copying it. Returns true if it is the first since `flush`. */
+  add(bytes: Uint8Array): boolean {
+    this.#sizeBytes += bytes.byteLength;
+    return this.#pieces.push(bytes) === 1;
+  }
+
+  flush(): void {
+    const pieces = this.#pieces;
+    if (pieces.length === 0) return;
+    this.#pieces = [];
+    this.#sizeBytes = 0;
+    let small: Uint8Array[] = [];
+    for (const piece of pieces) {
+      if (piece.byteLength <= COPIED_BYTES_MAX) small.push(piece);
+      else {
+        this.#writeAll(small);
+        small = [];
+        this.#write(piece);
+      }
+    }
+    this.#writeAll(small);
+  }
+
+  #writeAll(pieces: readonly Uint8Array[]): void {
+    const [first] = pieces;
+    if (first === undefined) return;
+    this.#write(pieces.length === 1 ? first : concatBytes(pieces));
+  }
+}

@@ -1,0 +1,486 @@
+/**
+ * `startServer()`: a Redis-compatible server backed by the sharded, replicated store. The replicas
+ * and the Redis front end run on worker threads. Reads and writes bypass the calling thread.
+ */
+
+import { createHash } from 'node:crypto';
+import type { GroupId } from '../../../machines/shards/configuration.js';
+import { addressOf } from '../../../machines/topology/layout.js';
+import type { JoinOptions } from '../../bootstrap/found-or-join.js';
+import { homeOf } from '../../bootstrap/home-of.js';
+import type { ActorSystem } from '../../host/actor-system.js';
+import type { SystemEvent } from '../../host/system-options.js';
+import { packageVersion } from '../../platform/package-version.js';
+import type { Network } from '../../router/network.js';
+import { adviceOn, type DiskSpace, diskSpaceReader } from '../../rsm/disk-space.js';
+import { takeLastSnapshots } from '../../rsm/last-snapshots.js';
+import { type MemoryOptions, memoryAdviceOn, memoryBounds } from '../../rsm/memory-space.js';
+import { MemoryWatch } from '../../rsm/memory-watch.js';
+import { GROUP_OPTIONS } from '../../rsm/replica-group.js';
+import { SpaceWatch } from '../../rsm/space-watch.js';
+import { whyUnserved } from '../../shards/group-standing.js';
+import { replicaCountOf } from '../../shards/sharded-layout.js';
+import { type ShardedOptions, ShardedSystem } from '../../shards/sharded-system.js';
+import { type Abortable, abortableCall, abortableOn, aborted } from '../../support/aborted.js';
+import { messageOf, usage } from '../../support/errors.js';
+import { type NamesOf, refuseMisspelt } from '../../support/misspelt.js';
+import { setImmediate } from '../../support/timers.js';
+import { type AdminToken, createAdminToken, removeAdminToken } from '../admin/admin-token.js';
+import { ServerAdmin } from '../admin/server-admin.js';
+import type { Announced } from '../cluster/announced.js';
+import { masterNamesOf } from '../cluster/sentinel.js';
+import { isLoopback, plainHost } from './addresses.js';
+import { announcedAs } from './announce-option.js';
+import { assertFree } from './listening.js';
+import { PORT_THREAD_NAME, PortThreadLink } from './port-thread-link.js';
+import {
+  CLIENTS_MAX,
+  DEFAULT_TIMES,
+  type PortOfGroup,
+  type PortThreadInput,
+  type PortTimes,
+} from './port-thread-protocol.js';
+import { assertLayout, groupsOfNew } from './server-layout.js';
+
+/** The options of `startServer`. All of them are optional. */
+export interface RedisServerOptions
+  extends Omit<ShardedOptions, 'content' | 'home'>,
+    MemoryOptions,
+    JoinOptions {
+  /**
+   * The number of replica groups that share the shards. An existing data directory keeps its
+   * groups. Default: 1. With `cluster`, the default is 2 on a single server, or one per server in
+   * `join`.
+   */
+  readonly groups?: number;
+  /**
+   * The address to listen on. Default: 127.0.0.1. `localhost` listens on ::1 too. Any address other
+   * than loopback requires a `password`.
+   */
+  readonly host?: string;
+  /**
+   * The port to listen on; 0 selects a free one. Default: 6380. With `cluster` on a single server,
+   * the first group uses this port and the other groups use the following ones.
+   */
+  readonly port?: number;
+  /** Enables Redis Cluster mode, with one port per group or per server. Default: false. */
+  readonly cluster?: boolean;
+  /**
+   * The address to advertise to clients, as `HOST[:PORT]`. Set it behind a NAT or in a container.
+   * Default: the address that the client connected to. With `join`, the default is `host`, or this
+   * server's peer host if `host` is a wildcard.
+   */
+  readonly announce?: string;
+  /**
+   * The master names that `SENTINEL MASTERS` lists. Clients such as redis-py look for their
+   * master's name in that list. Default: `conclave` and `mymaster`.
+   */
+  readonly sentinelNames?: readonly string[];
+  /** The password that clients must send with `AUTH`. Default: none. */
+  readonly password?: string;
+  /**
+   * Lets any loopback client run `CONCLAVE.ADMIN` without the password. That includes every client
+   * that connects through a local proxy. Default: false.
+   */
+  readonly adminTrustLoopback?: boolean;
+  /** The maximum number of client connections. Default: 10,000. */
+  readonly clientsMax?: number;
+  /** Overrides for the request and connection timeouts. See `PortTimes`. */
+  readonly times?: Partial<PortTimes>;
+  /**
+   * Measures free disk space; called about once per second. While space is low, commands that add
+   * data are rejected. Default: the file system of `dataDir`.
+   */
+  readonly diskSpace?: () => Promise<DiskSpace>;
+}
+
+const OPTIONS: NamesOf<RedisServerOptions> = {
+  ...GROUP_OPTIONS,
+  groups: 0,
+  shards: 0,
+  balanceMs: 0,
+  mover: 0,
+  maxMemory: 0,
+  diskSpace: 0,
+  host: 0,
+  port: 0,
+  cluster: 0,
+  announce: 0,
+  sentinelNames: 0,
+  password: 0,
+  adminTrustLoopback: 0,
+  clientsMax: 0,
+  times: 0,
+  join: 0,
+  certs: 0,
+  peerPort: 0,
+  name: 0,
+  advertise: 0,
+};
+
+type BoundedOptions = RedisServerOptions & {
+  readonly maxMemory: number;
+  readonly announced: Announced;
+  readonly adminToken?: AdminToken | undefined;
+  readonly sentinelNames: readonly string[];
+};
+
+const CONTENT = { name: 'redis', module: new URL('../redis-group.js', import.meta.url) };
+const OPEN_PEER_PORT =
+  'the password does not protect the peer port: without --certs, any user of this machine can ' +
+  'join the cluster and read its data';
+export const DEFAULT_HOST = '127.0.0.1';
+export const DEFAULT_PORT = 6380;
+
+/**
+ * Starts a Redis-compatible server, and resolves when every shard accepts reads and writes. Rejects
+ * with `USAGE` for invalid options, with `LISTEN` if the port cannot be opened, and with any error
+ * of `startStore`.
+ *
+ * @example
+ * const server = await startServer({ port: 0, replicas: 3 });
+ * console.log(`redis://${server.host}:${server.port}`);
+ * await server.close();
+ */
+export async function startServer(options: RedisServerOptions = {}): Promise<RedisServer> {
+  refuseMisspelt('startServer', options, OPTIONS);
+  refuseMisspelt('times', options.times, DEFAULT_TIMES);
+  const { password, dataDir, signal, replicas, shards, cluster } = options;
+  const host = plainHost(options.host ?? DEFAULT_HOST);
+  if (!isLoopback(host) && password === undefined) {
+    throw usage(`'${host}' can be reached from other machines: give a password`);
+  }
+  const sentinelNames = masterNamesOf(options.sentinelNames);
+  if (password === '') throw usage('a password must not be empty');
+  if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
+  await assertFree(host, options.port ?? DEFAULT_PORT);
+  const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
+  const home = await homeOf({ ...options, groups: groupsNow() });
+  // Joining a cluster writes its layout to the data directory, so read the layout again.
+  const groups = groupsNow();
+  const count = replicaCountOf(dataDir, { groups, replicas });
+  const servers = home === undefined ? 1 : home.members.length;
+  const bounds = memoryBounds(options, Math.ceil(count / servers));
+  const announced = announcedAs(
+    options.announce,
+    host,
+    home?.members.find(({ name }) => name === home.name)?.place,
+  );
+  const bounded = { ...options, ...bounds, host, announced, sentinelNames };
+  let server: RedisServer | undefined;
+  const onEvent = (event: SystemEvent): void => {
+    server?.hear(event);
+    options.onEvent?.(event);
+  };
+  const store = await ShardedSystem.open({
+    ...bounded,
+    content: CONTENT,
+    onEvent,
+    ...(home !== undefined && { home }),
+    ...(groups !== undefined && { groups }),
+  });
+  const warn = (message: string): void => onEvent(store.warning(PORT_THREAD_NAME, message));
+  if (password !== undefined && home !== undefined && home.certs === undefined)
+    warn(OPEN_PEER_PORT);
+  const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
+  try {
+    server = new RedisServer(store, { ...bounded, adminToken });
+    await Promise.race([server.open(), aborted(signal)]);
+    return server;
+  } catch (error) {
+    if (adminToken !== undefined) removeAdminToken(adminToken);
+    // Wait for the replicas to stop, so that the caller can reuse the data directory.
+    await store.close().catch(() => {});
+    throw error;
+  }
+}
+
+/** A server that cannot write its token still serves, because the password works without it. */
+function tryAdminToken(
+  dataDir: string | undefined,
+  warn: (message: string) => void,
+): AdminToken | undefined {
+  try {
+    return createAdminToken(dataDir);
+  } catch (error) {
+    const effect = "'conclave admin' needs --password-file";
+    warn(`cannot write the admin token, so ${effect}: ${messageOf(error)}`);
+    return undefined;
+  }
+}
+
+/**
+ * A running Redis-compatible server, as returned by `startServer`.
+ *
+ * @example
+ * const server = await startServer({ port: 0 });
+ * await server.kill(server.leader()); // the other replicas elect a new leader
+ * await server.close();
+ */
+export class RedisServer {
+  readonly #store: ShardedSystem;
+  readonly #options: BoundedOptions;
+  readonly #portThread: PortThreadLink;
+  readonly #admin: ServerAdmin;
+  #space: SpaceWatch | undefined;
+  #memory: MemoryWatch | undefined;
+  #closing: Promise<void> | undefined;
+  #tellStopped = (): void => {};
+  /** Resolves when the server has stopped, whether by `close()` or by `conclave admin stop`. */
+  readonly stopped = new Promise<void>((resolve) => {
+    this.#tellStopped = resolve;
+  });
+
+  /** Internal. Call `startServer` instead. */
+  constructor(store: ShardedSystem, options: BoundedOptions) {
+    this.#store = store;
+    this.#options = options;
+    this.#admin = new ServerAdmin(store, {
+      openPort: (gid) => this.#openFor(gid),
+      stopSoon: () => this.#stopSoon(),
+    });
+    this.#portThread = new PortThreadLink({
+      system: store.system,
+      input: this.#input(),
+      ports: this.#firstPorts(),
+      dead: () => store.nodes.filter((node) => store.replicas.isDead(node)),
+      administer: (words) => this.#admin.execute(words),
+    });
+    void store.removed.then(() => this.#stopSoon());
+    store.onControllers = (controllers) => this.#portThread.readdress(controllers);
+    if (store.fleet !== undefined) {
+      store.fleet.onTurned = (node, isAlive) => this.#portThread.turned(node, isAlive);
+      store.fleet.onCutOff = (why) => this.#portThread.cutOff(why);
+    }
+  }
+
+  /** The address that the server listens on. */
+  get host(): string {
+    return this.#options.host ?? DEFAULT_HOST;
+  }
+
+  /** The port that the server listens on. If each group has a port, that of the first group. */
+  get port(): number {
+    return this.ports[0]?.port ?? 0;
+  }
+
+  /** All open ports, ordered by group. There are several only in single-server cluster mode. */
+  get ports(): readonly PortOfGroup[] {
+    return [...this.#portThread.ports].sort((a, b) => (a.gid ?? 0) - (b.gid ?? 0));
+  }
+
+  /** The sharded store behind the server. */
+  get store(): ShardedSystem {
+    return this.#store;
+  }
+
+  /** The actor system that runs the threads. Use it to observe them or to spawn more actors. */
+  get system(): ActorSystem {
+    return this.#store.system;
+  }
+
+  /** The names of all replicas, including the controller's. */
+  get nodes(): readonly string[] {
+    return this.#store.nodes;
+  }
+
+  /** The number of shards. */
+  get shards(): number {
+    return this.#store.shards;
+  }
+
+  /** The groups with the names of their replicas. */
+  get groups(): ShardedSystem['groups'] {
+    return this.#store.groups;
+  }
+
+  /** Rejects with the cause if the controller or a group permanently loses its majority. */
+  get lost(): Promise<never> {
+    return this.#store.replicas.lost;
+  }
+
+  /** The network between the replicas and the Redis thread, for fault injection and counters. */
+  get network(): Network {
+    return this.#store.network;
+  }
+
+  /**
+   * Resolves with the name of a group's leader. `gid` defaults to the first group.
+   *
+   * @example
+   * console.log(await server.leader());
+   */
+  leader(gid?: GroupId, options?: Abortable): Promise<string> {
+    return abortableCall('leader', options, () => this.#store.leader(gid));
+  }
+
+  /**
+   * A readiness check. Resolves with the reason why this server cannot serve clients, or with
+   * undefined if it can serve all groups.
+   *
+   * @example
+   * console.log((await server.whyNotReady()) ?? 'ready');
+   */
+  async whyNotReady(): Promise<string | undefined> {
+    return this.#closing === undefined ? await whyUnserved(this.#store) : 'it is stopping';
+  }
+
+  /**
+   * Terminates a replica's thread abruptly, to simulate a crash.
+   *
+   * @example
+   * await server.kill(server.leader());
+   */
+  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('kill', node, options, (name) => this.#store.kill(name));
+  }
+
+  /**
+   * Restarts a replica, which recovers from disk. Rejects with `USAGE` without a `dataDir`.
+   *
+   * @example
+   * const server = await startServer({ port: 0, dataDir: 'data' });
+   * const node = await server.leader();
+   * await server.kill(node);
+   * await server.restart(node);
+   */
+  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('restart', node, options, (name) => this.#store.restart(name));
+  }
+
+  /** Internal. Called once, by `startServer`. */
+  async open(): Promise<void> {
+    // The Redis thread starts in parallel with the replicas, but listens only once they are up.
+    const [replicas, port] = [this.#store.begin(), this.#portThread.begin()];
+    // If the replicas fail to start, the Redis thread fails too. Report the replicas' error.
+    port.catch(() => {});
+    await replicas;
+    await port;
+    await this.#portThread.open();
+    const { dataDir, diskSpace, maxMemory } = this.#options;
+    this.#memory = new MemoryWatch({
+      maxBytes: maxMemory,
+      groups: () => this.groups.map(({ nodes }) => nodes.filter(this.#store.isHere)),
+      channel: (node) => this.system.channel(node),
+      onReading: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
+      onShortageChange: (memory) => this.#tellOwner(memoryAdviceOn(memory)),
+    });
+    this.#store.memory = this.#memory;
+    const { isOutOfRoom } = this.#store.replicas;
+    const own = dataDir === undefined ? undefined : diskSpaceReader(dataDir, isOutOfRoom);
+    const read = diskSpace ?? own;
+    if (read === undefined) return;
+    this.#space = new SpaceWatch({
+      read,
+      onReading: (space) => this.#portThread.reportSpace(space),
+      onShortageChange: (space) => this.#tellOwner(adviceOn(space)),
+      compact: () => this.#compact(),
+    });
+  }
+
+  /** Internal. Forwards an actor lifecycle event to the Redis thread. */
+  hear(event: SystemEvent): void {
+    this.#portThread.hear(event);
+  }
+
+  /**
+   * Shuts down gracefully: answers the pending requests, then stops all threads. Idempotent.
+   *
+   * @example
+   * await server.close();
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  /** Calls `close()`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
+    const { dataDir, adminToken } = this.#options;
+    if (adminToken !== undefined) removeAdminToken(adminToken);
+    const { nodes, replicas, isHere, fleet } = this.#store;
+    const living = nodes.filter((node) => isHere(node) && !replicas.isDead(node));
+    const sizes = new Map(living.map((it) => [it, this.#memory?.memoryOf([it])?.dataBytes ?? 0]));
+    this.#space?.close();
+    this.#memory?.close();
+    try {
+      await fleet?.handOver();
+      await this.#portThread.close();
+      const space = dataDir && diskSpaceReader(dataDir, replicas.isOutOfRoom);
+      if (space) await takeLastSnapshots({ sizes, replicas, space });
+      await this.#store.close();
+    } finally {
+      this.#tellStopped();
+    }
+  }
+
+  /** Stops in a later turn, so that the reply to the admin command is sent first. */
+  #stopSoon(): void {
+    setImmediate(() => void this.close().catch(() => {}));
+  }
+
+  #tellOwner(message: string): void {
+    this.#options.onEvent?.(this.#store.warning(PORT_THREAD_NAME, message));
+  }
+
+  /** Snapshots one group at a time, because each snapshot temporarily needs disk space. */
+  async #compact(): Promise<void> {
+    this.#store.local.deleteRetired(0);
+    for (const { gid } of this.groups) await this.#store.admin.snapshot(gid).catch(() => {});
+  }
+
+  get #hasGroupPorts(): boolean {
+    return this.#options.cluster === true && this.#store.fleet === undefined;
+  }
+
+  #firstPorts(): readonly PortOfGroup[] {
+    const { port = DEFAULT_PORT } = this.#options;
+    if (!this.#hasGroupPorts) return [{ gid: null, port }];
+    return this.#store.groups.map(({ gid }, at) => ({ gid, port: port === 0 ? 0 : port + at }));
+  }
+
+  /** Opens a group's port. It stays open if the group leaves, to redirect its clients. */
+  async #openFor(gid: GroupId): Promise<void> {
+    const { ports } = this.#portThread;
+    if (!this.#hasGroupPorts || ports.some((it) => it.gid === gid)) return;
+    const { port = DEFAULT_PORT } = this.#options;
+    const next = port === 0 ? 0 : Math.max(...ports.map((it) => it.port)) + 1;
+    await this.#portThread
+      .add({ gid, port: next })
+      .catch(() => this.#portThread.add({ gid, port: 0 }));
+  }
+
+  #input(): PortThreadInput {
+    const { password, clientsMax = CLIENTS_MAX, times, fsync = true, dataDir } = this.#options;
+    const { placement } = this.#store;
+    const digest = password && createHash('sha256').update(password).digest();
+    return {
+      host: this.host,
+      announced: this.#options.announced,
+      sentinelNames: this.#options.sentinelNames,
+      controllers: this.#store.controllers.map((node) => addressOf(placement.current, node)),
+      server: this.#store.fleet && this.system.servers.address,
+      isCluster: this.#options.cluster ?? false,
+      sessionTtlMicros: this.#store.sessionTtlMicros,
+      passwordDigest: digest === undefined || digest === '' ? undefined : Uint8Array.from(digest),
+      adminToken: this.#options.adminToken,
+      adminTrustLoopback: this.#options.adminTrustLoopback === true,
+      clientsMax,
+      times: { ...DEFAULT_TIMES, ...times },
+      waitsForDisks: times?.requestMs === undefined,
+      about: {
+        version: packageVersion(),
+        pid: process.pid,
+        fsync,
+        dataDir: dataDir ?? null,
+        shards: this.#store.shards,
+        hasSeveralGroups: this.#store.groups.length > 1,
+        maxMemoryBytes: this.#options.maxMemory,
+      },
+    };
+  }
+}

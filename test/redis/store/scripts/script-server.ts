@@ -1,0 +1,58 @@
+/** An in-process keyspace that executes scripts. */
+
+import { scriptEngine } from '../../../../src/redis/script-engine.js';
+import {
+  RedisMachine,
+  type RedisMachineOptions,
+} from '../../../../src/redis/store/redis-machine.js';
+import { decodeReply, isError, type Reply } from '../../../../src/redis/store/reply.js';
+import { encodeCommand, encodeTransaction } from '../../../../src/redis/store/request.js';
+
+const latin1 = (text: string): Uint8Array => Buffer.from(text, 'latin1');
+
+export const ALONE = { engine: scriptEngine, shard: 0, shards: 1 };
+
+/** Bulk strings as texts, errors as `{ err }`. */
+export function plain(reply: Reply): unknown {
+  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  if (typeof reply === 'bigint') return Number(reply);
+  if (Array.isArray(reply)) return reply.map(plain);
+  if (isError(reply)) return { err: reply.error };
+  return reply;
+}
+
+export class ScriptServer {
+  readonly machine: RedisMachine;
+  timeMicros = 1_700_000_000_000_000;
+  #index = 0;
+
+  constructor(options: RedisMachineOptions = { scripts: ALONE }) {
+    this.machine = new RedisMachine(options);
+  }
+
+  do(words: readonly string[], random = 1): unknown {
+    return this.#apply(encodeCommand(words.map(latin1), random));
+  }
+
+  transact(lines: readonly (readonly string[])[]): unknown {
+    const multi = lines.map((words) => words.map(latin1));
+    return this.#apply(encodeTransaction({ multi, watch: [] }, 1));
+  }
+
+  eval(script: string, keys: readonly string[] = [], args: readonly string[] = []): unknown {
+    return this.do(['EVAL', script, String(keys.length), ...keys, ...args]);
+  }
+
+  /** As a query. */
+  ask(words: readonly string[]): unknown {
+    const { timeMicros } = this;
+    const context = { index: this.#index, timeMicros, nowMicros: timeMicros };
+    const reply = this.machine.read(encodeCommand(words.map(latin1), 1), context);
+    return reply === undefined ? undefined : plain(decodeReply(reply));
+  }
+
+  #apply(command: Uint8Array): unknown {
+    const context = { index: ++this.#index, timeMicros: this.timeMicros };
+    return plain(decodeReply(this.machine.apply(command, context)));
+  }
+}
