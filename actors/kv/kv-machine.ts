@@ -7,7 +7,7 @@ import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { UnitReader } from '../codec/unit-reader.js';
-import type { RestoreSink } from '../raft/paced-service.js';
+import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';

@@ -5,7 +5,7 @@
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { UnitReader } from '../codec/unit-reader.js';
-import type { RestoreSink } from '../raft/paced-service.js';
+import type { RestoreSink } from '../raft/backlog.js';
 import { concatenate } from '../raft/snapshot-store.js';
 import { closing } from './closing.js';
 import { afterReading, type LogTime, type WallRelation } from './log-time.js';

@@ -3,6 +3,9 @@
  * It timestamps proposals, applies committed entries, replies to clients, serves reads once
  * leadership is confirmed, and takes snapshots. Pending requests fail when the node steps down or
  * shuts down.
+ *
+ * Turns stay short: a large snapshot or a long log is applied in slices, one per turn. Until the
+ * state has caught up with the commit index, the replica answers no reads and does no leader work.
  */
 import type { RaftEffect } from '../../machines/raft/effects.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
@@ -19,15 +22,16 @@ import type {
   TimersPort,
   Turn,
 } from '../ports.js';
+import { Backlog } from '../raft/backlog.js';
 import type { Caller } from '../raft/clients.js';
-import type { RestoreSink } from '../raft/paced-service.js';
 import type { RaftService } from '../raft/raft-actor.js';
+import type { SnapshotSource } from '../raft/snapshot-store.js';
 import type { LeaderWork } from './leader-work.js';
 import { PACKED_HEAD_BYTES, type Proposal, proposeEvents } from './proposals.js';
 import { Reads, type ReadWaiter } from './reads.js';
 import type { Replicated } from './replicated.js';
 import { SnapshotRule } from './snapshot-rule.js';
-import { type ClockReading, TimeKeeper, type TimeKeeperOptions } from './time-keeper.js';
+import { type ClockReading, TimeKeeper } from './time-keeper.js';
 import { Waiters } from './waiters.js';
 import { type BatchStatus, checkEntry, decodeQueries, encodeRefused, encodeTime } from './wire.js';
 
@@ -47,6 +51,39 @@ export const DEFAULT_RSM_OPTIONS: RsmOptions = {
   sessionTtlMicros: 3_600_000_000,
   epochMicros: 0,
 };
+
+/** Limits the work of one turn. It counts bytes instead of time, so that a replay is exact. */
+export interface Pace {
+  /** The bytes of snapshot data or log entries that one turn applies. */
+  readonly sliceBytes: number;
+  /** A snapshot up to this size is restored at once. */
+  readonly wholeBytesMax: number;
+  /**
+   * Set when all replicas on a machine start together. Clients wait only for the leaders, so the
+   * other replicas yield the CPU by pausing after each slice of their initial replay.
+   */
+  readonly yieldsAtStartup?: boolean;
+  /**
+   * If true, a follower first writes and acknowledges new entries, and applies committed entries in
+   * a later turn. The leader waits for the acknowledgement, but no client waits for a follower's
+   * state.
+   */
+  readonly acknowledgesFirst?: boolean;
+}
+
+/** A slice of small commands takes a few milliseconds. */
+export const DEFAULT_PACE: Pace = {
+  sliceBytes: 128 * 1024,
+  wholeBytesMax: 512 * 1024,
+  acknowledgesFirst: true,
+};
+
+/** The fixed cost that each entry adds to a slice, in addition to its size. */
+const ENTRY_BYTES = 64;
+/** The length of a pause at startup, and the time after which a replica no longer pauses. */
+const PAUSE_MICROS = 30_000;
+const PAUSES_FOR_MICROS = 20_000_000;
+const SLICE_TIMER = 'slice';
 
 /** The timer that checks for expiries, and its minimum interval. */
 export const DUE_TIMER = 'due';
@@ -81,6 +118,13 @@ export interface RsmHost {
   readonly work?: LeaderWork;
 }
 
+/** The parts of a replica that have defaults. */
+export interface RsmParts {
+  readonly pace?: Pace | undefined;
+  readonly waiters?: Waiters | undefined;
+  readonly time?: TimeKeeper | undefined;
+}
+
 /** A turn's inputs, sorted into proposals, reads and inputs for the Raft node. */
 interface SortedInputs {
   readonly rest: Input[];
@@ -95,6 +139,10 @@ const WORK_CALLER: Caller = { client: '', correlation: 1 };
 const isClient = ({ client }: Caller): boolean => client !== '';
 const isTimeEntry = (it: Caller): boolean =>
   !isClient(it) && it.correlation === TIME_CALLER.correlation;
+const isSlice = (input: Input): boolean => {
+  if (input.type === 'timer') return input.timer === SLICE_TIMER;
+  return input.type === 'completed' && input.port === 'slice';
+};
 
 export class Rsm implements RaftService {
   readonly replicated: Replicated;
@@ -111,25 +159,32 @@ export class Rsm implements RaftService {
   readonly #held: Proposal[] = [];
   #heldBytes = 0;
   readonly #rule: SnapshotRule;
+  readonly #pace: Pace;
+  readonly #backlog: Backlog;
+  /** The bytes that this turn may still apply. The replay at boot has no limit. */
+  #budgetBytes = Number.POSITIVE_INFINITY;
+  /** Whether a slice is scheduled: for the next turn, or after a pause. */
+  #nextSlice: 'none' | 'soon' | 'afterPause' = 'none';
+  /** The time and log index at which pausing ends. Set in the first turn. */
+  #pauseLimit: { readonly until: Micros; readonly upTo: number } | undefined;
+  /** Confirmed reads that wait until the state has caught up. */
+  #confirmed: unknown[] = [];
 
-  constructor(
-    replicated: Replicated,
-    options: RsmOptions,
-    host: RsmHost,
-    waiters: Waiters = new Waiters(),
-  ) {
+  constructor(replicated: Replicated, options: RsmOptions, host: RsmHost, parts: RsmParts = {}) {
     this.replicated = replicated;
     this.#options = options;
     this.#rule = new SnapshotRule(options.maxRaftState);
     this.#host = host;
-    this.#waiters = waiters;
+    this.#waiters = parts.waiters ?? new Waiters();
     this.#reads = new Reads(replicated);
-    this.#time = this.createTimeKeeper(replicated, options);
+    this.#time = parts.time ?? new TimeKeeper(replicated, options);
+    this.#pace = parts.pace ?? DEFAULT_PACE;
+    this.#backlog = new Backlog(host.log, (...entry) => this.#execute(...entry));
   }
 
   /** Whether all entries that this node knows to be committed have been applied. */
   get isCurrent(): boolean {
-    return true;
+    return this.#backlog.isEmpty;
   }
 
   /** True between the calls of `elected` and `resigned`. */
@@ -164,10 +219,14 @@ export class Rsm implements RaftService {
     events: RaftEvent[],
   ): readonly Input[] {
     this.beginTurn(turn.now);
+    this.#pauseLimit ??= { until: turn.now + PAUSES_FOR_MICROS, upTo: this.#host.log.lastIndex };
+    if (this.#nextSlice !== 'none' && inputs.some(isSlice)) this.#runSlice(turn.now, timers);
+    const { sliceBytes, acknowledgesFirst } = this.#pace;
+    this.#budgetBytes = acknowledgesFirst === true && !this.#leads ? 0 : sliceBytes;
     const taken: SortedInputs = { rest: [], proposals: [], reads: [] };
     const { work } = this.#host;
     for (const input of inputs) {
-      if (work?.take(input, turn.now) === true) continue;
+      if (isSlice(input) || work?.take(input, turn.now) === true) continue;
       if (input.type === 'message') this.#takeMessage(input.envelope, input, logger, taken);
       else if (input.type === 'timer' && input.timer === DUE_TIMER)
         this.#checkExpiries(timers, taken);
@@ -214,8 +273,13 @@ export class Rsm implements RaftService {
     }
   }
 
-  /** Answers confirmed reads. The state has reached at least their read index. */
+  /** Answers confirmed reads, once the state has reached their read index. */
   readsConfirmed(waiters: readonly unknown[]): void {
+    if (this.isCurrent) this.#answerReads(waiters);
+    else this.#confirmed.push(...waiters);
+  }
+
+  #answerReads(waiters: readonly unknown[]): void {
     this.#reads.confirm(waiters as readonly ReadWaiter[], this.#time.now(), this.#answer);
     this.#wantTimeIfOverdue();
   }
@@ -223,6 +287,7 @@ export class Rsm implements RaftService {
   elected(term: number): void {
     this.#leads = true;
     this.#ledTerm = term;
+    if (this.#nextSlice === 'afterPause') this.#scheduleSlice();
     this.#time.elected();
     this.#host.work?.elected();
     if (this.#host.work !== undefined) this.#wakeWork();
@@ -231,6 +296,7 @@ export class Rsm implements RaftService {
   /** Fails all pending requests (I2). Commands that are in the log may still be executed. */
   resigned(): void {
     this.#leads = false;
+    this.#confirmed = [];
     this.#host.work?.resigned();
     this.#time.resigned();
     this.#refuse(this.#takeHeld(), 'notLeader');
@@ -246,7 +312,7 @@ export class Rsm implements RaftService {
 
   /** Takes a snapshot, unless one is being written or the last one holds the same state. */
   takeSnapshot(): void {
-    if (this.#rule.isIdle) return;
+    if (!this.isCurrent || this.#rule.isIdle) return;
     const take = () => this.replicated.snapshot();
     if (this.#host.snapshot(this.replicated.lastApplied, take)) this.#rule.taken();
   }
@@ -254,6 +320,16 @@ export class Rsm implements RaftService {
   // ---- the apply stream
 
   apply(index: number, term: number, command: Uint8Array | null): void {
+    if (this.#backlog.isEmpty && this.#budgetBytes > 0) {
+      this.#budgetBytes -= ENTRY_BYTES + (command?.length ?? 0);
+      this.#execute(index, term, command);
+      return;
+    }
+    this.#backlog.add(index, term);
+    if (this.#nextSlice === 'none') this.#scheduleSlice();
+  }
+
+  #execute(index: number, term: number, command: Uint8Array | null): void {
     const waiter = this.#waiters.take(index, term);
     const answer = this.replicated.apply(index, command, waiter?.isOwn === true);
     this.#rule.applied(PACKED_HEAD_BYTES + (command?.length ?? 0));
@@ -265,24 +341,33 @@ export class Rsm implements RaftService {
   }
 
   restore(index: number, _term: number, bytes: Uint8Array): void {
+    this.#backlog.clear();
     this.replicated.restore(index, bytes);
+    this.#restored();
+  }
+
+  restoreFrom(index: number, term: number, source: SnapshotSource): void {
+    if (source.sizeBytes <= this.#pace.wholeBytesMax) {
+      this.restore(index, term, source.read(0, source.sizeBytes));
+      return;
+    }
+    const sink = this.replicated.beginRestore(index);
+    const end = (): void => {
+      sink.end();
+      this.#restored();
+    };
+    this.#backlog.restore(source, { take: (bytes) => sink.take(bytes), end });
+    if (this.#nextSlice === 'none') this.#scheduleSlice();
+  }
+
+  #restored(): void {
     this.#time.applied();
     this.#rule.taken();
   }
 
-  /** Like `restore`, but the snapshot comes in pieces. */
-  beginRestore(index: number): RestoreSink {
-    const sink = this.replicated.beginRestore(index);
-    const end = (): void => {
-      sink.end();
-      this.#time.applied();
-      this.#rule.taken();
-    };
-    return { take: (bytes) => sink.take(bytes), end };
-  }
-
   /** Called after a batch of committed entries has been applied. */
   settle(timers: TimersPort): void {
+    if (!this.isCurrent) return;
     this.#time.settle();
     this.#reads.retry(this.#time.now(), this.#answer);
     this.#host.work?.settled?.();
@@ -295,15 +380,33 @@ export class Rsm implements RaftService {
 
   // ---- internals
 
+  #scheduleSlice(): void {
+    this.#nextSlice = 'soon';
+    this.#host.complete('slice', 'next');
+  }
+
+  /** Applies one slice of the backlog, and schedules the next one. */
+  #runSlice(now: Micros, timers: TimersPort): void {
+    this.#nextSlice = 'none';
+    const { sliceBytes, yieldsAtStartup } = this.#pace;
+    const { until = 0, upTo = 0 } = this.#pauseLimit ?? {};
+    const isReplay = this.#ledTerm === 0 && now < until && this.replicated.lastApplied < upTo;
+    for (let left = sliceBytes; left > 0 && !this.#backlog.isEmpty; ) {
+      left -= ENTRY_BYTES + this.#backlog.step(sliceBytes, 1);
+    }
+    if (this.#backlog.isEmpty) {
+      if (this.#confirmed.length > 0) this.#answerReads(this.#confirmed.splice(0));
+      this.settle(timers);
+    } else if (yieldsAtStartup === true && isReplay) {
+      this.#nextSlice = 'afterPause';
+      timers.set(SLICE_TIMER, PAUSE_MICROS);
+    } else this.#scheduleSlice();
+  }
+
   #wakeWork(): void {
     if (this.#isWorkWoken) return;
     this.#isWorkWoken = true;
     this.#host.complete('work', 'wake');
-  }
-
-  /** The simulator overrides this to inject bugs. */
-  protected createTimeKeeper(replicated: Replicated, options: TimeKeeperOptions): TimeKeeper {
-    return new TimeKeeper(replicated, options);
   }
 
   /**

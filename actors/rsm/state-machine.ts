@@ -5,7 +5,7 @@
  * invalid command must return an error result instead.
  */
 
-import type { RestoreSink } from '../raft/paced-service.js';
+import type { RestoreSink } from '../raft/backlog.js';
 
 /**
  * The state machines of all shards, including the current one. It is available only if all shards

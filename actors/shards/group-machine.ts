@@ -19,7 +19,7 @@ import {
   stepShard,
 } from '../../machines/shards/shard.js';
 import { MalformedMessage } from '../codec/fields.js';
-import type { RestoreSink } from '../raft/paced-service.js';
+import type { RestoreSink } from '../raft/backlog.js';
 import { Replicated } from '../rsm/replicated.js';
 import { Sessions } from '../rsm/sessions.js';
 import type { ApplyContext, ReadContext, StateMachine, Whole } from '../rsm/state-machine.js';

@@ -7,7 +7,7 @@ import { SHARD_VALUES } from '../../machines/shards/shard.js';
 import { type ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { UnitReader } from '../codec/unit-reader.js';
-import type { RestoreSink } from '../raft/paced-service.js';
+import type { RestoreSink } from '../raft/backlog.js';
 import type { Replicated } from '../rsm/replicated.js';
 import { readConfiguration, writeConfiguration } from './configuration-codec.js';
 import type { ShardSlot } from './shard-slot.js';

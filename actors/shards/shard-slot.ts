@@ -3,7 +3,7 @@
  * machine of its own (`actors/rsm/replicated.ts`), whose clock, sessions and data move together.
  */
 import { ABSENT, type ShardState, serves } from '../../machines/shards/shard.js';
-import type { RestoreSink } from '../raft/paced-service.js';
+import type { RestoreSink } from '../raft/backlog.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type {
   ApplyContext,

@@ -6,18 +6,26 @@
  * snapshot instead, like a lagging Raft follower.
  */
 import type { LogCache } from '../../actors/log-cache.js';
-import type { NodeService, RestoreSink } from '../../actors/raft/paced-service.js';
+import { Backlog, type NodeService } from '../../actors/raft/backlog.js';
+import type { RaftService } from '../../actors/raft/raft-actor.js';
 import {
   concatenate,
+  RECORD_SNAPSHOT_BYTES_MAX,
+  type SnapshotSource,
   type SnapshotStore,
   type StoredSnapshot,
 } from '../../actors/raft/snapshot-store.js';
 import type { TermCount } from '../../machines/raft/log-metadata.js';
+import { performance } from '../support/timers.js';
 import type { FromNode, Outcome, ToNode, Wait } from './node-protocol.js';
+import type { Later } from './snapshot-taker.js';
 
 /** The approximate size limit of a message of entries, and the size of a snapshot chunk. */
 const MESSAGE_BYTES = 256 * 1024;
 const MESSAGE_ENTRIES = 4096;
+/** The duration of one slice of the backlog, and the entries between two readings of the clock. */
+const SLICE_MS = 2;
+const STEP_ENTRIES = 64;
 
 /** The channel to one owner of the node. */
 export interface FeedPort {
@@ -41,10 +49,11 @@ interface Waiting {
   readonly port: FeedPort;
 }
 
-export class ApplyFeed implements NodeService {
+export class ApplyFeed implements RaftService {
   readonly #service: NodeService;
-  /** Defined only if the wrapped service defines it. */
-  readonly beginRestore?: (index: number, term: number) => RestoreSink;
+  /** A large snapshot that is being restored between turns, and the entries that follow it. */
+  readonly #backlog: Backlog;
+  readonly #later: Later;
   readonly #log: LogCache;
   readonly #snapshots: SnapshotStore;
   /** The last entry that was applied or restored from a snapshot. */
@@ -57,11 +66,10 @@ export class ApplyFeed implements NodeService {
   readonly #waiting = new Map<number, Waiting[]>();
   readonly #settled = new Map<FeedPort, (readonly [number, Outcome])[]>();
 
-  constructor(service: NodeService, log: LogCache, snapshots: SnapshotStore) {
+  constructor(service: NodeService, log: LogCache, snapshots: SnapshotStore, later: Later) {
     this.#service = service;
-    if (service.beginRestore !== undefined) {
-      this.beginRestore = (index, term) => this.#beginRestore(service, index, term);
-    }
+    this.#backlog = new Backlog(log, (...entry) => this.#execute(...entry));
+    this.#later = later;
     this.#log = log;
     this.#snapshots = snapshots;
   }
@@ -72,6 +80,11 @@ export class ApplyFeed implements NodeService {
   }
 
   apply(index: number, term: number, command: Uint8Array | null): void {
+    if (this.#backlog.isEmpty) this.#execute(index, term, command);
+    else this.#backlog.add(index, term);
+  }
+
+  #execute(index: number, term: number, command: Uint8Array | null): void {
     this.#service.apply(index, term, command);
     if (this.#terms.at(-1)?.term !== term) this.#terms.push({ term, first: index });
     this.#applied = index;
@@ -79,20 +92,35 @@ export class ApplyFeed implements NodeService {
   }
 
   restore(index: number, term: number, bytes: Uint8Array): void {
+    this.#backlog.clear();
     this.#service.restore(index, term, bytes);
     this.#restored(index);
   }
 
-  #beginRestore(service: NodeService, index: number, term: number): RestoreSink {
-    const sink = service.beginRestore?.(index, term) as RestoreSink;
-    return {
-      take: (bytes) => sink.take(bytes),
-      end: () => {
-        sink.end();
-        this.#restored(index);
-      },
+  restoreFrom(index: number, term: number, source: SnapshotSource): void {
+    const isLarge = source.sizeBytes > RECORD_SNAPSHOT_BYTES_MAX;
+    const sink = isLarge ? this.#service.beginRestore?.(index, term) : undefined;
+    if (sink === undefined) {
+      this.restore(index, term, source.read(0, source.sizeBytes));
+      return;
+    }
+    const end = (): void => {
+      sink.end();
+      this.#restored(index);
     };
+    if (this.#backlog.isEmpty) this.#later(this.#runSlice);
+    this.#backlog.restore(source, { take: (bytes) => sink.take(bytes), end });
   }
+
+  readonly #runSlice = (): void => {
+    const endMs = performance.now() + SLICE_MS;
+    while (!this.#backlog.isEmpty) {
+      this.#backlog.step(MESSAGE_BYTES, STEP_ENTRIES);
+      if (performance.now() >= endMs) break;
+    }
+    this.flush();
+    if (!this.#backlog.isEmpty) this.#later(this.#runSlice);
+  };
 
   #restored(index: number): void {
     this.#terms = [];

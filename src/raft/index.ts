@@ -5,8 +5,9 @@
  *     await raft.submit('a command');
  *     await raft.kill(raft.leader());
  */
+
+export type { NodeService, RestoreSink } from '../../actors/raft/backlog.js';
 export type { ProposeResult, Status } from '../../actors/raft/clients.js';
-export type { NodeService, RestoreSink } from '../../actors/raft/paced-service.js';
 export type { RaftService } from '../../actors/raft/raft-actor.js';
 export type { Configuration, Membership } from '../../machines/raft/configuration.js';
 export type { AdminOutcome } from '../../machines/raft/effects.js';

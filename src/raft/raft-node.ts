@@ -6,7 +6,6 @@
 import type { MessagePort } from 'node:worker_threads';
 import { LogCache } from '../../actors/log-cache.js';
 import type { SnapshotTaken } from '../../actors/raft/inbox.js';
-import { PacedService } from '../../actors/raft/paced-service.js';
 import { type RaftSpawnInput, raftActor } from '../../actors/raft/raft-actor.js';
 import { entriesIn } from '../../actors/raft/records.js';
 import { SnapshotStore } from '../../actors/raft/snapshot-store.js';
@@ -15,7 +14,7 @@ import type { ActorBinding, PortContext } from '../host/binding.js';
 import { ApplyFeed } from './apply-feed.js';
 import type { FromNode, NodeState, ToNode } from './node-protocol.js';
 import { type CreateService, loadService, noService, type ServiceSeat } from './service.js';
-import { laterIn, SnapshotTaker, timedSlices } from './snapshot-taker.js';
+import { laterIn, SnapshotTaker } from './snapshot-taker.js';
 
 /** The input that a node is spawned with. */
 export interface RaftNodeInput extends RaftSpawnInput {
@@ -53,16 +52,14 @@ function nodePorts(
     snapshot: take,
     onStop: (cleanup) => context.onStop(cleanup),
   });
-  const feed = new ApplyFeed(service, log, snapshots);
+  const feed = new ApplyFeed(service, log, snapshots, later);
   const owners = new Owners(feed, take);
   context.thread?.onChannel((port) => owners.add(port, (work) => context.thread?.guard(work)));
   context.thread?.onTurn((state, now) => {
     owners.see((state as { context: RaftContext }).context, now);
     feed.flush();
   });
-  const afterSlice = () => feed.flush();
-  const parts = { log, later, slices: timedSlices(), afterSlice };
-  return { log, snapshots, service: new PacedService(feed, parts) };
+  return { log, snapshots, service: feed };
 }
 
 /** Serves the channels that owners have opened to this node. */

@@ -3,7 +3,7 @@
  * Every node applies the same entries in the same order, so all services reach the same state.
  */
 import type { Address } from '../../actors/ports.js';
-import type { NodeService } from '../../actors/raft/paced-service.js';
+import type { NodeService } from '../../actors/raft/backlog.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { UserModule } from '../support/user-module.js';
 

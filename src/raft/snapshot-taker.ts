@@ -4,7 +4,6 @@
  */
 
 import type { SnapshotTaken } from '../../actors/raft/inbox.js';
-import type { Slices } from '../../actors/raft/paced-service.js';
 import {
   concatenate,
   RECORD_SNAPSHOT_BYTES_MAX,
@@ -51,18 +50,6 @@ export function laterIn({ thread }: Pick<PortContext, 'thread'>): Later {
     const guarded = () => (thread === undefined ? work() : thread.guard(work));
     if (delayMs < 1) setImmediate(guarded);
     else setTimeout(guarded, delayMs);
-  };
-}
-
-/** Slices that are limited by time (`SLICE.ms`). */
-export function timedSlices(): Slices {
-  let endMs = 0;
-  return {
-    begin: () => {
-      endMs = performance.now() + SLICE.ms;
-    },
-    spent: () => {},
-    hasRoom: () => performance.now() < endMs,
   };
 }
 

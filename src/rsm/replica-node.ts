@@ -4,9 +4,8 @@ import type { SnapshotTaken } from '../../actors/raft/inbox.js';
 import { entriesIn } from '../../actors/raft/records.js';
 import { SnapshotStore } from '../../actors/raft/snapshot-store.js';
 import type { LeaderWork } from '../../actors/rsm/leader-work.js';
-import { DEFAULT_PACE, PacedRsm } from '../../actors/rsm/paced-rsm.js';
 import { Replicated } from '../../actors/rsm/replicated.js';
-import type { RsmHost } from '../../actors/rsm/rsm.js';
+import { DEFAULT_PACE, Rsm, type RsmHost } from '../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../actors/rsm/state-machine.js';
@@ -51,8 +50,8 @@ export function workingReplicaBinding(
         ...(clockWatch && { readClock: () => clockWatch.read() }),
         ...work,
       } satisfies RsmHost;
-      const isPatient = beginTogether && context.incarnation === 1;
-      const service = new PacedRsm(replicated, rsm, host, { ...DEFAULT_PACE, isPatient });
+      const pace = { ...DEFAULT_PACE, yieldsAtStartup: beginTogether && context.incarnation === 1 };
+      const service = new Rsm(replicated, rsm, host, { pace });
       const gauge = new MemoryGauge(replicated, () => context.thread?.syncMicros() ?? 0);
       context.onStop(() => {
         clockWatch?.close();

@@ -39,7 +39,9 @@ function laggingBehind() {
   put(100, 'first');
   const log = new LogCache();
   log.reset(100);
-  const feed = new ApplyFeed({ apply: () => {}, restore: () => {} }, log, snapshots);
+  const feed = new ApplyFeed({ apply: () => {}, restore: () => {} }, log, snapshots, (work) =>
+    work(),
+  );
   feed.restore(100, 1, new Uint8Array());
   const takeBytesRead = (): number => {
     const bytes = bytesRead;

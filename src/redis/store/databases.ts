@@ -5,7 +5,7 @@
 import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { UnitReader } from '../../../actors/codec/unit-reader.js';
-import type { RestoreSink } from '../../../actors/raft/paced-service.js';
+import type { RestoreSink } from '../../../actors/raft/backlog.js';
 import { closing } from '../../../actors/rsm/closing.js';
 import type { MemoryUse } from '../../../actors/rsm/state-machine.js';
 import { Keyspace, type KeyspaceOptions, PARTS } from './keyspace/keyspace.js';

@@ -4,7 +4,7 @@
  * command, a retry after a leader change cannot reorder them.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../../../actors/codec/bytes.js';
-import type { RestoreSink } from '../../../actors/raft/paced-service.js';
+import type { RestoreSink } from '../../../actors/raft/backlog.js';
 import type {
   ApplyContext,
   MemoryUse,

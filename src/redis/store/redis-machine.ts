@@ -4,7 +4,7 @@
  * `request.ts` defines the encoding of requests, and `reply.ts` that of replies.
  */
 import { MalformedMessage } from '../../../actors/codec/fields.js';
-import type { RestoreSink } from '../../../actors/raft/paced-service.js';
+import type { RestoreSink } from '../../../actors/raft/backlog.js';
 import type {
   ApplyContext,
   MemoryUse,

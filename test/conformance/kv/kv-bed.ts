@@ -152,7 +152,7 @@ class KvBed {
       const replicated = new Replicated(machine, parts.sessions(sessionTtlMicros, life));
       const log = new LogCache();
       const host = { log, complete, snapshot: inMemorySnapshots(complete) };
-      const service = new Rsm(replicated, this.#rsm, host, parts.waiters(life));
+      const service = new Rsm(replicated, this.#rsm, host, { waiters: parts.waiters(life) });
       onStop(() => service.shutDown());
       return { log, snapshots: new SnapshotStore(), service };
     };

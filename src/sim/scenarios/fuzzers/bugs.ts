@@ -1,7 +1,6 @@
 /** Injected bugs for the component fuzzers. Each subclasses a component and replaces it. */
 import { RsmClient } from '../../../../actors/rsm/client.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
-import { PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
 import { Rsm } from '../../../../actors/rsm/rsm.js';
 import { GroupMachine } from '../../../../actors/shards/group-machine.js';
 import { LoadMeter } from '../../../../actors/shards/load-meter.js';
@@ -27,9 +26,15 @@ export const FUZZER_BUGS: Readonly<Record<string, Bug>> = {
   'snapshot-while-behind': {
     what: 'a replica takes a snapshot before its state has caught up',
     caughtBy: ['S71'],
-    part: class extends PacedRsm {
+    part: class extends Rsm {
+      #isTaking = false;
+      override get isCurrent(): boolean {
+        return this.#isTaking || super.isCurrent;
+      }
       override takeSnapshot(): void {
-        Rsm.prototype.takeSnapshot.call(this);
+        this.#isTaking = true;
+        super.takeSnapshot();
+        this.#isTaking = false;
       }
     },
   },

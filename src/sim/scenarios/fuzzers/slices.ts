@@ -6,10 +6,8 @@
 import { LogCache } from '../../../../actors/log-cache.js';
 import type { Input, TimersPort } from '../../../../actors/ports.js';
 import { packCommands } from '../../../../actors/raft/entries.js';
-import { CountedSlices, PacedService } from '../../../../actors/raft/paced-service.js';
 import { memorySource } from '../../../../actors/raft/snapshot-store.js';
-import { PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
-import { DEFAULT_RSM_OPTIONS } from '../../../../actors/rsm/rsm.js';
+import { DEFAULT_RSM_OPTIONS, Rsm } from '../../../../actors/rsm/rsm.js';
 import { inMemorySnapshots } from '../../../../actors/rsm/rsm-actor.js';
 import { encodeCommand, encodeQueries } from '../../../../actors/rsm/wire.js';
 import type { RaftEvent } from '../../../../machines/raft/messages.js';
@@ -23,12 +21,12 @@ const FOREIGN: readonly Input[] = [
 
 export class SlicesFuzzer implements Fuzzer {
   readonly #ground: Ground;
-  readonly #service: PacedRsm;
+  readonly #service: Rsm;
   readonly #log = new LogCache({ chunkBytes: 4096 });
   /** It executes all at once. */
   readonly #twin: ReturnType<typeof probed>;
   readonly #mailbox: Input[] = [];
-  readonly #isAnswerFirst: boolean;
+  readonly #acknowledgesFirst: boolean;
   #now = 0;
   /** Undefined: it is patient, and has had no turn. */
   #restsUntil: number | undefined;
@@ -57,10 +55,10 @@ export class SlicesFuzzer implements Fuzzer {
   constructor(ground: Ground) {
     this.#ground = ground;
     const pieces = ground.some(2, () => 500);
-    const isPatient = !ground.oneIn(4);
-    const isAnswerFirst = ground.oneIn(2);
-    this.#isAnswerFirst = isAnswerFirst;
-    if (!isPatient) this.#restsUntil = 0;
+    const yieldsAtStartup = !ground.oneIn(4);
+    const acknowledgesFirst = ground.oneIn(2);
+    this.#acknowledgesFirst = acknowledgesFirst;
+    if (!yieldsAtStartup) this.#restsUntil = 0;
     this.#twin = probed(pieces);
     const complete = (port: string, event: unknown): void => {
       ground.did('completes', port);
@@ -71,8 +69,8 @@ export class SlicesFuzzer implements Fuzzer {
       }
     };
     const host = { log: this.#log, complete, snapshot: inMemorySnapshots(complete) };
-    const pace = { sliceBytes: 400, wholeBytesMax: 600, isPatient, isAnswerFirst };
-    this.#service = new (ground.part(PacedRsm))(probed(pieces), DEFAULT_RSM_OPTIONS, host, pace);
+    const pace = { sliceBytes: 400, wholeBytesMax: 600, yieldsAtStartup, acknowledgesFirst };
+    this.#service = new (ground.part(Rsm))(probed(pieces), DEFAULT_RSM_OPTIONS, host, { pace });
     this.#service.begin(1, { send: ({ payload }) => ground.did('answers', joined(payload)[0]) });
     // So it takes a snapshot whenever it has caught up.
     this.#service.replicated.machine.hasShrunk = () => {
@@ -95,18 +93,6 @@ export class SlicesFuzzer implements Fuzzer {
   finish(): void {
     for (let left = 2000; left > 0 && !this.#isCurrent; left--) this.#slice();
     this.#ground.expect(this.#isCurrent, 'it catches up');
-    // A service that takes no pieces gets a large snapshot at once.
-    const service = { apply: () => {}, restore: () => this.#ground.did('restores') };
-    const slices = new CountedSlices(1);
-    const parts = {
-      log: this.#log,
-      slices,
-      later: () => {},
-      afterSlice: () => {},
-      wholeBytesMax: 0,
-    };
-    new PacedService(service, parts).restoreFrom(1, 1, memorySource(Uint8Array.of(1)));
-    this.#ground.owes('restores');
   }
 
   get #isCurrent(): boolean {
@@ -159,7 +145,7 @@ export class SlicesFuzzer implements Fuzzer {
     this.#turn();
     const { replicated } = this.#service;
     const before = replicated.lastApplied;
-    const isAtOnce = this.#isCurrent && (this.#leads || !this.#isAnswerFirst);
+    const isAtOnce = this.#isCurrent && (this.#leads || !this.#acknowledgesFirst);
     const { length } = this.#ground.some(8, (at) => {
       const index = this.#twin.lastApplied + 1;
       const entry = encodeCommand([new Uint8Array(70).fill(at)]);

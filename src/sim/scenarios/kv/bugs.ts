@@ -106,17 +106,12 @@ class HastyRsm extends WatchedRsm {
   }
 }
 
-/** Takes what its machine's clock shows, unless the log is ahead of that. */
-class WallClockRsm extends WatchedRsm {
-  protected override createTimeKeeper(...parts: KeeperParts): TimeKeeper {
-    const unixMicros = (): number => this.life.wallClocks?.unixMicrosOf(this.life.name) ?? 0;
-    return new (class extends TimeKeeper {
-      override now(): number {
-        return Math.max(unixMicros(), this.replicated.timeMicros);
-      }
-    })(...parts);
-  }
-}
+/** Uses its machine's wall clock as the time, unless the log is ahead of that. */
+const wallClockKeeper: NonNullable<ReplicaParts['time']> = (replicated, options, life) => {
+  const keeper = new TimeKeeper(replicated, options);
+  keeper.now = () => Math.max(life.wallClocks?.unixMicrosOf(life.name) ?? 0, replicated.timeMicros);
+  return keeper;
+};
 
 /** Leads with the lag of its last apply, unless it has just restarted: then it skips any lag. */
 class LagSkippingKeeper extends TimeKeeper {
@@ -140,16 +135,6 @@ class LoneClockKeeper extends TimeKeeper {
     const isDisputed = reading?.errorMicros === Number.POSITIVE_INFINITY;
     super.beginTurn(now, isDisputed ? { ...reading, errorMicros: 0 } : reading);
   }
-}
-
-type KeeperParts = ConstructorParameters<typeof TimeKeeper>;
-
-function serviceWith(Keeper: typeof TimeKeeper): typeof WatchedRsm {
-  return class extends WatchedRsm {
-    protected override createTimeKeeper(...parts: KeeperParts): TimeKeeper {
-      return new Keeper(...parts);
-    }
-  };
 }
 
 /** Says of what stands in its log that it has never been there. */
@@ -325,25 +310,25 @@ export const KV_BUGS: Readonly<Record<string, Mutant>> = {
     what: 'after a leader with a fast clock, nothing expires until other clocks catch up',
     caughtBy: ['S46', 'S95', 'L12'],
     needs: 'clocks',
-    parts: { service: WallClockRsm },
+    parts: { time: wallClockKeeper },
   },
   'I7-wrong-clock-counts': {
     what: 'a leader stamps entries with its system clock, even if that clock is wrong',
     caughtBy: ['S95', 'S46'],
     needs: 'clocks',
-    parts: { service: WallClockRsm },
+    parts: { time: wallClockKeeper },
   },
   'lock-ends-early': {
     what: "a restarted leader jumps to the wall clock, although the log's time was behind it",
     caughtBy: ['S95'],
     needs: 'transfers',
-    parts: { service: serviceWith(LagSkippingKeeper) },
+    parts: { time: (state, options) => new LagSkippingKeeper(state, options) },
   },
   'clock-without-majority': {
     what: 'a leader counts downtime by its own clock when no majority of the clocks agree',
     caughtBy: ['S95'],
     needs: 'clocks',
-    parts: { service: serviceWith(LoneClockKeeper) },
+    parts: { time: (state, options) => new LoneClockKeeper(state, options) },
   },
   'I9-own-clock-decides': {
     what: 'each replica expires locks by its own clock',

@@ -5,18 +5,17 @@
 import { decode, encode } from '../../../../actors/codec/positional.js';
 import type { LogCache } from '../../../../actors/log-cache.js';
 import type { Input, Outgoing, RouterPort } from '../../../../actors/ports.js';
+import type { RestoreSink } from '../../../../actors/raft/backlog.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
 import {
   concatenate,
   memorySource,
   type SnapshotSource,
 } from '../../../../actors/raft/snapshot-store.js';
-import { type Pace, PacedRsm } from '../../../../actors/rsm/paced-rsm.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
-import type { RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
+import { Rsm, type RsmHost, type RsmOptions, type RsmParts } from '../../../../actors/rsm/rsm.js';
 import type { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
-import type { Waiters } from '../../../../actors/rsm/waiters.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import type { RaftChecker } from '../raft/checker.js';
 import { foldEntry } from '../raft/state-hash.js';
@@ -34,6 +33,8 @@ export class HeardReplicated extends Replicated {
   hear: ReplyChecker | undefined;
   /** Set once, by its service: called after each entry. */
   onExecuted: ((index: number) => void) | undefined;
+  /** Set once, by its service: called after a snapshot has replaced the state. */
+  onRestored: ((index: number) => void) | undefined;
   readonly effects: Effects;
 
   constructor(machine: StateMachine, sessions: Sessions) {
@@ -49,6 +50,20 @@ export class HeardReplicated extends Replicated {
     return answer;
   }
 
+  override restore(index: number, bytes: Uint8Array): void {
+    super.restore(index, bytes);
+    this.onRestored?.(index);
+  }
+
+  override beginRestore(index: number): RestoreSink {
+    const sink = super.beginRestore(index);
+    const end = (): void => {
+      sink.end();
+      this.onRestored?.(index);
+    };
+    return { take: (bytes) => sink.take(bytes), end };
+  }
+
   /** The whole state, now. */
   wholeState(): Uint8Array {
     const state = super.snapshot();
@@ -62,11 +77,9 @@ const LOG_SLACK_BYTES = 20_000;
 /** The kinds of message that the service takes; all others are Raft's. */
 const IS_OF_SERVICE = /^rsm/;
 
-export interface CheckedParts {
+export interface CheckedParts extends RsmParts {
   readonly replicated: HeardReplicated;
   readonly options: RsmOptions;
-  readonly pace?: Pace | undefined;
-  readonly waiters?: Waiters | undefined;
   /** Undefined: nobody judges the logs, and what clients are told. */
   readonly raft?: RaftChecker | undefined;
   /** Undefined: the wall clock follows the replica's own, and its time is not checked. */
@@ -76,7 +89,7 @@ export interface CheckedParts {
 }
 
 /** Keeps the Raft oracle's hash of the log beside the state, and in its snapshots. */
-export class CheckedRsm extends PacedRsm {
+export class CheckedRsm extends Rsm {
   protected readonly context: SimPortContext;
   readonly #log: LogCache;
   readonly #maxRaftState: number;
@@ -91,15 +104,16 @@ export class CheckedRsm extends PacedRsm {
   #fold = 0;
 
   constructor(
-    { replicated, options, pace, waiters, raft, clocks, logName = 'the log' }: CheckedParts,
+    { replicated, options, raft, clocks, logName = 'the log', ...parts }: CheckedParts,
     host: RsmHost,
     context: SimPortContext,
   ) {
     const timed = clocks ? { ...host, readClock: clocks.readerFor(context.name) } : host;
-    super(replicated, options, timed, pace, waiters);
+    super(replicated, options, timed, parts);
     this.#checker = clocks?.checker;
     this.#logName = logName;
     replicated.onExecuted = (index) => this.#checker?.executed(logName, index, () => this.times());
+    replicated.onRestored = (index) => this.restored(index);
     this.context = context;
     this.#log = host.log;
     this.#maxRaftState = options.maxRaftState;
@@ -145,7 +159,7 @@ export class CheckedRsm extends PacedRsm {
     return message;
   }
 
-  override receive(...given: Parameters<PacedRsm['receive']>): ReturnType<PacedRsm['receive']> {
+  override receive(...given: Parameters<Rsm['receive']>): ReturnType<Rsm['receive']> {
     const [inputs, turn, ports, events] = given;
     if (!this.isInOffice) this.#replies?.checkNobodyWaits();
     const views: Uint8Array[] = [];
@@ -174,7 +188,7 @@ export class CheckedRsm extends PacedRsm {
     return { type: 'message', envelope: { ...input.envelope, payload } };
   }
 
-  override admitted(effect: Parameters<PacedRsm['admitted']>[0]): void {
+  override admitted(effect: Parameters<Rsm['admitted']>[0]): void {
     this.#replies?.admitted(effect.waiters as readonly Caller[]);
     this.#stamps.admitted(effect.first + effect.waiters.length - 1);
     for (const offset of effect.waiters.keys()) {
@@ -245,7 +259,7 @@ export class CheckedRsm extends PacedRsm {
     return [[this.#logName, this.replicated.timeMicros]];
   }
 
-  protected override restored(index: number): void {
+  protected restored(index: number): void {
     this.#replies?.restored(index);
   }
 }

@@ -135,7 +135,7 @@ class KvRun {
     const oracles = { raft: this.#raft, kv: this.#kv, sometimes };
     const clockOf = (name: string): number => sim.actor(name).clock.now();
     const beginTogether = this.#beginTogether;
-    const given = { ...parts, isPatient: beginTogether };
+    const given = { ...parts, yieldsAtStartup: beginTogether };
     const ports = replicaPorts(oracles, rsm, given, clockOf, this.#wallClocks);
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options, configuration, rsm, beginTogether };

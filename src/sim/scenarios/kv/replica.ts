@@ -4,10 +4,11 @@
  */
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
-import type { Pace } from '../../../../actors/rsm/paced-rsm.js';
-import type { RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
+import type { Replicated } from '../../../../actors/rsm/replicated.js';
+import type { Pace, RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
 import { type Session, Sessions } from '../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
+import type { TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
 import { Waiters } from '../../../../actors/rsm/waiters.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import type { RaftChecker } from '../raft/checker.js';
@@ -43,7 +44,8 @@ export interface ReplicaParts {
   readonly waiters: (life: LifeOfReplica) => Waiters;
   readonly service: typeof WatchedRsm;
   /** See `Pace`. */
-  readonly isPatient?: boolean;
+  readonly yieldsAtStartup?: boolean;
+  readonly time?: (replicated: Replicated, options: RsmOptions, life: LifeOfReplica) => TimeKeeper;
 }
 
 class WatchedSessions extends Sessions {
@@ -137,8 +139,13 @@ export class WatchedRsm extends CheckedRsm {
     const replicated = new WatchedReplicated(parts.machine(life), sessions, life);
     const waiters = parts.waiters(life);
     const { raft } = life.oracles;
-    const pace = { ...PACE, isPatient: parts.isPatient ?? false };
-    super({ replicated, options, pace, waiters, raft, clocks: life.wallClocks }, host, context);
+    const pace = { ...PACE, yieldsAtStartup: parts.yieldsAtStartup ?? false };
+    const time = parts.time?.(replicated, options, life);
+    super(
+      { replicated, options, pace, waiters, time, raft, clocks: life.wallClocks },
+      host,
+      context,
+    );
     this.life = life;
     this.#watched = replicated;
   }

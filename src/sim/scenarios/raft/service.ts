@@ -3,14 +3,18 @@
  * periodic snapshots and reports everything to the checker.
  */
 import { decode, encode } from '../../../../actors/codec/positional.js';
+import { Backlog } from '../../../../actors/raft/backlog.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
 import type { RaftService } from '../../../../actors/raft/raft-actor.js';
-import { SnapshotStore, type StoredSnapshot } from '../../../../actors/raft/snapshot-store.js';
+import {
+  concatenate,
+  SnapshotStore,
+  type StoredSnapshot,
+} from '../../../../actors/raft/snapshot-store.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { smallLog } from '../small-log.js';
 import type { RaftChecker } from './checker.js';
 import { CheckedFiles } from './shell/checked-files.js';
-import { CheckedPace } from './shell/checked-pace.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 
 /** Small, so that the large ones of a run are files of several blocks, and cost little. */
@@ -64,6 +68,9 @@ export function wholeStateIn(bytes: Uint8Array): number {
   return state;
 }
 
+/** The work of one slice of a paced service, and the time between slices. */
+const SLICE = { chunkBytes: 2000, entries: 21, pauseMicros: 2000 } as const;
+
 export function oracleService(oracle: RaftChecker, plan: ServicePlan): SimPorts {
   const { pieceBytes = PIECE_BYTES } = plan;
   return (context) => {
@@ -74,22 +81,33 @@ export function oracleService(oracle: RaftChecker, plan: ServicePlan): SimPorts 
     const snapshots = new SnapshotStore({ files, recordBytesMax: RECORD_BYTES_MAX, pieceBytes });
     const own = new HashService({ oracle, plan, context, snapshots }, files);
     oracle.of(name).service = own;
-    const pace =
-      plan.isPaced === true ? new CheckedPace({ service: own, log, context, report }) : undefined;
-    const next = pace ?? own;
+    const backlog = new Backlog(log, (...entry) => own.apply(...entry));
+    const runSlice = (): void => {
+      if (!backlog.isEmpty) backlog.step(SLICE.chunkBytes, SLICE.entries);
+      if (!backlog.isEmpty) context.after(SLICE.pauseMicros, runSlice);
+    };
+    const restoreInSlices = (index: number, term: number): void => {
+      const chunks: Uint8Array[] = [];
+      if (backlog.isEmpty) context.after(SLICE.pauseMicros, runSlice);
+      backlog.restore((snapshots.latest as StoredSnapshot).source, {
+        take: (bytes) => chunks.push(bytes),
+        end: () => own.restore(index, term, concatenate(chunks)),
+      });
+    };
     // The oracle hears of everything as the node hands it over.
     const service: RaftService = {
       apply: (index, term, command) => {
         oracle.applied(name, incarnation, { index, term, command });
-        next.apply(index, term, command);
+        if (backlog.isEmpty) own.apply(index, term, command);
+        else backlog.add(index, term);
       },
       restore: (index, term, bytes) => {
         oracle.restored(name, incarnation, index, wholeStateIn(bytes));
-        if (pace === undefined) own.restore(index, term, bytes);
-        else pace.restoreFrom(index, term, (snapshots.latest as StoredSnapshot).source);
+        if (plan.isPaced === true) restoreInSlices(index, term);
+        else own.restore(index, term, bytes);
       },
-      elected: (term) => next.elected(term),
-      resigned: () => next.resigned(),
+      elected: (term) => own.elected(term),
+      resigned: () => own.resigned(),
     };
     return { log, snapshots, service };
   };

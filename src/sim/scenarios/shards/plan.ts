@@ -1,6 +1,7 @@
 /** The settings and workload of a `shards` run, chosen at random from its seed. */
-import { DEFAULT_PACE, type Pace } from '../../../../actors/rsm/paced-rsm.js';
+
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
+import { DEFAULT_PACE, type Pace } from '../../../../actors/rsm/rsm.js';
 import type { ControllerOptions } from '../../../../actors/shards/controller-machine.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../../actors/shards/mover.js';
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/state.js';

@@ -3,9 +3,8 @@
  * write to the checkers.
  */
 import { concatenate, SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
-import type { Pace } from '../../../../actors/rsm/paced-rsm.js';
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
-import type { RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
+import type { Pace, RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type {
   ApplyContext,
