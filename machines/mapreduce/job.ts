@@ -2,6 +2,9 @@
  * The coordinator's chart, which tracks the phase of the job: map, reduce, commit and ended. Each
  * task has its own chart (`task.ts`), and `workers.ts` handles the workers' requests.
  *
+ * The phases are barriers over all the task charts, so their transitions are eventless. One request
+ * can change several tasks, and a job without input passes the first barrier before any event.
+ *
  * The coordinator keeps replying after the job has ended, so that every worker is told to exit and
  * a client can retry a lost request. In a successful job, workers exit only after the output is
  * committed.
@@ -92,13 +95,13 @@ export const jobMachine = setup({
       initial: 'mapping',
       entry: 'armSweep',
       exit: 'disarmSweep',
-      always: { guard: 'hasFailed', target: 'ended.failed' },
+      always: { description: 'task fails permanently', guard: 'hasFailed', target: 'ended.failed' },
       on: {
         taskAsked: { actions: 'answerTask' },
         progressReported: { actions: 'answerProgress' },
         workerLost: { actions: 'loseWorker' },
         sweepDue: { actions: 'sweep' },
-        jobCancelled: { target: 'ended.cancelled' },
+        jobCancelled: { description: 'client cancels', target: 'ended.cancelled' },
       },
       states: {
         mapping: {
@@ -107,8 +110,8 @@ export const jobMachine = setup({
           entry: 'beginPhase',
           exit: 'clockMap',
           always: [
-            { guard: 'isReducePhase', target: 'reducing' },
-            { guard: 'isCommitPhase', target: 'committing' },
+            { description: 'all maps done', guard: 'isReducePhase', target: 'reducing' },
+            { description: 'all tasks done', guard: 'isCommitPhase', target: 'committing' },
           ],
         },
         reducing: {
@@ -117,8 +120,8 @@ export const jobMachine = setup({
           entry: 'beginPhase',
           exit: 'clockReduce',
           always: [
-            { guard: 'isMapPhase', target: 'mapping' },
-            { guard: 'isCommitPhase', target: 'committing' },
+            { description: 'map output lost', guard: 'isMapPhase', target: 'mapping' },
+            { description: 'all reduces done', guard: 'isCommitPhase', target: 'committing' },
           ],
         },
         committing: {
@@ -127,8 +130,12 @@ export const jobMachine = setup({
           entry: 'beginPhase',
           exit: 'clockCommit',
           on: {
-            outputCommitted: { target: '#job.ended.succeeded' },
-            commitFailed: { target: '#job.ended.failed', actions: 'noteCommitFailure' },
+            outputCommitted: { description: 'output is committed', target: '#job.ended.succeeded' },
+            commitFailed: {
+              description: 'commit fails',
+              target: '#job.ended.failed',
+              actions: 'noteCommitFailure',
+            },
           },
         },
       },

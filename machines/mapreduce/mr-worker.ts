@@ -129,8 +129,18 @@ const on = reducerFor<MrWorkerContext, MrWorkerEvent, MrWorkerEffect>();
  * their sibling state, `pausing`.
  */
 const UNANSWERED = [
-  { guard: 'isLastTry', target: '#mr-worker.orphaned', actions: 'logGone' },
-  { guard: 'isCurrentCall', target: 'pausing', actions: 'countTry' },
+  {
+    description: 'coordinator is gone',
+    guard: 'isLastTry',
+    target: '#mr-worker.orphaned',
+    actions: 'logGone',
+  },
+  {
+    description: 'request times out',
+    guard: 'isCurrentCall',
+    target: 'pausing',
+    actions: 'countTry',
+  },
 ] as const;
 const RETRY_TIMER = { retry: '0.1 s, doubled up to 1 s' };
 
@@ -184,7 +194,13 @@ export const mrWorkerMachine = setup({
       description: 'Requests the configuration of the job (WorkerConfig).',
       meta: { source: 'docs/inside/mapreduce.md' },
       initial: 'calling',
-      on: { configReceived: { target: 'asking', actions: 'noteConfig' } },
+      on: {
+        configReceived: {
+          description: 'receives job configuration',
+          target: 'asking',
+          actions: 'noteConfig',
+        },
+      },
       states: {
         calling: {
           description: 'The request is in flight.',
@@ -201,7 +217,7 @@ export const mrWorkerMachine = setup({
             timers: RETRY_TIMER,
           },
           entry: 'pause',
-          on: { retryDue: { target: 'calling' } },
+          on: { retryDue: { description: 'backoff ends', target: 'calling' } },
         },
       },
     },
@@ -212,16 +228,19 @@ export const mrWorkerMachine = setup({
       entry: 'askNext',
       on: {
         taskGiven: {
+          description: 'receives a task',
           guard: 'isCurrentSequence',
           target: 'running',
           actions: ['takeVerdict', 'start'],
         },
         waitTold: {
+          description: 'no task available',
           guard: 'isCurrentSequence',
           target: 'waiting',
           actions: ['takeVerdict', 'wait'],
         },
         terminateTold: {
+          description: 'job has ended',
           guard: 'isCurrentSequence',
           target: 'dismissed',
           actions: 'takeVerdict',
@@ -242,14 +261,14 @@ export const mrWorkerMachine = setup({
             timers: RETRY_TIMER,
           },
           entry: 'pause',
-          on: { retryDue: { target: 'calling', actions: 'askAgain' } },
+          on: { retryDue: { description: 'backoff ends', target: 'calling', actions: 'askAgain' } },
         },
       },
     },
     waiting: {
       description: 'No task was available. Waits for the given delay, then asks again.',
       meta: { source: 'docs/inside/mapreduce.md', timers: { ask: 'set by the coordinator' } },
-      on: { askDue: { target: 'asking' } },
+      on: { askDue: { description: 'wait ends', target: 'asking' } },
     },
     running: {
       description: 'Runs an attempt and sends heartbeats to the coordinator.',
@@ -258,16 +277,32 @@ export const mrWorkerMachine = setup({
       on: {
         attemptProgress: { guard: 'isCurrentAttempt', actions: 'noteProgress' },
         attemptFinished: {
+          description: 'attempt finishes',
           guard: 'isCurrentAttempt',
           target: 'asking',
           actions: 'noteFinish',
         },
-        attemptFailed: { guard: 'isCurrentAttempt', target: 'asking', actions: 'noteFailure' },
+        attemptFailed: {
+          description: 'attempt fails',
+          guard: 'isCurrentAttempt',
+          target: 'asking',
+          actions: 'noteFailure',
+        },
         beatDue: { actions: 'sendHeartbeat' },
         attemptContinued: { guard: 'isCurrentAttempt', actions: 'noteAnswer' },
-        attemptCancelled: { guard: 'isCurrentAttempt', target: 'asking', actions: 'abort' },
+        attemptCancelled: {
+          description: 'coordinator cancels attempt',
+          guard: 'isCurrentAttempt',
+          target: 'asking',
+          actions: 'abort',
+        },
         callUnanswered: [
-          { guard: 'isLastTry', target: 'orphaned', actions: ['abort', 'logGone'] },
+          {
+            description: 'coordinator is gone',
+            guard: 'isLastTry',
+            target: 'orphaned',
+            actions: ['abort', 'logGone'],
+          },
           { guard: 'isCurrentCall', actions: 'countTry' },
         ],
       },

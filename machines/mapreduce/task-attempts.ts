@@ -21,18 +21,33 @@ type On<T extends TaskEvent['type']> = Extract<TaskEvent, { type: T }>;
 
 export const NO_PROGRESS: Progress = { bytes: 0, records: 0, pairs: 0 };
 
-export function hasWinner(context: TaskContext): boolean {
-  return context.winner !== null;
+export function isLiveAttempt(context: TaskContext, event: TaskEvent): boolean {
+  return 'attempt' in event && find(context, event.attempt) !== undefined;
 }
 
-export function hasNoLiveAttempt(context: TaskContext): boolean {
-  return context.live.length === 0;
+/** Returns true if the event ends every live attempt. */
+export function endsLastAttempt(context: TaskContext, event: TaskEvent): boolean {
+  return context.live.every((attempt) => {
+    if (event.type === 'deadlinePassed') return isStalled(context, attempt, event.now);
+    return 'attempt' in event && event.attempt === attempt.id;
+  });
 }
 
-/** Returns true if the task has used up its attempts or failed in a way that a retry cannot fix. */
-export function isExhausted({ failuresCount, limits, lastFailure }: TaskContext): boolean {
+/** Returns true if the event is the task's last allowed failure, or one that a retry cannot fix. */
+export function isFinalFailure(context: TaskContext, event: TaskEvent): boolean {
+  // Whether a failure counts depends on the skipped records, so the guard asks the reducer.
+  if (event.type === 'attemptFailed') return isExhausted(fail(context, event));
+  if (event.type === 'deadlinePassed') return isExhausted(passDeadline(context, event));
+  return event.type === 'outputLost' && isExhausted(loseOutput(context, event));
+}
+
+function isExhausted([{ failuresCount, limits, lastFailure }]: Result): boolean {
   if (lastFailure === null) return false;
   return failuresCount >= limits.maxAttempts || isFatal(lastFailure);
+}
+
+function isStalled({ limits }: TaskContext, attempt: LiveAttempt, now: number): boolean {
+  return now - attempt.progressAt >= 2 * limits.taskTimeoutMicros;
 }
 
 export function assign(context: TaskContext, event: On<'attemptAssigned'>): Result {
@@ -94,7 +109,7 @@ function withLaterRecord(last: Progress, next: Progress): Progress {
 /** The first attempt to finish wins, and any other live attempt is dropped. */
 export function finish(context: TaskContext, event: On<'attemptFinished'>): Result {
   const attempt = find(context, event.attempt);
-  if (attempt === undefined) return unchanged(context);
+  if (attempt === undefined) throw new Error(`${event.attempt} is not live and cannot win`);
   const winner = {
     id: attempt.id,
     files: event.files,
@@ -129,7 +144,7 @@ export function passDeadline(context: TaskContext, event: On<'deadlinePassed'>):
   const effects: TaskEffect[] = [];
   const { taskTimeoutMicros } = context.limits;
   for (const attempt of context.live) {
-    if (event.now - attempt.progressAt < 2 * taskTimeoutMicros) continue;
+    if (!isStalled(context, attempt, event.now)) continue;
     next = without(next, attempt);
     if (event.now - attempt.heardAt >= taskTimeoutMicros) {
       effects.push(ended(attempt, 'silent'));

@@ -5,7 +5,7 @@
  * `failed` is the only final state.
  */
 import { type SnapshotFrom, setup } from 'xstate';
-import { BOUNDED, reducerFor } from '../reducer.js';
+import { reducerFor } from '../reducer.js';
 import { createResolver, createStepper } from '../step.js';
 import type {
   AttemptFailure,
@@ -19,11 +19,11 @@ import type {
 import {
   assign,
   dropLive,
+  endsLastAttempt,
   fail,
   finish,
-  hasNoLiveAttempt,
-  hasWinner,
-  isExhausted,
+  isFinalFailure,
+  isLiveAttempt,
   loseOutput,
   noteProgress,
   passDeadline,
@@ -158,9 +158,9 @@ const on = reducerFor<TaskContext, TaskEvent, TaskEffect>();
 export const taskMachine = setup({
   types: {} as TaskTypes,
   guards: {
-    hasWinner: ({ context }) => hasWinner(context),
-    isExhausted: ({ context }) => isExhausted(context),
-    hasNoLiveAttempt: ({ context }) => hasNoLiveAttempt(context),
+    isLiveAttempt: ({ context, event }) => isLiveAttempt(context, event),
+    endsLastAttempt: ({ context, event }) => endsLastAttempt(context, event),
+    isFinalFailure: ({ context, event }) => isFinalFailure(context, event),
   },
   actions: {
     assign: on('attemptAssigned', assign),
@@ -176,7 +176,6 @@ export const taskMachine = setup({
 }).createMachine({
   id: 'task',
   description: 'One map or reduce task and its attempts.',
-  options: BOUNDED,
   initial: 'idle',
   context: ({ input }) => ({
     kind: input.kind,
@@ -198,25 +197,63 @@ export const taskMachine = setup({
     idle: {
       description: 'No attempt is live. The task is waiting for a worker.',
       meta: { source: 'MapReduce §3.2: idle' },
-      always: { guard: 'isExhausted', target: 'failed' },
-      on: { attemptAssigned: { target: 'running', actions: 'assign' } },
+      on: {
+        attemptAssigned: { description: 'worker takes task', target: 'running', actions: 'assign' },
+      },
     },
     running: {
       description: 'One or two attempts are live. The first to finish wins.',
       meta: { source: 'MapReduce §3.2: in-progress; §3.6: backup tasks' },
-      always: [
-        { guard: 'hasWinner', target: 'done' },
-        { guard: 'isExhausted', target: 'failed' },
-        { guard: 'hasNoLiveAttempt', target: 'idle' },
-      ],
+      // The task stays here if one attempt ends while another is still live.
       on: {
         attemptAssigned: { actions: 'assign' },
         attemptProgressed: { actions: 'noteProgress' },
-        attemptFinished: { actions: 'finish' },
-        attemptFailed: { actions: 'fail' },
-        attemptRevoked: { actions: 'revoke' },
-        deadlinePassed: { actions: 'passDeadline' },
-        inputChanged: { actions: 'reset' },
+        attemptFinished: {
+          description: 'attempt finishes',
+          guard: 'isLiveAttempt',
+          target: 'done',
+          actions: 'finish',
+        },
+        attemptFailed: [
+          {
+            description: 'too many failures',
+            guard: 'isFinalFailure',
+            target: 'failed',
+            actions: 'fail',
+          },
+          {
+            description: 'attempt fails',
+            guard: 'endsLastAttempt',
+            target: 'idle',
+            actions: 'fail',
+          },
+          { actions: 'fail' },
+        ],
+        attemptRevoked: [
+          {
+            description: 'worker dies',
+            guard: 'endsLastAttempt',
+            target: 'idle',
+            actions: 'revoke',
+          },
+          { actions: 'revoke' },
+        ],
+        deadlinePassed: [
+          {
+            description: 'too many failures',
+            guard: 'isFinalFailure',
+            target: 'failed',
+            actions: 'passDeadline',
+          },
+          {
+            description: 'attempt stalls',
+            guard: 'endsLastAttempt',
+            target: 'idle',
+            actions: 'passDeadline',
+          },
+          { actions: 'passDeadline' },
+        ],
+        inputChanged: { description: 'reduce input changes', target: 'idle', actions: 'reset' },
       },
     },
     done: {
@@ -224,8 +261,16 @@ export const taskMachine = setup({
         'An attempt has won. The task runs again only if its output is lost or outdated.',
       meta: { source: 'MapReduce §3.2: completed; §3.3: re-execution of completed maps' },
       on: {
-        outputLost: { target: 'idle', actions: 'loseOutput' },
-        inputChanged: { target: 'idle', actions: 'reset' },
+        outputLost: [
+          {
+            description: 'too many losses',
+            guard: 'isFinalFailure',
+            target: 'failed',
+            actions: 'loseOutput',
+          },
+          { description: 'map output lost', target: 'idle', actions: 'loseOutput' },
+        ],
+        inputChanged: { description: 'reduce input changes', target: 'idle', actions: 'reset' },
       },
     },
     failed: {

@@ -117,8 +117,13 @@ function isLastChunk(it: Guarded): boolean {
 
 const arriving = {
   chunkCame: [
-    { guard: 'isLastChunk', target: 'claiming', actions: 'stage' },
-    { guard: 'isNextChunk', target: 'installing', actions: 'stage' },
+    {
+      description: 'last chunk commits',
+      guard: 'isLastChunk',
+      target: 'claiming',
+      actions: 'stage',
+    },
+    { description: 'chunk commits', guard: 'isNextChunk', target: 'installing', actions: 'stage' },
   ],
 } as const;
 
@@ -156,8 +161,13 @@ export const shardMachine = setup({
       tags: ['settled'],
       on: {
         gained: [
-          { guard: 'hasNoSource', target: 'serving', actions: 'gain' },
-          { target: 'pulling', actions: 'gain' },
+          {
+            description: 'gains unowned shard',
+            guard: 'hasNoSource',
+            target: 'serving',
+            actions: 'gain',
+          },
+          { description: 'group gains shard', target: 'pulling', actions: 'gain' },
         ],
       },
     },
@@ -175,7 +185,9 @@ export const shardMachine = setup({
       description: 'Serves the shard, and asks the source to delete its copy until confirmed.',
       meta: { source: 'docs/inside/rules.md#known-faults, J6' },
       tags: ['serves'],
-      on: { sourceDeleted: { guard: 'isCurrent', target: 'serving' } },
+      on: {
+        sourceDeleted: { description: 'old owner deletes', guard: 'isCurrent', target: 'serving' },
+      },
     },
     serving: {
       description: 'Serves the shard. No other group has a copy.',
@@ -183,8 +195,13 @@ export const shardMachine = setup({
       tags: ['serves', 'settled'],
       on: {
         lost: [
-          { guard: 'hasNoDestination', target: 'absent', actions: ['lose', 'drop'] },
-          { target: 'offered', actions: 'lose' },
+          {
+            description: 'last group leaves',
+            guard: 'hasNoDestination',
+            target: 'absent',
+            actions: ['lose', 'drop'],
+          },
+          { description: 'group loses shard', target: 'offered', actions: 'lose' },
         ],
       },
     },
@@ -192,18 +209,32 @@ export const shardMachine = setup({
       description: 'Assigned to another group. Keeps serving until that group almost catches up.',
       meta: { source: 'docs/inside/rules.md#known-faults, J14' },
       tags: ['serves'],
-      on: { freezeAsked: { guard: 'isCurrent', target: 'frozen', actions: 'freeze' } },
+      on: {
+        freezeAsked: {
+          description: 'new owner catches up',
+          guard: 'isCurrent',
+          target: 'frozen',
+          actions: 'freeze',
+        },
+      },
     },
     frozen: {
       description: 'Rejects operations, and sends the remaining entries to the new owner.',
       meta: { source: 'docs/inside/rules.md#known-faults, J1, J6' },
-      on: { deleteAsked: { guard: 'isCurrent', target: 'deleting', actions: 'drop' } },
+      on: {
+        deleteAsked: {
+          description: 'new owner has shard',
+          guard: 'isCurrent',
+          target: 'deleting',
+          actions: 'drop',
+        },
+      },
     },
     deleting: {
       description: 'The data is deleted. Confirms repeated deletes until the configuration ends.',
       meta: { source: 'docs/inside/rules.md#known-faults, J6' },
       tags: ['settled'],
-      on: { configurationEnded: 'absent' },
+      on: { configurationEnded: { description: 'next configuration starts', target: 'absent' } },
     },
   },
 });
