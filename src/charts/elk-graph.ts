@@ -4,7 +4,8 @@
  */
 import elkjs, { type ElkExtendedEdge, type ElkNode } from 'elkjs/lib/elk.bundled.js';
 import { type Box, boxOf, type Label, labelOf } from './boxes.js';
-import type { ChartLayout, PlacedEdge, Point, Size } from './layout.js';
+import type { Point, Size } from './geometry.js';
+import type { ChartLayout, PlacedEdge } from './layout.js';
 import { type StateModel, statesOf, type TransitionModel } from './model.js';
 
 /** A set of layout options. No set suits every chart, so `layout.ts` tries several. */
@@ -19,7 +20,7 @@ export const ANY_STATE: Size = { width: 70, height: 20 };
 const DOT: Size = { width: 10, height: 10 };
 const ROOT = 'chart';
 
-const OPTIONS = {
+export const ELK_OPTIONS = {
   'elk.algorithm': 'layered',
   'elk.hierarchyHandling': 'INCLUDE_CHILDREN',
   'elk.edgeRouting': 'ORTHOGONAL',
@@ -65,7 +66,7 @@ class GraphBuilder {
     this.#labelColumns = labelColumns;
     this.#stateColumns = stateColumns;
     this.#options = {
-      ...OPTIONS,
+      ...ELK_OPTIONS,
       'elk.direction': direction,
       'elk.layered.cycleBreaking.strategy': cycleBreaking,
     };

@@ -8,7 +8,6 @@ export { type ChartLayout, layoutChart } from './layout.js';
 export { toMermaid } from './mermaid.js';
 export {
   type ChartModel,
-  chartModel,
   type StateModel,
   statesOf,
   type TransitionModel,
@@ -16,3 +15,7 @@ export {
 export { layoutOutline } from './outline.js';
 export { scxmlIds, toScxml } from './scxml.js';
 export { toSvg } from './svg.js';
+export { chartModel } from './extract.js';
+export { type Overview, overviewOf } from './overview.js';
+export { layoutOverview } from './overview-layout.js';
+export { overviewSvg } from './overview-svg.js';

@@ -1,17 +1,8 @@
 /** Lays out a chart. It tries several layout variants and picks the one that best fits a page. */
 import { type Box, boxOf, type Label, STATE_COLUMNS } from './boxes.js';
 import { type Placed, placeState, type Variant } from './elk-graph.js';
+import type { Point, Size } from './geometry.js';
 import { type ChartModel, type StateModel, statesOf, type TransitionModel } from './model.js';
-
-export interface Point {
-  readonly x: number;
-  readonly y: number;
-}
-
-export interface Size {
-  readonly width: number;
-  readonly height: number;
-}
 
 export interface PlacedState extends Point, Size {
   readonly state: StateModel;

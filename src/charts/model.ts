@@ -2,8 +2,6 @@
  * The chart model that all exporters use. It is extracted from the running machine's definition, so
  * it cannot go out of date, and it is plain data, so it can be sent to a browser.
  */
-import type { AnyStateMachine, AnyStateNode } from 'xstate';
-import type { Chart } from '../../machines/chart.js';
 
 /**
  * A statechart as plain data: its name and its tree of states.
@@ -17,7 +15,43 @@ export interface ChartModel {
   readonly root: StateModel;
 }
 
-export type StateType = 'atomic' | 'compound' | 'parallel' | 'final';
+export type StateType = 'atomic' | 'compound' | 'parallel' | 'final' | 'history';
+
+/** A reference to an action, guard or actor. */
+export interface Call {
+  readonly name: string;
+  /** The parameters, if they are JSON data. */
+  readonly params?: unknown;
+  /** True if the parameters are code, or other values that JSON cannot hold. */
+  readonly hasComputedParams?: true;
+  /** True if the machine has the implementation inline instead of naming it in `setup()`. */
+  readonly isInline?: true;
+}
+
+/** The structure of a guard. An `in` condition holds if all its paths are active. */
+export type Condition =
+  | ({ readonly type: 'call' } & Call)
+  | { readonly type: 'and' | 'or' | 'not'; readonly operands: readonly Condition[] }
+  | { readonly type: 'in'; readonly paths: readonly string[] };
+
+/** An actor that runs while a state is active. Its `params` are the actor's input. */
+export interface Invocation extends Call {
+  readonly id?: string;
+  readonly systemId?: string;
+}
+
+/** An event that XState itself sends. `invocation` is an index into the state's `invocations`. */
+export type Trigger =
+  | { readonly type: 'after'; readonly delay: number | string; readonly millis?: number }
+  | { readonly type: 'stateDone' }
+  | {
+      readonly type: 'done' | 'error' | 'snapshot';
+      readonly invocation: number;
+      readonly actor: string;
+    };
+
+/** The JSON fields of a state's or transition's `meta`. */
+export type Meta = Readonly<Record<string, unknown>>;
 
 /**
  * One state of a chart, with its child states and outgoing transitions.
@@ -45,6 +79,23 @@ export interface StateModel {
   readonly initial: string | undefined;
   readonly states: readonly StateModel[];
   readonly transitions: readonly TransitionModel[];
+  /** The state's own XState id, if it declares one. */
+  readonly id?: string;
+  /** The metadata other than `source` and `timers`. The overview reads `collapsed`. */
+  readonly meta?: Meta;
+  /** The entry actions in detail. Present if any of them is more than a name. */
+  readonly entryCalls?: readonly Call[];
+  /** The exit actions in detail. Present if any of them is more than a name. */
+  readonly exitCalls?: readonly Call[];
+  /** The actions of the initial transition. */
+  readonly initialCalls?: readonly Call[];
+  readonly invocations?: readonly Invocation[];
+  /** For a history state: its depth, and the paths to enter if there is no history yet. */
+  readonly history?: { readonly isDeep: boolean; readonly targets: readonly string[] };
+  /** The output of a final state or of the machine, as `params`. */
+  readonly output?: Call;
+  /** For the root: the initial context, as `params`. */
+  readonly context?: Call;
 }
 
 /**
@@ -57,25 +108,25 @@ export interface StateModel {
 export interface TransitionModel {
   /** The event type. Undefined for an eventless (`always`) transition. */
   readonly event: string | undefined;
+  /** The guard as text, such as `isPaid and not isBlocked`. */
   readonly guard: string | undefined;
   readonly actions: readonly string[];
-  /** The path of the target state. Undefined for a targetless transition. */
+  /** The path of the first target state. Undefined for a targetless transition. */
   readonly target: string | undefined;
   /** True if the transition exits and re-enters its source state. */
   readonly reenter: boolean;
-}
-
-/**
- * Extracts the model of a chart from its XState machine.
- *
- * @example
- * import { chartModel, toMermaid } from 'conclave/charts';
- * import { CHARTS } from 'conclave/machines';
- *
- * for (const chart of CHARTS) console.log(toMermaid(chartModel(chart)));
- */
-export function chartModel({ name, machine }: Chart): ChartModel {
-  return { name, root: stateModel(machine.root, name) };
+  /** The short phrase that the overview writes on the arrow. */
+  readonly description?: string;
+  /** All targets. Present if there are several. */
+  readonly targets?: readonly string[];
+  /** Present for `after`, `onDone`, `onError` and `onSnapshot` transitions. */
+  readonly trigger?: Trigger;
+  /** The guard in detail. Present if it is more than a name. */
+  readonly condition?: Condition;
+  /** The actions in detail. Present if any of them is more than a name. */
+  readonly calls?: readonly Call[];
+  /** The overview reads `from` and `secondary`. */
+  readonly meta?: Meta;
 }
 
 /**
@@ -88,51 +139,17 @@ export function statesOf(state: StateModel): StateModel[] {
   return [state, ...state.states.flatMap(statesOf)];
 }
 
-function stateModel(node: AnyStateNode, key: string): StateModel {
-  const { source = '', timers = {} } = (node.meta ?? {}) as Partial<StateModel>;
-  const always = (node.always ?? []).map((it) => transitionModel(node.machine, it, undefined));
-  const onEvents = [...node.transitions.values()].flat().map((it) => {
-    return transitionModel(node.machine, it, it.eventType);
-  });
-  return {
-    path: node.path.join('.'),
-    key,
-    type: node.type === 'history' ? 'atomic' : node.type,
-    description: node.description ?? '',
-    source,
-    timers,
-    tags: [...node.tags],
-    entry: node.entry.map(nameOf),
-    exit: node.exit.map(nameOf),
-    initial: node.type === 'compound' ? node.initial.target[0]?.key : undefined,
-    states: Object.values(node.states).map((child) => stateModel(child, child.key)),
-    transitions: [...always, ...onEvents],
-  };
+/** Returns the paths of all targets of a transition. */
+export function targetsOf({ target, targets }: TransitionModel): readonly string[] {
+  return targets ?? (target === undefined ? [] : [target]);
 }
 
-type Transition = AnyStateNode['always'] extends readonly (infer T)[] | undefined ? T : never;
-
-function transitionModel(
-  machine: AnyStateMachine,
-  { guard, actions, target, reenter }: Transition,
-  event: string | undefined,
-): TransitionModel {
-  const [first] = target ?? [];
-  if (first !== undefined && first.machine !== machine) {
-    throw new TypeError(`a transition of '${machine.id}' targets a state of another machine`);
-  }
-  return {
-    event,
-    guard: guard === undefined ? undefined : nameOf(guard),
-    actions: actions.map(nameOf),
-    target: first?.path.join('.'),
-    reenter: reenter === true,
-  };
+/** Returns actions in detail, whether or not the model has more than their names. */
+export function callsOf(names: readonly string[], calls?: readonly Call[]): readonly Call[] {
+  return calls ?? names.map((name) => ({ name }));
 }
 
-/** Returns the name of a guard or action, which is all that a drawing shows of it. */
-function nameOf(it: unknown): string {
-  if (typeof it === 'string') return it;
-  if (typeof it === 'function') return it.name === '' ? 'unnamed' : it.name;
-  return String((it as { type: unknown }).type);
+/** Returns a transition's guard in detail, whether or not the model has more than its name. */
+export function conditionOf({ guard, condition }: TransitionModel): Condition | undefined {
+  return condition ?? (guard === undefined ? undefined : { type: 'call', name: guard });
 }

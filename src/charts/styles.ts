@@ -14,8 +14,9 @@ const COLOURS = {
   fill: ['#f3f7ff', '#14233b'],
   stroke: ['#1f6feb', '#58a6ff'],
   group: ['#fafbfd', '#131922'],
-  end: ['#edf8f0', '#12261a'],
-  endLine: ['#1a7f37', '#3fb950'],
+  // Final states are grey, because a final state can mean failure as well as success.
+  end: ['#f1f2f5', '#1d222b'],
+  endLine: ['#57606f', '#aab4c4'],
   none: ['none', 'none'],
 } as const;
 
@@ -53,7 +54,9 @@ const LOOKS = {
   edge: { selector: '.edge', fill: 'none', stroke: 'line', more: 'stroke-width="1.3"' },
   tip: { selector: '.tip', fill: 'line' },
   dot: { selector: '.dot', fill: 'line' },
-  label: { selector: '.label > rect', fill: 'page', more: 'fill-opacity="0.9"' },
+  label: { selector: '.label > rect', fill: 'page' },
+  history: { selector: '.history > rect', fill: 'page', stroke: 'stroke' },
+  region: { selector: '.region > rect', fill: 'group', stroke: 'edge', more: 'stroke-dasharray="5 3"' },
   labelText: { selector: '.label > text', fill: 'ink' },
 } as const satisfies Readonly<Record<string, Look>>;
 

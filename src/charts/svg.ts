@@ -4,14 +4,13 @@
  * the visualizer can highlight them.
  */
 import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
-import type { ChartLayout, PlacedEdge, PlacedState, Point, Size } from './layout.js';
+import { n, type Point, roundedPath, type Size } from './geometry.js';
+import type { ChartLayout, PlacedEdge, PlacedState } from './layout.js';
 import type { StateModel } from './model.js';
 import { DARK_STYLE, look } from './styles.js';
 import { escapeXml } from './xml.js';
 
 const RADIUS = 8;
-/** The radius of an edge's rounded corners. */
-const BEND = 7;
 
 /**
  * Draws a layout as an SVG document, ending with a newline.
@@ -110,7 +109,7 @@ function drawEdge({ from, to, points }: PlacedEdge): string {
   const source = from === undefined ? '' : ` data-from="${escapeXml(from)}"`;
   return (
     `<path class="edge"${look('edge')}${source} data-to="${escapeXml(to)}" marker-end="url(#tip)"` +
-    ` d="${curve(points)}"/>`
+    ` d="${roundedPath(points)}"/>`
   );
 }
 
@@ -127,36 +126,6 @@ function drawLabel({ label, from, to }: PlacedEdge): string {
     ...texts,
     '</g>',
   ].join('');
-}
-
-/** Returns the SVG path through the points, with rounded corners. */
-function curve(points: readonly Point[]): string {
-  const [first, ...rest] = points;
-  if (first === undefined) return '';
-  let path = `M${n(first.x)} ${n(first.y)}`;
-  for (const [i, point] of rest.entries()) {
-    const next = rest[i + 1];
-    const before = points[i] as Point;
-    if (next === undefined) {
-      path += `L${n(point.x)} ${n(point.y)}`;
-      continue;
-    }
-    const into = towards(point, before);
-    const out = towards(point, next);
-    path += `L${n(into.x)} ${n(into.y)}Q${n(point.x)} ${n(point.y)} ${n(out.x)} ${n(out.y)}`;
-  }
-  return path;
-}
-
-function towards(from: Point, to: Point): Point {
-  const length = Math.abs(to.x - from.x) + Math.abs(to.y - from.y);
-  if (length === 0) return from;
-  const share = Math.min(BEND, length / 2) / length;
-  return { x: from.x + (to.x - from.x) * share, y: from.y + (to.y - from.y) * share };
-}
-
-function n(value: number): string {
-  return String(Math.round(value * 10) / 10);
 }
 
 /** These must be monospaced, because `boxes.ts` measures text by character count. */

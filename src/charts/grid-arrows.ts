@@ -1,0 +1,292 @@
+/**
+ * Draws curved arrows between states that already have their positions. Each arrow has a list of
+ * possible curves and label positions. The arrows take turns to choose their cheapest option, given
+ * the choices of the others.
+ */
+import {
+  between,
+  boundsOf,
+  type Curve,
+  centreOf,
+  contains,
+  crosses,
+  distance,
+  encloses,
+  inflated,
+  n,
+  overlaps,
+  type Point,
+  partOf,
+  passesThrough,
+  pointOn,
+  type Rect,
+} from './geometry.js';
+import type { OverviewArrow } from './overview.js';
+import {
+  type Phrase,
+  type PlacedArrow,
+  type PlacedNode,
+  phraseOf,
+  type Start,
+} from './overview-boxes.js';
+import { isWithin } from './paths.js';
+
+/** The cost of anything that hides text. A drawing with such a defect is rejected. */
+export const DEFECT = 10_000;
+const COST = { crossing: 90, nearLine: 25, nearLabel: 60, foreignFrame: 80, outside: 1.2 };
+const ROUNDS = 3;
+/** An odd number, so that symmetric curves do not cross exactly at the end of a segment. */
+const SEGMENTS = 9;
+/** How far the middle of a curve is from the straight line, in pixels. */
+const BENDS = [0, 16, -16, 32, -32, 54, -54, 84, -84];
+/** How far both ends are moved sideways from the centres of their states, in pixels. */
+const SHIFTS = [0, 11, -11, 34, -34];
+const LABEL_WIDTHS = [150, 104, 66];
+
+export interface Scene {
+  readonly states: readonly PlacedNode[];
+  /** The names of frames and the dots of initial states, which nothing may cover. */
+  readonly reserved: readonly Rect[];
+}
+
+interface Line {
+  readonly curve: Curve;
+  readonly points: readonly Point[];
+  readonly bounds: Rect;
+  /** The part of the cost that does not depend on other arrows. */
+  readonly cost: number;
+  /** The possible labels, cheapest first. They are computed on first use. */
+  labels?: readonly Label[];
+}
+
+interface Label extends Phrase, Point {
+  readonly cost: number;
+}
+
+interface Route {
+  readonly line: Line;
+  readonly label: Label;
+  readonly cost: number;
+}
+
+/** Routes all arrows. The cost is at least `DEFECT` if any text is hidden. */
+export function routeArrows(
+  arrows: readonly OverviewArrow[],
+  scene: Scene,
+): { readonly arrows: PlacedArrow[]; readonly cost: number } {
+  const routers = arrows.map((arrow) => new Router(arrow, scene));
+  const routes: (Route | undefined)[] = [];
+  const othersOf = (at: number): Route[] => routes.filter((it, i) => it && i !== at) as Route[];
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const [at, router] of routers.entries()) routes[at] = router.choose(othersOf(at));
+  }
+  if (routes.includes(undefined)) return { arrows: [], cost: Infinity };
+  let cost = 0;
+  const placed = (routes as Route[]).map(({ line, label }, at): PlacedArrow => {
+    cost += lineCost(line, othersOf(at)) + labelCost(label, othersOf(at));
+    const [start, ...rest] = line.curve.map(({ x, y }) => `${n(x)} ${n(y)}`);
+    const { cost: _, ...box } = label;
+    const { id } = arrows[at] as OverviewArrow;
+    return { id, path: `M${start}C${rest.join(' ')}`, points: line.points, label: box };
+  });
+  return { arrows: placed, cost };
+}
+
+/** Returns the arrow that marks a state as initial. It points at the top left corner. */
+export function startOf({ x, y }: Rect): Start {
+  return { from: { x: x - 17, y: y - 9 }, to: { x: x + 0.5, y: y + 5 } };
+}
+
+class Router {
+  readonly #arrow: OverviewArrow;
+  readonly #scene: Scene;
+  readonly #area: Rect;
+  readonly #phrases: readonly Phrase[];
+  readonly #lines: readonly Line[];
+
+  constructor(arrow: OverviewArrow, scene: Scene) {
+    this.#arrow = arrow;
+    this.#scene = scene;
+    this.#area = inflated(boundsOf(scene.states), 8);
+    const phrases = LABEL_WIDTHS.map((width) => phraseOf(arrow.phrase, width));
+    this.#phrases = [...new Map(phrases.map((it) => [it.width, it])).values()];
+    const [from, to] = [arrow.from, arrow.to].map((path) => {
+      return scene.states.find((it) => it.path === path) as PlacedNode;
+    }) as [PlacedNode, PlacedNode];
+    const curves = from === to ? loopsOf(from) : curvesBetween(from, to);
+    const lines = curves.map(({ curve, cost }) => this.#lineOf(curve, cost));
+    this.#lines = lines.filter(({ cost }) => cost < DEFECT).sort((a, b) => a.cost - b.cost);
+  }
+
+  choose(others: readonly Route[]): Route | undefined {
+    let best: Route | undefined;
+    for (const line of this.#lines) {
+      if (line.cost >= (best?.cost ?? Infinity)) break;
+      const base = lineCost(line, others);
+      if (base >= (best?.cost ?? Infinity)) continue;
+      line.labels ??= this.#labelsOf(line);
+      for (const label of line.labels) {
+        if (base + label.cost >= (best?.cost ?? Infinity)) break;
+        const cost = base + labelCost(label, others);
+        if (cost < (best?.cost ?? Infinity)) best = { line, label, cost };
+      }
+    }
+    return best;
+  }
+
+  #lineOf(curve: Curve, shapeCost: number): Line {
+    const { from, to } = this.#arrow;
+    const points = Array.from({ length: SEGMENTS + 1 }, (_, at) => pointOn(curve, at / SEGMENTS));
+    const bounds = inflated(boundsOf(points), 1);
+    let cost = shapeCost + 0.08 * distance(curve[0], curve[3]) + this.#outsideCost(bounds);
+    for (const state of this.#scene.states) {
+      if (isWithin(from, state.path) || isWithin(to, state.path)) continue;
+      if (!passesThrough(points, inflated(state, 7))) continue;
+      cost += state.isFrame ? COST.foreignFrame : DEFECT;
+    }
+    if (this.#scene.reserved.some((it) => passesThrough(points, it))) cost += DEFECT;
+    return { curve, points, bounds, cost };
+  }
+
+  /** A label is on its line, which is clearest, or else next to it. */
+  #labelsOf({ curve, points }: Line): Label[] {
+    const labels: Label[] = [];
+    const ends = [curve[0], curve[3]];
+    for (const t of [0.5, 0.38, 0.62, 0.26, 0.74]) {
+      const middle = pointOn(curve, t);
+      const normal = normalOf(pointOn(curve, t - 0.02), pointOn(curve, t + 0.02));
+      for (const phrase of this.#phrases) {
+        const { width, height, lines } = phrase;
+        const reach = (Math.abs(normal.x) * width + Math.abs(normal.y) * height) / 2 + 2;
+        for (const side of [0, 1, -1]) {
+          const { x, y } = moved(middle, normal, side * reach);
+          const box = { x: x - width / 2, y: y - height / 2, width, height };
+          if (ends.some((end) => contains(inflated(box, side === 0 ? 15 : 4), end))) continue;
+          if (!this.#isFree(box) || (side !== 0 && passesThrough(points, box))) continue;
+          const style = 50 * Math.abs(t - 0.5) + 5 * lines.length * lines.length + 6 * side * side;
+          labels.push({ ...box, lines, cost: style + this.#outsideCost(box) });
+        }
+      }
+    }
+    return labels.sort((a, b) => a.cost - b.cost);
+  }
+
+  #isFree(box: Rect): boolean {
+    const padded = inflated(box, 3);
+    if (this.#scene.reserved.some((it) => overlaps(box, it))) return false;
+    return this.#scene.states.every((state) => {
+      return !overlaps(padded, state) || (state.isFrame && encloses(state, padded));
+    });
+  }
+
+  /** Anything outside the area of the states makes the drawing larger. Width is scarcer. */
+  #outsideCost(box: Rect): number {
+    const { width, height } = boundsOf([this.#area, box]);
+    return COST.outside * (width - this.#area.width + (height - this.#area.height) / 3);
+  }
+}
+
+function lineCost({ points, bounds, cost: own }: Line, others: readonly Route[]): number {
+  let cost = own;
+  const near = inflated(bounds, 12);
+  for (const { line, label } of others) {
+    if (overlaps(near, label) && passesThrough(points, inflated(label, 7))) {
+      cost += passesThrough(points, inflated(label, 1)) ? DEFECT : COST.nearLabel;
+    }
+    if (!overlaps(near, line.bounds)) continue;
+    for (let a = 0; a <= SEGMENTS; a++) {
+      const point = points[a] as Point;
+      for (let b = 0; b <= SEGMENTS; b++) {
+        const other = line.points[b] as Point;
+        const isEnds = a % SEGMENTS === 0 && b % SEGMENTS === 0;
+        if (distance(point, other) < 12) cost += isEnds ? 4 * COST.nearLine : COST.nearLine;
+        if (a === 0 || b === 0) continue;
+        const isCrossing = crosses(points[a - 1] as Point, point, line.points[b - 1] as Point, other);
+        if (isCrossing) cost += COST.crossing;
+      }
+    }
+  }
+  return cost;
+}
+
+function labelCost(own: Label, others: readonly Route[]): number {
+  let { cost } = own;
+  const [touching, near] = [inflated(own, 1), inflated(own, 7)];
+  for (const { line, label } of others) {
+    if (overlaps(near, label)) cost += overlaps(touching, label) ? DEFECT : COST.nearLabel;
+    if (overlaps(near, line.bounds) && passesThrough(line.points, near)) {
+      cost += passesThrough(line.points, touching) ? DEFECT : COST.nearLabel;
+    }
+  }
+  return cost;
+}
+
+interface Shape {
+  readonly curve: Curve;
+  readonly cost: number;
+}
+
+function curvesBetween(from: PlacedNode, to: PlacedNode): Shape[] {
+  const start = anchorOf(from, anchorOf(to, centreOf(from)));
+  const end = anchorOf(to, start);
+  const normal = normalOf(start, end);
+  return SHIFTS.flatMap((shift) => {
+    const [a, d] = [moved(start, normal, shift), moved(end, normal, shift)];
+    if (!contains(inflated(from, -6), a) || !contains(inflated(to, -6), d)) return [];
+    return BENDS.filter((bend) => bend * shift >= 0).map((bend): Shape => {
+      const control = (share: number): Point => moved(between(a, d, share), normal, (bend * 4) / 3);
+      const whole: Curve = [a, control(1 / 3), control(2 / 3), d];
+      const curve = partOf(whole, exitOf(whole, from, 0), exitOf(whole, inflated(to, 1), 1));
+      // Preferring one side lets opposite arrows bend away from each other.
+      const lean = bend + shift > 0 ? 1 : 0;
+      return { curve, cost: 0.45 * Math.abs(bend) + 0.2 * Math.abs(shift) + lean };
+    });
+  });
+}
+
+/** Returns the point at which an arrow aims: a state's centre, or the nearest part of a frame. */
+function anchorOf(node: PlacedNode, other: Point): Point {
+  if (!node.isFrame) return centreOf(node);
+  const { x, y, width, height } = inflated(node, -30);
+  return {
+    x: Math.min(Math.max(other.x, x), x + width),
+    y: Math.min(Math.max(other.y, y), y + height),
+  };
+}
+
+/** Returns the parameter at which a curve leaves the rectangle around one of its ends. */
+function exitOf(curve: Curve, rect: Rect, end: 0 | 1): number {
+  let [inside, outside]: [number, number] = [end, 1 - end];
+  for (let step = 0; step < 12; step++) {
+    const middle = (inside + outside) / 2;
+    if (contains(rect, pointOn(curve, middle))) inside = middle;
+    else outside = middle;
+  }
+  return outside;
+}
+
+/** Returns loops on each side of a state. */
+function loopsOf({ x, y, width, height }: Rect): Shape[] {
+  const loop = (at: Point, out: Point, cost: number): Shape => {
+    const along = { x: -out.y, y: out.x };
+    const point = (side: number, reach: number): Point => moved(moved(at, along, side), out, reach);
+    return { curve: [point(-11, 0), point(-24, 34), point(24, 34), point(11, 1)], cost };
+  };
+  return [
+    ...[0.5, 0.22, 0.78].flatMap((share, at) => [
+      loop({ x: x + width * share, y }, { x: 0, y: -1 }, 3 * at),
+      loop({ x: x + width * share, y: y + height }, { x: 0, y: 1 }, 3 * at + 1),
+    ]),
+    loop({ x: x + width, y: y + height / 2 }, { x: 1, y: 0 }, 4),
+    loop({ x, y: y + height / 2 }, { x: -1, y: 0 }, 5),
+  ];
+}
+
+function normalOf(from: Point, to: Point): Point {
+  const length = distance(from, to);
+  return { x: (from.y - to.y) / length, y: (to.x - from.x) / length };
+}
+
+function moved({ x, y }: Point, direction: Point, by: number): Point {
+  return { x: x + direction.x * by, y: y + direction.y * by };
+}

@@ -1,0 +1,74 @@
+/** The parts of an overview's drawing, and their sizes in pixels. */
+import type { Point, Rect, Size } from './geometry.js';
+import type { OverviewState } from './overview.js';
+import { sansWidth, wrapSans } from './text-width.js';
+
+export const NAME_SIZE = 14;
+export const PHRASE_SIZE = 12;
+export const PHRASE_HEIGHT = 14;
+/** The space for seven badges of 14 pixels. */
+export const BADGES: Size = { width: 112, height: 16 };
+/** The space between a frame and the states in it. */
+export const FRAME_PADDING = 14;
+/** Bold text is at most this much wider than regular text. */
+const BOLD = 1.12;
+
+/** A state with its size. A frame's size is that of its heading, because it grows to fit. */
+export interface Node extends Size {
+  readonly state: OverviewState;
+  /** True if the state is drawn around its children. */
+  readonly isFrame: boolean;
+}
+
+export interface PlacedNode extends Rect {
+  readonly path: string;
+  readonly isFrame: boolean;
+  /** The space for the visualizer's badges. */
+  readonly badges?: Rect;
+}
+
+export interface Phrase extends Size {
+  readonly lines: readonly string[];
+}
+
+export interface PlacedArrow {
+  readonly id: string;
+  /** SVG path data. */
+  readonly path: string;
+  /** Points along the path, from its start to its tip. */
+  readonly points: readonly Point[];
+  readonly label: Phrase & Point;
+}
+
+/** The arrow from a dot to an initial state. */
+export interface Start {
+  readonly from: Point;
+  readonly to: Point;
+}
+
+export interface Drawing {
+  readonly states: readonly PlacedNode[];
+  readonly arrows: readonly PlacedArrow[];
+  readonly starts: readonly Start[];
+}
+
+/** Returns the name as it is drawn. A plus sign marks a state whose children are hidden. */
+export function headingOf({ key, isCollapsed }: OverviewState): string {
+  return isCollapsed ? `${key} [+]` : key;
+}
+
+export function nodeOf(state: OverviewState, isFrame: boolean, hasBadges: boolean): Node {
+  const notes = state.notes.map((note) => sansWidth(note, PHRASE_SIZE));
+  const text = Math.max(sansWidth(headingOf(state), NAME_SIZE) * BOLD, ...notes);
+  const notesHeight = notes.length * PHRASE_HEIGHT;
+  if (isFrame) return { state, isFrame, width: Math.ceil(text) + 20, height: 26 + notesHeight };
+  const width = Math.ceil(Math.max(text + 22, hasBadges ? BADGES.width + 10 : 96));
+  return { state, isFrame, width, height: (hasBadges ? 48 : 42) + notesHeight };
+}
+
+/** Measures a phrase that is wrapped to a width. */
+export function phraseOf(text: string, width: number): Phrase {
+  const lines = wrapSans(text, PHRASE_SIZE, width);
+  const widest = Math.max(...lines.map((line) => sansWidth(line, PHRASE_SIZE)));
+  return { lines, width: Math.ceil(widest) + 8, height: lines.length * PHRASE_HEIGHT + 4 };
+}

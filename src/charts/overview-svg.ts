@@ -1,0 +1,179 @@
+/**
+ * Renders an overview as SVG. States carry `data-state` and arrows carry `data-arrow`, so that the
+ * gallery and the visualizer can highlight them and show their details.
+ */
+import { between, distance, n, type Point, type Rect } from './geometry.js';
+import type { OverviewArrow, OverviewState } from './overview.js';
+import {
+  headingOf,
+  PHRASE_HEIGHT,
+  PHRASE_SIZE,
+  type PlacedArrow,
+  type PlacedNode,
+  type Start,
+} from './overview-boxes.js';
+import type { OverviewLayout } from './overview-layout.js';
+import { DARK_STYLE, look } from './styles.js';
+import { SANS_FONTS, sansWidth } from './text-width.js';
+import { escapeXml } from './xml.js';
+
+export interface SvgOptions {
+  /**
+   * Prepares the drawing for use inside an HTML page: it has no style sheet and no ids, and its
+   * states and arrows can receive the keyboard focus.
+   */
+  readonly embedded?: boolean;
+}
+
+const TIP = { length: 9, halfWidth: 4 };
+
+/**
+ * Draws the layout of an overview as an SVG document, ending with a newline.
+ *
+ * @example
+ * writeFileSync('raft.svg', overviewSvg(await layoutOverview(overviewOf(model))));
+ */
+export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOptions = {}): string {
+  const { overview, origin, width, height } = layout;
+  const states = new Map(overview.states.map((state) => [state.path, state]));
+  const keyOf = (path: string): string => states.get(path)?.key ?? overview.name;
+  const sentence = ({ from, to, phrase }: OverviewArrow): string => {
+    return `${keyOf(from)} to ${keyOf(to)}: ${phrase}`;
+  };
+  const button = (label: string): string => {
+    return embedded ? ` tabindex="0" role="button" aria-label="${escapeXml(label)}"` : '';
+  };
+  const title = `The statechart ${escapeXml(overview.name)}`;
+  const role = embedded
+    ? `role="group" aria-label="${title}"`
+    : 'role="img" aria-labelledby="title desc"';
+  const head = [
+    `<title id="title">${title}</title>`,
+    `<desc id="desc">${escapeXml(overview.arrows.map(sentence).join('. '))}</desc>`,
+    DARK_STYLE,
+  ];
+  const lines = [
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="${origin.x} ${origin.y} ${width} ${height}"`,
+    `  width="${width}" height="${height}" ${role} class="chart overview"`,
+    `  font-family="${SANS_FONTS}" font-size="${PHRASE_SIZE}">`,
+    ...(embedded ? [] : head),
+    `<rect class="page"${look('page')}${box({ ...origin, width, height })} rx="8"/>`,
+    ...layout.states.map((node) => {
+      const state = states.get(node.path) ?? { ...LONE_ROOT, key: overview.name };
+      return drawState(node, state, button(state.key));
+    }),
+    ...layout.chips.map((node) => {
+      return drawChip(node, states.get(node.path) as OverviewState, button(keyOf(node.path)));
+    }),
+    ...layout.starts.map(drawStart),
+    ...layout.arrows.map((placed, at) => {
+      const arrow = overview.arrows[at] as OverviewArrow;
+      return drawArrow(placed, arrow, button(sentence(arrow)));
+    }),
+    '</svg>',
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+/** Stands for the root of a machine that has no states. */
+const LONE_ROOT: OverviewState = {
+  path: '',
+  key: '',
+  parent: '',
+  type: 'atomic',
+  description: '',
+  isCollapsed: false,
+  isInitial: false,
+  isRegion: false,
+  notes: [],
+  details: [],
+};
+
+function drawState(node: PlacedNode, state: OverviewState, attributes: string): string {
+  const { x, y, width, height, isFrame, badges } = node;
+  const kind = kindOf(node, state);
+  const classes = ['state', kind, ...(state.isCollapsed ? ['collapsed'] : [])].join(' ');
+  const room = badges && [badges.x, badges.y, badges.width, badges.height].map(n).join(' ');
+  const centred = (height - state.notes.length * PHRASE_HEIGHT) / 2 + 5;
+  const baseline = y + (isFrame || badges !== undefined ? 19 : centred);
+  const place = isFrame ? `x="${n(x + 10)}"` : `x="${n(x + width / 2)}" text-anchor="middle"`;
+  const inner = { x: x + 3, y: y + 3, width: width - 6, height: height - 6 };
+  return [
+    `<g class="${classes}" data-state="${escapeXml(node.path)}"`,
+    `${room === undefined ? '' : ` data-badges="${room}"`}${attributes}>`,
+    `<rect${look(kind)}${box(node)} rx="${kind === 'history' ? 22 : 9}"/>`,
+    kind === 'final' ? `<rect class="inner"${look('inner')}${box(inner)} rx="6"/>` : '',
+    `<text class="title"${look('title')} ${place} y="${n(baseline)}">${escapeXml(state.key)}`,
+    state.isCollapsed ? `<tspan class="about"${look('about')} font-weight="400"> [+]</tspan>` : '',
+    '</text>',
+    ...state.notes.map((note, at) => {
+      const line = n(baseline + (at + 1) * PHRASE_HEIGHT + 1);
+      return `<text class="about"${look('about')} ${place} y="${line}">${escapeXml(note)}</text>`;
+    }),
+    '</g>',
+  ].join('');
+}
+
+function kindOf(
+  { isFrame }: PlacedNode,
+  { type, isRegion }: OverviewState,
+): 'region' | 'group' | 'final' | 'history' | 'atomic' {
+  if (isRegion) return 'region';
+  if (isFrame) return 'group';
+  return type === 'final' || type === 'history' ? type : 'atomic';
+}
+
+function drawChip(node: PlacedNode, state: OverviewState, attributes: string): string {
+  const place = `x="${n(node.x + node.width / 2)}" y="${n(node.y + 15)}" text-anchor="middle"`;
+  return (
+    `<g class="state region collapsed" data-state="${escapeXml(node.path)}"${attributes}>` +
+    `<rect${look('region')}${box(node)} rx="6"/>` +
+    `<text class="about"${look('about')} ${place}>${escapeXml(headingOf(state))}</text></g>`
+  );
+}
+
+function drawStart({ from, to }: Start): string {
+  return (
+    `<g class="start"><circle class="dot"${look('dot')} cx="${n(from.x)}" cy="${n(from.y)}"` +
+    ` r="4"/><path class="edge"${look('edge')} d="M${pair(from)}L${pair(to)}"/>` +
+    `${drawTip(from, to)}</g>`
+  );
+}
+
+function drawArrow(placed: PlacedArrow, arrow: OverviewArrow, attributes: string): string {
+  const { path, points, label } = placed;
+  const texts = label.lines.map((line, at) => {
+    const place = `x="${n(label.x + label.width / 2)}" y="${n(label.y + 13 + at * PHRASE_HEIGHT)}"`;
+    // The length keeps the text inside its box if the viewer substitutes a wider font.
+    const length = /^[ -~]+$/.test(line)
+      ? ` textLength="${n(sansWidth(line, PHRASE_SIZE))}" lengthAdjust="spacingAndGlyphs"`
+      : '';
+    const style = `${look('labelText')} text-anchor="middle"${length}`;
+    return `<text${style} ${place}>${escapeXml(line)}</text>`;
+  });
+  return [
+    `<g class="arrow" data-arrow="${escapeXml(arrow.id)}" data-from="${escapeXml(arrow.from)}"`,
+    ` data-to="${escapeXml(arrow.to)}"${attributes}>`,
+    `<path class="hit" fill="none" stroke-width="12" pointer-events="stroke" d="${path}"/>`,
+    `<path class="edge"${look('edge')} d="${path}"/>`,
+    drawTip(points.at(-2) as Point, points.at(-1) as Point),
+    `<g class="label"><rect${look('label')}${box(label)} rx="4"/>${texts.join(' ')}</g></g>`,
+  ].join('');
+}
+
+/** Draws an arrowhead. A marker would not take the colour of a highlighted arrow. */
+function drawTip(from: Point, to: Point): string {
+  const base = between(to, from, TIP.length / distance(from, to));
+  const share = TIP.halfWidth / TIP.length;
+  const [dx, dy] = [(to.y - base.y) * share, (base.x - to.x) * share];
+  const corners = [1, -1].map((side) => pair({ x: base.x + side * dx, y: base.y + side * dy }));
+  return `<path class="tip"${look('tip')} d="M${pair(to)}L${corners.join('L')}z"/>`;
+}
+
+function box({ x, y, width, height }: Rect): string {
+  return ` x="${n(x)}" y="${n(y)}" width="${n(width)}" height="${n(height)}"`;
+}
+
+function pair({ x, y }: Point): string {
+  return `${n(x)} ${n(y)}`;
+}

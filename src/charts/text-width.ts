@@ -1,0 +1,47 @@
+/** Estimates the width of text without a browser. */
+
+/** The font of overviews. These families have the same metrics. */
+export const SANS_FONTS = "Helvetica, Arial, 'Liberation Sans', Arimo, sans-serif";
+
+/** Printable ASCII characters, grouped by their width in thousandths of the font size. */
+const WIDTHS: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    222: "ijl'",
+    278: ' !,./:;I[\\]ft|',
+    340: '()-`r{}"',
+    500: '*Jcksvxyz^',
+    556: '#$0123456789?L_abdeghnopqu',
+    611: '+<=>~FTZ',
+    667: '&ABEKPSVXY',
+    722: 'CDHNRUw',
+    778: 'GOQ',
+    889: '%Mm',
+    1015: '@W',
+  }).flatMap(([width, characters]) => [...characters].map((it) => [it, Number(width) / 1000])),
+);
+
+/** Characters that take two columns in a monospaced font: East Asian scripts and emoji. */
+const WIDE = /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff00-\uff60\u{1f000}-\u{3ffff}]/u;
+
+/** Returns the width in pixels of text in `SANS_FONTS`. Other scripts get a generous estimate. */
+export function sansWidth(text: string, size: number): number {
+  let width = 0;
+  for (const it of text) width += WIDTHS.get(it) ?? (WIDE.test(it) ? 1.1 : 0.7);
+  return width * size;
+}
+
+/** Returns the number of columns that text takes in a monospaced font. */
+export function columnsOf(text: string): number {
+  return [...text].reduce((sum, it) => sum + (WIDE.test(it) ? 2 : 1), 0);
+}
+
+/** Wraps text at whitespace. A line is wider than `width` only if a single word is. */
+export function wrapSans(text: string, size: number, width: number): string[] {
+  const lines: string[] = [];
+  for (const word of text.trim().split(/\s+/)) {
+    const longer = `${lines.at(-1)} ${word}`;
+    if (lines.length > 0 && sansWidth(longer, size) <= width) lines[lines.length - 1] = longer;
+    else lines.push(word);
+  }
+  return lines;
+}
