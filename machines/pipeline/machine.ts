@@ -40,13 +40,18 @@ export const pipelineMachine = setup({
   states: {
     starting: {
       description: 'Takes its role from the configuration.',
-      always: [{ guard: 'isLeader', target: 'beginning' }, { target: 'follower' }],
+      always: [
+        { description: 'configured as leader', guard: 'isLeader', target: 'beginning' },
+        { description: 'configured as follower', target: 'follower' },
+      ],
     },
     beginning: {
       description: 'Persists a new epoch before sending any message.',
       meta: { source: 'Raft §5.1: a term is used once' },
       entry: 'beginEpoch',
-      on: { persisted: { target: 'leader', actions: 'countOwnDisk' } },
+      on: {
+        persisted: { description: 'epoch is on disk', target: 'leader', actions: 'countOwnDisk' },
+      },
     },
     leader: {
       description: 'Appends proposals and replicates them, in parallel with its own disk write.',

@@ -120,17 +120,45 @@ function actionsOf(r: RaftReducers) {
   };
 }
 
+/** Each `description` of a transition is the phrase on its arrow in the overview. */
+const HIGHER_TERM = 'sees higher term';
+const NEW_LEADER = 'finds leader or higher term';
+/** The overview lists a secondary transition under another arrow between the same states. */
+const secondary = { secondary: true };
+const stepsDown = { description: HIGHER_TERM, meta: secondary, target: '.follower' } as const;
+const deposed = { description: HIGHER_TERM, guard: 'isNewerTerm', target: 'follower' } as const;
+const takesOver = {
+  description: 'leader hands over',
+  meta: secondary,
+  guard: 'mayTakeOver',
+  target: 'candidate',
+} as const;
+
 const leads = [
   { guard: 'isStaleTerm', actions: 'rejectStaleAppend' },
-  { target: 'follower', actions: 'acceptAppend' },
+  { description: NEW_LEADER, target: 'follower', actions: 'acceptAppend' },
 ] as const;
 const sends = [
   { guard: 'isStaleTerm', actions: 'rejectStaleSnapshot' },
-  { target: 'follower', actions: 'acceptSnapshot' },
+  { description: NEW_LEADER, target: 'follower', actions: 'acceptSnapshot' },
 ] as const;
 const nextCampaign = [
-  { guard: 'isPreVoteDue', target: 'preCandidate', reenter: true, actions: 'resetElectionTimeout' },
-  { guard: 'isElectionDue', target: 'candidate', reenter: true, actions: 'resetElectionTimeout' },
+  {
+    description: 'election timeout',
+    guard: 'isPreVoteDue',
+    target: '.preCandidate',
+    reenter: true,
+    actions: 'resetElectionTimeout',
+  },
+  {
+    description: 'election timeout, pre-vote off',
+    // A node becomes a pre-candidate only if pre-vote is on.
+    meta: { from: ['follower', 'candidate'] },
+    guard: 'isElectionDue',
+    target: '.candidate',
+    reenter: true,
+    actions: 'resetElectionTimeout',
+  },
   { actions: 'rearmElection' },
 ] as const;
 
@@ -152,13 +180,13 @@ export const raftMachine = setup({
         preVote: { actions: 'answerPreVote' },
         requestVote: [
           { guard: 'hasLiveLeader', actions: 'refuseVote' },
-          { guard: 'isNewerTerm', target: '.follower', actions: 'answerVote' },
+          { ...stepsDown, guard: 'isNewerTerm', actions: 'answerVote' },
           { actions: 'answerVote' },
         ],
-        preVoteResult: { guard: 'isNewerRefusal', target: '.follower', actions: 'adoptTerm' },
-        voteResult: { guard: 'isNewerTerm', target: '.follower', actions: 'adoptTerm' },
-        appendResult: { guard: 'isNewerTerm', target: '.follower', actions: 'adoptTerm' },
-        snapshotResult: { guard: 'isNewerTerm', target: '.follower', actions: 'adoptTerm' },
+        preVoteResult: { ...stepsDown, guard: 'isNewerRefusal', actions: 'adoptTerm' },
+        voteResult: { ...stepsDown, guard: 'isNewerTerm', actions: 'adoptTerm' },
+        appendResult: { ...stepsDown, guard: 'isNewerTerm', actions: 'adoptTerm' },
+        snapshotResult: { ...stepsDown, guard: 'isNewerTerm', actions: 'adoptTerm' },
         persisted: { actions: 'noteDurable' },
         snapshotTaken: { actions: 'takeSnapshot' },
         statusRequested: { actions: 'reportStatus' },
@@ -166,9 +194,7 @@ export const raftMachine = setup({
         readsRequested: { actions: 'refuse' },
         transferRequested: { actions: 'refuseAdmin' },
         changeRequested: { actions: 'refuseAdmin' },
-        electionTimer: nextCampaign.map((it) => {
-          return 'target' in it ? { ...it, target: `.${it.target}` as const } : it;
-        }),
+        electionTimer: nextCampaign,
       },
       states: {
         follower: {
@@ -184,20 +210,24 @@ export const raftMachine = setup({
               { guard: 'isStaleTerm', actions: 'rejectStaleSnapshot' },
               { actions: 'acceptSnapshot' },
             ],
-            timeoutNow: { guard: 'mayTakeOver', target: 'candidate' },
+            timeoutNow: takesOver,
           },
         },
         preCandidate: {
           description: 'Checks whether it could win an election, without raising its term.',
           meta: { source: 'thesis §9.6', timers: { election: 'T..2T' } },
           entry: 'askPreVotes',
-          always: { guard: 'hasVotes', target: 'candidate' },
+          always: {
+            description: 'majority would vote for it',
+            guard: 'hasVotes',
+            target: 'candidate',
+          },
           on: {
             appendEntries: leads,
             installSnapshot: sends,
-            timeoutNow: { guard: 'mayTakeOver', target: 'candidate' },
+            timeoutNow: takesOver,
             preVoteResult: [
-              { guard: 'isNewerRefusal', target: 'follower', actions: 'adoptTerm' },
+              { ...deposed, meta: secondary, guard: 'isNewerRefusal', actions: 'adoptTerm' },
               { actions: 'countPreVote' },
             ],
           },
@@ -206,46 +236,52 @@ export const raftMachine = setup({
           description: 'Has voted for itself in a new term and is requesting votes.',
           meta: { source: 'Raft §5.2', timers: { election: 'T..2T' } },
           entry: 'campaign',
-          always: { guard: 'hasVotes', target: 'leader' },
+          always: { description: 'wins majority', guard: 'hasVotes', target: 'leader' },
           on: {
             appendEntries: leads,
             installSnapshot: sends,
             voteResult: [
-              { guard: 'isNewerTerm', target: 'follower', actions: 'adoptTerm' },
+              { ...deposed, meta: secondary, actions: 'adoptTerm' },
               { actions: 'countVote' },
             ],
           },
         },
         leader: {
           description: 'Appends and replicates entries, and commits those stored by a quorum.',
-          meta: { source: 'Raft §5.3-5.4, §8', timers: { heartbeat: 'H', reserve: 'R' } },
+          meta: {
+            source: 'Raft §5.3-5.4, §8',
+            timers: { heartbeat: 'H', reserve: 'R' },
+            collapsed: true,
+          },
           tags: 'leads',
           initial: 'serving',
           entry: 'becomeLeader',
           exit: 'stepDown',
-          always: { guard: 'isRemoved', target: 'follower' },
+          always: {
+            description: 'removed from group',
+            meta: secondary,
+            guard: 'isRemoved',
+            target: 'follower',
+          },
           on: {
             appendEntries: [
               { guard: 'isStaleTerm', actions: 'rejectStaleAppend' },
-              { guard: 'isNewerTerm', target: 'follower', actions: 'acceptAppend' },
+              { ...deposed, actions: 'acceptAppend' },
               { actions: 'failOnSecondLeader' },
             ],
             installSnapshot: [
               { guard: 'isStaleTerm', actions: 'rejectStaleSnapshot' },
-              { guard: 'isNewerTerm', target: 'follower', actions: 'acceptSnapshot' },
+              { ...deposed, actions: 'acceptSnapshot' },
               { actions: 'failOnSecondLeader' },
             ],
-            appendResult: [
-              { guard: 'isNewerTerm', target: 'follower', actions: 'adoptTerm' },
-              { actions: 'countAppendResult' },
-            ],
+            appendResult: [{ ...deposed, actions: 'adoptTerm' }, { actions: 'countAppendResult' }],
             snapshotResult: [
-              { guard: 'isNewerTerm', target: 'follower', actions: 'adoptTerm' },
+              { ...deposed, actions: 'adoptTerm' },
               { actions: 'countSnapshotResult' },
             ],
             persisted: { actions: ['noteDurable', 'countOwnDisk'] },
             heartbeatTimer: [
-              { guard: 'lacksQuorum', target: 'follower' },
+              { description: 'loses majority', guard: 'lacksQuorum', target: 'follower' },
               { actions: 'sendHeartbeats' },
             ],
             reserveTimer: { actions: 'catchUpDeferred' },
@@ -261,7 +297,12 @@ export const raftMachine = setup({
               on: {
                 propose: { actions: 'propose' },
                 transferRequested: [
-                  { guard: 'mayTransfer', target: 'transferring', actions: 'beginTransfer' },
+                  {
+                    description: 'transfer requested',
+                    guard: 'mayTransfer',
+                    target: 'transferring',
+                    actions: 'beginTransfer',
+                  },
                   { actions: 'refuseTransfer' },
                 ],
               },
@@ -269,7 +310,11 @@ export const raftMachine = setup({
             transferring: {
               description: 'Is transferring leadership to another node, and rejects proposals.',
               meta: { source: 'thesis §3.10' },
-              always: { guard: 'isTransferOver', target: 'serving' },
+              always: {
+                description: 'transfer abandoned',
+                guard: 'isTransferOver',
+                target: 'serving',
+              },
             },
           },
         },
@@ -277,44 +322,50 @@ export const raftMachine = setup({
     },
     membership: {
       description: 'The state of a membership change.',
+      meta: { collapsed: true },
       initial: 'settled',
       states: {
         settled: {
           description: 'There is one set of voters, and no change is pending on this node.',
           meta: { source: 'Raft §6' },
           always: [
-            { guard: 'isJoint', target: 'joint' },
-            { guard: 'isCatchingUp', target: 'catchingUp' },
+            { description: 'joint entry appended', guard: 'isJoint', target: 'joint' },
+            { description: 'change requested', guard: 'isCatchingUp', target: 'catchingUp' },
           ],
         },
         catchingUp: {
           description: 'A change is pending. New voters first catch up as learners.',
           meta: { source: 'thesis §4.2.1' },
           always: [
-            { guard: 'isJoint', target: 'joint' },
-            { guard: 'hasCaughtUp', target: 'settled' },
+            { description: 'joint entry appended', guard: 'isJoint', target: 'joint' },
+            { description: 'change ends', guard: 'hasCaughtUp', target: 'settled' },
           ],
         },
         joint: {
           description: 'Decisions need a majority of both the old and the new voters.',
           meta: { source: 'Raft §6' },
-          always: { guard: 'isSimple', target: 'settled' },
+          always: { description: 'joint phase ends', guard: 'isSimple', target: 'settled' },
         },
       },
     },
     snapshot: {
       description: 'Whether this node is receiving a snapshot from the leader.',
+      meta: { collapsed: true },
       initial: 'none',
       states: {
         none: {
           description: 'No snapshot is being received.',
           meta: { source: 'Raft §7' },
-          always: { guard: 'isReceiving', target: 'receiving' },
+          always: { description: 'first chunk arrives', guard: 'isReceiving', target: 'receiving' },
         },
         receiving: {
           description: 'Some chunks of a snapshot have arrived, but not all.',
           meta: { source: 'Raft §7' },
-          always: { guard: 'isNotReceiving', target: 'none' },
+          always: {
+            description: 'completes or is dropped',
+            guard: 'isNotReceiving',
+            target: 'none',
+          },
         },
       },
     },

@@ -55,7 +55,7 @@ export function isMachine(value: unknown): value is AnyStateMachine {
 }
 
 export function isXState4Machine(value: unknown): boolean {
-  return (value as Fields | null | undefined)?.['__xstatenode'] === true;
+  return (value as Fields | null | undefined)?.['__xstatenode'] === true && !isMachine(value);
 }
 
 function stateModel(node: AnyStateNode, key: string): StateModel {
@@ -89,8 +89,8 @@ function stateModel(node: AnyStateNode, key: string): StateModel {
     ...(node.type === 'history' && { history: historyOf(node) }),
     ...(config.output !== undefined && { output: { name: 'output', ...paramsOf(config.output) } }),
     ...(isRoot &&
-      config.context !== undefined && {
-        context: { name: 'context', ...paramsOf(config.context) },
+      node.machine.config.context !== undefined && {
+        context: { name: 'context', ...paramsOf(node.machine.config.context) },
       }),
   };
 }
@@ -100,7 +100,11 @@ function stateMeta(given: unknown): Pick<StateModel, 'source' | 'timers' | 'meta
   const { source, timers, ...others } = dataFields(given);
   const isSource = typeof source === 'string';
   const isTimers = isRecord(timers) && Object.values(timers).every((it) => typeof it === 'string');
-  const meta = dataFields({ ...others, ...(!isSource && { source }), ...(!isTimers && { timers }) });
+  const meta = dataFields({
+    ...others,
+    ...(!isSource && { source }),
+    ...(!isTimers && { timers }),
+  });
   return {
     source: isSource ? source : '',
     timers: isTimers ? (timers as StateModel['timers']) : {},

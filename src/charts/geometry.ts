@@ -74,7 +74,8 @@ export function passesThrough(points: readonly Point[], rect: Rect): boolean {
     if (Math.max(a.y, b.y) <= rect.y || Math.min(a.y, b.y) >= bottom) continue;
     // The bounding boxes overlap, so the segment misses only if all corners are on one side of it.
     if (side(a, b, rect) * side(a, b, { x: right, y: bottom }) <= 0) return true;
-    if (side(a, b, { x: right, y: rect.y }) * side(a, b, { x: rect.x, y: bottom }) <= 0) return true;
+    if (side(a, b, { x: right, y: rect.y }) * side(a, b, { x: rect.x, y: bottom }) <= 0)
+      return true;
   }
   return false;
 }

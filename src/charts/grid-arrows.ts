@@ -201,7 +201,12 @@ function lineCost({ points, bounds, cost: own }: Line, others: readonly Route[])
         const isEnds = a % SEGMENTS === 0 && b % SEGMENTS === 0;
         if (distance(point, other) < 12) cost += isEnds ? 4 * COST.nearLine : COST.nearLine;
         if (a === 0 || b === 0) continue;
-        const isCrossing = crosses(points[a - 1] as Point, point, line.points[b - 1] as Point, other);
+        const isCrossing = crosses(
+          points[a - 1] as Point,
+          point,
+          line.points[b - 1] as Point,
+          other,
+        );
         if (isCrossing) cost += COST.crossing;
       }
     }

@@ -101,7 +101,9 @@ class Graph {
     });
     const pairs = arrows
       .filter(({ from, to }) => from !== to)
-      .map(({ from, to }) => [indexOf(from), indexOf(to)].sort((a, b) => a - b) as [number, number]);
+      .map(
+        ({ from, to }) => [indexOf(from), indexOf(to)].sort((a, b) => a - b) as [number, number],
+      );
     this.#pairs = [...new Map(pairs.map((pair) => [String(pair), pair])).values()];
     this.#apart = nodes.flatMap((frame, a) =>
       nodes.flatMap(({ state }, b) => {

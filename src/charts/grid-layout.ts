@@ -95,7 +95,16 @@ function placeNodes(nodes: readonly Node[], cells: Cells, gap: Point): PlacedNod
   };
   const slots = leaves.map((leaf) => {
     const { x, y } = cellOf(leaf);
-    const slot = { x, y, width: leaf.width, height: leaf.height, left: 0, top: 0, right: 0, end: 0 };
+    const slot = {
+      x,
+      y,
+      width: leaf.width,
+      height: leaf.height,
+      left: 0,
+      top: 0,
+      right: 0,
+      end: 0,
+    };
     for (const frame of nodes.filter((it) => inside(it).includes(leaf))) {
       const span = boundsOf(inside(frame).map(cellOf));
       const { left, top } = paddingOf(frame);
@@ -107,8 +116,14 @@ function placeNodes(nodes: readonly Node[], cells: Cells, gap: Point): PlacedNod
     }
     return slot;
   });
-  const columns = tracksOf(slots.map((it) => [it.x, it.left, it.width, it.right]), gap.x);
-  const rows = tracksOf(slots.map((it) => [it.y, it.top, it.height, it.end]), gap.y);
+  const columns = tracksOf(
+    slots.map((it) => [it.x, it.left, it.width, it.right]),
+    gap.x,
+  );
+  const rows = tracksOf(
+    slots.map((it) => [it.y, it.top, it.height, it.end]),
+    gap.y,
+  );
   const rectOf = (node: Node): Rect => {
     if (!node.isFrame) {
       const [column, row] = [columns[cellOf(node).x], rows[cellOf(node).y]] as [Track, Track];

@@ -3,6 +3,7 @@
  * format is generated from the XState machines that actually run.
  */
 export { toDot } from './dot.js';
+export { chartModel } from './extract.js';
 export { toConfig, toJson } from './json.js';
 export { type ChartLayout, layoutChart } from './layout.js';
 export { toMermaid } from './mermaid.js';
@@ -13,9 +14,8 @@ export {
   type TransitionModel,
 } from './model.js';
 export { layoutOutline } from './outline.js';
-export { scxmlIds, toScxml } from './scxml.js';
-export { toSvg } from './svg.js';
-export { chartModel } from './extract.js';
 export { type Overview, overviewOf } from './overview.js';
 export { layoutOverview } from './overview-layout.js';
 export { overviewSvg } from './overview-svg.js';
+export { scxmlIds, toScxml } from './scxml.js';
+export { toSvg } from './svg.js';

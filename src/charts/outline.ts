@@ -3,8 +3,8 @@
  * descriptions. Each parallel region becomes a separate drawing.
  */
 import type { Chart } from '../../machines/chart.js';
-import { type ChartLayout, layoutChart } from './layout.js';
 import { chartModel } from './extract.js';
+import { type ChartLayout, layoutChart } from './layout.js';
 import { type StateModel, statesOf, type TransitionModel } from './model.js';
 
 /** A blank line that reserves space in each state for the visualizer's actor badges. */

@@ -10,8 +10,8 @@ export const PHRASE_HEIGHT = 14;
 export const BADGES: Size = { width: 112, height: 16 };
 /** The space between a frame and the states in it. */
 export const FRAME_PADDING = 14;
-/** Bold text is at most this much wider than regular text. */
-const BOLD = 1.12;
+/** Bold text is about this much wider than regular text. */
+export const BOLD = 1.09;
 
 /** A state with its size. A frame's size is that of its heading, because it grows to fit. */
 export interface Node extends Size {

@@ -5,7 +5,9 @@
 import { between, distance, n, type Point, type Rect } from './geometry.js';
 import type { OverviewArrow, OverviewState } from './overview.js';
 import {
+  BOLD,
   headingOf,
+  NAME_SIZE,
   PHRASE_HEIGHT,
   PHRASE_SIZE,
   type PlacedArrow,
@@ -93,22 +95,22 @@ function drawState(node: PlacedNode, state: OverviewState, attributes: string): 
   const { x, y, width, height, isFrame, badges } = node;
   const kind = kindOf(node, state);
   const classes = ['state', kind, ...(state.isCollapsed ? ['collapsed'] : [])].join(' ');
-  const room = badges && [badges.x, badges.y, badges.width, badges.height].map(n).join(' ');
+  const space = badges && [badges.x, badges.y, badges.width, badges.height].map(n).join(' ');
   const centred = (height - state.notes.length * PHRASE_HEIGHT) / 2 + 5;
   const baseline = y + (isFrame || badges !== undefined ? 19 : centred);
   const place = isFrame ? `x="${n(x + 10)}"` : `x="${n(x + width / 2)}" text-anchor="middle"`;
   const inner = { x: x + 3, y: y + 3, width: width - 6, height: height - 6 };
   return [
     `<g class="${classes}" data-state="${escapeXml(node.path)}"`,
-    `${room === undefined ? '' : ` data-badges="${room}"`}${attributes}>`,
+    `${space === undefined ? '' : ` data-badges="${space}"`}${attributes}>`,
     `<rect${look(kind)}${box(node)} rx="${kind === 'history' ? 22 : 9}"/>`,
     kind === 'final' ? `<rect class="inner"${look('inner')}${box(inner)} rx="6"/>` : '',
-    `<text class="title"${look('title')} ${place} y="${n(baseline)}">${escapeXml(state.key)}`,
-    state.isCollapsed ? `<tspan class="about"${look('about')} font-weight="400"> [+]</tspan>` : '',
-    '</text>',
+    `<text class="title"${look('title')} ${place} y="${n(baseline)}"`,
+    `${fitted(headingOf(state), NAME_SIZE * BOLD)}>${escapeXml(headingOf(state))}</text>`,
     ...state.notes.map((note, at) => {
       const line = n(baseline + (at + 1) * PHRASE_HEIGHT + 1);
-      return `<text class="about"${look('about')} ${place} y="${line}">${escapeXml(note)}</text>`;
+      const style = `class="about"${look('about')}${fitted(note)}`;
+      return `<text ${style} ${place} y="${line}">${escapeXml(note)}</text>`;
     }),
     '</g>',
   ].join('');
@@ -144,11 +146,7 @@ function drawArrow(placed: PlacedArrow, arrow: OverviewArrow, attributes: string
   const { path, points, label } = placed;
   const texts = label.lines.map((line, at) => {
     const place = `x="${n(label.x + label.width / 2)}" y="${n(label.y + 13 + at * PHRASE_HEIGHT)}"`;
-    // The length keeps the text inside its box if the viewer substitutes a wider font.
-    const length = /^[ -~]+$/.test(line)
-      ? ` textLength="${n(sansWidth(line, PHRASE_SIZE))}" lengthAdjust="spacingAndGlyphs"`
-      : '';
-    const style = `${look('labelText')} text-anchor="middle"${length}`;
+    const style = `${look('labelText')} text-anchor="middle"${fitted(line)}`;
     return `<text${style} ${place}>${escapeXml(line)}</text>`;
   });
   return [
@@ -168,6 +166,12 @@ function drawTip(from: Point, to: Point): string {
   const [dx, dy] = [(to.y - base.y) * share, (base.x - to.x) * share];
   const corners = [1, -1].map((side) => pair({ x: base.x + side * dx, y: base.y + side * dy }));
   return `<path class="tip"${look('tip')} d="M${pair(to)}L${corners.join('L')}z"/>`;
+}
+
+/** Keeps text at its measured width, even if the viewer substitutes a wider font. */
+function fitted(text: string, size: number = PHRASE_SIZE): string {
+  if (!/^[ -~]{4,}$/.test(text)) return '';
+  return ` textLength="${n(sansWidth(text, size))}" lengthAdjust="spacingAndGlyphs"`;
 }
 
 function box({ x, y, width, height }: Rect): string {

@@ -50,7 +50,13 @@ function isState(root: StateModel): boolean {
   return statesOf(root).some(({ transitions }) => transitions.some(({ target }) => target === ''));
 }
 
-const TAGS = { atomic: 'state', compound: 'state', parallel: 'parallel', final: 'final', history: 'history' } as const;
+const TAGS = {
+  atomic: 'state',
+  compound: 'state',
+  parallel: 'parallel',
+  final: 'final',
+  history: 'history',
+} as const;
 
 class Document {
   readonly #model: ChartModel;

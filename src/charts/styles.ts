@@ -56,7 +56,12 @@ const LOOKS = {
   dot: { selector: '.dot', fill: 'line' },
   label: { selector: '.label > rect', fill: 'page' },
   history: { selector: '.history > rect', fill: 'page', stroke: 'stroke' },
-  region: { selector: '.region > rect', fill: 'group', stroke: 'edge', more: 'stroke-dasharray="5 3"' },
+  region: {
+    selector: '.region > rect',
+    fill: 'group',
+    stroke: 'edge',
+    more: 'stroke-dasharray="5 3"',
+  },
   labelText: { selector: '.label > text', fill: 'ink' },
 } as const satisfies Readonly<Record<string, Look>>;
 

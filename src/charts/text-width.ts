@@ -1,7 +1,8 @@
 /** Estimates the width of text without a browser. */
 
-/** The font of overviews. These families have the same metrics. */
-export const SANS_FONTS = "Helvetica, Arial, 'Liberation Sans', Arimo, sans-serif";
+/** The font of overviews. These families have the same metrics, or nearly so. */
+export const SANS_FONTS =
+  "Helvetica, Arial, 'Liberation Sans', 'DejaVu Sans Condensed', sans-serif";
 
 /** Printable ASCII characters, grouped by their width in thousandths of the font size. */
 const WIDTHS: ReadonlyMap<string, number> = new Map(
@@ -21,7 +22,8 @@ const WIDTHS: ReadonlyMap<string, number> = new Map(
 );
 
 /** Characters that take two columns in a monospaced font: East Asian scripts and emoji. */
-const WIDE = /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff00-\uff60\u{1f000}-\u{3ffff}]/u;
+const WIDE =
+  /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff00-\uff60\u{1f000}-\u{3ffff}]/u;
 
 /** Returns the width in pixels of text in `SANS_FONTS`. Other scripts get a generous estimate. */
 export function sansWidth(text: string, size: number): number {

@@ -23,7 +23,11 @@ for (const model of MODELS) {
     const config = JSON.parse(toJson(model));
     t.same(config, toConfig(model));
     const machine = createMachine(config);
-    t.same(chartModel({ name: model.name, machine, ignored: {} }), model);
+    // A computed context or output is code, which the export reports instead of holding.
+    const dataOf = ({ root: { context, output, ...rest } }: ChartModel) => {
+      return { ...rest, context: context?.params, output: output?.params };
+    };
+    t.same(dataOf(chartModel({ name: model.name, machine, ignored: {} })), dataOf(model));
   });
 
   test(`charts: ${model.name} as SCXML is understood by another reader`, async (t) => {
