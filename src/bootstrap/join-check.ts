@@ -10,7 +10,7 @@ import { parsePlace } from '../gateway/place.js';
 import { checkedName } from '../gateway/servers.js';
 import { ConclaveError, usage } from '../support/errors.js';
 import { unixMs } from '../support/timers.js';
-import type { JoinOptions } from './found-or-join.js';
+import type { JoinOptions } from './bootstrap.js';
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
 

@@ -3,9 +3,9 @@
  * add data are refused. Reads and deletes continue.
  */
 
-import { adviceOn, type DiskSpace, isShort } from '../rsm/disk-space.js';
-import { isMemoryShort, memoryAdviceOn } from '../rsm/memory-space.js';
-import { MemoryWatch, type MemoryWatchOptions } from '../rsm/memory-watch.js';
+import { MemoryWatch, type MemoryWatchOptions } from '../replicas/capacity.js';
+import { adviceOn, type DiskSpace, isShort } from '../replicas/disk-space.js';
+import { isMemoryShort, memoryAdviceOn } from '../replicas/memory-space.js';
 import { SpaceWatch } from '../rsm/space-watch.js';
 import { ConclaveError } from '../support/errors.js';
 

@@ -1,12 +1,12 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
 
-import type { JoinOptions } from '../bootstrap/found-or-join.js';
-import { homeOf } from '../bootstrap/home-of.js';
+import type { JoinOptions } from '../bootstrap/bootstrap.js';
+import { homeOf } from '../bootstrap/join-cluster.js';
 import type { ActorSystem } from '../host/actor-system.js';
+import type { MemoryWatch } from '../replicas/capacity.js';
+import { type DiskSpace, diskSpaceReader } from '../replicas/disk-space.js';
+import { type MemoryOptions, memoryBounds } from '../replicas/memory-space.js';
 import type { Network } from '../router/network.js';
-import { type DiskSpace, diskSpaceReader } from '../rsm/disk-space.js';
-import { type MemoryOptions, memoryBounds } from '../rsm/memory-space.js';
-import type { MemoryWatch } from '../rsm/memory-watch.js';
 import {
   GROUP_OPTIONS,
   REPLICAS,

@@ -9,7 +9,7 @@ import type { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { BatchListener } from '../host/observation.js';
 import { serverAddress } from '../router/server-address.js';
-import type { Fleet, ServerReport } from '../shards/fleet.js';
+import type { Fleet, ServerReport } from '../shards/peers.js';
 import type { SimAction } from '../sim/actions.js';
 import { clearInterval, setInterval } from '../support/timers.js';
 import { batchOf, firstMessageOf, type Interest, type UnplacedEvent } from '../trace/event-ring.js';

@@ -10,12 +10,13 @@ import { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import { NETWORK_OPTIONS } from '../host/system-names.js';
 import type { SystemEvent } from '../host/system-options.js';
+import { ClusterLayout } from '../replicas/group-layout.js';
+import { agreeAfterPowerFailure } from '../replicas/power-failure-recovery.js';
 import type { Network } from '../router/network.js';
 import { signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { queueMicrotask } from '../support/timers.js';
-import { ClusterLayout } from './cluster-layout.js';
 import {
   type NodeName,
   nodeNames,
@@ -25,7 +26,6 @@ import {
 } from './cluster-options.js';
 import { LeaderWatch } from './leader-watch.js';
 import { NodeLink } from './node-link.js';
-import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 import type { RaftNodeInput } from './raft-node.js';
 import { Settlements } from './settlements.js';
 

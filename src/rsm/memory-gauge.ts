@@ -10,8 +10,8 @@ import { type MessagePort, resourceLimits } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
 import type { Replicated } from '../../actors/rsm/replicated.js';
 import type { MemoryUse } from '../../actors/rsm/state-machine.js';
+import type { ReplicaMemory } from '../replicas/memory-space.js';
 import { clearTimeout, performance, setTimeout } from '../support/timers.js';
-import type { ReplicaMemory } from './memory-space.js';
 
 /** The message that subscribes to memory reports on a replica's channel. */
 export const WATCH_MEMORY = 'memory';

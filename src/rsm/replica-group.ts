@@ -9,17 +9,17 @@ import type { RsmSpawnInput } from '../../actors/rsm/rsm-actor.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
 import { ActorSystem } from '../host/actor-system.js';
 import type { SystemEvent } from '../host/system-options.js';
-import { ClusterLayout } from '../raft/cluster-layout.js';
 import { nodeNames, raftOptions } from '../raft/cluster-options.js';
-import { agreeAfterPowerFailure } from '../raft/power-failure-recovery.js';
+import { ClusterLayout } from '../replicas/group-layout.js';
+import { type GivenRsmOptions, rsmOptions } from '../replicas/options.js';
+import { agreeAfterPowerFailure } from '../replicas/power-failure-recovery.js';
+import { asItsCause, Replicas } from '../replicas/replicas.js';
 import type { Network } from '../router/network.js';
 import type { PresetName } from '../router/presets.js';
 import { signalOf } from '../support/aborted.js';
 import { usage } from '../support/errors.js';
 import type { NamesOf } from '../support/misspelt.js';
-import { asItsCause, Replicas } from './replicas.js';
 import { RsmEndpoint } from './rsm-endpoint.js';
-import { type GivenRsmOptions, rsmOptions } from './rsm-options.js';
 
 /** The options that `startStore` and `startReplicated` have in common. */
 export interface ReplicaGroupOptions extends GivenRsmOptions {

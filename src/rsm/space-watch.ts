@@ -3,8 +3,9 @@
  * less space than its snapshots need. A log can only be compacted after a snapshot, so a store with
  * a completely full disk could not even delete keys.
  */
+
+import { type DiskSpace, isShort } from '../replicas/disk-space.js';
 import { clearTimeout, performance, setTimeout } from '../support/timers.js';
-import { type DiskSpace, isShort } from './disk-space.js';
 
 export interface SpaceWatchOptions {
   readonly read: () => Promise<DiskSpace>;

@@ -1,5 +1,7 @@
 /** `startReplicated()`: a user's state machine, replicated on worker threads. */
 
+import { MemoryWatch } from '../replicas/capacity.js';
+import { isMemoryShort, type MemorySpace } from '../replicas/memory-space.js';
 import type { Network } from '../router/network.js';
 import {
   type Abortable,
@@ -16,8 +18,6 @@ import { moduleUrl } from '../support/user-module.js';
 import { limitsOf } from './asker.js';
 import { CodeRecord } from './code-record.js';
 import { timeWithDisk } from './disk-time.js';
-import { isMemoryShort, type MemorySpace } from './memory-space.js';
-import { MemoryWatch } from './memory-watch.js';
 import { resultOf } from './plain-machine.js';
 import { GROUP_OPTIONS, ReplicaGroup, type ReplicaGroupOptions } from './replica-group.js';
 import type { RsmEndpoint } from './rsm-endpoint.js';

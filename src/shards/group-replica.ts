@@ -8,7 +8,7 @@ import type { GroupId, Shard } from '../../machines/shards/configuration.js';
 import type { ShardEffect } from '../../machines/shards/shard.js';
 import type { ActorBinding } from '../host/binding.js';
 import { workingReplicaBinding } from '../rsm/replica-node.js';
-import { type Speaker, SpeakingWork } from './speaking-work.js';
+import { type Speaker, SpeakingWork } from './publishing-work.js';
 
 /** The kind of data that a store's shards hold. */
 export interface ContentSpec {

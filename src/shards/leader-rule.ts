@@ -3,7 +3,7 @@
  * a restarted server leads no groups. Each server only takes leaderships for itself, so a server
  * that is stopping or leaving never receives one.
  */
-import type { Standing } from './group-standing.js';
+import type { Standing } from './group-health.js';
 
 export interface LeaderView {
   readonly server: string;

@@ -10,7 +10,7 @@ import {
 import { isRepairing } from '../../machines/topology/repair.js';
 import { hasCode } from '../support/errors.js';
 import { sleep } from '../support/timers.js';
-import { standingsOf } from './group-standing.js';
+import { standingsOf } from './group-health.js';
 import type { ShardedSystem } from './sharded-system.js';
 
 const POLL_MS = 10;

@@ -36,14 +36,14 @@ import {
 } from '../../machines/topology/requests.js';
 import { retryAdminRequest } from '../raft/admin-retry.js';
 import { Deadline } from '../raft/leader-watch.js';
+import { asItsCause } from '../replicas/replicas.js';
 import { TIMEOUT_MS_MAX } from '../rsm/asker.js';
-import { asItsCause } from '../rsm/replicas.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { clearTimeout, setTimeout, sleep } from '../support/timers.js';
+import { assertRoomFor, type ChangeOfHolders } from './memory-check.js';
 import { PendingRequest } from './pending-request.js';
-import { assertRoomFor, type ChangeOfHolders } from './room-for-change.js';
 import type { ShardEndpoint } from './shard-endpoint.js';
 import type { ShardedSystem } from './sharded-system.js';
 

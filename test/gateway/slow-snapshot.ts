@@ -1,7 +1,7 @@
 /** A replica that needs a snapshot over a 10 Mbit/s link that is cut repeatedly. */
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { Replicas } from '../../src/rsm/replicas.js';
+import { Replicas } from '../../src/replicas/replicas.js';
 import { until } from '../bootstrap/fleet.js';
 import { serverOf } from './pair.js';
 import { clientOf, replicaOf, spawnReplica } from './replica.js';

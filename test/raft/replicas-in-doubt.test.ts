@@ -19,7 +19,7 @@ import {
   termAt,
 } from '../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../machines/raft/messages.js';
-import { agreeAfterPowerFailure } from '../../src/raft/power-failure-recovery.js';
+import { agreeAfterPowerFailure } from '../../src/replicas/power-failure-recovery.js';
 import { DataDirectory } from '../../src/storage/data-directory.js';
 import { openDiskLog, openDiskSnapshots } from '../../src/storage/disk-log.js';
 import { syncMarkOf } from '../../src/storage/sync-mark.js';

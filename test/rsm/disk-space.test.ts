@@ -2,7 +2,7 @@ import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { describeFailure, failureError } from '../../src/host/failure.js';
-import { diskSpaceOf, diskSpaceReader, isShort } from '../../src/rsm/disk-space.js';
+import { diskSpaceOf, diskSpaceReader, isShort } from '../../src/replicas/disk-space.js';
 import {
   type FreeSpaceSource,
   freeBytesReader,

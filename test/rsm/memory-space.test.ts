@@ -9,7 +9,7 @@ import {
   memoryBounds,
   memorySpaceOf,
   type ReplicaMemory,
-} from '../../src/rsm/memory-space.js';
+} from '../../src/replicas/memory-space.js';
 
 const MB = 2 ** 20;
 const NO_HEAP = { index: 1, keys: 1, keyBytes: 0, heapBytes: 0, heapLimitBytes: 100 * MB };

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { Status } from '../../actors/raft/clients.js';
-import type { Standing } from '../../src/shards/group-standing.js';
+import type { Standing } from '../../src/shards/group-health.js';
 import { nextTakeover } from '../../src/shards/leader-rule.js';
 
 const nodes = ['a', 'b', 'c'];

@@ -3,7 +3,7 @@ import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { findInputs } from '../../src/mapreduce/input/inputs.js';
-import { diskSpaceOf } from '../../src/rsm/disk-space.js';
+import { diskSpaceOf } from '../../src/replicas/disk-space.js';
 import { DataDirectory } from '../../src/storage/data-directory.js';
 
 const VOLUME = { 'lost+found': { '#12': '' }, 'System Volume Information': {}, '.Trashes': {} };

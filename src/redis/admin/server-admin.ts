@@ -5,7 +5,7 @@ import {
   type ShardConfiguration,
   shardsOf,
 } from '../../../machines/shards/configuration.js';
-import type { Fleet } from '../../shards/fleet.js';
+import type { Fleet } from '../../shards/peers.js';
 import { ALONE, type ShardAdmin } from '../../shards/shard-admin.js';
 import type { ShardedSystem } from '../../shards/sharded-system.js';
 import { usage } from '../../support/errors.js';

@@ -1,7 +1,7 @@
 /** Server commands such as `INFO`, `TIME` and `SAVE`. */
 
-import { type DiskSpace, isShort } from '../../rsm/disk-space.js';
-import { isMemoryShort } from '../../rsm/memory-space.js';
+import { type DiskSpace, isShort } from '../../replicas/disk-space.js';
+import { isMemoryShort } from '../../replicas/memory-space.js';
 import { performance, unixMs } from '../../support/timers.js';
 import { groupReports, type PortServices } from '../server/port-services.js';
 import { SYNTAX_ERROR } from '../store/errors.js';

@@ -1,6 +1,6 @@
 /** Decides which commands to reject when the store is low on memory or disk space. */
 
-import { isMemoryShort, isShort } from '../../rsm/shortage.js';
+import { isMemoryShort, isShort } from '../../replicas/shortage.js';
 import type { ClientServices } from '../server/port-services.js';
 import { type CommandSpec, commandOf, SESSION_WORDS } from '../store/commands.js';
 import type { Argv, ScarceResource } from '../store/request.js';

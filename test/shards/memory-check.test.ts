@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { assertRoomFor, type ChangeOfHolders } from '../../src/shards/room-for-change.js';
+import { assertRoomFor, type ChangeOfHolders } from '../../src/shards/memory-check.js';
 
 const MB = 2 ** 20;
 

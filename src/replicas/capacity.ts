@@ -5,9 +5,9 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
+import { WATCH_MEMORY } from '../rsm/memory-gauge.js';
 import { hasCode } from '../support/errors.js';
 import { clearInterval, performance, setInterval } from '../support/timers.js';
-import { WATCH_MEMORY } from './memory-gauge.js';
 import {
   isMemoryShort,
   type MemorySpace,

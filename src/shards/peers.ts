@@ -24,10 +24,10 @@ import { SocketTransport } from '../gateway/socket-transport.js';
 import type { ServerEvent } from '../host/system-options.js';
 import { ConclaveError, usage } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
-import { type Standing, standingsOf, whyUnserved } from './group-standing.js';
-import type { Home } from './home.js';
+import type { Home } from './cluster-member.js';
+import { type Standing, standingsOf, whyUnserved } from './group-health.js';
 import { nextTakeover } from './leader-rule.js';
-import { LOOK_MS, ReachWatch } from './reach-watch.js';
+import { LOOK_MS, ReachWatch } from './partition-watch.js';
 import { linkReport, type MeasuredServer, type ServerReport } from './server-report.js';
 import type { ShardedSystem } from './sharded-system.js';
 

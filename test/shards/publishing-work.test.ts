@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { LeaderWork } from '../../actors/rsm/leader-work.js';
-import { type Speaker, SpeakingWork } from '../../src/shards/speaking-work.js';
+import { type Speaker, SpeakingWork } from '../../src/shards/publishing-work.js';
 
 /** Notes the names of what is called. */
 function noting<T extends object>(calls: string[]): T {

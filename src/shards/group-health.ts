@@ -1,7 +1,7 @@
 /** The health of each group as seen from this server: which replicas reply, and which one leads. */
 import type { Status } from '../../actors/raft/clients.js';
 import type { GroupLayout } from '../../machines/topology/layout.js';
-import type { Replicas } from '../rsm/replicas.js';
+import type { Replicas } from '../replicas/replicas.js';
 
 export interface Standing extends Pick<GroupLayout, 'gid' | 'nodes'> {
   readonly answers: readonly Status[];

@@ -1,9 +1,9 @@
 /** Bootstrap with wrong options. Each mistake must produce one line that says what to do. */
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
+import { foundOrJoin, type JoinOptions, listenPlace } from '../../src/bootstrap/bootstrap.js';
 import { openBootstrapListener } from '../../src/bootstrap/bootstrap-listener.js';
 import type { Membership } from '../../src/bootstrap/cluster-file.js';
-import { foundOrJoin, type JoinOptions, listenPlace } from '../../src/bootstrap/found-or-join.js';
 import { introductionOf } from '../../src/bootstrap/introduction.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import { SocketTransport } from '../../src/gateway/socket-transport.js';

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { LOOK_MS, ReachWatch } from '../../src/shards/reach-watch.js';
+import { LOOK_MS, ReachWatch } from '../../src/shards/partition-watch.js';
 
 /** What is told when, in 20 s. */
 async function toldWhile(isAway: boolean, isUnserved: (ms: number) => boolean): Promise<string[]> {

@@ -9,6 +9,7 @@ import {
   NO_MEMBERS,
   simpleConfiguration,
 } from '../../machines/raft/configuration.js';
+import type { NodeName } from '../raft/cluster-options.js';
 import {
   assertLayoutKind,
   LAYOUT_FILES,
@@ -16,7 +17,6 @@ import {
   writeLayoutFile,
 } from '../storage/layout-file.js';
 import { ConclaveError } from '../support/errors.js';
-import type { NodeName } from './cluster-options.js';
 
 const VERSION = 1;
 

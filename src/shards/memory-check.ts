@@ -3,7 +3,7 @@
  * shards than fit in its heaps would lose all of its replicas, and with them its existing shards.
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
-import { type MemorySpace, type ReplicaMemory, replicaHeapMax } from '../rsm/memory-space.js';
+import { type MemorySpace, type ReplicaMemory, replicaHeapMax } from '../replicas/memory-space.js';
 import { ConclaveError } from '../support/errors.js';
 
 /** The commands that increase the data that replicas hold. */

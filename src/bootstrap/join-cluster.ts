@@ -1,11 +1,11 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
 
 import type { LogLine } from '../host/control-protocol.js';
-import { type Home, removalNotice } from '../shards/home.js';
+import { type Home, removalNotice } from '../shards/cluster-member.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
 import { usage } from '../support/errors.js';
+import { foundOrJoin, type JoinOptions, listenPlace } from './bootstrap.js';
 import { readClusterFile } from './cluster-file.js';
-import { foundOrJoin, type JoinOptions, listenPlace } from './found-or-join.js';
 import { checkJoinOptions } from './join-check.js';
 
 /** The server options that bootstrap needs. */
