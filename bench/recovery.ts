@@ -11,12 +11,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeGet, encodePut } from '../actors/kv/commands.js';
-import { ReplicaGroup } from '../src/rsm/replica-group.js';
+import type { Replicas } from '../src/replicas/replicas.js';
+import { groupClient, startGroup } from '../src/rsm/replica-group.js';
 import type { RsmEndpoint } from '../src/rsm/rsm-endpoint.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { GARBAGE, SYNC, TIMES, type TimedInput, TURN } from './peers/timed-replica.js';
 
-const REPLICA = { module: new URL('./peers/timed-replica.js', import.meta.url), content: 'kv' };
+const REPLICA = { module: new URL('./peers/timed-replica.js', import.meta.url), name: 'kv' };
 const MB = 1024 * 1024;
 /** The number of commands in flight while the state is filled. */
 const WINDOW = 256;
@@ -41,7 +42,7 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
   const extra: TimedInput = { timesMs: times.buffer };
   // Use one replica, because only its own disk work is measured.
   const options = { dataDir, replicas: 1, maxRaftState: -1 };
-  const group = await ReplicaGroup.start(REPLICA, options, extra);
+  const group = await startGroup({ ...REPLICA, input: extra }, options);
   const row = (name: string, unit: string, value: number, series?: string): Row => {
     const plot = series && { plot: { plot: 'recovery', series, x: megabytes } };
     return { name: `${megabytes} MB, ${name}`, unit, value, ...plot };
@@ -77,17 +78,17 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
 }
 
 class FilledStore {
-  readonly #group: ReplicaGroup;
+  readonly #group: Replicas;
   readonly #node: string;
   readonly #client: RsmEndpoint;
   readonly #signal: AbortSignal;
   readonly #value: Uint8Array;
   #keys = 0;
 
-  constructor(group: ReplicaGroup, { signal, option }: RunContext) {
+  constructor(group: Replicas, { signal, option }: RunContext) {
     this.#group = group;
-    this.#node = group.nodes[0] as string;
-    this.#client = group.client();
+    this.#node = group.layout.nodes[0] as string;
+    this.#client = groupClient(group);
     this.#signal = signal;
     this.#value = new Uint8Array(option('size'));
   }

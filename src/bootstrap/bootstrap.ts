@@ -28,27 +28,7 @@ import {
   type PeerReply,
   type StoreSize,
 } from './introduction.js';
-import { assertNamed } from './join-check.js';
-
-/** The options that make a server part of a cluster. */
-export interface JoinOptions {
-  /** All servers of the cluster, including this one, each as `HOST[:PORT]`; default: no cluster. */
-  readonly join?: readonly string[];
-  /**
-   * The folder with `ca.crt`, `server.crt` and `server.key`; default: none, which allows only
-   * servers on the same machine.
-   */
-  readonly certs?: string;
-  /** The port on which this server listens for other servers; default 6370. */
-  readonly peerPort?: number;
-  /** This server's name in the cluster; default: derived from its address in `join`. */
-  readonly name?: string;
-  /**
-   * The `HOST[:PORT]` at which other servers reach this one; default: its address in `join`, or the
-   * machine's host name.
-   */
-  readonly advertise?: string;
-}
+import { assertNamed, type JoinOptions } from './join-check.js';
 
 export interface BootstrapOptions extends JoinOptions {
   readonly dataDir: string;
@@ -83,7 +63,7 @@ function isOnOneMachine({ certs, join = [], advertise }: JoinOptions): boolean {
  * Resolves once this server's membership in a cluster is on disk. Rejects with `USAGE`, `INPUT`,
  * `LISTEN` or the errors of `DataDirectory.open`.
  */
-export async function foundOrJoin(seeker: BootstrapOptions): Promise<Membership> {
+export async function bootstrap(seeker: BootstrapOptions): Promise<Membership> {
   const places = placesOf(seeker);
   const data = await DataDirectory.open(seeker.dataDir);
   try {

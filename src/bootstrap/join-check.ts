@@ -9,8 +9,36 @@ import { Certificates, certificateNames } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { checkedName } from '../gateway/servers.js';
 import { ConclaveError, usage } from '../support/errors.js';
+import type { NamesOf } from '../support/misspelt.js';
 import { unixMs } from '../support/timers.js';
-import type { JoinOptions } from './bootstrap.js';
+
+/** The options that make a server part of a cluster. */
+export interface JoinOptions {
+  /** All servers of the cluster, including this one, each as `HOST[:PORT]`; default: no cluster. */
+  readonly join?: readonly string[];
+  /**
+   * The folder with `ca.crt`, `server.crt` and `server.key`; default: none, which allows only
+   * servers on the same machine.
+   */
+  readonly certs?: string;
+  /** The port on which this server listens for other servers; default 6370. */
+  readonly peerPort?: number;
+  /** This server's name in the cluster; default: derived from its address in `join`. */
+  readonly name?: string;
+  /**
+   * The `HOST[:PORT]` at which other servers reach this one; default: its address in `join`, or the
+   * machine's host name.
+   */
+  readonly advertise?: string;
+}
+
+export const JOIN_OPTIONS: NamesOf<JoinOptions> = {
+  join: 0,
+  certs: 0,
+  peerPort: 0,
+  name: 0,
+  advertise: 0,
+};
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
 

@@ -1,32 +1,27 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
 
 import type { LogLine } from '../host/control-protocol.js';
-import { type Home, removalNotice } from '../shards/cluster-member.js';
-import { readStoreLayout } from '../shards/sharded-layout.js';
+import { type ClusterMember, removalNotice } from '../shards/cluster-member.js';
+import { type AskedSize, CLUSTER_SIZE, readStoreLayout, sizeOf } from '../shards/sharded-layout.js';
 import { usage } from '../support/errors.js';
-import { foundOrJoin, type JoinOptions, listenPlace } from './bootstrap.js';
+import { bootstrap, listenPlace } from './bootstrap.js';
 import { readClusterFile } from './cluster-file.js';
-import { checkJoinOptions } from './join-check.js';
+import { introductionOf } from './introduction.js';
+import { certificateEnd, checkJoinOptions, type JoinOptions } from './join-check.js';
 
 /** The server options that bootstrap needs. */
-export interface HomeOptions extends JoinOptions {
+export interface MemberOptions extends JoinOptions, AskedSize {
   readonly dataDir?: string;
   readonly fsync?: boolean;
-  readonly groups?: number | undefined;
-  readonly replicas?: number;
-  readonly shards?: number;
   readonly signal?: AbortSignal;
   readonly onEvent?: (event: LogLine) => void;
 }
 
-/** The default size of a new cluster. For a single server, see `groupsOfNew`. */
-const FIRST = { groups: 1, replicas: 3, shards: 16 };
-
 /**
  * Returns undefined without `join`. Otherwise waits for the other servers, with no timeout. Rejects
- * with `USAGE` or the errors of `foundOrJoin`.
+ * with `USAGE` or the errors of `bootstrap`.
  */
-export async function homeOf(options: HomeOptions): Promise<Home | undefined> {
+export async function joinCluster(options: MemberOptions): Promise<ClusterMember | undefined> {
   const { join, certs, peerPort, name, dataDir, signal, fsync, advertise } = options;
   if (join === undefined) {
     const known = dataDir === undefined ? undefined : readClusterFile(dataDir);
@@ -43,29 +38,27 @@ export async function homeOf(options: HomeOptions): Promise<Home | undefined> {
     throw usage('a cluster member must sync its writes to disk: fsync must be on');
   }
   checkJoinOptions(options);
-  const { groups, replicas, shards } = options;
-  const found = await foundOrJoin({
+  const found = await bootstrap({
     ...options,
     dataDir,
     signal,
-    wishes: {
-      groups: groups ?? FIRST.groups,
-      replicas: replicas ?? FIRST.replicas,
-      shards: shards ?? FIRST.shards,
-    },
+    wishes: sizeOf(options, CLUSTER_SIZE),
     tell: (message) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
       options.onEvent?.({ ...line, fields: undefined });
     },
   });
   const members = readStoreLayout(dataDir)?.servers ?? found.members;
-  if (!members.some((it) => it.name === found.name)) throw usage(removalNotice(found.name));
+  const own = members.find((it) => it.name === found.name);
+  if (own === undefined) throw usage(removalNotice(found.name));
   const listen = listenPlace(options);
   return {
     name: found.name,
     cluster: found.cluster,
     members,
     listen: `${listen.host}:${listen.port}`,
+    introduction: introductionOf(found.cluster, own.name, own.place),
+    certificateEnd: () => (certs === undefined ? null : certificateEnd(certs)),
     ...(certs !== undefined && { certs }),
   };
 }

@@ -1,7 +1,7 @@
 /** Runs `conclave admin`: sends a command to a running server and prints the reply. */
 import { askServer } from '../redis/admin/admin-client.js';
 import { parseAdminRequest } from '../redis/admin/admin-request.js';
-import type { MeasuredServer } from '../shards/server-report.js';
+import type { MeasuredServer } from '../shards/peers.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import type { Output } from './output.js';

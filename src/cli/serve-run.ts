@@ -15,7 +15,7 @@ import {
   type RedisServerOptions,
   startServer,
 } from '../redis/server/serve-redis.js';
-import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../shards/store-times.js';
+import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../replicas/options.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import { type HealthPort, openHealthPort } from './health-port.js';

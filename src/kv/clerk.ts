@@ -3,6 +3,7 @@
  * retries each request until it gets a reply. A write takes effect once, however often it is sent.
  * A timeout does not mean that the write failed: its outcome may be unknown.
  */
+
 import {
   decodeDeleted,
   decodeFetched,
@@ -15,11 +16,12 @@ import {
   encodePutIf,
 } from '../../actors/kv/commands.js';
 import type { RequestKind } from '../../actors/rsm/requests.js';
-import { type Asker, failure, limitsOf, type RequestOptions } from '../rsm/asker.js';
+import { failure, limitsOf, type RequestOptions } from '../rsm/asker.js';
 import { usage } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { bytesOf, checkedName, checkedVersion, type Value } from './arguments.js';
 import { Election } from './election.js';
+import type { KeyRouter } from './key-router.js';
 import { Lock, type LockContext } from './lock.js';
 import { LockHub, LockSession } from './lock-session.js';
 import { SharedRouter } from './shared-router.js';
@@ -44,13 +46,6 @@ export type PutIfResult =
    * outcome is unknown, and the value may have been written.
    */
   | { readonly ok: false; readonly error: 'version' | 'nokey' | 'maybe' };
-
-/** Selects the client that a clerk uses for each key. */
-export interface KeyRouter {
-  /** The client of the group or shard that owns this key or lock name. */
-  of(key: string): Asker;
-  close(): void;
-}
 
 /** The services that a store provides to its clerks. */
 export interface ClerkHost {

@@ -10,9 +10,9 @@
 export type { Holder } from '../../actors/kv/commands.js';
 export type { ApplyContext, ReadContext } from '../../actors/rsm/state-machine.js';
 export type { ShardConfiguration } from '../../machines/shards/configuration.js';
+export type { ReplicaGroupOptions } from '../replicas/options.js';
 export type { RequestOptions } from '../rsm/asker.js';
 export type { CreateStateMachine, UserStateMachine } from '../rsm/plain-machine.js';
-export type { ReplicaGroupOptions } from '../rsm/replica-group.js';
 export {
   type ReplicatedMachine,
   type ReplicatedOptions,

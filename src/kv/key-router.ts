@@ -1,8 +1,16 @@
 /** Routes each key to the client of the group or shard that owns it. */
+
 import { shardOf, slotOf } from '../redis/store/slots.js';
+import type { Asker } from '../rsm/asker.js';
 import type { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import type { ShardEndpoint } from '../shards/shard-endpoint.js';
-import type { KeyRouter } from './clerk.js';
+
+/** Selects the client that a clerk uses for each key. */
+export interface KeyRouter {
+  /** The client of the group or shard that owns this key or lock name. */
+  of(key: string): Asker;
+  close(): void;
+}
 
 /** The router of an unsharded store, where one group has all keys. */
 export function groupRouter(client: RsmEndpoint): KeyRouter {

@@ -4,7 +4,7 @@
  */
 import type { Done, Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { Asker, type Pending } from '../rsm/asker.js';
-import type { KeyRouter } from './clerk.js';
+import type { KeyRouter } from './key-router.js';
 
 /** One clerk's view of the shared router. */
 export class SharedRouter implements KeyRouter {

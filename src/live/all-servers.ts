@@ -9,7 +9,8 @@ import type { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { BatchListener } from '../host/observation.js';
 import { serverAddress } from '../router/server-address.js';
-import type { Fleet, ServerReport } from '../shards/peers.js';
+import type { Peers } from '../shards/peers.js';
+import type { ServerReport } from '../shards/peers.js';
 import type { SimAction } from '../sim/actions.js';
 import { clearInterval, setInterval } from '../support/timers.js';
 import { batchOf, firstMessageOf, type Interest, type UnplacedEvent } from '../trace/event-ring.js';
@@ -52,11 +53,11 @@ interface Watch {
 
 export class AllServers {
   readonly #system: ActorSystem;
-  readonly #fleet: Fleet;
+  readonly #fleet: Peers;
   readonly #endpoint: Endpoint;
   #streamCount = 0;
 
-  constructor(system: ActorSystem, fleet: Fleet) {
+  constructor(system: ActorSystem, fleet: Peers) {
     this.#system = system;
     this.#fleet = fleet;
     this.#endpoint = system.endpoint('page');

@@ -1,9 +1,8 @@
 /** The options and events of `RaftCluster`. */
-import { DEFAULT_OPTIONS, type RaftOptions } from '../../machines/raft/state.js';
+import type { RaftOptions } from '../../machines/raft/state.js';
 import type { SystemEvent } from '../host/system-options.js';
 import type { PresetName } from '../router/presets.js';
-import { usage } from '../support/errors.js';
-import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
+import { type NamesOf, warnOfUnknownOptions } from '../support/misspelt.js';
 import { moduleUrl } from '../support/user-module.js';
 import type { NodeState } from './node-protocol.js';
 import { SERVICE, type ServiceSeat, type ServiceSpec } from './service.js';
@@ -71,53 +70,9 @@ export interface NodeStateEvent extends NodeState {
 /** An event passed to `RaftClusterOptions.onEvent`. */
 export type RaftClusterEvent = SystemEvent | NodeStateEvent;
 
-const NODES_MAX = 31;
-
-/** The names of the nodes. Throws `USAGE`. */
-export function nodeNames(nodes: RaftClusterOptions['nodes']): readonly NodeName[] {
-  const isCount = typeof nodes === 'number';
-  if (isCount && !Number.isInteger(nodes))
-    throw usage(`the number of nodes must be an integer, not ${nodes}`);
-  const names = isCount ? Array.from({ length: nodes }, (_, i) => `n${i + 1}`) : [...nodes];
-  if (names.length < 1 || names.length > NODES_MAX) {
-    throw usage(`a system has 1 to ${NODES_MAX} nodes, not ${isCount ? nodes : names.length}`);
-  }
-  if (new Set(names).size < names.length) throw usage('a node is named twice');
-  return names;
-}
-
-/** Merges and validates the options, and converts milliseconds to microseconds. Throws `USAGE`. */
-export function raftOptions(
-  given: Pick<RaftClusterOptions, 'electionMs' | 'heartbeatMs' | 'options'>,
-): RaftOptions {
-  refuseMisspelt('the protocol', given.options, DEFAULT_OPTIONS);
-  const options = { ...DEFAULT_OPTIONS, ...given.options };
-  const [electionMinMicros, electionMaxMicros] =
-    given.electionMs === undefined
-      ? [options.electionMinMicros, options.electionMaxMicros]
-      : given.electionMs.map(micros);
-  const [min, max] = [electionMinMicros as number, electionMaxMicros as number];
-  const isGiven = given.heartbeatMs !== undefined || given.options?.heartbeatMicros !== undefined;
-  let { heartbeatMicros } = options;
-  if (given.heartbeatMs !== undefined) heartbeatMicros = micros(given.heartbeatMs);
-  else if (!isGiven) heartbeatMicros = Math.floor(min / 3);
-  if (!(min > 0 && min <= max)) throw usage(`invalid election timeout range: ${min} to ${max} µs`);
-  if (!(heartbeatMicros > 0 && heartbeatMicros < min)) {
-    throw usage(
-      `the heartbeat interval (${heartbeatMicros} µs) must be positive and less than the ` +
-        `minimum election timeout (${min} µs)`,
-    );
-  }
-  return { ...options, electionMinMicros: min, electionMaxMicros: max, heartbeatMicros };
-}
-
 export function serviceSeat(service: ServiceSpec | undefined): ServiceSeat | undefined {
   if (service === undefined) return undefined;
   warnOfUnknownOptions('service', service, { module: 0, exportName: 0, input: 0 });
   const { module, exportName = SERVICE, input } = service;
   return { module: moduleUrl(module), exportName, input };
-}
-
-function micros(ms: number): number {
-  return Math.round(ms * 1000);
 }

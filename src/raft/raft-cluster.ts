@@ -2,6 +2,8 @@
  * A Raft cluster with one worker thread per node. The `RaftCluster` object lives in the caller's
  * thread. Its requests bypass the network between the nodes, so injected faults never drop them.
  */
+import type { MessageKind } from '../../actors/message-kinds.js';
+import type { Envelope } from '../../actors/ports.js';
 import {
   type AdminRequest,
   decodeAdminResult,
@@ -15,6 +17,11 @@ import {
 import type { Membership } from '../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
 import type { ThreadStats } from '../host/control-protocol.js';
+import { NETWORK_OPTIONS } from '../host/system-names.js';
+import type { SystemEvent } from '../host/system-options.js';
+import { SingleGroupLayout } from '../replicas/group-layout.js';
+import { nodeNames } from '../replicas/options.js';
+import { asItsCause, Replicas } from '../replicas/replicas.js';
 import type { Network } from '../router/network.js';
 import {
   type Abortable,
@@ -27,16 +34,19 @@ import {
 } from '../support/aborted.js';
 import { ConclaveError, usage } from '../support/errors.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
+import { queueMicrotask } from '../support/timers.js';
 import { retryAdminRequest } from './admin-retry.js';
 import { ApplyStream } from './apply-stream.js';
-import { ClusterNodes } from './cluster-nodes.js';
 import {
   CLUSTER_OPTIONS,
   type NodeName,
   type NodeRef,
   type RaftClusterOptions,
+  serviceSeat,
 } from './cluster-options.js';
-import { Deadline } from './leader-watch.js';
+import { Deadline, LeaderWatch } from './leader-watch.js';
+import { NodeLink } from './node-link.js';
+import { Settlements } from './settlements.js';
 
 /** A command to replicate. A string is encoded as UTF-8. */
 export type Command = Uint8Array | string;
@@ -57,6 +67,7 @@ export interface Placed {
   readonly term: number;
 }
 
+const NODE = new URL('./raft-node.js', import.meta.url);
 const TIMEOUT_MS = 10_000;
 /** The minimum default timeout of a membership change, which waits for learners to catch up. */
 const CHANGE_TIMEOUT_MS = 30_000;
@@ -74,7 +85,14 @@ const NO_BYTES = new Uint8Array();
  * await raft.close();
  */
 export class RaftCluster {
-  readonly #nodes: ClusterNodes;
+  readonly #replicas: Replicas<SingleGroupLayout>;
+  readonly #given: RaftClusterOptions;
+  readonly #links = new Map<NodeName, NodeLink>();
+  readonly #watch = new LeaderWatch(() => this.#links.values());
+  readonly #settlements = new Settlements(() =>
+    [...this.#links.values()].filter((it) => it.isAlive),
+  );
+  readonly #network: Network;
   /** The default timeout of the methods. */
   readonly #timeoutMs: number;
   #closing: Promise<void> | undefined;
@@ -86,32 +104,56 @@ export class RaftCluster {
    */
   static async start(options: RaftClusterOptions): Promise<RaftCluster> {
     refuseMisspelt('RaftCluster.start', options, CLUSTER_OPTIONS);
-    if (options.memory === true && options.dataDir !== undefined) {
-      throw usage('set either memory or dataDir, not both');
-    }
-    const start = () => ClusterNodes.start(options);
-    const nodes = await abortableStart('RaftCluster.start', signalOf(options), start);
-    return new RaftCluster(nodes, options.timeoutMs ?? TIMEOUT_MS);
+    return abortableStart('RaftCluster.start', signalOf(options), () => RaftCluster.#open(options));
   }
 
-  private constructor(nodes: ClusterNodes, timeoutMs: number) {
-    this.#nodes = nodes;
-    this.#timeoutMs = timeoutMs;
+  static async #open(given: RaftClusterOptions): Promise<RaftCluster> {
+    const names = nodeNames(given.nodes);
+    warnOfUnknownOptions('network', given.network, NETWORK_OPTIONS);
+    let cluster: RaftCluster | undefined;
+    const onEvent = (event: SystemEvent): void => {
+      if (cluster !== undefined) cluster.#track(event);
+      given.onEvent?.(event);
+    };
+    // The preset is left out here, because it applies only to the links between the nodes.
+    const { seed } = given.network ?? {};
+    const network = seed === undefined ? {} : { seed };
+    const replicas = await Replicas.open(
+      { ...given, network, onEvent, operator: 'raft-owner' },
+      () => new SingleGroupLayout(given.dataDir, names, 'raft'),
+    );
+    try {
+      const made = new RaftCluster(replicas, given);
+      cluster = made;
+      await Promise.all(replicas.layout.nodes.map((name) => made.#spawn(name, signalOf(given))));
+      return made;
+    } catch (error) {
+      await (cluster ?? replicas).close();
+      throw error;
+    }
+  }
+
+  private constructor(replicas: Replicas<SingleGroupLayout>, given: RaftClusterOptions) {
+    this.#replicas = replicas;
+    this.#given = given;
+    this.#timeoutMs = given.timeoutMs ?? TIMEOUT_MS;
+    this.#network = replicas.system.network.among(() => [...this.#links.keys()]);
+    if (given.network?.preset !== undefined) this.#network.preset(given.network.preset);
   }
 
   /** The names of all nodes, dead or alive. */
   get nodes(): readonly NodeName[] {
-    return this.#nodes.names();
+    return [...this.#links.keys()];
   }
 
   /** The network between the nodes. Use it to cut links, create partitions and read counters. */
   get network(): Network {
-    return this.#nodes.network;
+    return this.#network;
   }
 
   /** Microseconds since the cluster started, as in `NodeStateEvent.at`. */
   now(): number {
-    return this.#nodes.system.now();
+    return this.#replicas.system.now();
   }
 
   /**
@@ -121,7 +163,7 @@ export class RaftCluster {
   async leader(options: Waiting & { readonly newerThan?: number } = {}): Promise<NodeName> {
     const { newerThan, ...waiting } = options;
     return this.#within('leader', waiting, async (deadline) => {
-      return (await this.#nodes.watch.leader(deadline, newerThan)).name;
+      return (await this.#watch.leader(deadline, newerThan)).name;
     });
   }
 
@@ -165,7 +207,7 @@ export class RaftCluster {
   }
 
   #settled(placed: Placed, deadline: Deadline): Promise<'committed' | 'lost'> {
-    return this.#nodes.settlements.settled(this.#nodes.link(placed.node), placed, deadline);
+    return this.#settlements.settled(this.#link(placed.node), placed, deadline);
   }
 
   /**
@@ -192,7 +234,7 @@ export class RaftCluster {
 
   #readIndex(deadline: Deadline): Promise<{ node: NodeName; index: number }> {
     return this.#atLeader(deadline, async (node) => {
-      const reply = await this.#nodes.ask(node, 'raftRead', NO_BYTES, deadline.remainingMs);
+      const reply = await this.#ask(node, 'raftRead', NO_BYTES, deadline.remainingMs);
       const result = decodeReadResult(reply.payload);
       if (!result.ok) return { isLeader: false, leader: result.leader };
       return { isLeader: true, value: { node, index: result.index } };
@@ -209,7 +251,7 @@ export class RaftCluster {
   async status(node: NodeRef, options: Waiting = {}): Promise<Status> {
     const payload = encodeAdminRequest({ type: 'status' });
     return this.#within('status', options, async ({ totalMs }) => {
-      const reply = await this.#nodes.ask(await node, 'raftAdmin', payload, totalMs);
+      const reply = await this.#ask(await node, 'raftAdmin', payload, totalMs);
       return decodeStatus(reply.payload);
     });
   }
@@ -222,7 +264,7 @@ export class RaftCluster {
   /** Statistics of the node's thread and disk. */
   async stats(node: NodeRef, options?: Abortable): Promise<ThreadStats> {
     return abortableOn('stats', node, options, (name) => {
-      return this.#nodes.system.stats(this.#nodes.link(name).name);
+      return this.#replicas.system.stats(this.#link(name).name);
     });
   }
 
@@ -236,18 +278,18 @@ export class RaftCluster {
   }
 
   async #transfer(target: NodeRef, deadline: Deadline): Promise<AdminOutcome> {
-    const { name: leader, state } = await this.#nodes.watch.leader(deadline);
+    const { name: leader, state } = await this.#watch.leader(deadline);
     const name = await target;
     const outcome = await retryAdminRequest(
       { type: 'transfer', target: name },
       {
         deadline,
         isPossible: () => this.isAlive(name),
-        isDone: async () => (await this.#nodes.watch.leader(deadline)).name === name,
+        isDone: async () => (await this.#watch.leader(deadline)).name === name,
         ask: (request) => this.#administer(request, deadline),
       },
     );
-    if (outcome.ok && leader !== name) await this.#nodes.watch.leader(deadline, state?.term);
+    if (outcome.ok && leader !== name) await this.#watch.leader(deadline, state?.term);
     return outcome;
   }
 
@@ -258,7 +300,7 @@ export class RaftCluster {
    */
   async changeMembership(membership: Membership, options: Waiting = {}): Promise<AdminOutcome> {
     const { voters, learners } = membership;
-    for (const name of [...voters, ...learners]) this.#nodes.link(name);
+    for (const name of [...voters, ...learners]) this.#link(name);
     const waiting = { timeoutMs: Math.max(CHANGE_TIMEOUT_MS, this.#timeoutMs), ...options };
     return this.#within('changeMembership', waiting, (deadline) => {
       const ask = (request: AdminRequest) => this.#administer(request, deadline);
@@ -269,12 +311,25 @@ export class RaftCluster {
   /** Starts a node that is not a member yet. Add it with `changeMembership`. */
   addNode(name: NodeName, options?: Abortable): Promise<void> {
     this.#assertOpen();
-    return abortableCall('addNode', options, () => this.#nodes.add(name));
+    return abortableCall('addNode', options, async () => {
+      if (this.#links.has(name))
+        throw new ConclaveError('NAME_IN_USE', `node '${name}' already exists`);
+      const { layout } = this.#replicas;
+      layout.setNodes([...layout.nodes.filter((it) => it !== name), name]);
+      await this.#spawn(name);
+    });
   }
 
   /** Stops a node that is no longer a member. Its log stays on disk. */
   async removeNode(node: NodeRef, options?: Abortable): Promise<void> {
-    await abortableOn('removeNode', node, options, (name) => this.#nodes.remove(name));
+    await abortableOn('removeNode', node, options, async (name) => {
+      const { system, layout } = this.#replicas;
+      const link = this.#link(name);
+      await system.stop(name);
+      link.close();
+      this.#links.delete(name);
+      layout.setNodes(layout.nodes.filter((it) => it !== name));
+    });
   }
 
   /**
@@ -289,7 +344,7 @@ export class RaftCluster {
     options?: Abortable,
   ): Promise<void> {
     const problem = await abortableOn('snapshot', node, options, (name) => {
-      return this.#nodes.link(name).snapshot(index, bytes);
+      return this.#link(name).snapshot(index, bytes);
     });
     if (problem !== undefined) throw usage(problem);
   }
@@ -305,7 +360,7 @@ export class RaftCluster {
     warnOfUnknownOptions('applied', options, { from: 0, signal: 0 });
     const { from = 1 } = options;
     const signal = signalOf(options);
-    const link = this.#nodes.link(node);
+    const link = this.#link(node);
     const unsubscribe = onAbort(signal, () => void stream.return());
     const stream = link.stream((id, post) => {
       return new ApplyStream(id, from, post, (ended) => {
@@ -322,39 +377,98 @@ export class RaftCluster {
    */
   async kill(node: NodeRef, options?: Abortable): Promise<void> {
     await abortableOn('kill', node, options, (name) => {
-      return this.#nodes.system.kill(this.#nodes.link(name).name);
+      return this.#replicas.system.kill(this.#link(name).name);
     });
   }
 
   /** Restarts the node from its disk, killing it first if it is running. Requires a `dataDir`. */
   async restart(node: NodeRef, options?: Abortable): Promise<void> {
     this.#assertOpen();
-    await abortableOn('restart', node, options, (name) => this.#nodes.restart(name));
+    await abortableOn('restart', node, options, async (name) => {
+      await this.#replicas.restart(this.#link(name).name).catch((error: unknown) => {
+        throw asItsCause(error);
+      });
+    });
   }
 
   /** Pauses the node and its timers until `resume`. Messages to it are queued. */
   async pause(node: NodeRef): Promise<void> {
-    this.#nodes.system.pause(this.#nodes.link(await node).name);
+    this.#replicas.system.pause(this.#link(await node).name);
   }
 
   /** Resumes a paused node. */
   async resume(node: NodeRef): Promise<void> {
-    this.#nodes.system.resume(this.#nodes.link(await node).name);
+    this.#replicas.system.resume(this.#link(await node).name);
   }
 
   /** Whether the node's thread is running. A paused node counts as alive. */
   isAlive(node: NodeName): boolean {
-    return this.#nodes.link(node).isAlive;
+    return this.#link(node).isAlive;
   }
 
   /** Stops all nodes cleanly. Pending calls reject with `CLOSED` or `TIMEOUT`. */
   close(): Promise<void> {
-    this.#closing ??= this.#nodes.close();
+    if (this.#closing !== undefined) return this.#closing;
+    this.#watch.close();
+    for (const link of this.#links.values()) link.close();
+    this.#closing = this.#replicas.close();
     return this.#closing;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** Throws `NO_SUCH_ACTOR` if there is no node with this name. */
+  #link(name: NodeName): NodeLink {
+    const link = this.#links.get(name);
+    if (link !== undefined) return link;
+    throw new ConclaveError('NO_SUCH_ACTOR', `there is no node '${name}'`);
+  }
+
+  async #spawn(name: NodeName, signal?: AbortSignal): Promise<void> {
+    const replicas = this.#replicas;
+    const open = () => replicas.system.channel(name);
+    const link = new NodeLink({ name, open, onState: (it) => this.#changed(it) });
+    this.#links.set(name, link);
+    this.#network.added(name);
+    try {
+      const content = { module: NODE, input: { service: serviceSeat(this.#given.service) } };
+      await replicas.spawn(name, replicas.layout.founders, content, signal && { signal });
+    } catch (error) {
+      link.close();
+      this.#links.delete(name);
+      throw asItsCause(error);
+    }
+  }
+
+  #track(event: SystemEvent): void {
+    const link = this.#links.get(event.actor);
+    // The system switches to the new incarnation only after this handler returns.
+    if (event.type === 'spawned') queueMicrotask(() => link?.up());
+    if (event.type === 'exited') link?.down();
+  }
+
+  #changed(link: NodeLink): void {
+    this.#watch.tell();
+    if (link.state === undefined) return;
+    if (link.state.isLeader) this.#settlements.leads(link);
+    this.#given.onEvent?.({ type: 'state', node: link.name, ...link.state });
+  }
+
+  /**
+   * Sends a request to a node. Rejects with `ACTOR_FAILED` if the node is already dead. Rejects
+   * with `TIMEOUT` if it dies or does not reply in time; the outcome is then unknown.
+   */
+  async #ask(
+    name: NodeName,
+    kind: MessageKind,
+    payload: Uint8Array,
+    timeoutMs: number,
+  ): Promise<Envelope> {
+    const link = this.#link(name);
+    if (!link.isAlive) throw new ConclaveError('ACTOR_FAILED', `node '${name}' is dead`);
+    return link.whileAlive(this.#replicas.operator.request({ to: name, kind, payload, timeoutMs }));
   }
 
   /** Runs a public method with its timeout and its signal. */
@@ -365,14 +479,14 @@ export class RaftCluster {
   }
 
   async #start(node: NodeName, command: Uint8Array, timeoutMs: number): Promise<ProposeResult> {
-    const reply = await this.#nodes.ask(node, 'raftPropose', command, timeoutMs);
+    const reply = await this.#ask(node, 'raftPropose', command, timeoutMs);
     return decodeProposeResult(reply.payload);
   }
 
   async #administer(request: AdminRequest, deadline: Deadline): Promise<AdminOutcome> {
     const payload = encodeAdminRequest(request);
     return this.#atLeader(deadline, async (node) => {
-      const reply = await this.#nodes.ask(node, 'raftAdmin', payload, deadline.remainingMs);
+      const reply = await this.#ask(node, 'raftAdmin', payload, deadline.remainingMs);
       const outcome = decodeAdminResult(reply.payload);
       const isElsewhere = !outcome.ok && outcome.error === 'notLeader';
       if (isElsewhere) return { isLeader: false, leader: outcome.leader };
@@ -384,7 +498,7 @@ export class RaftCluster {
   async #atLeader<T>(deadline: Deadline, ask: (node: NodeName) => Promise<Answer<T>>): Promise<T> {
     let hint: NodeName | null = null;
     for (;;) {
-      const node: NodeName = hint ?? (await this.#nodes.watch.leader(deadline)).name;
+      const node: NodeName = hint ?? (await this.#watch.leader(deadline)).name;
       let answer: Answer<T>;
       try {
         answer = await ask(node);
@@ -397,7 +511,7 @@ export class RaftCluster {
       const { leader } = answer;
       const isNews = leader !== null && leader !== node && this.nodes.includes(leader);
       hint = isNews && this.isAlive(leader) ? leader : null;
-      if (hint === null) await this.#nodes.watch.changed(Math.min(AGAIN_MS, deadline.remainingMs));
+      if (hint === null) await this.#watch.changed(Math.min(AGAIN_MS, deadline.remainingMs));
       if (deadline.remainingMs === 0) {
         throw new ConclaveError(
           'TIMEOUT',

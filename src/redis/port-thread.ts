@@ -12,8 +12,7 @@ import { decodeFound, encodeQuery, NEWEST } from '../../actors/shards/controller
 import type { ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { EndpointBinding, EndpointContext } from '../host/binding.js';
 import type { Endpoint } from '../host/endpoint.js';
-import type { DiskSpace } from '../replicas/disk-space.js';
-import type { MemorySpace } from '../replicas/memory-space.js';
+import type { DiskSpace, MemorySpace } from '../replicas/shortage.js';
 import { ShardEndpoint } from '../shards/shard-endpoint.js';
 import { messageOf } from '../support/errors.js';
 import { clearInterval, setInterval, setTimeout, unixMs } from '../support/timers.js';

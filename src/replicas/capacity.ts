@@ -1,31 +1,47 @@
 /**
- * Monitors the memory of a store's replicas. The replicas report their use, and the store decides
- * whether to accept a write before it enters a log.
+ * Monitors the memory of this server's replicas and the free space on its data disk. Near either
+ * limit, writes that add data are refused before they enter a log, while reads and deletes continue.
+ * A log can only be compacted after a snapshot, so a store with a completely full disk could not
+ * even delete keys.
  */
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../actors/ports.js';
-import { WATCH_MEMORY } from '../rsm/memory-gauge.js';
-import { hasCode } from '../support/errors.js';
-import { clearInterval, performance, setInterval } from '../support/timers.js';
+import { ConclaveError, hasCode } from '../support/errors.js';
 import {
-  isMemoryShort,
-  type MemorySpace,
+  clearInterval,
+  clearTimeout,
+  performance,
+  setInterval,
+  setTimeout,
+} from '../support/timers.js';
+import { adviceOn } from './disk-space.js';
+import {
+  memoryAdviceOn,
   memorySpaceOf,
   mostAdvancedOf,
   type ReplicaMemory,
+  WATCH_MEMORY,
 } from './memory-space.js';
+import { type DiskSpace, isMemoryShort, isShort, type MemorySpace } from './shortage.js';
 
-export interface MemoryWatchOptions {
+export interface CapacityMonitorOptions {
   readonly maxBytes: number;
   /** The names of the replicas, by group. */
   readonly groups: () => readonly (readonly string[])[];
   /** Opens a port to a replica's current incarnation (`ActorSystem.channel`). */
   readonly channel: (node: string) => MessagePort;
-  /** Called after each report, with the totals and the highest fsync latency. */
-  readonly onReading: (space: MemorySpace, syncMicros: Micros) => void;
-  /** Called when memory runs low, and when there is enough again. */
-  readonly onShortageChange: (space: MemorySpace) => void;
+  /** Reads the free disk space. Undefined if there is no disk to monitor. */
+  readonly readDisk: (() => Promise<DiskSpace>) | undefined;
+  /** Frees disk space by writing snapshots and compacting the logs. Never rejects. */
+  readonly compact: () => Promise<void>;
+  /** Called when memory or disk space runs low, and when there is enough again. */
+  readonly warn: (message: string) => void;
+  /** Called after each report of a replica, with the totals and the highest fsync latency. */
+  readonly onMemory?: (space: MemorySpace, syncMicros: Micros) => void;
+  readonly onDisk?: (space: DiskSpace) => void;
+  /** The warning when memory runs low or recovers; default `memoryAdviceOn`. */
+  readonly memoryAdvice?: (space: MemorySpace) => string;
 }
 
 interface Watched {
@@ -38,20 +54,39 @@ interface Watched {
 const POLL_MS = 250;
 /** A replica that has not reported for this long may have restarted, so it is reconnected. */
 const SILENT_MS = 3_000;
+const DISK_POLL_MS = 1_000;
+/**
+ * The interval between compactions while space is low. Deleting keys frees disk space only at the
+ * next compaction.
+ */
+const COMPACT_MS = 60_000;
 
-export class MemoryWatch {
-  readonly #options: MemoryWatchOptions;
+export class CapacityMonitor {
+  readonly #options: CapacityMonitorOptions;
   readonly #watched = new Map<string, Watched>();
   readonly #timer: NodeJS.Timeout;
-  #isShort = false;
+  #diskTimer: NodeJS.Timeout | undefined;
+  /** The errors for refused writes. Each is undefined while there is enough space. */
+  #memoryMessage: string | undefined;
+  #diskMessage: string | undefined;
+  /** The earliest time of the next compaction. Infinite while one is running. */
+  #compactAtMs = 0;
+  #isClosed = false;
   #space: MemorySpace | undefined;
 
-  constructor(options: MemoryWatchOptions) {
+  constructor(options: CapacityMonitorOptions) {
     this.#options = options;
     this.#poll();
     this.#timer = setInterval(() => this.#poll(), POLL_MS);
     this.#timer.unref();
+    if (options.readDisk !== undefined) void this.#pollDisk(options.readDisk);
   }
+
+  /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
+  readonly assert = (): void => {
+    if (this.#memoryMessage) throw new ConclaveError('MEMORY_FULL', this.#memoryMessage);
+    if (this.#diskMessage) throw new ConclaveError('DISK_FULL', this.#diskMessage);
+  };
 
   /** The totals as of the last report. */
   get space(): MemorySpace | undefined {
@@ -73,9 +108,10 @@ export class MemoryWatch {
   }
 
   close(): void {
+    this.#isClosed = true;
     clearInterval(this.#timer);
+    clearTimeout(this.#diskTimer);
     for (const { port } of this.#watched.values()) port.close();
-    this.#watched.clear();
   }
 
   /** Connects to new and restarted replicas, and disconnects from removed ones. */
@@ -117,13 +153,31 @@ export class MemoryWatch {
   }
 
   #decide(): void {
-    const { groups, maxBytes, onReading, onShortageChange } = this.#options;
+    const { groups, maxBytes, onMemory, memoryAdvice = memoryAdviceOn, warn } = this.#options;
     const reports = groups().map((nodes) => nodes.map((node) => this.#watched.get(node)?.memory));
     const space = memorySpaceOf(reports, maxBytes);
     this.#space = space;
-    onReading(space, this.syncMicros);
-    if (isMemoryShort(space) === this.#isShort) return;
-    this.#isShort = !this.#isShort;
-    onShortageChange(space);
+    onMemory?.(space, this.syncMicros);
+    if (isMemoryShort(space) === (this.#memoryMessage !== undefined)) return;
+    this.#memoryMessage = isMemoryShort(space) ? memoryAdvice(space) : undefined;
+    warn(memoryAdvice(space));
+  }
+
+  async #pollDisk(read: () => Promise<DiskSpace>): Promise<void> {
+    const space = await read().catch(() => undefined);
+    if (this.#isClosed) return;
+    this.#diskTimer = setTimeout(() => void this.#pollDisk(read), DISK_POLL_MS);
+    // A failed reading leaves the previous state in place.
+    if (space === undefined) return;
+    const { onDisk, warn, compact } = this.#options;
+    onDisk?.(space);
+    if (isShort(space) !== (this.#diskMessage !== undefined)) {
+      this.#diskMessage = isShort(space) ? adviceOn(space) : undefined;
+      warn(adviceOn(space));
+    }
+    if (!isShort(space) || performance.now() < this.#compactAtMs) return;
+    this.#compactAtMs = Number.POSITIVE_INFINITY;
+    await compact();
+    this.#compactAtMs = performance.now() + COMPACT_MS;
   }
 }

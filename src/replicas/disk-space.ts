@@ -7,15 +7,7 @@ import { join } from 'node:path';
 import { ACTORS } from '../storage/data-directory.js';
 import { freeBytesReader } from '../storage/free-space.js';
 import { ConclaveError } from '../support/errors.js';
-import { isShort } from './shortage.js';
-
-export { isShort };
-
-export interface DiskSpace {
-  readonly freeBytes: number;
-  /** With less free space than this, the next snapshots may not fit. */
-  readonly reserveBytes: number;
-}
+import { type DiskSpace, isShort } from './shortage.js';
 
 const RESERVE_BYTES_MIN = 64 * 1024 * 1024;
 
@@ -43,11 +35,6 @@ export function diskSpaceReader(
     if (freeBytes !== undefined) return { freeBytes, reserveBytes };
     throw new ConclaveError('STORAGE', `cannot determine the free disk space of ${dataDir}`);
   };
-}
-
-/** Reads the disk space once. See `diskSpaceReader`. */
-export function diskSpaceOf(dataDir: string): Promise<DiskSpace> {
-  return diskSpaceReader(dataDir)();
 }
 
 async function reserveOf(dataDir: string): Promise<number> {

@@ -3,35 +3,33 @@
  * and nodes that disagreed about them could elect two leaders. Every later start must therefore use
  * the list that the first start wrote.
  */
+
 import { join } from 'node:path';
 import {
-  type Configuration,
-  NO_MEMBERS,
-  simpleConfiguration,
-} from '../../machines/raft/configuration.js';
-import type { NodeName } from '../raft/cluster-options.js';
-import {
+  assertContent,
   assertLayoutKind,
   LAYOUT_FILES,
   readLayoutFile,
   writeLayoutFile,
 } from '../storage/layout-file.js';
-import { ConclaveError } from '../support/errors.js';
+import { usage } from '../support/errors.js';
+import type { ReplicaLayout } from './replicas.js';
 
 const VERSION = 1;
 
 interface Layout {
   readonly version: number;
   /** The initial voters. */
-  readonly founders: readonly NodeName[];
+  readonly founders: readonly string[];
   /** The nodes to run, whether or not they are members. */
-  readonly nodes: readonly NodeName[];
+  readonly nodes: readonly string[];
   /** One word for the kind of data in the log. Older directories do not have it. */
   readonly content?: string;
 }
 
-export class ClusterLayout {
-  readonly #path: string | undefined;
+export class SingleGroupLayout implements ReplicaLayout {
+  readonly serverCount = 1;
+  readonly #dataDir: string | undefined;
   #layout: Layout;
 
   /**
@@ -39,59 +37,56 @@ export class ClusterLayout {
    * kept in memory. Throws `USAGE` if the stored `content` or nodes differ from the arguments. Also
    * throws `DATA_CORRUPT`, `DATA_VERSION` and `STORAGE`.
    */
-  constructor(dataDir: string | undefined, names: readonly NodeName[], content: string) {
-    this.#path = dataDir === undefined ? undefined : join(dataDir, LAYOUT_FILES.group);
-    if (dataDir !== undefined) assertLayoutKind(dataDir, 'group');
-    const found = this.#path === undefined ? undefined : read(this.#path);
+  constructor(dataDir: string | undefined, names: readonly string[], content: string) {
+    this.#dataDir = dataDir;
+    const found = dataDir === undefined ? undefined : read(dataDir);
     this.#layout = found ?? { version: VERSION, founders: names, nodes: names, content };
-    if (found === undefined) this.#write();
-    else if (found.content !== undefined && found.content !== content) {
-      const message = `${dataDir} was made for '${found.content}', not for '${content}'`;
-      throw new ConclaveError('USAGE', `${message}: use another directory`);
-    } else if (!isSame(names, found.nodes) && !isSame(names, found.founders)) {
-      const change =
-        content === 'raft' ? ', then use addNode, changeMembership and removeNode' : '';
-      const message = `${dataDir} has the nodes ${found.nodes.join(', ')}, not ${names.join(', ')}`;
-      throw new ConclaveError('USAGE', `${message}: start it with those${change}`);
+    if (dataDir === undefined || found === undefined) {
+      this.setNodes(names);
+      return;
     }
+    assertContent(dataDir, found.content, content);
+    if (isSame(names, found.nodes) || isSame(names, found.founders)) return;
+    const change = content === 'raft' ? ', then use addNode, changeMembership and removeNode' : '';
+    const message = `${dataDir} has the nodes ${found.nodes.join(', ')}, not ${names.join(', ')}`;
+    throw usage(`${message}: start it with those${change}`);
   }
 
-  get nodes(): readonly NodeName[] {
+  get nodes(): readonly string[] {
     return this.#layout.nodes;
   }
 
-  /** The configuration that the node's log starts with. */
-  configurationOf(node: NodeName): Configuration {
-    const { founders } = this.#layout;
-    if (!founders.includes(node)) return NO_MEMBERS;
-    return simpleConfiguration({ voters: founders, learners: [] });
+  get founders(): readonly string[] {
+    return this.#layout.founders;
   }
 
-  add(node: NodeName): void {
-    this.#change([...this.nodes.filter((it) => it !== node), node]);
+  get voters(): readonly (readonly string[])[] {
+    return [this.nodes];
   }
 
-  remove(node: NodeName): void {
-    this.#change(this.nodes.filter((it) => it !== node));
+  get groups(): readonly Pick<Layout, 'nodes'>[] {
+    return [this.#layout];
   }
 
-  #change(nodes: readonly NodeName[]): void {
+  readonly isHere = (): boolean => true;
+  readonly addressOf = (node: string): string => node;
+
+  setNodes(nodes: readonly string[]): void {
     this.#layout = { ...this.#layout, nodes };
-    this.#write();
-  }
-
-  #write(): void {
-    if (this.#path !== undefined) writeLayoutFile(this.#path, this.#layout);
+    if (this.#dataDir === undefined) return;
+    writeLayoutFile(join(this.#dataDir, LAYOUT_FILES.group), this.#layout);
   }
 }
 
-function read(path: string): Layout | undefined {
+function read(dataDir: string): Layout | undefined {
+  assertLayoutKind(dataDir, 'group');
+  const path = join(dataDir, LAYOUT_FILES.group);
   return readLayoutFile<Layout>(path, VERSION, ({ founders, nodes, content }) => {
     if (!Array.isArray(founders) || !Array.isArray(nodes)) throw new Error('it names no nodes');
     return { version: VERSION, founders, nodes, ...(content !== undefined && { content }) };
   });
 }
 
-function isSame(a: readonly NodeName[], b: readonly NodeName[]): boolean {
+function isSame(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((name) => b.includes(name));
 }

@@ -5,7 +5,7 @@
 
 import type { Status } from '../../actors/raft/clients.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
-import { type DiskSpace, isShort } from './disk-space.js';
+import { type DiskSpace, isShort } from './shortage.js';
 
 /** The time limit for the snapshots. Docker kills a process 10 s after SIGTERM. */
 const LIMIT_MS = 5_000;

@@ -8,10 +8,10 @@ import { totalmem } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import { cgroupMemoryLimit } from '../platform/cgroup.js';
-import { usage } from '../support/errors.js';
-import { isMemoryShort } from './shortage.js';
+import { isMemoryShort, type MemorySpace } from './shortage.js';
 
-export { isMemoryShort };
+/** The message that subscribes to memory reports on a replica's channel. */
+export const WATCH_MEMORY = 'memory';
 
 /** A replica's report of its memory use. */
 export interface ReplicaMemory {
@@ -33,19 +33,6 @@ export interface ReplicaMemory {
 
 /** The reports of a group's replicas, including dead ones. Undefined: no report has arrived. */
 export type GroupMemory = readonly (ReplicaMemory | undefined)[];
-
-export interface MemorySpace {
-  /** The total size of the data in all replicas. */
-  readonly usedBytes: number;
-  /** Writes that add data are refused when `usedBytes` reaches this limit. */
-  readonly maxBytes: number;
-  /** The number of replicas that store a key, and the mean size of one copy of a key. */
-  readonly copies: number;
-  readonly meanBytes: number;
-  /** The live size of the fullest heap, and the size at which writes that add data are refused. */
-  readonly heapBytes: number;
-  readonly heapMaxBytes: number;
-}
 
 const MEBIBYTE = 2 ** 20;
 
@@ -118,30 +105,6 @@ export function memoryAdviceOn(space: MemorySpace): string {
 export function machineBytes(): number {
   const constrained = process.constrainedMemory() || Number.POSITIVE_INFINITY;
   return Math.min(totalmem(), constrained, cgroupMemoryLimit());
-}
-
-export interface MemoryOptions {
-  /**
-   * The limit, in bytes, on the data in all replicas together. At the limit, writes that add data
-   * are refused. Default: half of the memory available in the machine or container. Writes are also
-   * refused when a replica's heap is half full.
-   */
-  readonly maxMemory?: number;
-}
-
-/**
- * Returns the memory limit and the log size limit, with defaults that suit the number of replicas.
- * Throws `USAGE`.
- */
-export function memoryBounds(
-  given: MemoryOptions & { readonly maxRaftState?: number },
-  replicas: number,
-): { readonly maxMemory: number; readonly maxRaftState: number } {
-  const { maxMemory = defaultMaxBytes(machineBytes(), replicas), maxRaftState } = given;
-  if (!(Number.isSafeInteger(maxMemory) && maxMemory > 0)) {
-    throw usage(`maxMemory must be a number of bytes above 0, not ${maxMemory}`);
-  }
-  return { maxMemory, maxRaftState: maxRaftState ?? logBytesWithin(maxMemory, replicas) };
 }
 
 /** The default of `maxMemory` on a machine with `machine` bytes of memory. */

@@ -1,6 +1,10 @@
 /**
- * Manages the replicas of one actor system, across all groups. It tracks which replicas are
- * running, queries their status, and sends admin requests to their leaders.
+ * The one owner of replicas. It starts the actor system, opens the layout, recovers from a power
+ * failure, runs each replica on a thread, forwards events, and monitors disk and memory. It also
+ * tracks which replicas are running, and sends admin requests to their leaders.
+ *
+ * `RaftCluster`, `startReplicated`, `startStore`, `startServer` and the MapReduce coordinator differ
+ * in their `Content`, and in whether their layout is one group or a sharded store.
  */
 
 import type { Envelope } from '../../actors/ports.js';
@@ -11,12 +15,31 @@ import {
   encodeAdminRequest,
   type Status,
 } from '../../actors/raft/clients.js';
+import type { RsmOptions } from '../../actors/rsm/rsm.js';
+import { NO_MEMBERS, simpleConfiguration } from '../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
-import type { ActorSystem } from '../host/actor-system.js';
+import type { RaftOptions } from '../../machines/raft/state.js';
+import { ActorSystem } from '../host/actor-system.js';
+import type { LogLine } from '../host/control-protocol.js';
 import type { Endpoint } from '../host/endpoint.js';
-import type { SystemEvent } from '../host/system-options.js';
+import type { ActorSystemOptions, SystemEvent, ThreadOptions } from '../host/system-options.js';
+import { type Abortable, abortableOn } from '../support/aborted.js';
 import { ConclaveError, hasCode, isDiskFull, messageOf, usage } from '../support/errors.js';
-import { performance, setTimeout } from '../support/timers.js';
+import { performance, sleep, unixMs } from '../support/timers.js';
+import { type CapacityMonitorOptions, CapacityMonitor } from './capacity.js';
+import { diskSpaceReader } from './disk-space.js';
+import { takeLastSnapshots } from './last-snapshots.js';
+import { defaultMaxBytes, logBytesWithin, machineBytes } from './memory-space.js';
+import {
+  type CapacityOptions,
+  type Content,
+  type Deployment,
+  type ReplicaGroupOptions,
+  raftOptions,
+  rsmOptions,
+  type TimingOptions,
+} from './options.js';
+import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 
 /**
  * A client that is notified when a replica dies, so that it can retry without waiting for a
@@ -26,16 +49,32 @@ export interface DeathListener {
   nodeDied(node: string): void;
 }
 
-export interface ReplicasOptions {
-  /** Whether the replicas keep their logs on disk. */
-  readonly isDurable: boolean;
-  /** The names of the replicas, by group. */
-  readonly groups: () => readonly (readonly string[])[];
-  /** The network address of a replica; default: its name. */
-  readonly addressOf?: (node: string) => string;
+/** Says which replicas exist and where they run. */
+export interface ReplicaLayout {
+  /** The names of all replicas. */
+  readonly nodes: readonly string[];
+  /** The voters of each Raft group. A group fails when it loses the majority of them. */
+  readonly voters: readonly (readonly string[])[];
+  /** The groups that hold the user's data. */
+  readonly groups: readonly { readonly nodes: readonly string[] }[];
+  readonly serverCount: number;
+  /** Whether a replica belongs to this server. */
+  readonly isHere: (node: string) => boolean;
+  /** The name by which every server can reach a replica. */
+  readonly addressOf: (node: string) => string;
 }
 
-const OPERATOR = 'operator';
+export type ReplicasOptions = Omit<ReplicaGroupOptions, 'replicas'> &
+  CapacityOptions &
+  TimingOptions & {
+    /** Selects the default timings; default `group`. */
+    readonly deployment?: Deployment;
+    /** The options that connect the actor system to other servers. */
+    readonly gateway?: ActorSystemOptions | undefined;
+    /** The name of the endpoint that sends admin requests; default `operator`. */
+    readonly operator?: string;
+  };
+
 const STATUS_TIMEOUT_MS = 1_000;
 /** Long enough for very slow disks, where the election timeout can reach 20 s. */
 const LEADER_TIMEOUT_MS = 30_000;
@@ -47,10 +86,19 @@ const DISK_FULL_MS = 10_000;
 /** A snapshot request is repeated after this many polls, which is about a second. */
 const ASK_AGAIN = 100;
 
-export class Replicas {
-  readonly #system: ActorSystem;
-  readonly #operator: Endpoint;
-  readonly #options: ReplicasOptions;
+export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
+  readonly system: ActorSystem;
+  readonly layout: Layout;
+  readonly operator: Endpoint;
+  readonly raft: RaftOptions;
+  readonly rsm: RsmOptions;
+  /** The limit on the data in this server's replicas. */
+  readonly maxMemory: number;
+  /** Undefined until `monitor` is called. */
+  capacity: CapacityMonitor | undefined;
+  /** Called when disk space is low, before the logs are compacted. */
+  onCompaction: () => void = () => {};
+  readonly #given: ReplicasOptions;
   readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
   /** The dead replicas that failed and will not be restarted. */
@@ -59,6 +107,7 @@ export class Replicas {
   readonly #crashes = new Map<string, Error>();
   /** When a replica last crashed because its disk was full. */
   #diskFullMs = Number.NEGATIVE_INFINITY;
+  #clientCount = 0;
   #lose: (error: unknown) => void = () => {};
 
   /** Rejects when a group has permanently lost its majority, with the last replica's error. */
@@ -71,12 +120,119 @@ export class Replicas {
   /** Whether a replica recently crashed because its disk was full. */
   readonly isOutOfRoom = (): boolean => performance.now() < this.#diskFullMs + DISK_FULL_MS;
 
-  constructor(system: ActorSystem, options: ReplicasOptions) {
-    this.#system = system;
-    this.#operator = system.endpoint(OPERATOR);
-    this.#options = options;
+  /**
+   * Starts the actor system, opens the layout while the data directory is locked, and repairs the
+   * logs after a power failure. It starts no replica. Rejects with `USAGE`, and with the errors of
+   * `ActorSystem.start` and `openLayout`.
+   */
+  static async open<Layout extends ReplicaLayout>(
+    given: ReplicasOptions,
+    openLayout: () => Layout,
+  ): Promise<Replicas<Layout>> {
+    const { dataDir, fsync = true, network } = given;
+    checkReplicasOptions(given);
+    let made: Replicas<Layout> | undefined;
+    const system = await ActorSystem.start({
+      ...(dataDir !== undefined && { dataDir }),
+      ...(network !== undefined && { network }),
+      ...given.gateway,
+      onEvent: (event) => (made ? made.handleEvent(event) : given.onEvent?.(event)),
+      fsync,
+    });
+    try {
+      made = new Replicas(system, openLayout(), given);
+      // A group that spans servers always runs with fsync, so it needs no recovery.
+      for (const nodes of made.layout.voters) {
+        if (dataDir === undefined || !nodes.every(made.layout.isHere)) continue;
+        agreeAfterPowerFailure({ dataDir, nodes, fsync, tell: made.warn });
+      }
+      return made;
+    } catch (error) {
+      await system.close();
+      throw asItsCause(error);
+    }
+  }
+
+  constructor(system: ActorSystem, layout: Layout, given: ReplicasOptions) {
+    this.system = system;
+    this.layout = layout;
+    this.#given = given;
+    this.operator = system.endpoint(given.operator ?? 'operator');
+    const count = layout.groups.reduce((sum, { nodes }) => sum + nodes.length, 0);
+    const perServer = Math.ceil(count / layout.serverCount);
+    this.maxMemory = given.maxMemory ?? defaultMaxBytes(machineBytes(), perServer);
+    this.raft = raftOptions(given, given.deployment ?? 'group');
+    this.rsm = {
+      ...rsmOptions(given),
+      maxRaftState: given.maxRaftState ?? logBytesWithin(this.maxMemory, perServer),
+      epochMicros: unixMs() * 1000 - system.now(),
+    };
     this.lost.catch(() => {});
   }
+
+  /**
+   * Starts a replica on a thread of its own, and resolves when it has booted. `founders` are the
+   * group's initial voters. Any other replica starts with no members, until a leader adds it.
+   */
+  spawn(
+    name: string,
+    founders: readonly string[],
+    { module, input }: Omit<Content, 'name'>,
+    thread: ThreadOptions = {},
+  ): Promise<void> {
+    const configuration = founders.includes(name)
+      ? simpleConfiguration({ voters: founders, learners: [] })
+      : NO_MEMBERS;
+    return this.system.spawn({
+      name,
+      module,
+      input: { options: this.raft, configuration, rsm: this.rsm, beginTogether: true, ...input },
+      // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
+      supervision: { restart: this.#given.dataDir === undefined ? 'never' : 'onFailure' },
+      ...thread,
+    });
+  }
+
+  /** Starts to monitor memory and disk space. Its warnings name `actor` as their source. */
+  monitor(actor: string, overrides: Partial<CapacityMonitorOptions> = {}): CapacityMonitor {
+    const { dataDir, diskSpace } = this.#given;
+    const groups = () => this.layout.groups.map(({ nodes }) => nodes.filter(this.layout.isHere));
+    this.capacity = new CapacityMonitor({
+      maxBytes: this.maxMemory,
+      groups,
+      channel: (node) => this.system.channel(node),
+      readDisk: diskSpace ?? (dataDir ? diskSpaceReader(dataDir, this.isOutOfRoom) : undefined),
+      compact: () => {
+        this.onCompaction();
+        return this.snapshot(groups().flat()).catch(() => {});
+      },
+      warn: (message) => this.warn(actor, message),
+      ...overrides,
+    });
+    return this.capacity;
+  }
+
+  /** Snapshots the replicas whose logs would slow down the next start. Never rejects. */
+  async takeLastSnapshots(): Promise<void> {
+    const { dataDir } = this.#given;
+    if (dataDir === undefined) return;
+    const running = this.layout.nodes.filter((it) => this.layout.isHere(it) && !this.isDead(it));
+    const sizes = new Map(running.map((it) => [it, this.capacity?.memoryOf([it])?.dataBytes ?? 0]));
+    const space = diskSpaceReader(dataDir, this.isOutOfRoom);
+    await takeLastSnapshots({ sizes, replicas: this, space });
+  }
+
+  /** Stops all replicas cleanly. */
+  close(): Promise<void> {
+    this.capacity?.close();
+    return this.system.close();
+  }
+
+  /** Reports a line to the operator, through `onEvent`. */
+  readonly warn = (actor: string, message: string, level: LogLine['level'] = 'warn'): void => {
+    const at = this.system.now();
+    this.handleEvent({ type: 'log', actor, at, level, message, fields: undefined });
+  };
 
   /**
    * Waits for the replicas to boot. A replica with corrupt data stays down, because it must not
@@ -97,13 +253,23 @@ export class Replicas {
     return this.#crashes.values().next().value;
   }
 
+  /** A new name for a client's endpoint, such as `client-3`. */
+  nextName(prefix: string): string {
+    return `${prefix}-${++this.#clientCount}`;
+  }
+
   /** Notifies the client whenever a replica dies. */
   addDeathListener(client: DeathListener): void {
     this.#clients.add(client);
   }
 
-  /** Handles an event of the actor system. */
+  /** Handles an event of the actor system, and forwards it to `onEvent`. */
   handleEvent(event: SystemEvent): void {
+    this.#track(event);
+    this.#given.onEvent?.(event);
+  }
+
+  #track(event: SystemEvent): void {
     if (event.type === 'spawned') {
       this.#dead.delete(event.actor);
       this.#gone.delete(event.actor);
@@ -120,7 +286,7 @@ export class Replicas {
 
   /** Records that a replica on another server has become reachable or unreachable. */
   setReachable(node: string, isAlive: boolean): void {
-    for (const name of new Set([node, this.#options.addressOf?.(node) ?? node])) {
+    for (const name of new Set([node, this.layout.addressOf(node)])) {
       if (isAlive) this.#dead.delete(name);
       else {
         this.#dead.add(name);
@@ -145,7 +311,7 @@ export class Replicas {
 
   #loseOne(actor: string, cause: unknown): void {
     this.#gone.add(actor);
-    const group = this.#options.groups().find((nodes) => nodes.includes(actor));
+    const group = this.layout.voters.find((nodes) => nodes.includes(actor));
     const left = group?.filter((node) => !this.#gone.has(node));
     if (group === undefined || left === undefined || 2 * left.length > group.length) return;
     const message = `actor '${actor}': ${messageOf(cause)}`;
@@ -159,7 +325,7 @@ export class Replicas {
   }
 
   /** The running member of `nodes` that is leader in the highest term. Rejects with `TIMEOUT`. */
-  async leader(nodes: readonly string[], timeoutMs = LEADER_TIMEOUT_MS): Promise<string> {
+  async leader(nodes = this.layout.nodes, timeoutMs = LEADER_TIMEOUT_MS): Promise<string> {
     const end = performance.now() + timeoutMs;
     do {
       const alive = nodes.filter((node) => !this.#dead.has(node));
@@ -167,10 +333,10 @@ export class Replicas {
       const leaders = asked.flatMap((it) => {
         return it.status === 'fulfilled' && it.value.isLeader ? [it.value] : [];
       });
-      if (this.#operator.isClosed) throw new ConclaveError('CLOSED', 'the replicas were stopped');
+      if (this.operator.isClosed) throw new ConclaveError('CLOSED', 'the replicas were stopped');
       leaders.sort((a, b) => b.currentTerm - a.currentTerm);
       if (leaders[0] !== undefined) return leaders[0].id;
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+      await sleep(AGAIN_MS);
     } while (performance.now() < end);
     throw new ConclaveError('TIMEOUT', `no leader was found within ${timeoutMs} ms`);
   }
@@ -192,7 +358,7 @@ export class Replicas {
       const reply = await this.#unlessDead(leader, asked);
       const outcome = reply && decodeAdminResult(reply.payload);
       if (outcome !== undefined && (outcome.ok || outcome.error !== 'notLeader')) return outcome;
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+      await sleep(AGAIN_MS);
     }
   }
 
@@ -201,7 +367,7 @@ export class Replicas {
    * all of them, and then rejects with the first error. Each snapshot includes the entry `upTo`; by
    * default, the last entry that the replica knows to be committed.
    */
-  async snapshot(nodes: readonly string[], upTo?: number): Promise<void> {
+  async snapshot(nodes = this.layout.nodes, upTo?: number): Promise<void> {
     const alive = nodes.filter((node) => !this.#dead.has(node));
     const failures: unknown[] = [];
     // Snapshot one replica at a time. The other replicas keep serving, and each snapshot frees disk
@@ -214,7 +380,7 @@ export class Replicas {
 
   async #snapshotOf(node: string, upTo: number | undefined): Promise<void> {
     const index = upTo ?? (await this.status(node)).commitIndex;
-    const channel = this.#system.channel(node);
+    const channel = this.system.channel(node);
     try {
       const end = performance.now() + SNAPSHOT_MS;
       let before: number | undefined;
@@ -233,7 +399,7 @@ export class Replicas {
           if (snapshotIndex !== before || polls % ASK_AGAIN === 0) channel.postMessage('snapshot');
           before = snapshotIndex;
         }
-        await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+        await sleep(AGAIN_MS);
       }
     } finally {
       channel.close();
@@ -241,17 +407,16 @@ export class Replicas {
   }
 
   /** Terminates a replica's thread without flushing. Resolves when the thread has exited. */
-  async kill(node: string | PromiseLike<string>): Promise<void> {
-    await this.#system.kill(await node);
+  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('kill', node, options, (name) => this.system.kill(name));
   }
 
   /** Kills a replica if it is running, and restarts it from its data on disk. */
-  async restart(node: string | PromiseLike<string>): Promise<void> {
-    const name = await node;
-    if (!this.#options.isDurable) {
+  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return abortableOn('restart', node, options, (name) => {
+      if (this.#given.dataDir !== undefined) return this.system.restart(name);
       throw usage(`cannot restart replica '${name}': it kept its log in memory; set dataDir`);
-    }
-    await this.#system.restart(name);
+    });
   }
 
   /** Resolves with the reply, or with undefined if the replica dies first. */
@@ -268,9 +433,15 @@ export class Replicas {
   /** Sends one request to one replica. Rejects with `TIMEOUT`. */
   ask(to: string, request: AdminRequest, timeoutMs: number): Promise<Envelope> {
     const payload = encodeAdminRequest(request);
-    const address = this.#options.addressOf?.(to) ?? to;
-    return this.#operator.request({ to: address, kind: 'raftAdmin', payload, timeoutMs });
+    const address = this.layout.addressOf(to);
+    return this.operator.request({ to: address, kind: 'raftAdmin', payload, timeoutMs });
   }
+}
+
+/** Throws `USAGE`. Call it before anything is written to the data directory. */
+export function checkReplicasOptions(given: ReplicasOptions): void {
+  rsmOptions(given);
+  raftOptions(given, given.deployment ?? 'group');
 }
 
 /** Gives a boot failure the error code of its cause, if the cause has one. */

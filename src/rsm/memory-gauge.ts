@@ -13,9 +13,6 @@ import type { MemoryUse } from '../../actors/rsm/state-machine.js';
 import type { ReplicaMemory } from '../replicas/memory-space.js';
 import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 
-/** The message that subscribes to memory reports on a replica's channel. */
-export const WATCH_MEMORY = 'memory';
-
 /** The minimum sampling interval. A sample costs microseconds, too much for every turn. */
 const SAMPLE_MS = 10;
 const REPORT_MS = 1_000;

@@ -1,4 +1,5 @@
 /** Assembles a replica for a worker thread: a Raft node, its service and a state machine. */
+
 import { LogCache } from '../../actors/log-cache.js';
 import type { SnapshotTaken } from '../../actors/raft/inbox.js';
 import { entriesIn } from '../../actors/raft/records.js';
@@ -11,8 +12,9 @@ import { Sessions } from '../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../actors/rsm/state-machine.js';
 import type { ActorBinding, PortContext } from '../host/binding.js';
 import { laterIn, SnapshotTaker } from '../raft/snapshot-taker.js';
+import { WATCH_MEMORY } from '../replicas/memory-space.js';
 import { ClockWatch } from './clock-watch.js';
-import { MemoryGauge, WATCH_MEMORY } from './memory-gauge.js';
+import { MemoryGauge } from './memory-gauge.js';
 
 /** The parts that are created for each incarnation of a replica. */
 export interface ReplicaParts {

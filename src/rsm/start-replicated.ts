@@ -1,13 +1,14 @@
 /** `startReplicated()`: a user's state machine, replicated on worker threads. */
 
-import { MemoryWatch } from '../replicas/capacity.js';
-import { isMemoryShort, type MemorySpace } from '../replicas/memory-space.js';
+import type { CapacityMonitor } from '../replicas/capacity.js';
+import { GROUP_OPTIONS, type ReplicaGroupOptions } from '../replicas/options.js';
+import type { Replicas } from '../replicas/replicas.js';
+import { isMemoryShort, type MemorySpace } from '../replicas/shortage.js';
 import type { Network } from '../router/network.js';
 import {
   type Abortable,
   abortable,
   abortableCall,
-  abortableOn,
   abortableStart,
   signalOf,
 } from '../support/aborted.js';
@@ -19,12 +20,12 @@ import { limitsOf } from './asker.js';
 import { CodeRecord } from './code-record.js';
 import { timeWithDisk } from './disk-time.js';
 import { resultOf } from './plain-machine.js';
-import { GROUP_OPTIONS, ReplicaGroup, type ReplicaGroupOptions } from './replica-group.js';
+import { groupClient, startGroup } from './replica-group.js';
 import type { RsmEndpoint } from './rsm-endpoint.js';
 import { CHECK_SNAPSHOT } from './snapshot-check.js';
 import { encodeStructured, NotCloneable } from './structured.js';
 
-const REPLICA = { module: new URL('./user-replica.js', import.meta.url), content: 'state machine' };
+const REPLICA = { module: new URL('./user-replica.js', import.meta.url), name: 'state machine' };
 
 /** The options of `startReplicated`. */
 export interface ReplicatedOptions extends ReplicaGroupOptions {
@@ -56,7 +57,7 @@ const SNAPSHOT_ADVICE =
 
 /** The dependencies of a `ReplicatedMachine` other than its replicas. */
 interface Companions {
-  readonly watch: MemoryWatch;
+  readonly watch: CapacityMonitor;
   /** Undefined: the logs are in memory. */
   readonly code: CodeRecord | undefined;
   readonly isSnapshottedOnClose: boolean;
@@ -79,13 +80,10 @@ export async function startReplicated(options: ReplicatedOptions): Promise<Repli
 }
 
 async function start({ stateMachine, ...options }: ReplicatedOptions): Promise<ReplicatedMachine> {
-  const { dataDir, onEvent, maxRaftState } = options;
+  const { dataDir, maxRaftState } = options;
   const module = moduleUrl(stateMachine);
-  const group = await ReplicaGroup.start(REPLICA, options, { stateMachine: module });
-  const report = (message: string): void => {
-    const line = { type: 'log', actor: 'replicated', level: 'warn' } as const;
-    onEvent?.({ ...line, at: group.system.now(), message, fields: undefined });
-  };
+  const group = await startGroup({ ...REPLICA, input: { stateMachine: module } }, options);
+  const report = (message: string): void => group.warn('replicated', message);
   let code: CodeRecord | undefined;
   try {
     code = dataDir === undefined ? undefined : new CodeRecord(dataDir, module);
@@ -99,13 +97,7 @@ async function start({ stateMachine, ...options }: ReplicatedOptions): Promise<R
     await group.close();
     throw error;
   }
-  const watch = new MemoryWatch({
-    maxBytes: Number.POSITIVE_INFINITY,
-    groups: () => [group.nodes],
-    channel: (node) => group.system.channel(node),
-    onReading: () => {},
-    onShortageChange: (space) => report(heapAdviceOn(space)),
-  });
+  const watch = group.monitor('replicated', { memoryAdvice: heapAdviceOn, readDisk: undefined });
   const isSnapshottedOnClose = maxRaftState !== -1;
   return new ReplicatedMachine(group, { watch, code, isSnapshottedOnClose, warn: report });
 }
@@ -132,7 +124,7 @@ function heapAdviceOn(space: MemorySpace): string {
  * await bank.read(); // { ann: 100 }
  */
 export class ReplicatedMachine {
-  readonly #group: ReplicaGroup;
+  readonly #group: Replicas;
   readonly #client: RsmEndpoint;
   readonly #companions: Companions;
   /**
@@ -142,21 +134,21 @@ export class ReplicatedMachine {
   #needsSnapshot: boolean;
   #closing: Promise<void> | undefined;
 
-  constructor(group: ReplicaGroup, companions: Companions) {
+  constructor(group: Replicas, companions: Companions) {
     this.#group = group;
     this.#companions = companions;
     this.#needsSnapshot = companions.code?.wasSnapshotted !== true;
-    this.#client = group.client();
+    this.#client = groupClient(group);
   }
 
   /** The names of the replicas. */
   get nodes(): readonly string[] {
-    return this.#group.nodes;
+    return this.#group.layout.nodes;
   }
 
   /** The network between the replicas and the client, for fault injection and counters. */
   get network(): Network {
-    return this.#group.network;
+    return this.#group.system.network;
   }
 
   /**
@@ -195,9 +187,7 @@ export class ReplicatedMachine {
    * await bank.snapshot();
    */
   snapshot(options?: Abortable): Promise<void> {
-    return abortableCall('snapshot', options, () =>
-      this.#withCause(this.#group.snapshotWholeLog()),
-    );
+    return abortableCall('snapshot', options, () => this.#withCause(this.#snapshotWholeLog()));
   }
 
   /** The name of the current leader. Rejects with `TIMEOUT` if there is none for 30 s. */
@@ -207,12 +197,12 @@ export class ReplicatedMachine {
 
   /** Terminates a replica's thread at once. Accepts a promise, as in `kill(leader())`. */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return abortableOn('kill', node, options, (name) => this.#group.kill(name));
+    return this.#group.kill(node, options);
   }
 
   /** Restarts a replica from its data on disk. Requires `dataDir`. */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return abortableOn('restart', node, options, (name) => this.#group.restart(name));
+    return this.#group.restart(node, options);
   }
 
   /**
@@ -255,25 +245,31 @@ export class ReplicatedMachine {
    */
   async #snapshotAll(code: CodeRecord): Promise<void> {
     const group = this.#group;
-    group.network.heal();
-    for (const name of group.network.names) group.network.connect(name);
+    const deadNodes = () => this.nodes.filter(group.isDead);
+    group.system.network.heal();
+    for (const name of group.system.network.names) group.system.network.connect(name);
     // A restart imports the module again, and would replay the log with the edited code.
-    if (code.isCodeUnchanged)
-      await Promise.allSettled(group.deadNodes.map((it) => group.restart(it)));
-    const dead = group.deadNodes;
-    if (2 * dead.length < group.nodes.length) {
+    if (code.isCodeUnchanged) await Promise.allSettled(deadNodes().map((it) => group.restart(it)));
+    const dead = deadNodes();
+    if (2 * dead.length < group.layout.nodes.length) {
       await this.#checkSnapshot();
-      await group.snapshotWholeLog();
+      await this.#snapshotWholeLog();
     }
-    const missing = new Set([...dead, ...group.deadNodes]);
+    const missing = new Set([...dead, ...deadNodes()]);
     if (missing.size > 0) throw new Error(`replicas are not running (${[...missing].join(', ')})`);
+  }
+
+  /** Snapshots up to the leader's last entry, to cover every acknowledged operation. */
+  async #snapshotWholeLog(): Promise<void> {
+    const { lastIndex } = await this.#group.status(await this.#group.leader());
+    await this.#group.snapshot(this.nodes, lastIndex);
   }
 
   /** Throws if a snapshot would lose state that the log still has. */
   async #checkSnapshot(): Promise<void> {
     const timeoutMs = timeWithDisk(LAST_SNAPSHOT_MS, this.#companions.watch.syncMicros);
     const limits = limitsOf('read', {}, timeoutMs);
-    const client = this.#group.client();
+    const client = groupClient(this.#group);
     const problem = await client
       .result('read', CHECK_SNAPSHOT, resultOf, ...limits)
       .finally(() => client.close());

@@ -4,17 +4,21 @@ import type { StoreServer } from '../../machines/topology/layout.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import { ConclaveError, hasCode, messageOf } from '../support/errors.js';
 
-export interface Home extends Pick<ActorSystemOptions, 'listen' | 'certs'> {
+export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'certs'> {
   /** This server's name in the cluster. */
   readonly name: string;
   readonly cluster: string;
   /** All servers, this one included. */
   readonly members: readonly StoreServer[];
+  /** The reply to a bootstrapping server that asks who this server is. */
+  readonly introduction: object;
+  /** The expiry of this server's certificate as ISO 8601, or null if it has no readable one. */
+  certificateEnd(): string | null;
 }
 
 /** The cluster options to pass to the actor system. */
-export function systemOptionsOf(home: Home): ActorSystemOptions {
-  const { name: server, cluster, members, listen, certs } = home;
+export function systemOptionsOf(member: ClusterMember): ActorSystemOptions {
+  const { name: server, cluster, members, listen, certs } = member;
   const others = members.filter(({ name }) => name !== server);
   return {
     server,

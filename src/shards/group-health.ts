@@ -1,9 +1,29 @@
-/** The health of each group as seen from this server: which replicas reply, and which one leads. */
+/**
+ * The health of each group as seen from this server: which replicas reply, and which one leads. A
+ * starting store waits until its groups are healthy, and tells the operator what it is waiting for.
+ */
+import { specOf } from '../../machines/topology/advance.js';
+import {
+  allGroups,
+  type GroupLayout,
+  groupTitle,
+  hasJoined,
+  LAYOUT_VERSION,
+} from '../../machines/topology/layout.js';
+import { isRepairing } from '../../machines/topology/repair.js';
+import { hasCode } from '../support/errors.js';
+import { sleep } from '../support/timers.js';
+import type { ProgressClient } from './progress.js';
+import type { Reconciler } from './reconciler.js';
 import type { Status } from '../../actors/raft/clients.js';
-import type { GroupLayout } from '../../machines/topology/layout.js';
 import type { Replicas } from '../replicas/replicas.js';
 
-export interface Standing extends Pick<GroupLayout, 'gid' | 'nodes'> {
+const POLL_MS = 10;
+/** After this time the groups are looked up again, because they may have changed. */
+const REQUEST_MS = 2_000;
+const REPORT_MS = 1_000;
+
+export interface GroupHealth extends Pick<GroupLayout, 'gid' | 'nodes'> {
   readonly answers: readonly Status[];
   readonly leader: Status | undefined;
 }
@@ -14,8 +34,8 @@ export interface AskedStore {
 }
 
 /** Queries each live replica once. Never rejects. */
-export function standingsOf({ groups, replicas }: AskedStore): Promise<readonly Standing[]> {
-  const standings = groups.map(async ({ gid, nodes }) => {
+export function healthOf({ groups, replicas }: AskedStore): Promise<readonly GroupHealth[]> {
+  const health = groups.map(async ({ gid, nodes }) => {
     const alive = nodes.filter((node) => !replicas.isDead(node));
     const asked = await Promise.allSettled(alive.map((node) => replicas.status(node)));
     const answers = asked.flatMap((it) => (it.status === 'fulfilled' ? [it.value] : []));
@@ -23,11 +43,81 @@ export function standingsOf({ groups, replicas }: AskedStore): Promise<readonly 
     const leader = answers.find((it) => it.isLeader && it.currentTerm === term);
     return { gid, nodes, answers, leader };
   });
-  return Promise.all(standings);
+  return Promise.all(health);
 }
 
 /** Names the groups without a reachable leader. Returns undefined if there are none. */
 export async function whyUnserved(store: AskedStore): Promise<string | undefined> {
-  const gids = (await standingsOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
+  const gids = (await healthOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
   return gids.length === 0 ? undefined : `no leader of group ${gids.join(', ')} is reachable`;
+}
+
+interface StartingStore {
+  readonly replicas: Replicas;
+  readonly placement: Reconciler;
+  readonly progress: ProgressClient;
+}
+
+/**
+ * Resolves when the controller owns the layout, the shard moves that were pending at the start
+ * have finished, and every group has a leader. After `quietMs`, which a normal start does not reach,
+ * it reports what it is waiting for. Rejects with `CLOSED`.
+ */
+export async function untilReady(store: StartingStore, quietMs: number): Promise<void> {
+  const over = new AbortController();
+  void reportWaiting(store, quietMs, over.signal);
+  try {
+    let wanted: number | undefined;
+    for (; ; await sleep(POLL_MS)) {
+      try {
+        const { current } = store.placement;
+        const isOwned = current.version === LAYOUT_VERSION && !isRepairing(current);
+        const { newest, complete } = await store.progress.now(REQUEST_MS);
+        if (!isOwned) continue;
+        wanted ??= newest;
+        if (complete >= wanted && (await askGroups(store))) return;
+      } catch (error) {
+        if (!hasCode(error, 'TIMEOUT')) throw error;
+      }
+    }
+  } finally {
+    over.abort();
+  }
+}
+
+/** A group answers a read only once it has a leader that has committed an entry in its term. */
+async function askGroups({ placement, progress }: StartingStore): Promise<boolean> {
+  if (!(await new Promise((resolve) => placement.refresh(resolve)))) return false;
+  const { current } = placement;
+  const groups = current.groups.filter(hasJoined).map((group) => specOf(current, group));
+  await Promise.all(groups.map(({ gid, servers }) => progress.group(gid, servers, REQUEST_MS)));
+  return current.servers !== undefined || !placement.isInCluster;
+}
+
+async function reportWaiting(
+  store: StartingStore,
+  quietMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  let last = '';
+  await sleep(quietMs, { signal, ref: false });
+  while (!signal.aborted) {
+    const message = await whyWaiting(store);
+    if (message !== last && !signal.aborted) store.replicas.warn('server', message);
+    last = message;
+    await sleep(REPORT_MS, { signal, ref: false });
+  }
+}
+
+async function whyWaiting({ placement, replicas }: StartingStore): Promise<string> {
+  const health = await healthOf({ groups: allGroups(placement.current), replicas });
+  const leaderless = health.filter(({ leader }) => leader === undefined);
+  const reasons = leaderless.map(({ gid, nodes, answers }) => {
+    const silent = nodes.filter((node) => !answers.some(({ id }) => id === node));
+    const why =
+      silent.length === 0 ? 'it is electing a leader' : `no answer from ${silent.join(', ')}`;
+    return `${groupTitle(gid)} (${why})`;
+  });
+  const awaited = reasons.join(' and for ') || 'the groups to receive their shards';
+  return `not ready: waiting for ${awaited}`;
 }

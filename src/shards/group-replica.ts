@@ -8,15 +8,7 @@ import type { GroupId, Shard } from '../../machines/shards/configuration.js';
 import type { ShardEffect } from '../../machines/shards/shard.js';
 import type { ActorBinding } from '../host/binding.js';
 import { workingReplicaBinding } from '../rsm/replica-node.js';
-import { type Speaker, SpeakingWork } from './publishing-work.js';
-
-/** The kind of data that a store's shards hold. */
-export interface ContentSpec {
-  /** One word, recorded in the data directory. It must match when the directory is reopened. */
-  readonly name: string;
-  /** The module that the replicas run. It exports `actor`, created by `groupReplica`. */
-  readonly module: URL;
-}
+import { PublishingWork, type Speaker } from './publishing-work.js';
 
 /** The plain data that a group replica is spawned with. */
 export interface GroupReplicaInput extends RsmSpawnInput {
@@ -74,7 +66,7 @@ export function groupReplica<S extends Speaker | undefined = undefined>(
       const options = { gid, shards, sessionTtlMicros, create };
       const machine = new SecureGroup(options, () => thread?.secureLog(), speaker);
       const work = new Mover(machine, mover);
-      return { machine, work: speaker === undefined ? work : new SpeakingWork(work, speaker) };
+      return { machine, work: speaker === undefined ? work : new PublishingWork(work, speaker) };
     });
   };
 }

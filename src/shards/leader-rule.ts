@@ -3,14 +3,14 @@
  * a restarted server leads no groups. Each server only takes leaderships for itself, so a server
  * that is stopping or leaving never receives one.
  */
-import type { Standing } from './group-health.js';
+import type { GroupHealth } from './group-health.js';
 
 export interface LeaderView {
   readonly server: string;
   readonly serverOf: (node: string) => string | undefined;
-  readonly now: readonly Standing[];
+  readonly now: readonly GroupHealth[];
   /** The health of each group at the previous check. */
-  readonly before: readonly Standing[];
+  readonly before: readonly GroupHealth[];
 }
 
 /** A leadership transfer from the current leader to a replica on this server. */

@@ -3,7 +3,8 @@
  * shards than fit in its heaps would lose all of its replicas, and with them its existing shards.
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
-import { type MemorySpace, type ReplicaMemory, replicaHeapMax } from '../replicas/memory-space.js';
+import { type ReplicaMemory, replicaHeapMax } from '../replicas/memory-space.js';
+import type { MemorySpace } from '../replicas/shortage.js';
 import { ConclaveError } from '../support/errors.js';
 
 /** The commands that increase the data that replicas hold. */
@@ -21,9 +22,9 @@ export interface ChangeInMemory {
 }
 
 /** Throws `MEMORY_FULL`. */
-export function assertRoomFor(change: ChangeInMemory): void {
+export function assertMemoryFor(change: ChangeInMemory): void {
   const { request } = change;
-  if (request.verb === 'add-replica') assertRoomForCopy(request.gid, change);
+  if (request.verb === 'add-replica') assertMemoryForCopy(request.gid, change);
   else if (request.verb === 'move') {
     assertFits(change, request.gid, heapOf(change, request.shards, request.gid));
   } else {
@@ -59,7 +60,7 @@ function assertFits({ memoryOf }: ChangeInMemory, gid: GroupId, addedBytes: numb
   );
 }
 
-function assertRoomForCopy(gid: GroupId, { memoryOf, space }: ChangeInMemory): void {
+function assertMemoryForCopy(gid: GroupId, { memoryOf, space }: ChangeInMemory): void {
   const copyBytes = memoryOf(gid)?.dataBytes ?? 0;
   if (space === undefined || space.usedBytes + copyBytes < space.maxBytes) return;
   throw full(`there is not enough memory for another replica of group ${gid}`);

@@ -3,7 +3,7 @@
  * reachable leader for longer than an election takes. Clients should then use another server.
  */
 
-export interface ReachWatchOptions {
+export interface PartitionWatchOptions {
   /** Some other server cannot be reached. */
   readonly isAnyAway: () => boolean;
   /** See `whyUnserved`. */
@@ -14,23 +14,23 @@ export interface ReachWatchOptions {
   readonly tell: (why: string | undefined) => void;
 }
 
-export const LOOK_MS = 500;
+export const CHECK_MS = 500;
 /** The grace period in election timeouts: two rounds for a split vote, plus time for the result. */
 const ELECTIONS = 2.5;
 /** The report is repeated, because a load balancer may have sent clients back in the meantime. */
 const AGAIN_MS = 10_000;
 
-export class ReachWatch {
-  readonly #options: ReachWatchOptions;
+export class PartitionWatch {
+  readonly #options: PartitionWatchOptions;
   /** The time of the next report. Undefined while the server is not cut off. */
   #dueMs: number | undefined;
   #isTold = false;
 
-  constructor(options: ReachWatchOptions) {
+  constructor(options: PartitionWatchOptions) {
     this.#options = options;
   }
 
-  /** Call this every `LOOK_MS`. Calls must not overlap. */
+  /** Call this every `CHECK_MS`. Calls must not overlap. */
   async look(nowMs: number): Promise<void> {
     const { isAnyAway, whyUnserved, electionMs, tell } = this.#options;
     // If all servers are reachable, slow replies mean overload. Sending clients to another server

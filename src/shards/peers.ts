@@ -1,8 +1,10 @@
 /**
- * The other servers of a store, as one server sees them. The fleet tracks which servers are
+ * The other servers of a store, as one server sees them. This module tracks which servers are
  * reachable, answers servers that want to join or are out of date, and spreads group leaders.
  */
 
+import type { LaneStats } from '../gateway/outgoing-lane.js';
+import type { PeerStats } from '../gateway/peer.js';
 import type { TopologyResult } from '../../actors/shards/controller-commands.js';
 import { execute, TopologyRefusal } from '../../machines/topology/commands.js';
 import {
@@ -15,36 +17,70 @@ import {
   serverOf,
   stayingServers,
 } from '../../machines/topology/layout.js';
-import { introductionOf } from '../bootstrap/introduction.js';
-import { certificateEnd } from '../bootstrap/join-check.js';
 import { Certificates } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';
 import type { ServerEvent } from '../host/system-options.js';
+import type { Replicas } from '../replicas/replicas.js';
 import { ConclaveError, usage } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
-import type { Home } from './cluster-member.js';
-import { type Standing, standingsOf, whyUnserved } from './group-health.js';
+import type { ClusterMember } from './cluster-member.js';
+import type { AskedStore } from './group-health.js';
+import { type GroupHealth, healthOf, whyUnserved } from './group-health.js';
 import { nextTakeover } from './leader-rule.js';
-import { LOOK_MS, ReachWatch } from './partition-watch.js';
-import { linkReport, type MeasuredServer, type ServerReport } from './server-report.js';
-import type { ShardedSystem } from './sharded-system.js';
+import { CHECK_MS, PartitionWatch } from './partition-watch.js';
+import type { Reconciler } from './reconciler.js';
+import type { ShardedLayout } from './sharded-layout.js';
 
-export type { ServerReport };
+/** A server as `admin servers` and `admin status` show it, seen from the queried server. */
+export interface ServerReport {
+  readonly server: string;
+  readonly place: string;
+  readonly isConnected: boolean;
+  readonly isLeaving: boolean;
+  /** Some group would lose its majority without this server, even with all others running. */
+  readonly isNeeded: boolean;
+  readonly replicas: readonly string[];
+}
+
+/** Statistics of the link to a server. Fields are null if unknown, and for the queried server. */
+export interface LinkReport {
+  /** Why the server is unreachable. */
+  readonly reason: string | null;
+  readonly roundTripMs: number | null;
+  readonly clockAheadMs: number | null;
+  readonly lanes: Readonly<Record<string, LaneReport>> | null;
+}
+
+export interface MeasuredServer extends ServerReport, LinkReport {
+  /** The certificate's expiry as ISO 8601. Set only for the queried server, if it has one. */
+  readonly certificateEnd: string | null;
+}
+
+type LaneReport = Pick<LaneStats, 'isUp' | 'sentCount' | 'droppedCount' | 'waitingBytes'>;
 
 const SPREAD_LEADERS_MS = 1_000;
 const PROBE_MS = 100;
 const QUESTION_MS = 2_000;
 
-export class Fleet {
+/** The parts of the store that `Peers` uses. */
+interface PeerStore extends AskedStore {
+  readonly replicas: Replicas<ShardedLayout>;
+  readonly placement: Reconciler;
+  readonly admin: Record<'drain' | 'remove', (server: string) => Promise<void>> & {
+    replace(server: string, by: string): Promise<void>;
+  };
+}
+
+export class Peers {
   /** Called when a replica on another server becomes reachable or unreachable. */
   onTurned: (node: string, isAlive: boolean) => void = () => {};
-  /** Called with the reason while this server is cut off from the cluster; see `ReachWatch`. */
+  /** Called with the reason while this server is cut off from the cluster; see `PartitionWatch`. */
   onCutOff: (why: string | undefined) => void = () => {};
-  readonly #store: ShardedSystem;
-  readonly #reach: ReachWatch;
-  readonly #home: Home;
+  readonly #store: PeerStore;
+  readonly #partition: PartitionWatch;
+  readonly #member: ClusterMember;
   readonly #connected = new Set<string>();
   /** The servers that the operator has been warned about. */
   readonly #missed = new Set<string>();
@@ -52,56 +88,58 @@ export class Fleet {
   readonly #asked = new Set<string>();
   #layout: StoreLayout;
   #leaderTimer: NodeJS.Timeout | undefined;
-  #reachTimer: NodeJS.Timeout | undefined;
-  #standings: readonly Standing[] = [];
+  #partitionTimer: NodeJS.Timeout | undefined;
+  #health: readonly GroupHealth[] = [];
   #takingOver: Promise<void> | undefined;
   #isHandingOver = false;
   #isClosed = false;
 
-  constructor(store: ShardedSystem, home: Home, electionMs: number) {
+  constructor(store: PeerStore, member: ClusterMember) {
     this.#store = store;
-    this.#home = home;
+    this.#member = member;
     this.#layout = store.placement.current;
     this.#expectDisks();
-    this.#reach = new ReachWatch({
+    this.#partition = new PartitionWatch({
       isAnyAway: () => this.#servers.some(({ name }) => !this.isReachable(name)),
       whyUnserved: () => whyUnserved(store),
-      electionMs,
+      electionMs: store.replicas.raft.electionMaxMicros / 1000,
       tell: (why) => this.onCutOff(why),
     });
-    store.system.servers.answerer = (question) => this.#answer(question);
+    store.replicas.system.servers.answerer = (question) => this.#answer(question);
   }
 
   /** Handles a server, and with it its replicas, becoming reachable or unreachable. */
-  hear({ server, isConnected, reason }: ServerEvent): void {
+  handleEvent({ server, isConnected, reason }: ServerEvent): void {
     const message = isConnected ? 'is connected' : `cannot be reached: ${reason}`;
     // The end of an outage is logged at the same level as its start.
     const level = isConnected && !this.#missed.delete(server) ? 'info' : 'warn';
     if (!isConnected) this.#missed.add(server);
-    this.#store.hear(this.#store.warning(`server ${server}`, message, level));
+    this.#store.replicas.warn(`server ${server}`, message, level);
     if (isConnected) this.#connected.add(server);
     else this.#connected.delete(server);
     if (isConnected) void this.#learnFrom(server);
     for (const node of nodesOn(this.#layout, server)) {
       if (isConnected) void this.#awaitReplica(server, node);
-      else this.#turn(node, false);
+      else this.#setReachable(node, false);
     }
   }
 
   isReachable(server: string): boolean {
-    return server === this.#home.name || this.#connected.has(server);
+    return server === this.#member.name || this.#connected.has(server);
   }
 
   /** Asks every other server for its layout. */
   askPeers(): void {
-    for (const { name } of this.#servers) if (name !== this.#home.name) void this.#learnFrom(name);
+    for (const { name } of this.#servers)
+      if (name !== this.#member.name) void this.#learnFrom(name);
   }
 
   /** Transfers this server's leaderships to other servers, so that a stop interrupts no client. */
   async handOver(): Promise<void> {
     this.#isHandingOver = true;
     await this.#takingOver;
-    const { isHere, replicas } = this.#store;
+    const { replicas } = this.#store;
+    const { isHere } = replicas.layout;
     const handed = allGroups(this.#layout).map(async ({ nodes }) => {
       const others = nodes.filter((node) => !isHere(node) && !replicas.isDead(node));
       for (const node of nodes.filter(isHere)) await replicas.resign(node, others);
@@ -112,15 +150,15 @@ export class Fleet {
   /** Called once the store is serving requests. */
   begin(): void {
     void this.#spreadLeaders();
-    void this.#watchReach();
+    void this.#watchPartition();
   }
 
   /** Updates the gateway and the clients for a new layout. */
   changed(layout: StoreLayout): void {
-    const { servers: gateway } = this.#store.system;
+    const { servers: gateway } = this.#store.replicas.system;
     const [before, oldServers] = [this.#layout, this.#servers];
     this.#layout = layout;
-    const isPeer = ({ name }: StoreServer): boolean => name !== this.#home.name;
+    const isPeer = ({ name }: StoreServer): boolean => name !== this.#member.name;
     for (const { name, place } of this.#servers.filter(isPeer)) {
       if (oldServers.some((it) => it.name === name && it.place === place)) continue;
       gateway.add(name, place);
@@ -134,9 +172,10 @@ export class Fleet {
     this.#expectDisks();
     // Otherwise a client would wait for a timeout at each replica that is retired or unreachable.
     const [old, now] = [nodesOf(before), nodesOf(layout)];
-    for (const node of old) if (!now.includes(node)) this.#turn(node, false);
+    for (const node of old) if (!now.includes(node)) this.#setReachable(node, false);
     for (const node of now.filter((it) => !old.includes(it))) {
-      if (!this.isReachable(serverOf(layout, node) ?? this.#home.name)) this.#turn(node, false);
+      if (!this.isReachable(serverOf(layout, node) ?? this.#member.name))
+        this.#setReachable(node, false);
     }
   }
 
@@ -154,12 +193,12 @@ export class Fleet {
 
   /** Like `report`, with statistics of the connection to each server. */
   async measure(): Promise<readonly MeasuredServer[]> {
-    const { name, certs } = this.#home;
-    const { servers } = await this.#store.system.servers.stats();
+    const { name, certificateEnd } = this.#member;
+    const { servers } = await this.#store.replicas.system.servers.stats();
     return this.report().map((it) => ({
       ...it,
       ...linkReport(servers[it.server]),
-      certificateEnd: it.server === name && certs !== undefined ? certificateEnd(certs) : null,
+      certificateEnd: it.server === name ? certificateEnd() : null,
     }));
   }
 
@@ -181,11 +220,11 @@ export class Fleet {
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#leaderTimer);
-    clearTimeout(this.#reachTimer);
+    clearTimeout(this.#partitionTimer);
   }
 
   get #servers(): readonly StoreServer[] {
-    return this.#layout.servers ?? this.#home.members;
+    return this.#layout.servers ?? this.#member.members;
   }
 
   /**
@@ -195,13 +234,15 @@ export class Fleet {
    */
   #expectDisks(): void {
     for (const { name, disk } of this.#servers) {
-      if (name !== this.#home.name && disk !== null) this.#store.system.servers.expect(name, disk);
+      if (name !== this.#member.name && disk !== null)
+        this.#store.replicas.system.servers.expect(name, disk);
     }
   }
 
-  async #watchReach(): Promise<void> {
-    await this.#reach.look(performance.now());
-    if (!this.#isClosed) this.#reachTimer = setTimeout(() => void this.#watchReach(), LOOK_MS);
+  async #watchPartition(): Promise<void> {
+    await this.#partition.look(performance.now());
+    if (!this.#isClosed)
+      this.#partitionTimer = setTimeout(() => void this.#watchPartition(), CHECK_MS);
   }
 
   /**
@@ -209,7 +250,7 @@ export class Fleet {
    * refuse this server if it has been removed.
    */
   async #learnFrom(server: string): Promise<void> {
-    const { cluster, certs } = this.#home;
+    const { cluster, certs } = this.#member;
     const place = this.#servers.find(({ name }) => name === server)?.place;
     if (place === undefined || this.#asked.has(server) || this.#isClosed) return;
     this.#asked.add(server);
@@ -235,28 +276,27 @@ export class Fleet {
     const isAwaited = () => !this.#isClosed && this.#connected.has(server) && replicas.isDead(node);
     while (isAwaited() && nodesOn(this.#layout, server).includes(node)) {
       replicas.status(node).then(
-        () => isAwaited() && this.#turn(node, true),
+        () => isAwaited() && this.#setReachable(node, true),
         () => {},
       );
       await sleep(PROBE_MS);
     }
   }
 
-  #turn(node: string, isAlive: boolean): void {
+  #setReachable(node: string, isAlive: boolean): void {
     this.#store.replicas.setReachable(node, isAlive);
     this.onTurned(addressOf(this.#layout, node), isAlive);
   }
 
   /** Answers a server that is not connected as a member. */
   async #answer(question: Readonly<Record<string, unknown>>): Promise<object> {
-    const { cluster, name } = this.#home;
+    const { cluster, introduction } = this.#member;
     const layout = this.#layout;
     if (question['type'] === 'join') return { cluster, layout: await this.#admit(question) };
     if (question['type'] === 'layout' && question['cluster'] === cluster) {
       return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
     }
-    const place = this.#servers.find((it) => it.name === name)?.place;
-    return introductionOf(cluster, name, place ?? '');
+    return introduction;
   }
 
   async #admit({ name, place, disk }: Readonly<Record<string, unknown>>): Promise<StoreLayout> {
@@ -283,12 +323,12 @@ export class Fleet {
 
   /** Takes over the leadership of one group from a server that leads too many groups. */
   async #takeOverGroup(): Promise<void> {
-    const { name: server } = this.#home;
+    const { name: server } = this.#member;
     const layout = this.#layout;
     const isStaying = stayingServers(layout).includes(server);
     if (this.#store.groups.length < 2 || layout.moving !== undefined || !isStaying) return;
-    const [before, now] = [this.#standings, await standingsOf(this.#store)];
-    this.#standings = now;
+    const [before, now] = [this.#health, await healthOf(this.#store)];
+    this.#health = now;
     const next = nextTakeover({ server, before, now, serverOf: (node) => serverOf(layout, node) });
     if (next === undefined || this.#isHandingOver) return;
     this.#takingOver = this.#store.replicas.resign(next.from, [next.to]).catch(() => {});
@@ -298,4 +338,22 @@ export class Fleet {
 
 function nodesOf(layout: StoreLayout): readonly string[] {
   return allGroups(layout).flatMap(({ nodes }) => nodes);
+}
+
+function linkReport(peer: PeerStats | undefined): LinkReport {
+  const ping = peer?.isConnected ? peer.lanes.control : undefined;
+  const lanes = Object.entries(peer?.lanes ?? {}).map(([name, lane]) => {
+    const { isUp, sentCount, droppedCount, waitingBytes } = lane;
+    return [name, { isUp, sentCount, droppedCount, waitingBytes }] as const;
+  });
+  return {
+    reason: peer?.reason ?? null,
+    roundTripMs: millis(ping?.roundTripMicros),
+    clockAheadMs: millis(ping?.clockMicros),
+    lanes: peer === undefined ? null : Object.fromEntries(lanes),
+  };
+}
+
+function millis(micros: number | undefined): number | null {
+  return micros === undefined ? null : Math.round(micros) / 1000;
 }

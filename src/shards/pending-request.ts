@@ -30,11 +30,17 @@ export class PendingRequest {
   #isInDoubt = false;
   #isOver = false;
 
-  constructor(reconciler: Reconciler, request: TopologyRequest, listener: RequestListener) {
+  /** `isFresh` says that the caller has just fetched the newest layout. */
+  constructor(
+    reconciler: Reconciler,
+    request: TopologyRequest,
+    listener: RequestListener,
+    isFresh = false,
+  ) {
     this.#reconciler = reconciler;
     this.#listener = listener;
     this.#unwatch = reconciler.watch(() => this.#guarded(() => this.#check()));
-    this.#prepare(request);
+    this.#prepare(request, isFresh);
   }
 
   /** Stops waiting. If the command has been submitted, the change may still happen. */
@@ -43,17 +49,13 @@ export class PendingRequest {
     this.#unwatch();
   }
 
-  #prepare(request: TopologyRequest): void {
+  #prepare(request: TopologyRequest, isFresh: boolean): void {
     const reconciler = this.#reconciler;
     this.#guarded(() => {
-      const problem = whyCutOff(reconciler.current, reconciler.unreachable);
+      const problem = isFresh ? undefined : whyCutOff(reconciler.current, reconciler.unreachable);
       if (problem !== undefined) throw new TopologyRefusal('USAGE', problem);
-      reconciler.refresh((isFresh) => {
-        if (!isFresh) return this.#prepare(request);
-        this.#guarded(() => {
-          this.#submit(commandFor(request, reconciler.current, reconciler.unreachable));
-        });
-      });
+      if (isFresh) this.#submit(commandFor(request, reconciler.current, reconciler.unreachable));
+      else reconciler.refresh((hasAnswered) => this.#prepare(request, hasAnswered));
     });
   }
 

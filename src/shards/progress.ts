@@ -16,7 +16,7 @@ import {
 import type { GroupId, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { ConclaveError } from '../support/errors.js';
-import { performance, setTimeout } from '../support/timers.js';
+import { performance, sleep } from '../support/timers.js';
 import type { ShardEndpoint } from './shard-endpoint.js';
 
 const AGAIN_MS = 10;
@@ -58,14 +58,8 @@ export class ProgressClient {
         const message = `configuration ${number ?? newest} is not complete after ${timeoutMs} ms`;
         throw new ConclaveError('TIMEOUT', `${message}; the shard moves continue`);
       }
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+      await sleep(AGAIN_MS);
     }
-  }
-
-  /** Resolves when every group has a leader that has committed an entry in its term. */
-  async serving(): Promise<void> {
-    const { groups } = await this.configuration();
-    await Promise.all(groups.map(({ gid, servers }) => this.group(gid, servers)));
   }
 
   /** Returns the client for a group, and points it at `nodes`. */

@@ -15,7 +15,7 @@ export interface Speaker {
   flush(): void;
 }
 
-export class SpeakingWork implements LeaderWork {
+export class PublishingWork implements LeaderWork {
   readonly #work: LeaderWork;
   readonly #speaker: Speaker;
 

@@ -3,12 +3,14 @@
  * log, and finishes even if the caller stops waiting or this server dies. Each method resolves when
  * its change is complete. A refused command has changed nothing.
  */
+
 import type { Status } from '../../actors/raft/clients.js';
 import {
   type ControllerError,
   decodeChanged,
   encodeChange,
 } from '../../actors/shards/controller-commands.js';
+import { MEMBERS_MAX } from '../../machines/raft/configuration.js';
 import type { Refusal } from '../../machines/raft/effects.js';
 import {
   GROUP_ID_MAX,
@@ -24,6 +26,7 @@ import {
   CONTROLLER_GROUP,
   committedVoters,
   type GroupLayout,
+  groupOf,
   hasJoined,
   isChanging,
   type ReplicaMove,
@@ -36,16 +39,17 @@ import {
 } from '../../machines/topology/requests.js';
 import { retryAdminRequest } from '../raft/admin-retry.js';
 import { Deadline } from '../raft/leader-watch.js';
-import { asItsCause } from '../replicas/replicas.js';
-import { TIMEOUT_MS_MAX } from '../rsm/asker.js';
+import { asItsCause, type Replicas } from '../replicas/replicas.js';
+import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { clearTimeout, setTimeout, sleep } from '../support/timers.js';
-import { assertRoomFor, type ChangeOfHolders } from './memory-check.js';
+import { assertMemoryFor, type ChangeOfHolders } from './memory-check.js';
 import { PendingRequest } from './pending-request.js';
-import type { ShardEndpoint } from './shard-endpoint.js';
-import type { ShardedSystem } from './sharded-system.js';
+import type { ProgressClient } from './progress.js';
+import type { Reconciler } from './reconciler.js';
+import type { ShardedLayout } from './sharded-layout.js';
 
 /** A group to add: its id, or its id with options. */
 export type Joining =
@@ -87,7 +91,6 @@ export interface StoreReport {
   readonly lostShards?: readonly Shard[];
 }
 
-const REPLICAS_MAX = 31;
 const TRANSFER_MS = 10_000;
 const AGAIN_MS = 20;
 
@@ -126,7 +129,25 @@ export interface AddReplicaOptions extends Abortable {
   readonly count?: number | undefined;
 }
 
-type Work<T> = (signal: AbortSignal | undefined) => Promise<T>;
+/** The parts of the store that an admin uses. */
+export interface AdminStore {
+  readonly replicas: Replicas<ShardedLayout>;
+  readonly placement: Reconciler;
+  readonly progress: ProgressClient;
+  readonly controller: Asker;
+  /** Why a replica on this server last failed to boot. */
+  lastFailure(): unknown;
+  /** Resolves when the replicas that this server is stopping have ended. */
+  stopped(): Promise<unknown>;
+}
+
+/** One call of a command. `isFresh` says that it has just fetched the newest layout. */
+interface Call {
+  readonly signal?: AbortSignal | undefined;
+  readonly isFresh?: boolean;
+}
+
+type Work<T> = (call: Call) => Promise<T>;
 
 export const ALONE = 'this server is not part of a cluster: restart it with --join to add servers';
 
@@ -139,15 +160,13 @@ export const ALONE = 'this server is not part of a cluster: restart it with --jo
  * await admin.move([4, 5], 3);
  */
 export class ShardAdmin {
-  readonly #system: ShardedSystem;
-  readonly #client: ShardEndpoint;
+  readonly #store: AdminStore;
   readonly #timeoutMs: number | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #isIdempotent: boolean;
 
-  constructor(system: ShardedSystem, client: ShardEndpoint, options: AdminOptions = {}) {
-    this.#system = system;
-    this.#client = client;
+  constructor(store: AdminStore, options: AdminOptions = {}) {
+    this.#store = store;
     this.#timeoutMs = options.timeoutMs;
     this.#signal = options.signal;
     this.#isIdempotent = options.idempotent === true;
@@ -161,14 +180,14 @@ export class ShardAdmin {
     const [given, options] = splitOptions<Joining>(joining);
     const groups = given.map(joiningOf);
     if (groups.length === 0) throw usage('join needs the number of at least one group');
-    await this.#change('join', options, async (signal) => {
+    await this.#change('join', options, async (call) => {
       for (const { gid, replicas } of groups) {
-        const group = this.#system.groupOf(gid);
+        const group = groupOf(this.#store.placement.current, gid);
         if (group === undefined) continue;
         const sizes = [undefined, group.founders.length, committedVoters(group).length];
         if (this.#isIdempotent ? !sizes.includes(replicas) : hasJoined(group)) throw exists(gid);
       }
-      const isNew = await this.#request({ type: 'join', groups }, signal);
+      const isNew = await this.#request({ type: 'join', groups }, call);
       if (!isNew && !this.#isIdempotent) throw exists(groups[0]?.gid);
     });
   }
@@ -180,10 +199,10 @@ export class ShardAdmin {
   async leave(...leaving: readonly (GroupId | readonly GroupId[] | Abortable)[]): Promise<void> {
     const [given, options] = splitOptions<GroupId>(leaving);
     const gids = given.map(checkedGroup);
-    await this.#change('leave', options, async (signal) => {
+    await this.#change('leave', options, async (call) => {
       if (!this.#isIdempotent) for (const gid of gids) this.#group(gid);
-      await this.#assertRoom({ verb: 'leave', gids });
-      await this.#request({ type: 'leave', gids }, signal);
+      await this.#assertMemory({ verb: 'leave', gids });
+      await this.#request({ type: 'leave', gids }, call);
     });
   }
 
@@ -194,25 +213,26 @@ export class ShardAdmin {
   async move(moving: Shard | readonly Shard[], gid: GroupId, options?: Abortable): Promise<void> {
     const shards = [moving].flat();
     for (const shard of shards) {
-      if (Number.isInteger(shard) && shard >= 0 && shard < this.#system.shards) continue;
-      const last = this.#system.shards - 1;
+      if (Number.isInteger(shard) && shard >= 0 && shard < this.#store.placement.current.shards)
+        continue;
+      const last = this.#store.placement.current.shards - 1;
       throw new ConclaveError('UNKNOWN_SHARD', `shards are 0 to ${last}; there is no '${shard}'`);
     }
     checkedGroup(gid);
-    await this.#change('move', options, async (signal) => {
-      await this.#assertRoom({ verb: 'move', shards, gid });
-      signal?.throwIfAborted();
-      const { controller } = this.#client;
+    await this.#change('move', options, async (call) => {
+      await this.#assertMemory({ verb: 'move', shards, gid });
+      call.signal?.throwIfAborted();
+      const { controller } = this.#store;
       const change = encodeChange({ type: 'move', shards, gid });
       const result = await controller.result('once', change, decodeChanged, this.#timeoutMs);
       if (!result.ok) throw new ConclaveError(CODES[result.error], result.detail);
-      await this.#system.progress.complete(result.number, this.#timeoutMs);
+      await this.#store.progress.complete(result.number, this.#timeoutMs);
     });
   }
 
   /** A shard configuration, by default the newest. Rejects with `INPUT` for an unknown number. */
   query(number?: number, options?: Abortable): Promise<ShardConfiguration> {
-    const { progress } = this.#system;
+    const { progress } = this.#store;
     return this.#call('query', options, () => progress.configuration(number, this.#timeoutMs));
   }
 
@@ -227,7 +247,7 @@ export class ShardAdmin {
   async #transfer(gid: GroupId, name: string): Promise<void> {
     const { nodes } = this.#group(gid);
     const node = this.#replica(gid, name);
-    const { replicas } = this.#system;
+    const { replicas } = this.#store;
     const deadline = new Deadline(this.#timeoutMs ?? TRANSFER_MS);
     const isDone = async () => (await replicas.leader(nodes, deadline.remainingMs)) === node;
     if (await isDone()) return;
@@ -254,14 +274,14 @@ export class ShardAdmin {
    */
   addReplica(gid: GroupId, options?: AddReplicaOptions): Promise<string> {
     const { count, ...rest } = typeof options === 'object' ? options : {};
-    return this.#change('addReplica', rest, async (signal) => {
-      const { length } = wantedVoters(this.#system.placement.current, this.#group(gid));
-      if ((count ?? length + 1) > length) await this.#assertRoom({ verb: 'add-replica', gid });
+    return this.#change('addReplica', rest, async (call) => {
+      const { length } = wantedVoters(this.#store.placement.current, this.#group(gid));
+      if ((count ?? length + 1) > length) await this.#assertMemory({ verb: 'add-replica', gid });
       const request = { type: 'addReplica', gid, ...(count !== undefined && { count }) } as const;
       const mustAdd = !this.#isIdempotent && count === undefined;
       // If another `addReplica` is in progress, this request only waits for it to finish. Repeat
       // the request in that case, so that this call adds a replica too.
-      while (!(await this.#request(request, signal)) && mustAdd);
+      while (!(await this.#request(request, call)) && mustAdd);
       const node = committedVoters(this.#group(gid)).at(-1) as string;
       await this.#announced(gid);
       return node;
@@ -270,9 +290,9 @@ export class ShardAdmin {
 
   /** Takes a replica, dead or alive, out of its group and retires it. Rejects with `USAGE`. */
   removeReplica(gid: GroupId, name: string, options?: Abortable): Promise<void> {
-    return this.#change('removeReplica', options, async (signal) => {
+    return this.#change('removeReplica', options, async (call) => {
       const node = this.#isIdempotent ? name : this.#replica(gid, name);
-      await this.#request({ type: 'removeReplica', gid, node }, signal);
+      await this.#request({ type: 'removeReplica', gid, node }, call);
       await this.#announced(gid);
     });
   }
@@ -306,7 +326,7 @@ export class ShardAdmin {
 
   /** @deprecated The controller keeps the addresses of all groups up to date. */
   readdress(): Promise<void> {
-    return this.#system.progress.complete(undefined, this.#timeoutMs);
+    return this.#store.progress.complete(undefined, this.#timeoutMs);
   }
 
   /** @deprecated Use `removeReplica(gid, from)`; a started replica becomes a voter by itself. */
@@ -328,9 +348,9 @@ export class ShardAdmin {
 
   /** Makes this server's live replicas of a group write snapshots, so that their logs shrink. */
   snapshot(gid: GroupId, options?: Abortable): Promise<void> {
-    const { replicas, isHere } = this.#system;
+    const { replicas } = this.#store;
     return this.#call('snapshot', options, async () => {
-      await replicas.snapshot(this.#group(gid).nodes.filter(isHere));
+      await replicas.snapshot(this.#group(gid).nodes.filter(replicas.layout.isHere));
     });
   }
 
@@ -340,9 +360,11 @@ export class ShardAdmin {
   }
 
   async #status(): Promise<StoreReport> {
-    const { progress, groups, controllers, shards } = this.#system;
+    const { progress, replicas } = this.#store;
+    const { groups, current } = replicas.layout;
+    const { controllers, shards } = current;
     const [{ newest, complete }, { owners }] = await Promise.all([progress.now(), this.query()]);
-    const { lostShards = [] } = this.#system.placement.current.damage ?? {};
+    const { lostShards = [] } = this.#store.placement.current.damage ?? {};
     const reports = groups.map(async ({ gid, nodes }): Promise<GroupReport> => {
       const own = owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
       return { gid, ...(await this.#report(nodes)), shards: own };
@@ -357,15 +379,16 @@ export class ShardAdmin {
     };
   }
 
-  async #assertRoom(request: ChangeOfHolders): Promise<void> {
-    const { memory } = this.#system;
+  async #assertMemory(request: ChangeOfHolders): Promise<void> {
+    const memory = this.#store.replicas.capacity;
     if (memory === undefined) return;
-    const memoryOf = (gid: GroupId) => memory.memoryOf(this.#system.groupOf(gid)?.nodes ?? []);
-    assertRoomFor({ request, configuration: await this.query(), memoryOf, space: memory.space });
+    const memoryOf = (gid: GroupId) =>
+      memory.memoryOf(groupOf(this.#store.placement.current, gid)?.nodes ?? []);
+    assertMemoryFor({ request, configuration: await this.query(), memoryOf, space: memory.space });
   }
 
   async #report(nodes: readonly string[]): Promise<Omit<GroupReport, 'gid' | 'shards'>> {
-    const { replicas } = this.#system;
+    const { replicas } = this.#store;
     const reports = nodes.map(async (node): Promise<ReplicaStatus> => {
       if (replicas.isDead(node)) return { node, status: null };
       return { node, status: await replicas.status(node).catch(() => null) };
@@ -379,7 +402,10 @@ export class ShardAdmin {
   }
 
   #group(gid: GroupId): GroupLayout {
-    const group = this.#system.groupOf(gid === CONTROLLER_GROUP ? gid : checkedGroup(gid));
+    const group = groupOf(
+      this.#store.placement.current,
+      gid === CONTROLLER_GROUP ? gid : checkedGroup(gid),
+    );
     if (group !== undefined) return group;
     throw new ConclaveError('UNKNOWN_GROUP', `there is no group ${gid}`);
   }
@@ -387,7 +413,7 @@ export class ShardAdmin {
   /** Finds a replica by its name, or by the address that a status shows. Throws `USAGE`. */
   #replica(gid: GroupId, name: string): string {
     const { nodes } = this.#group(gid);
-    const { current } = this.#system.placement;
+    const { current } = this.#store.placement;
     const node = nodes.find((it) => it === name || addressOf(current, it) === name);
     if (node !== undefined) return node;
     throw usage(`group ${gid} has no replica '${name}'; it has ${nodes.join(', ')}`);
@@ -398,34 +424,33 @@ export class ShardAdmin {
     const signals = [signalOf(options), this.#signal].filter((it) => it !== undefined);
     const signal = signals.length > 1 ? AbortSignal.any(signals) : signals[0];
     warnOfUnknownOptions(name, options, { signal: 0 });
-    return abortable(name, signal, () => work(signal));
+    return abortable(name, signal, () => work({ signal }));
   }
 
   /** Like `#call`, but first catches up with commands that other servers have completed. */
   #change<T>(name: string, options: Abortable | undefined, work: Work<T>): Promise<T> {
-    const { placement } = this.#system;
-    return this.#call(name, options, async (signal) => {
+    const { placement } = this.#store;
+    return this.#call(name, options, async ({ signal }) => {
       const problem = whyCutOff(placement.current, placement.unreachable);
       if (problem !== undefined) throw usage(problem);
-      await new Promise((resolve) => placement.refresh(resolve));
-      return work(signal);
+      return work({ signal, isFresh: await new Promise((resolve) => placement.refresh(resolve)) });
     });
   }
 
   async #changeServers(request: TopologyRequest, options: Abortable | undefined): Promise<void> {
-    if (this.#system.fleet === undefined) throw usage(ALONE);
-    await this.#change(request.type, options, (signal) => this.#request(request, signal));
+    if (!this.#store.placement.isInCluster) throw usage(ALONE);
+    await this.#call(request.type, options, (call) => this.#request(request, call));
   }
 
   /** Resolves with false if an earlier command had already asked for the same change. */
-  async #request(request: TopologyRequest, signal?: AbortSignal): Promise<boolean> {
-    const { placement, local } = this.#system;
-    const failureBefore = local.lastFailure;
+  async #request(request: TopologyRequest, { signal, isFresh }: Call = {}): Promise<boolean> {
+    const { placement, lastFailure, stopped } = this.#store;
+    const failureBefore = lastFailure();
     const timeoutMs = this.#timeoutMs;
     let pending: PendingRequest | undefined;
     let timer: NodeJS.Timeout | undefined;
     const begin = (finished: (isNew: boolean) => void, failed: (error: unknown) => void): void => {
-      pending = new PendingRequest(placement, request, { finished, failed });
+      pending = new PendingRequest(placement, request, { finished, failed }, isFresh);
       if (timeoutMs === undefined || timeoutMs > TIMEOUT_MS_MAX) return;
       timer = setTimeout(() => failed(timedOut(request.type, timeoutMs)), timeoutMs);
     };
@@ -434,19 +459,19 @@ export class ShardAdmin {
     } catch (error) {
       // The controller cancels a command whose replica cannot boot. Report the boot failure as the
       // reason.
-      const isBootFailure = hasCode(error, 'BUSY') && local.lastFailure !== failureBefore;
-      throw isBootFailure ? asItsCause(local.lastFailure) : error;
+      const isBootFailure = hasCode(error, 'BUSY') && lastFailure() !== failureBefore;
+      throw isBootFailure ? asItsCause(lastFailure()) : error;
     } finally {
       clearTimeout(timer);
       pending?.abandon();
-      await local.stopped();
+      await stopped();
     }
   }
 
   /** Resolves when all groups know the addresses of this group's replicas. */
   async #announced(gid: GroupId): Promise<void> {
     if (gid === CONTROLLER_GROUP) return;
-    const { progress } = this.#system;
+    const { progress } = this.#store;
     const { newest } = await progress.now(this.#timeoutMs);
     await progress.complete(newest, this.#timeoutMs);
   }
@@ -486,8 +511,8 @@ function joiningOf(joining: Joining): JoiningGroup {
   checkedGroup(gid);
   if (!isWeight(weight)) throw usage(`a weight must be an integer from 1 to ${WEIGHT_MAX}`);
   if (replicas === undefined) return { gid, weight };
-  if (Number.isInteger(replicas) && replicas >= 1 && replicas <= REPLICAS_MAX) {
+  if (Number.isInteger(replicas) && replicas >= 1 && replicas <= MEMBERS_MAX) {
     return { gid, weight, replicas };
   }
-  throw usage(`a group has 1 to ${REPLICAS_MAX} replicas, not ${replicas}`);
+  throw usage(`a group has 1 to ${MEMBERS_MAX} replicas, not ${replicas}`);
 }

@@ -2,48 +2,70 @@
  * A server's copy of the store's layout, in `shards.json`. The file is written before any replica
  * that it names is started, so a restart after a crash finds every replica that may have data.
  */
+
 import { join } from 'node:path';
+import { MEMBERS_MAX } from '../../machines/raft/configuration.js';
 import {
+  addressOf,
+  allGroups,
   CONTROLLER_GROUP,
+  committedVoters,
   dataGroups,
   type GroupLayout,
+  isOn,
   LAYOUT_VERSION,
   newGroup,
   type StoreLayout,
   type StoreServer,
 } from '../../machines/topology/layout.js';
 import { serversForGroup } from '../../machines/topology/placement.js';
+import { REPLICAS } from '../replicas/options.js';
+import type { ReplicaLayout } from '../replicas/replicas.js';
 import {
+  assertContent,
   assertLayoutKind,
   LAYOUT_FILES,
   readLayoutFile,
   writeLayoutFile,
 } from '../storage/layout-file.js';
-import { ConclaveError } from '../support/errors.js';
+import { usage } from '../support/errors.js';
 
 /** A new layout has version 1 until the controller adopts it. */
 const FIRST_VERSION = 1;
 
-/** The requested layout. An omitted field keeps its stored value, or gets the default. */
-export interface AskedLayout {
+/** The size of a new store. A cluster has one group, so that multi-key commands are atomic. */
+export const CLUSTER_SIZE = { groups: 1, replicas: REPLICAS, shards: 16 };
+const DEFAULT_SIZE = { ...CLUSTER_SIZE, groups: 2 };
+const SIZE_MAX = { groups: 64, replicas: MEMBERS_MAX, shards: 16_384 };
+const DIMENSIONS = ['groups', 'replicas', 'shards'] as const;
+
+/** The requested size. An omitted field keeps its stored value, or gets the default. */
+export type AskedSize = { readonly [what in (typeof DIMENSIONS)[number]]?: number | undefined };
+
+export interface AskedLayout extends AskedSize {
   readonly content: string;
-  readonly groups?: number;
-  readonly replicas?: number;
-  readonly shards?: number;
-  /** The initial servers, on which the replicas are placed; default: a single server. */
-  readonly servers?: readonly StoreServer[];
+  /** This server and the initial servers, which get the replicas; default: a single server. */
+  readonly member?: { readonly name: string; readonly members: readonly StoreServer[] } | undefined;
 }
 
-const DEFAULTS = { groups: 2, replicas: 3, shards: 16 };
+/** Fills in the omitted fields. Throws `USAGE` if a field is out of range. */
+export function sizeOf(asked: AskedSize, defaults = DEFAULT_SIZE): typeof DEFAULT_SIZE {
+  const size = { ...defaults };
+  for (const what of DIMENSIONS) {
+    const count = asked[what] ?? defaults[what];
+    if (Number.isInteger(count) && count >= 1 && count <= SIZE_MAX[what]) size[what] = count;
+    else throw usage(`a store has 1 to ${SIZE_MAX[what]} ${what}, not ${count}`);
+  }
+  return size;
+}
 
-/** The total number of replicas in the data groups. Throws the errors of `readStoreLayout`. */
-export function replicaCountOf(
-  dataDir: string | undefined,
-  asked: Partial<Readonly<Record<'groups' | 'replicas', number | undefined>>>,
-): number {
-  const found = dataDir === undefined ? undefined : readStoreLayout(dataDir);
-  if (found !== undefined) return found.groups.reduce((sum, { nodes }) => sum + nodes.length, 0);
-  return (asked.groups ?? DEFAULTS.groups) * (asked.replicas ?? DEFAULTS.replicas);
+/** Finds a field that matches neither the store's initial size nor its current size. */
+export function sizeConflict(found: StoreLayout, asked: AskedSize) {
+  const first = { ...found.first, shards: found.shards };
+  const sizes = dataGroups(found).map(({ nodes }) => nodes.length);
+  const now = { groups: [sizes.length], replicas: sizes, shards: [found.shards] };
+  const what = DIMENSIONS.find((it) => ![undefined, first[it], ...now[it]].includes(asked[it]));
+  return what && { what, wanted: asked[what], first: first[what], now: now[what][0] };
 }
 
 /** Reads a directory's layout. Returns undefined if it holds no sharded store. */
@@ -68,10 +90,11 @@ export function writeStoreLayout(dataDir: string, layout: StoreLayout): void {
   writeLayoutFile(join(dataDir, LAYOUT_FILES.shards), layout);
 }
 
-export class ShardedLayout {
+export class ShardedLayout implements ReplicaLayout {
   /** Whether the layout was just created, so no replica has run yet. */
   readonly isNew: boolean;
-  readonly #path: string | undefined;
+  readonly #dataDir: string | undefined;
+  readonly #server: string | undefined;
   #layout: StoreLayout;
 
   /**
@@ -80,12 +103,13 @@ export class ShardedLayout {
    * `readStoreLayout`.
    */
   constructor(dataDir: string | undefined, asked: AskedLayout) {
-    this.#path = dataDir === undefined ? undefined : join(dataDir, LAYOUT_FILES.shards);
+    this.#dataDir = dataDir;
+    this.#server = asked.member?.name;
     if (dataDir !== undefined) assertLayoutKind(dataDir, 'shards');
     const found = dataDir === undefined ? undefined : readStoreLayout(dataDir);
     this.#layout = found ?? made(asked);
     this.isNew = found === undefined;
-    if (found === undefined) this.#write(this.#layout);
+    if (found === undefined) this.replace(this.#layout);
     else assertIs(dataDir as string, found, asked);
   }
 
@@ -98,21 +122,39 @@ export class ShardedLayout {
     return dataGroups(this.#layout);
   }
 
-  /** Saves a new layout. Throws `STORAGE` and keeps the old layout if the write fails. */
-  replace(layout: StoreLayout): void {
-    this.#write(layout);
-    this.#layout = layout;
+  /** All replicas, including the controller's. */
+  get nodes(): readonly string[] {
+    return allGroups(this.#layout).flatMap(({ nodes }) => nodes);
   }
 
-  #write(layout: StoreLayout): void {
-    if (this.#path !== undefined) writeLayoutFile(this.#path, layout);
+  /** Excludes groups and replicas that are still being added, because they hold no data alone. */
+  get voters(): readonly (readonly string[])[] {
+    const started = allGroups(this.#layout).filter(({ state }) => state !== 'starting');
+    return started.map(committedVoters);
+  }
+
+  get serverCount(): number {
+    return this.#layout.servers?.length ?? 1;
+  }
+
+  /** The controller's replicas, by names that every server understands. */
+  get controllerAddresses(): readonly string[] {
+    return this.#layout.controllers.map(this.addressOf);
+  }
+
+  readonly isHere = (node: string): boolean => isOn(this.#layout, node, this.#server);
+  readonly addressOf = (node: string): string => addressOf(this.#layout, node);
+
+  /** Saves a new layout. Throws `STORAGE` and keeps the old layout if the write fails. */
+  replace(layout: StoreLayout): void {
+    if (this.#dataDir !== undefined) writeStoreLayout(this.#dataDir, layout);
+    this.#layout = layout;
   }
 }
 
-function made({ content, servers, ...asked }: AskedLayout): StoreLayout {
-  // A cluster defaults to one group, so that multi-key commands are atomic.
-  const defaults = servers === undefined ? DEFAULTS : { ...DEFAULTS, groups: 1 };
-  const { groups, replicas, shards } = { ...defaults, ...asked };
+function made({ content, member, ...asked }: AskedLayout): StoreLayout {
+  const servers = member?.members;
+  const { groups, replicas, shards } = sizeOf(asked, servers && CLUSTER_SIZE);
   const names = servers?.map(({ name }) => name) ?? [];
   const groupOf = (gid: number, count: number): GroupLayout => {
     const places = serversForGroup(names, { gid, replicas: count });
@@ -133,24 +175,13 @@ function made({ content, servers, ...asked }: AskedLayout): StoreLayout {
   };
 }
 
-/** Accepts options that match either the store's initial layout or its current one. */
 function assertIs(dataDir: string, found: StoreLayout, asked: AskedLayout): void {
-  if (asked.content !== found.content) {
-    const message = `${dataDir} was made for '${found.content}', not for '${asked.content}'`;
-    throw new ConclaveError('USAGE', `${message}: use another directory`);
-  }
-  const sizes = found.groups.map(({ nodes }) => nodes.length).filter((size) => size > 0);
-  const is = {
-    groups: [found.first.groups, sizes.length],
-    replicas: [found.first.replicas, ...sizes],
-    shards: [found.shards],
-  };
-  for (const what of ['groups', 'replicas', 'shards'] as const) {
-    const wanted = asked[what];
-    if (wanted === undefined || is[what].includes(wanted)) continue;
-    const has = is[what][0];
-    const message = `${dataDir} was made with ${has} ${what}, not ${wanted}: leave '${what}' out`;
-    const how = what === 'shards' ? 'it cannot be changed' : 'change it with an admin command';
-    throw new ConclaveError('USAGE', `${message}; ${how}`);
-  }
+  assertContent(dataDir, found.content, asked.content);
+  const conflict = sizeConflict(found, asked);
+  if (conflict === undefined) return;
+  const { what, first, wanted } = conflict;
+  const how = what === 'shards' ? 'it cannot be changed' : 'change it with an admin command';
+  throw usage(
+    `${dataDir} was made with ${first} ${what}, not ${wanted}: leave '${what}' out; ${how}`,
+  );
 }

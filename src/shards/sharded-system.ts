@@ -1,53 +1,53 @@
 /**
  * A sharded store on worker threads. The controller, the replica groups and their clients share one
- * actor system and one network. `ContentSpec` defines what the shards hold.
+ * actor system and one network. `Content` defines what the shards hold.
  */
 
 import type { Status } from '../../actors/raft/clients.js';
-import type { RsmOptions } from '../../actors/rsm/rsm.js';
-import type { MoverOptions } from '../../actors/shards/mover.js';
-import type { RaftOptions } from '../../machines/raft/state.js';
+import { DEFAULT_MOVER, type MoverOptions } from '../../actors/shards/mover.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import { specOf } from '../../machines/topology/advance.js';
 import {
-  addressOf,
   allGroups,
-  committedVoters,
+  CONTROLLER_GROUP,
   type Damage,
   type GroupLayout,
   groupOf,
+  retiredNames,
   type StoreLayout,
 } from '../../machines/topology/layout.js';
-import { ActorSystem } from '../host/actor-system.js';
+import { isRepairing } from '../../machines/topology/repair.js';
+import type { ActorSystem } from '../host/actor-system.js';
 import type { LogLine } from '../host/control-protocol.js';
-import type { SystemEvent } from '../host/system-options.js';
-import type { MemoryWatch } from '../replicas/capacity.js';
-import { rsmOptions } from '../replicas/options.js';
-import { agreeAfterPowerFailure } from '../replicas/power-failure-recovery.js';
+import type { ServerEvent, SystemEvent } from '../host/system-options.js';
+import type { CapacityMonitor } from '../replicas/capacity.js';
+import type { CapacityOptions, Content, ReplicaGroupOptions } from '../replicas/options.js';
 import { asItsCause, Replicas } from '../replicas/replicas.js';
 import type { Network } from '../router/network.js';
-import type { ReplicaGroupOptions } from '../rsm/replica-group.js';
-import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
+import { serverAddress } from '../router/server-address.js';
+import { groupClient } from '../rsm/replica-group.js';
+import { deleteRetired, retireActorDirectory } from '../storage/retired-files.js';
 import { aborted } from '../support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../support/errors.js';
 import { THREAD_LOOP } from '../support/event-loop.js';
-import { setImmediate } from '../support/timers.js';
-import { type Home, removalNotice, systemOptionsOf, withPortAdvice } from './cluster-member.js';
-import type { ContentSpec } from './group-replica.js';
-import { LocalReplicas } from './local-replicas.js';
-import { Fleet } from './peers.js';
+import { clearInterval, setImmediate, setInterval, unixMs } from '../support/timers.js';
+import {
+  type ClusterMember,
+  removalNotice,
+  systemOptionsOf,
+  withPortAdvice,
+} from './cluster-member.js';
+import { Peers } from './peers.js';
 import { ProgressClient } from './progress.js';
-import { untilReady } from './readiness.js';
+import { untilReady } from './group-health.js';
 import { Reconciler, type ReconcilerHost } from './reconciler.js';
 import { type AdminOptions, ShardAdmin } from './shard-admin.js';
 import { ShardEndpoint } from './shard-endpoint.js';
-import { ShardedLayout } from './sharded-layout.js';
-import { assertCounts } from './store-sizes.js';
-import { timedOptions } from './store-times.js';
+import { ShardedLayout, sizeOf } from './sharded-layout.js';
 
 /** The election timeout defaults to 300 to 600 ms, or 600 to 1,200 ms in a cluster. */
-export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
-  readonly content: ContentSpec;
+export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'>, CapacityOptions {
+  readonly content: Content;
   /** The number of replica groups; default 2, or as in the data directory. */
   readonly groups?: number;
   /** The number of replicas per group; default 3, or as in the data directory. */
@@ -64,23 +64,29 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'> {
   /** Aborts the start, which rejects with the signal's reason after everything has stopped. */
   readonly signal?: AbortSignal;
   /** This server's identity in a cluster; default: a single server. */
-  readonly home?: Home;
+  readonly member?: ClusterMember | undefined;
 }
 
 /** How long a start may take before it reports what it is waiting for. */
 const QUIET_MS = { alone: 30_000, inCluster: 3_000 };
+const CONTROLLER = new URL('./controller-replica.js', import.meta.url);
+/** How long the files of a retired replica are kept. */
+const RETENTION_MS = 60 * 60_000;
+const CLEANUP_MS = 5 * 60_000;
+/**
+ * Limits the young generation. Most allocations are short-lived, and the Redis server's keys are
+ * off the heap. V8's default would cost 48 MB per thread for little gain.
+ */
+const LIMITS_OF_THREADS = { maxYoungGenerationSizeMb: 12 } as const;
 
 export class ShardedSystem {
   #resolveRemoved = (): void => {};
   readonly system: ActorSystem;
-  readonly replicas: Replicas;
+  readonly replicas: Replicas<ShardedLayout>;
   readonly progress: ProgressClient;
   readonly admin: ShardAdmin;
-  /** Set by the memory monitor. Without it, admin commands skip their memory checks. */
-  memory: Pick<MemoryWatch, 'space' | 'memoryOf'> | undefined;
   /** Keeps this server's replicas in line with the controller's layout. */
   readonly placement: Reconciler;
-  readonly local: LocalReplicas;
   /**
    * Resolves when an operator has removed this server from its cluster. The caller must then close
    * this system.
@@ -89,15 +95,19 @@ export class ShardedSystem {
     this.#resolveRemoved = resolve;
   });
   /** The other servers of the cluster. Undefined on a single server. */
-  readonly fleet: Fleet | undefined;
+  readonly fleet: Peers | undefined;
   readonly #given: ShardedOptions;
-  readonly #rsm: RsmOptions;
   readonly #layout: ShardedLayout;
   readonly #client: ShardEndpoint;
   readonly #clients = new Set<ShardEndpoint>();
   /** The controller addresses last announced to clients and replicas; empty until then. */
   #toldControllers = '';
-  #clientCount = 0;
+  /** The replicas that have been started and not stopped. Each promise settles when it boots. */
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #stopping = new Set<Promise<void>>();
+  /** Why a replica last failed to boot. */
+  #lastFailure: unknown;
+  #cleanupTimer: NodeJS.Timeout | undefined;
   #hasSaveFailed = false;
 
   /**
@@ -114,41 +124,29 @@ export class ShardedSystem {
 
   /** The first half of `start`. Other actors can then start in parallel with `begin`. */
   static async open(given: ShardedOptions): Promise<ShardedSystem> {
-    const { dataDir, memory, fsync = true, network } = given;
-    const { content, groups, replicas, shards, balanceMs, home } = given;
-    if (memory === true && dataDir !== undefined) {
-      throw usage('logs are kept in memory or in a dataDir, not in both');
-    }
-    assertCounts({ groups, replicas, shards });
+    const { dataDir, content, balanceMs, member } = given;
+    sizeOf(given);
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
-    const options = timedOptions(given, home !== undefined);
     let made: ShardedSystem | undefined;
-    // The gateway can report events before the store exists, so buffer them.
-    const early: ((store: ShardedSystem) => void)[] = [];
-    const pass = (tell: (store: ShardedSystem) => void) => (made ? tell(made) : early.push(tell));
-    const system = await ActorSystem.start({
-      ...(dataDir !== undefined && { dataDir }),
-      ...(network !== undefined && { network }),
-      ...(home !== undefined && systemOptionsOf(home)),
-      onEvent: (event) => pass((store) => store.hear(event)),
-      onServer: (event) => pass((store) => store.fleet?.hear(event)),
-      fsync,
-    }).catch(withPortAdvice);
+    // The gateway can report on servers before the store exists, so buffer its events.
+    const early: ServerEvent[] = [];
+    const onServer = (it: ServerEvent) => (made ? made.fleet?.handleEvent(it) : early.push(it));
+    const onEvent = (event: SystemEvent): void => {
+      given.onEvent?.(event);
+      if (made !== undefined) made.#track(event);
+    };
+    const gateway = member && { ...systemOptionsOf(member), onServer };
+    const replicas = await Replicas.open(
+      { ...given, onEvent, gateway, deployment: member ? 'cluster' : 'sharded' },
+      () => new ShardedLayout(dataDir, { ...given, content: content.name }),
+    ).catch(withPortAdvice);
     try {
-      const asked = {
-        ...(groups !== undefined && { groups }),
-        ...(replicas !== undefined && { replicas }),
-        ...(shards !== undefined && { shards }),
-        ...(home !== undefined && { servers: home.members }),
-      };
-      const layout = new ShardedLayout(dataDir, { content: content.name, ...asked });
-      made = new ShardedSystem(system, layout, options, given);
-      for (const tell of early.splice(0)) tell(made);
-      made.#agree(fsync);
+      made = new ShardedSystem(replicas, given);
+      early.forEach(onServer);
       return made;
     } catch (error) {
-      await system.close();
-      throw asItsCause(error);
+      await replicas.close();
+      throw error;
     }
   }
 
@@ -162,38 +160,36 @@ export class ShardedSystem {
     }
   }
 
-  private constructor(
-    system: ActorSystem,
-    layout: ShardedLayout,
-    options: RaftOptions,
-    given: ShardedOptions,
-  ) {
-    this.system = system;
-    this.#layout = layout;
+  private constructor(replicas: Replicas<ShardedLayout>, given: ShardedOptions) {
+    this.replicas = replicas;
+    this.system = replicas.system;
+    this.#layout = replicas.layout;
     this.#given = given;
-    this.#rsm = rsmOptions(given, system);
-    const warn = (message: string): void => this.#warn(message);
-    this.local = new LocalReplicas({ system, layout, options, rsm: this.#rsm, given, warn });
-    // Exclude groups and replicas that are still being added, because their failure loses no data.
-    const groups = () =>
-      allGroups(layout.current)
-        .filter(({ state }) => state !== 'starting')
-        .map(committedVoters);
-    this.replicas = new Replicas(system, {
-      isDurable: given.dataDir !== undefined,
-      groups,
-      addressOf: (node) => addressOf(layout.current, node),
-    });
     this.#client = this.client('shard-admin');
-    this.placement = new Reconciler(this.#reconcilerHost(), layout.current);
-    this.progress = new ProgressClient(this.#client, (nodes) => this.#groupClient(nodes));
-    this.admin = new ShardAdmin(this, this.#client);
-    this.fleet = given.home && new Fleet(this, given.home, options.electionMaxMicros / 1000);
+    this.placement = new Reconciler(this.#reconcilerHost(), this.#layout.current);
+    this.progress = new ProgressClient(this.#client, (nodes) => {
+      return groupClient(replicas, nodes, replicas.nextName('group-client'));
+    });
+    this.admin = this.adminWith({});
+    this.fleet = given.member && new Peers(this, given.member);
+    replicas.onCompaction = () => this.#deleteRetired(0);
   }
 
   /** Returns an admin with its own options, such as a timeout. */
   adminWith(options: AdminOptions): ShardAdmin {
-    return new ShardAdmin(this, this.#client, options);
+    const { replicas, placement, progress } = this;
+    const { controller } = this.#client;
+    const lastFailure = () => this.#lastFailure;
+    const stopped = () => Promise.all(this.#stopping);
+    return new ShardAdmin(
+      { replicas, placement, progress, controller, lastFailure, stopped },
+      options,
+    );
+  }
+
+  /** The memory monitor, once the entry point has started it. */
+  get memory(): CapacityMonitor | undefined {
+    return this.replicas.capacity;
   }
 
   /** The network between all replicas and clients. Use it to inject faults and read counters. */
@@ -203,7 +199,7 @@ export class ShardedSystem {
 
   /** Whether the named replica belongs to this server. */
   get isHere(): (node: string) => boolean {
-    return this.local.isHere;
+    return this.#layout.isHere;
   }
 
   /** The number of shards. */
@@ -223,18 +219,18 @@ export class ShardedSystem {
 
   /** All replicas, including the controller's. */
   get nodes(): readonly string[] {
-    return [...this.controllers, ...this.groups.flatMap(({ nodes }) => nodes)];
+    return this.#layout.nodes;
   }
 
   /** How long a shard keeps an idle session. */
   get sessionTtlMicros(): number {
-    return this.#rsm.sessionTtlMicros;
+    return this.replicas.rsm.sessionTtlMicros;
   }
 
   /** Creates a client with its own endpoint in this thread. */
-  client(name = `client-${++this.#clientCount}`): ShardEndpoint {
+  client(name = this.replicas.nextName('client')): ShardEndpoint {
     const { sessionTtlMicros } = this;
-    const { controllers } = this.local;
+    const controllers = this.#layout.controllerAddresses;
     const { isDead } = this.replicas;
     const endpoint = this.system.endpoint(name);
     const options = { controllers, sessionTtlMicros, isDead };
@@ -247,10 +243,10 @@ export class ShardedSystem {
   /** Called with the controller's new addresses whenever they change. */
   onControllers: (controllers: readonly string[]) => void = () => {};
 
-  /** Passes a layout change on to the fleet, the clients and the replicas. */
+  /** Passes a layout change on to the peers, the clients and the replicas. */
   #changed(): void {
     this.fleet?.changed(this.#layout.current);
-    const { controllers } = this.local;
+    const controllers = this.#layout.controllerAddresses;
     if (controllers.join() === this.#toldControllers) return;
     this.#toldControllers = controllers.join();
     for (const client of this.#clients) client.readdress(controllers);
@@ -260,12 +256,12 @@ export class ShardedSystem {
 
   /** Sends the controller's current addresses to a local replica. */
   #readdress(node: string): void {
-    if (this.#toldControllers === '' || !this.local.isRunning(node)) return;
+    if (this.#toldControllers === '' || !this.#running.has(node)) return;
     try {
       const channel = this.system.channel(node);
       channel.unref();
       // The receiver closes the channel. Closing it here could drop the message.
-      channel.postMessage(this.local.controllers);
+      channel.postMessage(this.#layout.controllerAddresses);
     } catch (error) {
       // The replica is restarting, and gets the addresses once it has been spawned.
       if (!hasCode(error, 'NO_SUCH_ACTOR')) throw error;
@@ -275,19 +271,16 @@ export class ShardedSystem {
   /** Handles an event from the actor system. */
   hear(event: SystemEvent): void {
     this.replicas.handleEvent(event);
-    this.#given.onEvent?.(event);
-    // A restarted replica has the addresses from its original spawn, which may be out of date.
-    if (event.type === 'spawned') setImmediate(() => this.#readdress(event.actor));
-    if (event.type === 'exited' && hasCode(event.death.error, 'DATA_CORRUPT')) {
-      this.#given.onEvent?.(this.#adviceFor(event.actor));
-    }
   }
 
-  /** The advice to log for a replica with a corrupt disk. */
-  #adviceFor(actor: string): LogLine {
+  #track(event: SystemEvent): void {
+    const { actor } = event;
+    // A restarted replica has the addresses from its original spawn, which may be out of date.
+    if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
+    if (event.type !== 'exited' || !hasCode(event.death.error, 'DATA_CORRUPT')) return;
     const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
     const remedy = `conclave admin remove-replica ${gid} ${actor}, then add-replica ${gid}`;
-    return this.warning(actor, `replace it: ${remedy}`);
+    this.replicas.warn(actor, `replace it: ${remedy}`);
   }
 
   /** Builds a log line for the operator. */
@@ -331,42 +324,102 @@ export class ShardedSystem {
   async close(): Promise<void> {
     this.fleet?.close();
     this.placement.close();
-    this.local.close();
+    clearInterval(this.#cleanupTimer);
     this.progress.close();
     this.#client.close();
-    await this.system.close();
-  }
-
-  /** Reconciles each group's logs if a power failure may have lost unsynced writes. */
-  #agree(fsync: boolean): void {
-    const { dataDir } = this.#given;
-    if (dataDir === undefined) return;
-    const tell = (actor: string, message: string) => this.hear(this.warning(actor, message));
-    for (const { nodes } of allGroups(this.#layout.current)) {
-      // A group that spans servers always runs with fsync, so it needs no recovery.
-      if (!nodes.every(this.isHere)) continue;
-      agreeAfterPowerFailure({ dataDir, nodes, fsync, tell });
-    }
+    await this.replicas.close();
   }
 
   async #begin(): Promise<void> {
-    const { home } = this.#given;
-    this.local.open();
+    const { member } = this.#given;
+    // A crash may have left the files of retired replicas in place.
+    for (const name of retiredNames(this.#layout.current)) {
+      this.#moveAside(name);
+      if (member !== undefined) this.#moveAside(name + serverAddress(member.name));
+    }
     this.placement.start();
-    const removed = this.removed.then(() => Promise.reject(usage(removalNotice(home?.name ?? ''))));
-    const quietMs = home === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
-    const report = (message: string): void => this.#warn(message);
-    const booted = this.replicas.waitForBoot(this.local.boots());
-    await Promise.race([booted.then(() => untilReady(this, { quietMs, report })), removed]);
-    this.local.startCleanup();
+    const notice = removalNotice(member?.name ?? '');
+    const removed = this.removed.then(() => Promise.reject(usage(notice)));
+    const quietMs = member === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
+    const booted = this.replicas.waitForBoot([...this.#running.values()]);
+    await Promise.race([booted.then(() => untilReady(this, quietMs)), removed]);
+    // Retired files are deleted only now, because a store that cannot start may need them.
+    this.#cleanupTimer = setInterval(() => this.#deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
     this.fleet?.begin();
-    void this.removed.then(() => this.#warn(removalNotice(home?.name ?? '')));
+    void this.removed.then(() => this.#warn(notice));
+  }
+
+  #start(group: GroupLayout, node: string, failed: () => void): void {
+    const { content, balanceMs = 0, mover, member } = this.#given;
+    const { gid, founders } = group;
+    const controllers = this.#layout.controllerAddresses;
+    const loadMicros = Math.round(balanceMs * 1000);
+    const input = {
+      ...content.input,
+      // In a cluster, the other replicas may already be running, unless this is the first start.
+      beginTogether: member === undefined || this.#layout.isNew,
+      shards: this.shards,
+      gid,
+      mover: { ...DEFAULT_MOVER, loadMicros, ...mover, controllers, generation: founders[0] ?? '' },
+    };
+    const module = gid === CONTROLLER_GROUP ? CONTROLLER : content.module;
+    const booted = this.replicas
+      .spawn(node, founders, { module, input }, { limits: LIMITS_OF_THREADS })
+      .catch((error: unknown) => {
+        // A replica is stopped during its boot if it was replaced while this server was down.
+        if (!this.#running.has(node)) return;
+        this.#lastFailure = error;
+        failed();
+        throw error;
+      });
+    booted.catch(() => {});
+    this.#running.set(node, booted);
+  }
+
+  /** Stops a replica, and then calls `stopped`. */
+  #stop(node: string, stopped: () => void = () => {}): void {
+    this.#running.delete(node);
+    const stopping = this.system
+      .stop(node)
+      .catch((error: unknown) => {
+        // The replica never booted, or has already been stopped.
+        if (!hasCode(error, 'NO_SUCH_ACTOR')) throw error;
+      })
+      .then(stopped, (error: unknown) => {
+        if (!hasCode(error, 'CLOSED')) this.#warn(`cannot stop ${node}: ${messageOf(error)}`);
+      })
+      .finally(() => this.#stopping.delete(stopping));
+    this.#stopping.add(stopping);
+  }
+
+  /** Deletes the files of the replicas that were retired at least `ageMs` ago. */
+  #deleteRetired(ageMs: number): void {
+    const { dataDir } = this.#given;
+    const { current } = this.#layout;
+    if (dataDir === undefined || isRepairing(current)) return;
+    const kept = current.damage?.replicas.flatMap((it) => [it, it.replace(/@.*/, '')]);
+    try {
+      deleteRetired(dataDir, unixMs() - ageMs, kept);
+    } catch (error) {
+      this.#warn(`cannot delete the files of retired replicas: ${messageOf(error)}`);
+    }
+  }
+
+  #moveAside(node: string): void {
+    const { dataDir } = this.#given;
+    try {
+      if (dataDir !== undefined) retireActorDirectory(dataDir, node, unixMs());
+    } catch (error) {
+      this.#warn(
+        `cannot move the files of ${node} aside until the next start: ${messageOf(error)}`,
+      );
+    }
   }
 
   #reconcilerHost(): ReconcilerHost {
-    const { local, replicas } = this;
-    const { home } = this.#given;
-    const own = home?.members.find(({ name }) => name === home.name);
+    const { replicas } = this;
+    const { member } = this.#given;
+    const own = member?.members.find(({ name }) => name === member.name);
     return {
       loop: THREAD_LOOP,
       self: own && { ...own, disk: this.system.servers.diskId ?? null },
@@ -383,10 +436,10 @@ export class ShardedSystem {
       askPeers: () => this.fleet?.askPeers(),
       isReachable: (server) => this.fleet?.isReachable(server) ?? true,
       save: (layout) => this.#save(layout),
-      start: (group, node, failed) => local.start(group, node, failed),
+      start: (group, node, failed) => this.#start(group, node, failed),
       removed: () => this.#resolveRemoved(),
-      stop: (node) => local.stop(node),
-      retire: (node) => local.retire(node),
+      stop: (node) => this.#stop(node),
+      retire: (node) => this.#stop(node, () => this.#moveAside(node)),
     };
   }
 
@@ -407,17 +460,7 @@ export class ShardedSystem {
   }
 
   #warn(message: string): void {
-    this.hear(this.warning('server', message));
-  }
-
-  #groupClient(nodes: readonly string[]): RsmEndpoint {
-    const endpoint = this.system.endpoint(`group-client-${++this.#clientCount}`);
-    const { sessionTtlMicros } = this;
-    const { isDead } = this.replicas;
-    const options = { nodes, sessionTtlMicros, isDead };
-    const client = new RsmEndpoint(endpoint, () => this.system.now(), options);
-    this.replicas.addDeathListener(client);
-    return client;
+    this.replicas.warn('server', message);
   }
 }
 

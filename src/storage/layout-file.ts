@@ -26,6 +26,13 @@ export function assertLayoutKind(dataDir: string, kind: LayoutKind): void {
   throw new ConclaveError('USAGE', `${message}: use another directory`);
 }
 
+/** Throws `USAGE` if the directory was made for other content. Older ones recorded none. */
+export function assertContent(dataDir: string, found: string | undefined, wanted: string): void {
+  if (found === undefined || found === wanted) return;
+  const message = `${dataDir} was made for '${found}', not for '${wanted}'`;
+  throw new ConclaveError('USAGE', `${message}: use another directory`);
+}
+
 export interface Versioned {
   readonly version: number;
 }

@@ -1,10 +1,11 @@
 /** Bootstrap with wrong options. Each mistake must produce one line that says what to do. */
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { foundOrJoin, type JoinOptions, listenPlace } from '../../src/bootstrap/bootstrap.js';
+import { bootstrap, listenPlace } from '../../src/bootstrap/bootstrap.js';
 import { openBootstrapListener } from '../../src/bootstrap/bootstrap-listener.js';
 import type { Membership } from '../../src/bootstrap/cluster-file.js';
 import { introductionOf } from '../../src/bootstrap/introduction.js';
+import type { JoinOptions } from '../../src/bootstrap/join-check.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import { SocketTransport } from '../../src/gateway/socket-transport.js';
 import { freePorts } from './fleet.js';
@@ -26,7 +27,7 @@ class Seeker {
       for (const go of this.#waiting.splice(0)) go();
     };
     const { signal } = ending;
-    this.found = foundOrJoin({ ...options, dataDir, wishes: WISHES, signal, tell });
+    this.found = bootstrap({ ...options, dataDir, wishes: WISHES, signal, tell });
     const listener = this.found.then((it) => answerAs(it, options)).catch(() => undefined);
     // The test may end while the listener opens.
     t.teardown(async () => {

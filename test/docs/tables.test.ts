@@ -15,7 +15,7 @@ import { commandTable, optionTable, table, withTables } from './tables.js';
 
 const DECLARATIONS = new Declarations(ROOT, [
   'machines/raft/state.ts',
-  'src/bootstrap/bootstrap.ts',
+  'src/bootstrap/join-check.ts',
   'src/host/actor-thread-pool.ts',
   'src/host/supervision.ts',
   'src/host/system-options.ts',
@@ -25,8 +25,6 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/raft/cluster-options.ts',
   'src/redis/server/port-thread-protocol.ts',
   'src/redis/server/serve-redis.ts',
-  'src/replicas/memory-space.ts',
-  'src/rsm/replica-group.ts',
   'src/replicas/options.ts',
   'src/rsm/start-replicated.ts',
   'src/shards/sharded-system.ts',

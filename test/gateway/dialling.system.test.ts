@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { homeOf } from '../../src/bootstrap/join-cluster.js';
+import { joinCluster } from '../../src/bootstrap/join-cluster.js';
 import { configure, enterOwnNetwork, filter, setHosts } from '../own-network.js';
 import { Authority, NO_OPENSSL } from './certificates.js';
 import { serverOf } from './pair.js';
@@ -41,7 +41,7 @@ test('dialling: one address of a name is dead, and the other slow', { skip }, as
   filter('input', [...dead, ...SLOW]);
   const found = [6370, 6371].map((peerPort) => {
     const dataDir = join(folder, `${peerPort}`);
-    return homeOf({ join: [`both.test:${peerPort}`], peerPort, certs, dataDir });
+    return joinCluster({ join: [`both.test:${peerPort}`], peerPort, certs, dataDir });
   });
   await t.resolves(Promise.all(found), 'founders find who is on their list');
   const a = await serverOf(t, 'a', { certs, listen: ':6370', peers: { b: 'both.test:6371' } });

@@ -1,6 +1,8 @@
 /** A replica that needs a snapshot over a 10 Mbit/s link that is cut repeatedly. */
+
 import { join } from 'node:path';
 import type { Test } from 'tap';
+import { SingleGroupLayout } from '../../src/replicas/group-layout.js';
 import { Replicas } from '../../src/replicas/replicas.js';
 import { until } from '../bootstrap/fleet.js';
 import { serverOf } from './pair.js';
@@ -24,8 +26,10 @@ export async function sendSnapshot(
   const a = await serverOf(t, 'a', { dataDir: join(folder, 'a') });
   const b = await serverOf(t, 'b', { dataDir: join(folder, 'b'), peers: { a: a.place } });
   const [here, there] = [a, b].map(({ system }) => {
-    return new Replicas(system, { isDurable: true, groups: () => [] });
-  }) as [Replicas, Replicas];
+    return new Replicas(system, new SingleGroupLayout(undefined, [leader], 'kv'), {
+      dataDir: folder,
+    });
+  }) as [Replicas<SingleGroupLayout>, Replicas<SingleGroupLayout>];
   await spawnReplica(a.system, 'a', members);
   const { clerk } = clientOf(a.system, [leader]);
   for (let at = 0; at < sizeBytes; at += VALUE.length) await clerk.put(`key-${at}`, VALUE);

@@ -2,7 +2,8 @@ import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { describeFailure, failureError } from '../../src/host/failure.js';
-import { diskSpaceOf, diskSpaceReader, isShort } from '../../src/replicas/disk-space.js';
+import { diskSpaceReader } from '../../src/replicas/disk-space.js';
+import { isShort } from '../../src/replicas/shortage.js';
 import {
   type FreeSpaceSource,
   freeBytesReader,
@@ -15,7 +16,7 @@ const MB = 1024 * 1024;
 
 test('disk space: the reserve is what is there, which the next snapshots may need', async (t) => {
   const dataDir = t.testdir();
-  const { freeBytes, reserveBytes } = await diskSpaceOf(dataDir);
+  const { freeBytes, reserveBytes } = await diskSpaceReader(dataDir)();
   t.ok(freeBytes > 0);
   t.equal(reserveBytes, 64 * MB);
   mkdirSync(join(dataDir, 'actors'));
@@ -24,8 +25,8 @@ test('disk space: the reserve is what is there, which the next snapshots may nee
     writeFileSync(path, '');
     truncateSync(path, 50 * MB);
   }
-  t.equal((await diskSpaceOf(dataDir)).reserveBytes, 100 * MB);
-  await t.rejects(diskSpaceOf(join(dataDir, 'none')), { code: 'ENOENT' });
+  t.equal((await diskSpaceReader(dataDir)()).reserveBytes, 100 * MB);
+  await t.rejects(diskSpaceReader(join(dataDir, 'none'))(), { code: 'ENOENT' });
   t.notOk(isShort(undefined));
 });
 

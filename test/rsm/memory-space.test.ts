@@ -1,15 +1,15 @@
+import { rsmOptions } from '../../src/replicas/options.js';
 import { test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import { Keyspace } from '../../src/redis/store/keyspace/keyspace.js';
 import {
   defaultMaxBytes,
-  isMemoryShort,
   logBytesWithin,
   memoryAdviceOn,
-  memoryBounds,
   memorySpaceOf,
   type ReplicaMemory,
 } from '../../src/replicas/memory-space.js';
+import { isMemoryShort } from '../../src/replicas/shortage.js';
 
 const MB = 2 ** 20;
 const NO_HEAP = { index: 1, keys: 1, keyBytes: 0, heapBytes: 0, heapLimitBytes: 100 * MB };
@@ -68,10 +68,9 @@ test('memory: where nobody says how much, threads, logs, copies and garbage have
   }
   t.ok(defaultMaxBytes(128 * MB, 6) > 0, 'a machine that is too small begins all the same');
   t.equal(logBytesWithin(12_000 * MB, 6), 64 * MB);
-  t.same(memoryBounds({ maxMemory: 48 * MB }, 3), { maxMemory: 48 * MB, maxRaftState: 4 * MB });
-  t.equal(memoryBounds({ maxMemory: MB, maxRaftState: -1 }, 3).maxRaftState, -1);
+  t.equal(logBytesWithin(48 * MB, 3), 4 * MB);
   for (const maxMemory of [0, -1, 0.5, Number.NaN, Number.POSITIVE_INFINITY]) {
-    t.throws(() => memoryBounds({ maxMemory }, 3), { code: 'USAGE' });
+    t.throws(() => rsmOptions({ maxMemory }), { code: 'USAGE' });
   }
   t.end();
 });

@@ -1,12 +1,12 @@
 import { test } from 'tap';
 import type { Status } from '../../actors/raft/clients.js';
-import type { Standing } from '../../src/shards/group-health.js';
+import type { GroupHealth } from '../../src/shards/group-health.js';
 import { nextTakeover } from '../../src/shards/leader-rule.js';
 
 const nodes = ['a', 'b', 'c'];
 
 /** A group for each letter, which says where its leader is. */
-function led(leaders: string, { commitIndex = 5, currentTerm = 1, away = '' } = {}): Standing[] {
+function led(leaders: string, { commitIndex = 5, currentTerm = 1, away = '' } = {}): GroupHealth[] {
   return [...leaders].map((server, gid) => {
     const common = { commitIndex, currentTerm, configuration: { voters: nodes } };
     const there = nodes.filter((id) => id !== away);
@@ -15,7 +15,7 @@ function led(leaders: string, { commitIndex = 5, currentTerm = 1, away = '' } = 
   });
 }
 
-function ofC(now: Standing[], before = now) {
+function ofC(now: GroupHealth[], before = now) {
   return nextTakeover({ server: 'c', serverOf: (node) => node, now, before });
 }
 

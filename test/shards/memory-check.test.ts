@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { assertRoomFor, type ChangeOfHolders } from '../../src/shards/memory-check.js';
+import { assertMemoryFor, type ChangeOfHolders } from '../../src/shards/memory-check.js';
 
 const MB = 2 ** 20;
 
@@ -19,7 +19,7 @@ function check(
   });
   const groups = [1, 2, 3].map((gid) => ({ gid, servers: [`g${gid}`], weight: 1 }));
   const usedBytes = keys.reduce((sum, it) => sum + it * MB, 0);
-  assertRoomFor({
+  assertMemoryFor({
     request,
     configuration: { owners: [1, 1, 2, 3], groups },
     memoryOf: (gid) => (gid > 3 ? undefined : replica(keys[gid - 1] as number)),

@@ -1,17 +1,17 @@
 import { test } from 'tap';
-import { LOOK_MS, ReachWatch } from '../../src/shards/partition-watch.js';
+import { CHECK_MS, PartitionWatch } from '../../src/shards/partition-watch.js';
 
 /** What is told when, in 20 s. */
 async function toldWhile(isAway: boolean, isUnserved: (ms: number) => boolean): Promise<string[]> {
   const told: string[] = [];
   let ms = 0;
-  const watch = new ReachWatch({
+  const watch = new PartitionWatch({
     isAnyAway: () => isAway,
     whyUnserved: async () => (isUnserved(ms) ? 'no leader' : undefined),
     electionMs: 1_200,
     tell: (why) => told.push(`${ms} ${why ?? 'over'}`),
   });
-  for (; ms <= 20_000; ms += LOOK_MS) await watch.look(ms);
+  for (; ms <= 20_000; ms += CHECK_MS) await watch.look(ms);
   return told;
 }
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { LeaderWork } from '../../actors/rsm/leader-work.js';
-import { type Speaker, SpeakingWork } from '../../src/shards/publishing-work.js';
+import { PublishingWork, type Speaker } from '../../src/shards/publishing-work.js';
 
 /** Notes the names of what is called. */
 function noting<T extends object>(calls: string[]): T {
@@ -25,7 +25,7 @@ const METHODS: Record<keyof LeaderWork, true> = {
 
 test('shards: who speaks beside a leader keeps nothing from its work', (t) => {
   const calls: string[] = [];
-  const work = new SpeakingWork(noting<LeaderWork>(calls), noting<Speaker>([]));
+  const work = new PublishingWork(noting<LeaderWork>(calls), noting<Speaker>([]));
   for (const name of Object.keys(METHODS)) {
     (work[name as keyof LeaderWork] as () => void).call(work);
   }

@@ -3,7 +3,7 @@ import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { findInputs } from '../../src/mapreduce/input/inputs.js';
-import { diskSpaceOf } from '../../src/replicas/disk-space.js';
+import { diskSpaceReader } from '../../src/replicas/disk-space.js';
 import { DataDirectory } from '../../src/storage/data-directory.js';
 
 const VOLUME = { 'lost+found': { '#12': '' }, 'System Volume Information': {}, '.Trashes': {} };
@@ -11,9 +11,9 @@ const VOLUME = { 'lost+found': { '#12': '' }, 'System Volume Information': {}, '
 test('volume: it becomes a data directory, whose reserve is for the data alone', async (t) => {
   const top = t.testdir(VOLUME);
   (await DataDirectory.open(top)).close();
-  const { reserveBytes } = await diskSpaceOf(top);
+  const { reserveBytes } = await diskSpaceReader(top)();
   truncateSync(join(top, 'lost+found', '#12'), reserveBytes + 1);
-  t.equal((await diskSpaceOf(top)).reserveBytes, reserveBytes);
+  t.equal((await diskSpaceReader(top)()).reserveBytes, reserveBytes);
 });
 
 test("volume: one with somebody's files is refused, and stays as it is", async (t) => {

@@ -18,15 +18,13 @@ import {
 import { sweepMicros } from '../../../machines/mapreduce/job-state.js';
 import type { Endpoint } from '../../host/endpoint.js';
 import type { SystemEvent } from '../../host/system-options.js';
-import { ReplicaGroup } from '../../rsm/replica-group.js';
+import type { Replicas } from '../../replicas/replicas.js';
+import { groupClient, startGroup } from '../../rsm/replica-group.js';
 import type { RsmEndpoint } from '../../rsm/rsm-endpoint.js';
 import { ConclaveError } from '../../support/errors.js';
 import { clearInterval, setInterval, unixMs } from '../../support/timers.js';
 
-const REPLICA = {
-  module: new URL('./coordinator-replica.js', import.meta.url),
-  content: 'mapreduce',
-};
+const CONTENT = { name: 'mapreduce', module: new URL('./coordinator-replica.js', import.meta.url) };
 /** The timeout for a call. By then, the caller has already timed out and retried. */
 const CALL_MILLIS_MAX = 5_000;
 /**
@@ -36,7 +34,7 @@ const CALL_MILLIS_MAX = 5_000;
 const MAX_RAFT_STATE = 8 * 1024 * 1024;
 
 export class ReplicatedCoordinator {
-  readonly #group: ReplicaGroup;
+  readonly #group: Replicas;
   readonly #client: RsmEndpoint;
   readonly #proxy: Endpoint;
   readonly #sweeper: NodeJS.Timeout;
@@ -58,16 +56,16 @@ export class ReplicatedCoordinator {
     // Queue the requests of workers that start before the replicas are ready.
     const early: Uint8Array[] = [];
     proxy.onMessage = (envelope) => early.push(encodeJobCall(envelope));
-    const group = await ReplicaGroup.start(REPLICA, options, { job });
+    const group = await startGroup({ ...CONTENT, input: { job } }, options);
     const coordinator = new ReplicatedCoordinator(proxy, group, input);
     for (const call of early) void coordinator.#submit(call);
     return coordinator;
   }
 
-  private constructor(proxy: Endpoint, group: ReplicaGroup, { spec }: CoordinatorInput) {
+  private constructor(proxy: Endpoint, group: Replicas, { spec }: CoordinatorInput) {
     this.#proxy = proxy;
     this.#group = group;
-    this.#client = group.client();
+    this.#client = groupClient(group);
     proxy.onMessage = (envelope) => void this.#submit(encodeJobCall(envelope));
     this.#sweeper = setInterval(() => this.#sweep(), Math.ceil(sweepMicros(spec) / 1000));
   }

@@ -1,6 +1,6 @@
 /** `CONCLAVE.STATUS` reports the state of the system, and `CONCLAVE.ADMIN` changes it. */
 
-import { isShort } from '../../replicas/disk-space.js';
+import { isShort } from '../../replicas/shortage.js';
 import { unixMs } from '../../support/timers.js';
 import {
   bulk,

@@ -5,7 +5,7 @@ import {
   type ShardConfiguration,
   shardsOf,
 } from '../../../machines/shards/configuration.js';
-import type { Fleet } from '../../shards/peers.js';
+import type { Peers } from '../../shards/peers.js';
 import { ALONE, type ShardAdmin } from '../../shards/shard-admin.js';
 import type { ShardedSystem } from '../../shards/sharded-system.js';
 import { usage } from '../../support/errors.js';
@@ -78,7 +78,7 @@ export class ServerAdmin {
     return lostShards.length > 0 ? { lostShards } : {};
   }
 
-  get #fleet(): Fleet {
+  get #fleet(): Peers {
     const { fleet } = this.#store;
     if (fleet !== undefined) return fleet;
     throw usage(ALONE);

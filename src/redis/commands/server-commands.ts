@@ -1,7 +1,6 @@
 /** Server commands such as `INFO`, `TIME` and `SAVE`. */
 
-import { type DiskSpace, isShort } from '../../replicas/disk-space.js';
-import { isMemoryShort } from '../../replicas/memory-space.js';
+import { type DiskSpace, isMemoryShort, isShort } from '../../replicas/shortage.js';
 import { performance, unixMs } from '../../support/timers.js';
 import { groupReports, type PortServices } from '../server/port-services.js';
 import { SYNTAX_ERROR } from '../store/errors.js';

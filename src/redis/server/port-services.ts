@@ -5,8 +5,7 @@ import {
   type ShardConfiguration,
   shardsOf,
 } from '../../../machines/shards/configuration.js';
-import type { DiskSpace } from '../../replicas/disk-space.js';
-import type { MemorySpace } from '../../replicas/memory-space.js';
+import type { DiskSpace, MemorySpace } from '../../replicas/shortage.js';
 import type { Announced } from '../cluster/announced.js';
 import type { ClusterMap } from '../cluster/cluster-map.js';
 import type { SubscriberCounts } from '../cluster/other-ports.js';

@@ -4,8 +4,7 @@
  */
 import type { Micros } from '../../../actors/ports.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
-import type { DiskSpace } from '../../replicas/disk-space.js';
-import type { MemorySpace } from '../../replicas/memory-space.js';
+import type { DiskSpace, MemorySpace } from '../../replicas/shortage.js';
 import type { AdminToken } from '../admin/admin-token.js';
 import type { Announced } from '../cluster/announced.js';
 import type { Administered } from './port-services.js';

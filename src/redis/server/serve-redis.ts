@@ -5,23 +5,17 @@
 
 import { createHash } from 'node:crypto';
 import type { GroupId } from '../../../machines/shards/configuration.js';
-import { addressOf } from '../../../machines/topology/layout.js';
-import type { JoinOptions } from '../../bootstrap/bootstrap.js';
-import { homeOf } from '../../bootstrap/join-cluster.js';
+import { JOIN_OPTIONS, type JoinOptions } from '../../bootstrap/join-check.js';
+import { joinCluster } from '../../bootstrap/join-cluster.js';
 import type { ActorSystem } from '../../host/actor-system.js';
 import type { SystemEvent } from '../../host/system-options.js';
 import { packageVersion } from '../../platform/package-version.js';
-import { MemoryWatch } from '../../replicas/capacity.js';
-import { adviceOn, type DiskSpace, diskSpaceReader } from '../../replicas/disk-space.js';
-import { takeLastSnapshots } from '../../replicas/last-snapshots.js';
-import { type MemoryOptions, memoryAdviceOn, memoryBounds } from '../../replicas/memory-space.js';
+import { GROUP_OPTIONS } from '../../replicas/options.js';
+import type { DiskSpace } from '../../replicas/shortage.js';
 import type { Network } from '../../router/network.js';
-import { GROUP_OPTIONS } from '../../rsm/replica-group.js';
-import { SpaceWatch } from '../../rsm/space-watch.js';
 import { whyUnserved } from '../../shards/group-health.js';
-import { replicaCountOf } from '../../shards/sharded-layout.js';
 import { type ShardedOptions, ShardedSystem } from '../../shards/sharded-system.js';
-import { type Abortable, abortableCall, abortableOn, aborted } from '../../support/aborted.js';
+import { type Abortable, abortableCall, aborted } from '../../support/aborted.js';
 import { messageOf, usage } from '../../support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../support/misspelt.js';
 import { setImmediate } from '../../support/timers.js';
@@ -44,8 +38,7 @@ import { assertLayout, groupsOfNew } from './server-layout.js';
 
 /** The options of `startServer`. All of them are optional. */
 export interface RedisServerOptions
-  extends Omit<ShardedOptions, 'content' | 'home'>,
-    MemoryOptions,
+  extends Omit<ShardedOptions, 'content' | 'member' | 'diskSpace'>,
     JoinOptions {
   /**
    * The number of replica groups that share the shards. An existing data directory keeps its
@@ -111,15 +104,10 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
   adminTrustLoopback: 0,
   clientsMax: 0,
   times: 0,
-  join: 0,
-  certs: 0,
-  peerPort: 0,
-  name: 0,
-  advertise: 0,
+  ...JOIN_OPTIONS,
 };
 
 type BoundedOptions = RedisServerOptions & {
-  readonly maxMemory: number;
   readonly announced: Announced;
   readonly adminToken?: AdminToken | undefined;
   readonly sentinelNames: readonly string[];
@@ -155,18 +143,15 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
   await assertFree(host, options.port ?? DEFAULT_PORT);
   const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
-  const home = await homeOf({ ...options, groups: groupsNow() });
+  const member = await joinCluster({ ...options, groups: groupsNow() });
   // Joining a cluster writes its layout to the data directory, so read the layout again.
   const groups = groupsNow();
-  const count = replicaCountOf(dataDir, { groups, replicas });
-  const servers = home === undefined ? 1 : home.members.length;
-  const bounds = memoryBounds(options, Math.ceil(count / servers));
   const announced = announcedAs(
     options.announce,
     host,
-    home?.members.find(({ name }) => name === home.name)?.place,
+    member?.members.find(({ name }) => name === member.name)?.place,
   );
-  const bounded = { ...options, ...bounds, host, announced, sentinelNames };
+  const bounded = { ...options, host, announced, sentinelNames };
   let server: RedisServer | undefined;
   const onEvent = (event: SystemEvent): void => {
     server?.hear(event);
@@ -176,11 +161,11 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
     ...bounded,
     content: CONTENT,
     onEvent,
-    ...(home !== undefined && { home }),
+    member,
     ...(groups !== undefined && { groups }),
   });
-  const warn = (message: string): void => onEvent(store.warning(PORT_THREAD_NAME, message));
-  if (password !== undefined && home !== undefined && home.certs === undefined)
+  const warn = (message: string): void => store.replicas.warn(PORT_THREAD_NAME, message);
+  if (password !== undefined && member !== undefined && member.certs === undefined)
     warn(OPEN_PEER_PORT);
   const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
   try {
@@ -222,8 +207,6 @@ export class RedisServer {
   readonly #options: BoundedOptions;
   readonly #portThread: PortThreadLink;
   readonly #admin: ServerAdmin;
-  #space: SpaceWatch | undefined;
-  #memory: MemoryWatch | undefined;
   #closing: Promise<void> | undefined;
   #tellStopped = (): void => {};
   /** Resolves when the server has stopped, whether by `close()` or by `conclave admin stop`. */
@@ -332,7 +315,7 @@ export class RedisServer {
    * await server.kill(server.leader());
    */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return abortableOn('kill', node, options, (name) => this.#store.kill(name));
+    return this.#store.replicas.kill(node, options);
   }
 
   /**
@@ -345,7 +328,7 @@ export class RedisServer {
    * await server.restart(node);
    */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return abortableOn('restart', node, options, (name) => this.#store.restart(name));
+    return this.#store.replicas.restart(node, options);
   }
 
   /** Internal. Called once, by `startServer`. */
@@ -357,24 +340,9 @@ export class RedisServer {
     await replicas;
     await port;
     await this.#portThread.open();
-    const { dataDir, diskSpace, maxMemory } = this.#options;
-    this.#memory = new MemoryWatch({
-      maxBytes: maxMemory,
-      groups: () => this.groups.map(({ nodes }) => nodes.filter(this.#store.isHere)),
-      channel: (node) => this.system.channel(node),
-      onReading: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
-      onShortageChange: (memory) => this.#tellOwner(memoryAdviceOn(memory)),
-    });
-    this.#store.memory = this.#memory;
-    const { isOutOfRoom } = this.#store.replicas;
-    const own = dataDir === undefined ? undefined : diskSpaceReader(dataDir, isOutOfRoom);
-    const read = diskSpace ?? own;
-    if (read === undefined) return;
-    this.#space = new SpaceWatch({
-      read,
-      onReading: (space) => this.#portThread.reportSpace(space),
-      onShortageChange: (space) => this.#tellOwner(adviceOn(space)),
-      compact: () => this.#compact(),
+    this.#store.replicas.monitor(PORT_THREAD_NAME, {
+      onMemory: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
+      onDisk: (space) => this.#portThread.reportSpace(space),
     });
   }
 
@@ -400,18 +368,14 @@ export class RedisServer {
   }
 
   async #close(): Promise<void> {
-    const { dataDir, adminToken } = this.#options;
+    const { adminToken } = this.#options;
     if (adminToken !== undefined) removeAdminToken(adminToken);
-    const { nodes, replicas, isHere, fleet } = this.#store;
-    const living = nodes.filter((node) => isHere(node) && !replicas.isDead(node));
-    const sizes = new Map(living.map((it) => [it, this.#memory?.memoryOf([it])?.dataBytes ?? 0]));
-    this.#space?.close();
-    this.#memory?.close();
+    const { replicas, fleet } = this.#store;
+    replicas.capacity?.close();
     try {
       await fleet?.handOver();
       await this.#portThread.close();
-      const space = dataDir && diskSpaceReader(dataDir, replicas.isOutOfRoom);
-      if (space) await takeLastSnapshots({ sizes, replicas, space });
+      await replicas.takeLastSnapshots();
       await this.#store.close();
     } finally {
       this.#tellStopped();
@@ -421,16 +385,6 @@ export class RedisServer {
   /** Stops in a later turn, so that the reply to the admin command is sent first. */
   #stopSoon(): void {
     setImmediate(() => void this.close().catch(() => {}));
-  }
-
-  #tellOwner(message: string): void {
-    this.#options.onEvent?.(this.#store.warning(PORT_THREAD_NAME, message));
-  }
-
-  /** Snapshots one group at a time, because each snapshot temporarily needs disk space. */
-  async #compact(): Promise<void> {
-    this.#store.local.deleteRetired(0);
-    for (const { gid } of this.groups) await this.#store.admin.snapshot(gid).catch(() => {});
   }
 
   get #hasGroupPorts(): boolean {
@@ -456,13 +410,13 @@ export class RedisServer {
 
   #input(): PortThreadInput {
     const { password, clientsMax = CLIENTS_MAX, times, fsync = true, dataDir } = this.#options;
-    const { placement } = this.#store;
+    const { layout, maxMemory } = this.#store.replicas;
     const digest = password && createHash('sha256').update(password).digest();
     return {
       host: this.host,
       announced: this.#options.announced,
       sentinelNames: this.#options.sentinelNames,
-      controllers: this.#store.controllers.map((node) => addressOf(placement.current, node)),
+      controllers: layout.controllerAddresses,
       server: this.#store.fleet && this.system.servers.address,
       isCluster: this.#options.cluster ?? false,
       sessionTtlMicros: this.#store.sessionTtlMicros,
@@ -479,7 +433,7 @@ export class RedisServer {
         dataDir: dataDir ?? null,
         shards: this.#store.shards,
         hasSeveralGroups: this.#store.groups.length > 1,
-        maxMemoryBytes: this.#options.maxMemory,
+        maxMemoryBytes: maxMemory,
       },
     };
   }

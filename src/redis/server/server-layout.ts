@@ -3,14 +3,11 @@
  * was created with, and only admin commands change it.
  */
 
-import type { StoreLayout } from '../../../machines/topology/layout.js';
-import { readStoreLayout } from '../../shards/sharded-layout.js';
-import { ConclaveError } from '../../support/errors.js';
-
-export type ServerLayout = Readonly<Record<'groups' | 'replicas' | 'shards', number | undefined>>;
+import { type AskedSize, readStoreLayout, sizeConflict } from '../../shards/sharded-layout.js';
+import { usage } from '../../support/errors.js';
 
 /** For each flag, how to change that part of the layout. */
-const CHANGED_BY: Readonly<Record<keyof ServerLayout, string>> = {
+const CHANGED_BY: Readonly<Record<keyof AskedSize, string>> = {
   groups: "change it with 'conclave admin join' and 'conclave admin leave'",
   replicas: "change it with 'conclave admin add-replica' and 'conclave admin remove-replica'",
   shards: "the shard count is fixed; 'conclave admin move' moves shards",
@@ -34,24 +31,12 @@ export function groupsOfNew(
  * Throws `USAGE` if the requested layout conflicts with the data directory. Also throws the errors
  * of `readStoreLayout`.
  */
-export function assertLayout(dataDir: string, asked: ServerLayout): void {
+export function assertLayout(dataDir: string, asked: AskedSize): void {
   const found = readStoreLayout(dataDir);
-  if (found === undefined) return;
-  for (const [flag, has] of Object.entries(sizesOf(found)) as [keyof ServerLayout, number[]][]) {
-    const wanted = asked[flag];
-    if (wanted === undefined || has.includes(wanted)) continue;
-    throw new ConclaveError(
-      'USAGE',
-      `${dataDir} has --${flag} ${has[0]}, not ${wanted}: leave the flag out; ${CHANGED_BY[flag]}`,
-    );
-  }
-}
-
-/** The accepted values for each flag, the current one first. Groups may differ in size. */
-function sizesOf({ groups, first, shards }: StoreLayout): Record<keyof ServerLayout, number[]> {
-  return {
-    groups: [groups.length, first.groups],
-    replicas: [...groups.map(({ nodes }) => nodes.length), first.replicas],
-    shards: [shards],
-  };
+  const conflict = found && sizeConflict(found, asked);
+  if (conflict === undefined) return;
+  const { what, now, wanted } = conflict;
+  throw usage(
+    `${dataDir} has --${what} ${now}, not ${wanted}: leave the flag out; ${CHANGED_BY[what]}`,
+  );
 }
