@@ -1,8 +1,8 @@
 /**
  * Monitors the memory of this server's replicas and the free space on its data disk. Near either
- * limit, writes that add data are refused before they enter a log, while reads and deletes continue.
- * A log can only be compacted after a snapshot, so a store with a completely full disk could not
- * even delete keys.
+ * limit, writes that add data are refused before they enter a log, while reads and deletes
+ * continue. A log can only be compacted after a snapshot, so a store with a completely full disk
+ * could not even delete keys.
  */
 
 import type { MessagePort } from 'node:worker_threads';

@@ -3,8 +3,8 @@
  * failure, runs each replica on a thread, forwards events, and monitors disk and memory. It also
  * tracks which replicas are running, and sends admin requests to their leaders.
  *
- * `RaftCluster`, `startReplicated`, `startStore`, `startServer` and the MapReduce coordinator differ
- * in their `Content`, and in whether their layout is one group or a sharded store.
+ * `RaftCluster`, `startReplicated`, `startStore`, `startServer` and the MapReduce coordinator
+ * differ in their `Content`, and in whether their layout is one group or a sharded store.
  */
 
 import type { Envelope } from '../../actors/ports.js';
@@ -26,7 +26,7 @@ import type { ActorSystemOptions, SystemEvent, ThreadOptions } from '../host/sys
 import { type Abortable, abortableOn } from '../support/aborted.js';
 import { ConclaveError, hasCode, isDiskFull, messageOf, usage } from '../support/errors.js';
 import { performance, sleep, unixMs } from '../support/timers.js';
-import { type CapacityMonitorOptions, CapacityMonitor } from './capacity.js';
+import { CapacityMonitor, type CapacityMonitorOptions } from './capacity.js';
 import { diskSpaceReader } from './disk-space.js';
 import { takeLastSnapshots } from './last-snapshots.js';
 import { defaultMaxBytes, logBytesWithin, machineBytes } from './memory-space.js';

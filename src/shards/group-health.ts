@@ -2,6 +2,8 @@
  * The health of each group as seen from this server: which replicas reply, and which one leads. A
  * starting store waits until its groups are healthy, and tells the operator what it is waiting for.
  */
+
+import type { Status } from '../../actors/raft/clients.js';
 import { specOf } from '../../machines/topology/advance.js';
 import {
   allGroups,
@@ -11,12 +13,11 @@ import {
   LAYOUT_VERSION,
 } from '../../machines/topology/layout.js';
 import { isRepairing } from '../../machines/topology/repair.js';
+import type { Replicas } from '../replicas/replicas.js';
 import { hasCode } from '../support/errors.js';
 import { sleep } from '../support/timers.js';
 import type { ProgressClient } from './progress.js';
 import type { Reconciler } from './reconciler.js';
-import type { Status } from '../../actors/raft/clients.js';
-import type { Replicas } from '../replicas/replicas.js';
 
 const POLL_MS = 10;
 /** After this time the groups are looked up again, because they may have changed. */
@@ -60,8 +61,8 @@ interface StartingStore {
 
 /**
  * Resolves when the controller owns the layout, the shard moves that were pending at the start
- * have finished, and every group has a leader. After `quietMs`, which a normal start does not reach,
- * it reports what it is waiting for. Rejects with `CLOSED`.
+ * have finished, and every group has a leader. After `quietMs`, which a normal start does not
+ * reach, it reports what it is waiting for. Rejects with `CLOSED`.
  */
 export async function untilReady(store: StartingStore, quietMs: number): Promise<void> {
   const over = new AbortController();

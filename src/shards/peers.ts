@@ -3,8 +3,6 @@
  * reachable, answers servers that want to join or are out of date, and spreads group leaders.
  */
 
-import type { LaneStats } from '../gateway/outgoing-lane.js';
-import type { PeerStats } from '../gateway/peer.js';
 import type { TopologyResult } from '../../actors/shards/controller-commands.js';
 import { execute, TopologyRefusal } from '../../machines/topology/commands.js';
 import {
@@ -18,6 +16,8 @@ import {
   stayingServers,
 } from '../../machines/topology/layout.js';
 import { Certificates } from '../gateway/certificates.js';
+import type { LaneStats } from '../gateway/outgoing-lane.js';
+import type { PeerStats } from '../gateway/peer.js';
 import { parsePlace } from '../gateway/place.js';
 import { askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';

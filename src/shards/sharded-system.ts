@@ -37,9 +37,9 @@ import {
   systemOptionsOf,
   withPortAdvice,
 } from './cluster-member.js';
+import { untilReady } from './group-health.js';
 import { Peers } from './peers.js';
 import { ProgressClient } from './progress.js';
-import { untilReady } from './group-health.js';
 import { Reconciler, type ReconcilerHost } from './reconciler.js';
 import { type AdminOptions, ShardAdmin } from './shard-admin.js';
 import { ShardEndpoint } from './shard-endpoint.js';
@@ -172,20 +172,22 @@ export class ShardedSystem {
     });
     this.admin = this.adminWith({});
     this.fleet = given.member && new Peers(this, given.member);
-    replicas.onCompaction = () => this.#deleteRetired(0);
+    replicas.onCompaction = () => this.deleteRetired(0);
   }
 
   /** Returns an admin with its own options, such as a timeout. */
   adminWith(options: AdminOptions): ShardAdmin {
-    const { replicas, placement, progress } = this;
+    const { replicas, placement, progress, stopped } = this;
     const { controller } = this.#client;
     const lastFailure = () => this.#lastFailure;
-    const stopped = () => Promise.all(this.#stopping);
     return new ShardAdmin(
       { replicas, placement, progress, controller, lastFailure, stopped },
       options,
     );
   }
+
+  /** Resolves when the replicas that are being stopped or retired have ended. Never rejects. */
+  readonly stopped = (): Promise<unknown> => Promise.all(this.#stopping);
 
   /** The memory monitor, once the entry point has started it. */
   get memory(): CapacityMonitor | undefined {
@@ -344,7 +346,7 @@ export class ShardedSystem {
     const booted = this.replicas.waitForBoot([...this.#running.values()]);
     await Promise.race([booted.then(() => untilReady(this, quietMs)), removed]);
     // Retired files are deleted only now, because a store that cannot start may need them.
-    this.#cleanupTimer = setInterval(() => this.#deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
+    this.#cleanupTimer = setInterval(() => this.deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
     this.fleet?.begin();
     void this.removed.then(() => this.#warn(notice));
   }
@@ -393,7 +395,7 @@ export class ShardedSystem {
   }
 
   /** Deletes the files of the replicas that were retired at least `ageMs` ago. */
-  #deleteRetired(ageMs: number): void {
+  deleteRetired(ageMs: number): void {
     const { dataDir } = this.#given;
     const { current } = this.#layout;
     if (dataDir === undefined || isRepairing(current)) return;

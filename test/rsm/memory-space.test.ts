@@ -1,4 +1,3 @@
-import { rsmOptions } from '../../src/replicas/options.js';
 import { test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import { Keyspace } from '../../src/redis/store/keyspace/keyspace.js';
@@ -9,6 +8,7 @@ import {
   memorySpaceOf,
   type ReplicaMemory,
 } from '../../src/replicas/memory-space.js';
+import { rsmOptions } from '../../src/replicas/options.js';
 import { isMemoryShort } from '../../src/replicas/shortage.js';
 
 const MB = 2 ** 20;
