@@ -11,7 +11,9 @@ import { raftMachine } from './raft/machine.js';
 import { rsmClientMachine } from './rsm/client.js';
 import { ignoredByRsmClient } from './rsm/ignored.js';
 import { singleMachine } from './rsm/single.js';
-import { ignoredByShard } from './shards/ignored.js';
+import { ignoredByMove, ignoredByMover, ignoredByShard } from './shards/ignored.js';
+import { moveMachine } from './shards/move.js';
+import { moverMachine } from './shards/mover.js';
 import { shardMachine } from './shards/shard.js';
 import {
   groupMachine,
@@ -35,6 +37,8 @@ export const CHARTS: readonly Chart[] = [
   { name: 'rsm-client', machine: rsmClientMachine, ignored: ignoredByRsmClient },
   { name: 'single', machine: singleMachine, ignored: {} },
   { name: 'shard', machine: shardMachine, ignored: ignoredByShard },
+  { name: 'mover', machine: moverMachine, ignored: ignoredByMover },
+  { name: 'move', machine: moveMachine, ignored: ignoredByMove },
   { name: 'group', machine: groupMachine, ignored: ignoredByGroup },
   { name: 'replica', machine: replicaMachine, ignored: ignoredByReplica },
   { name: 'pipeline', machine: pipelineMachine, ignored: ignoredByPipeline },

@@ -4,6 +4,7 @@
  * (`actors/rsm/wire.ts`), so client sessions belong to the shard and move with it.
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
+import type { Chunk } from '../../machines/shards/move.js';
 import type { ChunkKind } from '../../machines/shards/shard.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -28,15 +29,7 @@ export interface ShardInConfiguration {
   readonly number: number;
 }
 
-/** One chunk of a copy of a shard. */
-export interface Chunk {
-  /** The copy's id, which is unique across all leaders of the source group. */
-  readonly copy: number;
-  readonly at: number;
-  readonly kind: ChunkKind;
-  /** Snapshot bytes for `content` chunks. For `entries` chunks, see `shard-copy.ts`. */
-  readonly bytes: Uint8Array;
-}
+export type { Chunk };
 
 const CHUNK_KINDS: readonly ChunkKind[] = ['content', 'contentEnd', 'entries', 'entriesEnd'];
 

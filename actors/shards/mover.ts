@@ -1,12 +1,14 @@
 /**
- * Drives a group's shard moves. It runs on the group's leader, follows the controller's
+ * Runs the `mover` chart on a group's replica. On the leader, it follows the controller's
  * configurations in order, and fetches the shards assigned to this group.
  *
  * It has no durable state: it reads the group's state, queries other groups, and proposes
  * idempotent entries. A new leader can therefore resume from the log, and two movers that run at
  * once do no harm (J11).
  */
-import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
+import type { GroupId, Shard } from '../../machines/shards/configuration.js';
+import { type MoverEvent, moverMachine, pollInterval } from '../../machines/shards/mover.js';
+import { createStepper, type Stepped } from '../../machines/step.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
 import type { LeaderWork } from '../rsm/leader-work.js';
 import type { RequestKind } from '../rsm/requests.js';
@@ -55,8 +57,8 @@ export const DEFAULT_MOVER: Omit<MoverOptions, 'controllers'> = {
 
 const CONTROLLER = 0;
 const CONTROLLER_NAME = 'controller';
-/** A group without a configuration polls faster, because the store's startup waits for it. */
-const FIRST_POLL_MICROS = 10_000;
+
+const stepper = createStepper(moverMachine);
 
 export class Mover implements LeaderWork {
   readonly #machine: GroupMachine;
@@ -66,32 +68,25 @@ export class Mover implements LeaderWork {
   readonly #pace: Pace;
   #controllers: readonly Address[];
   #wake: () => void = () => {};
-  #leads = false;
+  #state: Stepped<typeof moverMachine>[0];
   /** The moves of the current configuration, by shard. */
   readonly #moves = new Map<Shard, ShardMove>();
-  /** The next configuration, once it has been fetched from the controller. */
-  #next: ShardConfiguration | undefined;
   /** The latest addresses of the source groups, and when each was last looked up. */
   readonly #servers = new Map<GroupId, readonly Address[]>();
   readonly #askedAt = new Map<GroupId, Micros>();
-  #isAsking = false;
-  #pollAt: Micros = 0;
-  #proposeAt: Micros = 0;
+  /** The latest settled configuration whose report to the controller is in flight or confirmed. */
   #reported = -1;
-  #isReporting = false;
   #entries: Uint8Array[] = [];
   #now: Micros = 0;
 
-  constructor(
-    machine: GroupMachine,
-    options: MoverOptions,
-    meter = new LoadMeter(machine, options),
-  ) {
+  constructor(machine: GroupMachine, options: MoverOptions) {
+    const { pollMicros, retryMicros } = options;
+    [this.#state] = stepper.initial({ pollMicros, retryMicros });
     this.#machine = machine;
     this.#options = options;
     this.#controllers = options.controllers;
     this.#peers = new Peers();
-    this.#meter = meter;
+    this.#meter = new LoadMeter(machine, options);
     this.#pace = new Pace(options.bytesPerSecond);
   }
 
@@ -108,19 +103,14 @@ export class Mover implements LeaderWork {
   }
 
   elected(): void {
-    this.#leads = true;
-    this.#pollAt = 0;
+    this.#send({ type: 'elected' });
     this.#reported = -1;
   }
 
   resigned(): void {
-    this.#leads = false;
+    this.#send({ type: 'steppedDown' });
     this.#machine.dropCopies();
-    this.#isAsking = false;
-    this.#isReporting = false;
-    this.#next = undefined;
     this.#meter.reset();
-    this.#forgetMoves();
     this.#peers.close();
   }
 
@@ -131,76 +121,68 @@ export class Mover implements LeaderWork {
 
   isPressing(): boolean {
     const { isSettled, settled } = this.#machine;
-    return !isSettled || (settled > this.#reported && !this.#isReporting);
+    return !isSettled || settled > this.#reported;
   }
 
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[] {
     this.#now = now;
     const { configuration, isSettled } = this.#machine;
-    if (this.mayFollow(isSettled)) this.#follow(configuration.number);
-    if (!isSettled) this.#move();
+    const current = configuration.number;
+    if (this.mayFollow(isSettled)) this.#send({ type: 'groupSettled', now, current });
+    else this.#send({ type: 'shardsMoving' });
     this.#report();
     this.#measure();
     this.#peers.flush(now, timers);
     const waitMicros = isSettled ? 0 : this.#pace.waitMicros(now);
-    const pollMicros = this.#pollMicros();
+    const pollMicros = pollInterval(this.#options.pollMicros, current);
     timers.set(MAIN_TIMER, waitMicros > 0 ? Math.min(waitMicros, pollMicros) : pollMicros);
     return this.#entries.splice(0);
   }
 
-  #pollMicros(): Micros {
-    const { pollMicros } = this.#options;
-    const isNew = this.#machine.configuration.number === 0;
-    return isNew ? Math.min(FIRST_POLL_MICROS, pollMicros) : pollMicros;
+  get #leads(): boolean {
+    return this.#state.value !== 'standby';
   }
 
-  // ---- configurations
-
-  #follow(number: number): void {
-    if (this.#machine.isSettled) this.#forgetMoves();
-    if (this.#next !== undefined && this.#next.number > number) {
-      if (this.#now < this.#proposeAt) return;
-      this.#proposeAt = this.#now + this.#options.retryMicros;
-      this.#propose([encodeConfigure(this.#next)]);
-      return;
+  #send(event: MoverEvent): void {
+    const [state, effects] = stepper.step(this.#state, event);
+    this.#state = state;
+    for (const effect of effects) {
+      if (effect.type === 'query') this.#query(effect.current);
+      else if (effect.type === 'propose') this.#propose([encodeConfigure(effect.next)]);
+      else if (effect.type === 'advanceMoves') this.advanceMoves();
+      else this.#forgetMoves();
     }
-    if (this.#isAsking || this.#now < this.#pollAt) return;
-    // A group with `isOutside` skips to the latest complete configuration, because the controller
-    // may have dropped older ones.
-    if (this.#machine.isOutside) this.#look(NEWEST, number);
-    else this.#look(number + 1, number);
   }
 
-  /** Queries configuration `asked`, in order to find the one to adopt after `number`. */
-  #look(asked: number, number: number): void {
-    this.#isAsking = true;
+  // ---- the controller
+
+  /**
+   * Finds the configuration to adopt after `current`. A group with `isOutside` skips to the latest
+   * complete configuration, because the controller may have dropped older ones.
+   */
+  #query(current: number, asked = this.#machine.isOutside ? NEWEST : current + 1): void {
     const { generation } = this.#options;
     const follower = generation === undefined ? undefined : { gid: this.#machine.gid, generation };
     this.#ask(CONTROLLER, 'read', encodeQuery(asked, follower), (result) => {
-      this.#isAsking = false;
+      const now = this.#now;
       const found = result === undefined ? undefined : decodeFound(result);
-      if (found?.ok !== true || found.newest <= number) {
-        this.#pollAt = this.#now + this.#pollMicros();
+      if (found?.ok !== true || found.newest <= current) {
+        this.#send({ type: 'nothingFound', now });
         return;
       }
-      const wanted = asked === NEWEST ? Math.max(number + 1, found.complete) : asked;
-      if (found.configuration.number !== wanted) {
-        this.#look(wanted, number);
-        return;
-      }
-      this.#next = found.configuration;
-      this.#proposeAt = 0;
-      this.#wake();
+      const next = found.configuration;
+      const wanted = asked === NEWEST ? Math.max(current + 1, found.complete) : asked;
+      if (next.number === wanted) this.#send({ type: 'configurationFound', now, next });
+      else this.#query(current, wanted);
     });
   }
 
   #report(): void {
     const { settled, gid } = this.#machine;
-    if (settled <= this.#reported || settled < 1 || this.#isReporting) return;
-    this.#isReporting = true;
+    if (settled <= this.#reported || settled < 1) return;
+    this.#reported = settled;
     this.#ask(CONTROLLER, 'plain', encodeSettled(gid, settled), (result) => {
-      this.#isReporting = false;
-      if (result !== undefined) this.#reported = Math.max(this.#reported, settled);
+      if (result === undefined) this.#reported = -1;
     });
   }
 
@@ -237,7 +219,7 @@ export class Mover implements LeaderWork {
     });
   }
 
-  #move(): void {
+  protected advanceMoves(): void {
     const { slots, configuration } = this.#machine;
     /** The number of moves in progress, by source group. */
     const busy = new Map<GroupId, number>();
@@ -247,7 +229,7 @@ export class Mover implements LeaderWork {
       if (value !== 'pulling' && value !== 'installing' && value !== 'claiming') continue;
       const move = this.#moveOf(shard, configuration.number);
       this.#locate(slot.state.context.peer);
-      if (value === 'claiming' || value === 'installing' || move.hasBegun) {
+      if (value === 'claiming' || value === 'installing' || !move.isQueued) {
         const { peer } = slot.state.context;
         if (value !== 'claiming') busy.set(peer, (busy.get(peer) ?? 0) + 1);
         move.advance(this.#now);
@@ -271,10 +253,7 @@ export class Mover implements LeaderWork {
     const move = this.makeMove({ shard, number }, slot, limits, {
       now: () => this.#now,
       ask: (...args) => this.#ask(slot.state.context.peer, ...args),
-      propose: (command) => {
-        this.#propose(command);
-        this.#wake();
-      },
+      propose: (command) => this.#propose(command),
       took: (sizeBytes) => this.#pace.took(sizeBytes, this.#now, this.#machine.operationCount),
       waitMicros: () => this.#pace.waitMicros(this.#now),
     });
@@ -295,6 +274,7 @@ export class Mover implements LeaderWork {
 
   #propose(command: readonly Uint8Array[]): void {
     this.#entries.push(encodeCommand(command));
+    this.#wake();
   }
 
   /** `done` receives undefined if there was no reply. The request may still have been executed. */
@@ -307,7 +287,10 @@ export class Mover implements LeaderWork {
     const isController = gid === CONTROLLER;
     const known = this.#servers.get(gid) ?? this.#machine.serversOf(gid);
     const nodes = isController ? this.#controllers : known;
-    if (nodes.length === 0) return;
+    if (nodes.length === 0) {
+      done(undefined);
+      return;
+    }
     const peer: Peer = this.#peers.of(isController ? CONTROLLER_NAME : String(gid), nodes);
     peer.ask(kind, bytes, (outcome) => {
       if (this.#leads) done(outcome.ok ? outcome.result : undefined);

@@ -45,3 +45,46 @@ export const ignoredByShard: Ignored = {
     deleteAsked: copy,
   },
 };
+
+const stale = 'The reply is about a copy that is lost or already committed.';
+const notRequested = 'No such request is in flight.';
+const started = 'The move has already started.';
+const noCopy = { chunkReceived: stale, copyLost: stale, sourceFrozen: stale };
+const committed = { ...noCopy, started, copyOpened: stale, shardCommitted: 'A repeated event.' };
+
+export const ignoredByMove: Ignored = {
+  queued: {
+    tick: 'The move has not started.',
+    copyOpened: notRequested,
+    chunkReceived: notRequested,
+    copyLost: notRequested,
+    sourceFrozen: notRequested,
+    sourceDeleted: notRequested,
+  },
+  opening: { ...noCopy, started, sourceDeleted: notRequested },
+  fetching: { started, copyOpened: notRequested, sourceDeleted: notRequested },
+  'fetching.copying': { sourceFrozen: notRequested },
+  'fetching.catchingUp': { sourceFrozen: notRequested },
+  'fetching.draining': { sourceFrozen: notRequested },
+  releasing: committed,
+  finishing: { ...committed, sourceDeleted: notRequested },
+};
+
+const follower = 'Only the leader moves shards.';
+const overtaken = "An earlier leader's entry has advanced the group since the query.";
+const replies = { configurationFound: overtaken, nothingFound: overtaken };
+
+export const ignoredByMover: Ignored = {
+  standby: {
+    steppedDown: follower,
+    groupSettled: follower,
+    shardsMoving: follower,
+    configurationFound: follower,
+    nothingFound: follower,
+  },
+  leading: { elected: 'The replica is already the leader.' },
+  'leading.waiting': replies,
+  'leading.querying': { groupSettled: 'The query is in flight.' },
+  'leading.proposing': replies,
+  'leading.migrating': replies,
+};

@@ -120,7 +120,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   ],
   S71: ['service duties', 'A replica replies, proposes and takes snapshots exactly when required.'],
   S72: ['group state', "A shard's stage, content and time follow from its group's log."],
-  S73: ['paced moves', 'A leader requests each step of a move once, on time and within limits.'],
+  S73: [
+    'paced moves',
+    'A move finishes within its limits, and a leader reports only measured load.',
+  ],
 
   // MapReduce.
   S24: ['correct result', "A job's output equals that of a sequential run."],

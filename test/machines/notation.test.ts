@@ -13,7 +13,7 @@ const EVENTLESS: Readonly<Record<string, RegExp>> = {
   pipeline: /^(isLeader|undefined)$/,
 };
 
-const DESCRIBED = ['job', 'task', 'mr-worker', 'shard'];
+const DESCRIBED = ['job', 'task', 'mr-worker', 'shard', 'mover', 'move'];
 
 function arrowsOf(node: AnyStateNode): AnyTransitionDefinition[] {
   const own = [...(node.always ?? []), ...[...node.transitions.values()].flat()];

@@ -12,9 +12,9 @@ import { CopyFuzzer } from './copy.js';
 import { Ground, playRound, type Row, SECOND } from './fuzzer.js';
 import { GroupFuzzer } from './group.js';
 import { JobFuzzer } from './job.js';
+import { LoadFuzzer } from './load.js';
 import { MAILBOX_FUZZER } from './mailbox.js';
 import { MoveFuzzer } from './move.js';
-import { MoverFuzzer } from './mover.js';
 import { NODE_FUZZER } from './node.js';
 import { PipelineFuzzer } from './pipeline.js';
 import { RecordsFuzzer } from './records.js';
@@ -47,7 +47,7 @@ const FUZZERS: readonly Row[] = [
   ['group', 'S72', 120, GroupFuzzer],
   ['copy', 'S22', 100, CopyFuzzer],
   ['move', 'S73', 120, MoveFuzzer],
-  ['mover', 'S73', 120, MoverFuzzer],
+  ['load', 'S73', 40, LoadFuzzer],
 ];
 
 /** Each drill has a round, with a new part, in so much of a run's time. */

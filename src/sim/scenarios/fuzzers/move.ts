@@ -1,26 +1,38 @@
 /**
  * Fuzzes the driver of one shard move by playing the source group and the log. Replies are
  * reordered, the source loses its copy, proposals are lost, and clients write faster than the move
- * can copy.
+ * can copy. The move must finish, keep to its window and rate limit, freeze the shard only after
+ * the snapshot is committed (J14), and have it deleted only after all of it is committed (J6).
  */
 import * as wire from '../../../../actors/shards/group-commands.js';
 import { type MoveHost, ShardMove } from '../../../../actors/shards/shard-move.js';
 import { ShardSlot } from '../../../../actors/shards/shard-slot.js';
 import { ABSENT, type ShardEvent, stepShard } from '../../../../machines/shards/shard.js';
-import { type Fuzzer, type Ground, MILLI, type Move } from './fuzzer.js';
-import { MoveRules, type Question, RETRY, SHORT_BYTES } from './move-rules.js';
+import { type Fuzzer, type Ground, MILLI, type Move, SECOND } from './fuzzer.js';
 import { joined } from './probe.js';
 
+/** A request to the source. */
+interface Request {
+  readonly type: 'content' | 'entries' | 'freeze' | 'delete';
+  readonly copy: number;
+  readonly at: number;
+  readonly done: (result: Uint8Array | undefined) => void;
+}
+
+const SHORT_BYTES = 64 * 1024;
 const OF = { shard: 2, number: 7 };
 const ZEROS = new Uint8Array(SHORT_BYTES + 1);
 
 export class MoveFuzzer implements Fuzzer {
   readonly #ground: Ground;
   readonly #slot = new ShardSlot();
-  readonly #rules: MoveRules;
+  readonly #window: number;
+  #now = SECOND;
+  #isPaced = false;
   readonly #move: ShardMove;
-  /** In the order of the rules' open questions. */
-  readonly #waiting: ((result: Uint8Array | undefined) => void)[] = [];
+  readonly #requests: Request[] = [];
+  /** The copies whose whole snapshot is committed. */
+  readonly #copied = new Set<number>();
   readonly #proposed: ShardEvent[] = [];
   /** The source: its copy, how much is written there in a round, and whether that has ended. */
   #chunks: wire.Chunk[] = [];
@@ -43,14 +55,14 @@ export class MoveFuzzer implements Fuzzer {
     const usual = ground.oneOf([0], [0, 9], [9], [9], [9, 9, SHORT_BYTES, SHORT_BYTES + 1]);
     this.#written = ground.oneIn(60) ? [SHORT_BYTES + 1] : usual;
     [this.#slot.state] = stepShard(ABSENT, { type: 'gained', number: OF.number, from: 2 });
-    this.#rules = new MoveRules(ground, this.#slot);
-    const limits = { retryMicros: RETRY, windowChunks: this.#rules.window };
+    this.#window = ground.oneOf(1, 3, 5);
+    const limits = { retryMicros: SECOND, windowChunks: this.#window };
     this.#move = new (ground.part(ShardMove))(OF, this.#slot, limits, {
-      now: () => this.#rules.now,
+      now: () => this.#now,
       ask: (...question) => this.#asked(...question),
       propose: (parts) => this.#propose(wire.decodeGroupCommand(joined(parts))),
-      took: (sizeBytes) => ground.did('counts', sizeBytes),
-      waitMicros: () => Number(this.#rules.isPaced),
+      took: () => {},
+      waitMicros: () => Number(this.#isPaced),
     });
   }
 
@@ -61,7 +73,7 @@ export class MoveFuzzer implements Fuzzer {
       this.#commit();
       this.#pass(this.#ground.oneOf(100, 150, 400));
     }
-    this.#ground.expect(this.#isOver && this.#move.hasBegun, 'the move comes to its end');
+    this.#ground.expect(this.#isOver, 'the move comes to its end');
   }
 
   get #isOver(): boolean {
@@ -69,59 +81,65 @@ export class MoveFuzzer implements Fuzzer {
   }
 
   #pass(millis: number): void {
-    this.#rules.now += millis * MILLI;
-    this.#rules.isPaced = this.#ground.oneIn(5);
+    this.#now += millis * MILLI;
+    this.#isPaced = this.#ground.oneIn(5);
   }
 
   #advance(): void {
-    if (this.#isOver) return;
-    this.#move.advance(this.#rules.now);
-    this.#rules.advanced();
-    this.#ground.settle();
+    if (!this.#isOver) this.#move.advance(this.#now);
   }
 
   #asked(...[kind, bytes, done]: Parameters<MoveHost['ask']>): void {
     const it = kind === 'read' ? wire.decodeGroupQuery(bytes) : wire.decodeGroupCommand(bytes);
     this.#ground.same('number' in it && { shard: it.shard, number: it.number }, OF, 'the move');
-    this.#waiting.push(done);
+    const { value, context } = this.#slot.state;
     if (it.type === 'pull') {
       const { copy, at, isContent } = it.wanted;
-      this.#ground.did('asks', isContent ? (copy === 0 ? 'begin' : 'content') : 'rest', copy, at);
-    } else if (it.type === 'freeze') this.#ground.did('asks freeze', it.next.copy, it.next.at);
-    else this.#ground.did('asks', it.type, 0, 0);
+      this.#requests.push({ type: isContent ? 'content' : 'entries', copy, at, done });
+      if (!isContent || copy === 0) return;
+      const applied = context.copy === copy ? context.chunks : 0;
+      this.#ground.expect(at < applied + this.#window, 'requests stay within the window');
+      this.#ground.expect(!this.#isPaced, 'the snapshot is fetched within the rate limit');
+    } else if (it.type === 'freeze') {
+      this.#requests.push({ type: 'freeze', ...it.next, done });
+      this.#ground.expect(this.#copied.has(it.next.copy), 'the freeze follows the snapshot');
+    } else {
+      this.#requests.push({ type: 'delete', copy: 0, at: 0, done });
+      this.#ground.same(value, 'claiming', "the shard's state when the source is asked to delete");
+    }
   }
 
   #propose(command: wire.GroupCommand): void {
-    if (command.type === 'chunk') {
-      const { copy, at, kind, bytes } = command.chunk;
-      this.#ground.did('proposes', copy, at, kind, bytes.length, bytes[0]);
-      this.#proposed.push({ type: 'chunkCame', number: command.number, copy, at, kind });
-    } else this.#ground.did('proposes', command.type);
     if (command.type === 'sourceDeleted') this.#proposed.push(command);
+    if (command.type !== 'chunk') return;
+    const { copy, at, kind, bytes } = command.chunk;
+    this.#ground.same(bytes[0] ?? 0, 0, 'the first byte of a proposed chunk');
+    this.#proposed.push({ type: 'chunkCame', number: command.number, copy, at, kind });
   }
 
   #commit(): void {
     const event = this.#proposed.shift();
-    if (event !== undefined) [this.#slot.state] = stepShard(this.#slot.state, event);
+    if (event === undefined) return;
+    [this.#slot.state] = stepShard(this.#slot.state, event);
+    if (event.type !== 'chunkCame' || event.kind !== 'contentEnd') return;
+    const { copy, chunks } = this.#slot.state.context;
+    if (copy === event.copy && chunks > event.at) this.#copied.add(copy);
   }
 
-  #answer(isInVain: boolean): void {
-    const { open } = this.#rules;
-    if (open.length === 0) return;
-    const at = this.#ground.oneIn(2) ? open.length - 1 : this.#ground.random.below(open.length);
-    const question = open.splice(at, 1)[0] as Question;
-    const answer = isInVain ? this.#ground.oneOf(undefined, 'notYet') : this.#source(question);
+  #answer(fails: boolean): void {
+    const request = this.#ground.takeOne(this.#requests);
+    if (request === undefined) return;
+    const answer = fails ? this.#ground.oneOf(undefined, 'notYet') : this.#source(request);
     const bytes =
       typeof answer === 'object'
         ? wire.encodePulled(answer)
         : answer && wire.encodeStepResult(answer);
-    this.#waiting.splice(at, 1)[0]?.(bytes);
+    request.done(bytes);
+    // The host reuses the reply's buffer.
     bytes?.fill(0xff, 0, 100);
-    this.#rules.answered(question, answer);
-    this.#ground.settle();
   }
 
-  #source({ type, copy, at }: Question): wire.Chunk | wire.StepResult {
+  #source({ type, copy, at }: Request): wire.Chunk | wire.StepResult {
     const ground = this.#ground;
     const add = (kind: wire.Chunk['kind'], sizeBytes: number) => {
       const bytes = ZEROS.subarray(0, sizeBytes);

@@ -6,13 +6,14 @@ import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { ApplyContext } from '../../../../actors/rsm/state-machine.js';
 import type { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
-import { encodeDelete } from '../../../../actors/shards/group-commands.js';
+import { decodeGroupCommand, encodeDelete } from '../../../../actors/shards/group-commands.js';
 import { Mover } from '../../../../actors/shards/mover.js';
 import { ShardMove } from '../../../../actors/shards/shard-move.js';
 import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
 import type { Shard, ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import { rebalance } from '../../../../machines/shards/rebalance.js';
 import type { ShardEffect, ShardEvent } from '../../../../machines/shards/shard.js';
+import { joined } from '../fuzzers/probe.js';
 import { type ShardParts, WatchedController, WatchedGroup } from './replica.js';
 
 interface Mutant {
@@ -62,6 +63,7 @@ class ImpatientGroup extends WatchedGroup {
 
 class ImpatientMover extends Mover {
   protected override mayFollow(): boolean {
+    this.advanceMoves();
     return true;
   }
 }
@@ -110,15 +112,17 @@ class PromisingGroup extends WatchedGroup {
 }
 
 /** Lets the source delete the shard when the install is proposed, before it is committed. */
-class BoldMove extends ShardMove {
-  protected override proposed(isLast: boolean): void {
-    if (isLast) this.host.ask('plain', encodeDelete(this.of), () => {});
-  }
-}
-
 class BoldMover extends Mover {
-  protected override makeMove(...args: ConstructorParameters<typeof ShardMove>): ShardMove {
-    return new BoldMove(...args);
+  protected override makeMove(
+    ...[of, slot, limits, host]: ConstructorParameters<typeof ShardMove>
+  ): ShardMove {
+    const propose = (parts: readonly Uint8Array[]): void => {
+      host.propose(parts);
+      const command = decodeGroupCommand(joined(parts));
+      if (command.type !== 'chunk' || command.chunk.kind !== 'entriesEnd') return;
+      host.ask('plain', encodeDelete(of), () => {});
+    };
+    return new ShardMove(of, slot, limits, { ...host, propose });
   }
 }
 
