@@ -162,7 +162,9 @@ export class KvMachine implements StateMachine {
   }
 
   beginRestore(): RestoreSink {
-    this.clear();
+    // A snapshot replaces the whole state (F6).
+    this.#items.clear();
+    this.#sizeBytes = 0;
     const units = new UnitReader();
     let left: number | undefined;
     const read = (reader: ByteReader): boolean => {
@@ -198,17 +200,6 @@ export class KvMachine implements StateMachine {
     const version = reader.count();
     const buffer = reader.bytes().slice();
     this.#set(key, { buffer, length: buffer.byteLength, version });
-  }
-
-  /** Drops all items, because a snapshot replaces the whole state (F6). */
-  protected clear(): void {
-    this.#items.clear();
-    this.#sizeBytes = 0;
-  }
-
-  /** Whether a conditional put succeeds. This is checked at execution, never earlier (I15). */
-  protected accepts(version: number, expected: number): boolean {
-    return version === expected;
   }
 
   #execute(operation: number, reader: ByteReader, context: ApplyContext): Uint8Array {
@@ -307,10 +298,11 @@ export class KvMachine implements StateMachine {
     return new ByteWriter(9 + before.byteLength).u8(OK).number(version).raw(before).finish();
   }
 
+  /** The version is checked at execution, never earlier (I15). */
   #putIf(key: string, expected: number, value: Uint8Array): Uint8Array {
     const version = this.#items.get(key)?.version;
     if (version === undefined && expected > 0) return MISSING;
-    if (!this.accepts(version ?? 0, expected)) {
+    if ((version ?? 0) !== expected) {
       return new ByteWriter(9)
         .u8(WRONG_VERSION)
         .number(version ?? 0)

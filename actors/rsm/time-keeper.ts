@@ -54,7 +54,7 @@ const LAG_EXCESS_MICROS = 50_000;
 type Phase = 'following' | 'elected' | 'ready' | 'stamping';
 
 export class TimeKeeper {
-  protected readonly replicated: Replicated;
+  readonly #replicated: Replicated;
   readonly #awayMicrosMax: number;
   #phase: Phase = 'following';
   #turnMicros: Micros = 0;
@@ -87,7 +87,7 @@ export class TimeKeeper {
     replicated: Replicated,
     { epochMicros, awayMicrosMax = AWAY_MICROS_MAX }: TimeKeeperOptions,
   ) {
-    this.replicated = replicated;
+    this.#replicated = replicated;
     this.#awayMicrosMax = awayMicrosMax;
     this.#reading = { epochMicros, sleptMicros: 0, errorMicros: 0 };
   }
@@ -104,7 +104,7 @@ export class TimeKeeper {
 
   /** How far the last applied entry is behind `now()`. */
   get silentMicros(): number {
-    return this.now() - this.replicated.timeMicros;
+    return this.now() - this.#replicated.timeMicros;
   }
 
   /** Whether the wall clock and the log's Unix time differ by too much to slew. */
@@ -127,7 +127,7 @@ export class TimeKeeper {
    * last applied entry.
    */
   now(): number {
-    const timeMicros = Math.max(NO_TIME_YET, this.replicated.timeMicros);
+    const timeMicros = Math.max(NO_TIME_YET, this.#replicated.timeMicros);
     if (!this.canStamp) return timeMicros;
     return Math.max(timeMicros, this.#ownMicros + this.#baseMicros + Math.floor(this.#slewMicros));
   }
@@ -156,7 +156,7 @@ export class TimeKeeper {
   /** The first entry of this leader's term has been applied, and so have all earlier ones. */
   caughtUp(): void {
     if (this.#phase !== 'elected') return;
-    const { timeMicros, offsetMicros, lagMicros } = this.replicated;
+    const { timeMicros, offsetMicros, lagMicros } = this.#replicated;
     this.#phase = 'ready';
     this.#relation = { offsetMicros, lagMicros: lagMicros ?? 0 };
     this.#isUnrecorded = lagMicros === undefined;
@@ -215,12 +215,7 @@ export class TimeKeeper {
 
   /** All committed entries have been applied. */
   settle(): void {
-    if (this.replicated.lastApplied >= (this.#pendingIndex ?? 0)) this.#pendingIndex = undefined;
-  }
-
-  /** An upper bound on how far the log's last entry was behind the wall clock. */
-  protected get recordedLagMicros(): number {
-    return this.#relation.lagMicros;
+    if (this.#replicated.lastApplied >= (this.#pendingIndex ?? 0)) this.#pendingIndex = undefined;
   }
 
   #read(reading: ClockReading): void {
@@ -238,12 +233,12 @@ export class TimeKeeper {
    * current Unix time.
    */
   #countDowntime(): void {
-    if (this.replicated.timeMicros <= NO_TIME_YET) {
+    if (this.#replicated.timeMicros <= NO_TIME_YET) {
       this.#baseMicros = this.#reading.epochMicros - this.#reading.sleptMicros;
       return;
     }
     if (this.#wasStepped) return;
-    const downtime = this.#lagMicros - this.recordedLagMicros - this.#reading.errorMicros;
+    const downtime = this.#lagMicros - this.#relation.lagMicros - this.#reading.errorMicros;
     if (downtime > 0 && downtime <= this.#awayMicrosMax) this.#baseMicros += Math.floor(downtime);
   }
 

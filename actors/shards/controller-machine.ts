@@ -190,11 +190,6 @@ export class ControllerMachine implements StateMachine {
     this.#layout = layout?.version === LAYOUT_VERSION ? layout : undefined;
   }
 
-  /** Computes the next configuration. The simulator overrides this to inject bugs. */
-  protected next(...args: Parameters<typeof changed>): ReturnType<typeof changed> {
-    return changed(...args);
-  }
-
   // ---- topology
 
   #topology(command: TopologyCommand): Uint8Array {
@@ -270,7 +265,7 @@ export class ControllerMachine implements StateMachine {
 
   #change(change: Parameters<typeof changed>[1]): Uint8Array {
     const { newest } = this;
-    const result = this.next(newest, change);
+    const result = changed(newest, change);
     if (!result.ok) {
       const hasLeft = change.type === 'readdress' && this.#readdressLeft(change);
       if (hasLeft) return encodeChanged(newest.number, false);

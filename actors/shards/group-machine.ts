@@ -16,13 +16,12 @@ import {
   isSettled,
   type ShardEffect,
   type ShardEvent,
-  stepShard,
 } from '../../machines/shards/shard.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { Replicated } from '../rsm/replicated.js';
 import { Sessions } from '../rsm/sessions.js';
-import type { ApplyContext, ReadContext, StateMachine, Whole } from '../rsm/state-machine.js';
+import type { ApplyContext, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import { decodeQueries, encodeRefused, encodeResults } from '../rsm/wire.js';
 import {
   decodeGroupCommand,
@@ -66,13 +65,13 @@ export class GroupMachine implements StateMachine {
   #moving = 0;
   /** Whether content was dropped since the last snapshot. */
   #hasDropped = false;
-  readonly #times: ShardTimes;
+  readonly times: ShardTimes;
 
   constructor(options: GroupOptions) {
     this.#options = options;
     this.gid = options.gid;
     this.slots = Array.from({ length: options.shards }, () => new ShardSlot());
-    this.#times = new ShardTimes(this.slots);
+    this.times = new ShardTimes(this.slots);
     this.#configuration = emptyConfiguration(options.shards);
     this.#before = this.#configuration;
   }
@@ -124,7 +123,7 @@ export class GroupMachine implements StateMachine {
       case 'operate':
         return this.#operate(command.shard, command.entry, context);
       case 'configure':
-        return encodeStepResult(this.configure(command.configuration, context));
+        return encodeStepResult(this.#configure(command.configuration, context));
       case 'reset':
         this.#reset(command.configuration, context);
         return encodedStatus(this);
@@ -156,15 +155,15 @@ export class GroupMachine implements StateMachine {
   }
 
   advance(context: ApplyContext): void {
-    this.#times.advance(context);
+    this.times.advance(context);
     for (const [shard, { serving }] of this.slots.entries()) {
       if (serving !== undefined) this.#pass(shard, serving, context);
     }
   }
 
-  readonly clockSet = (byMicros: number) => this.#times.shift(byMicros);
+  readonly clockSet = (byMicros: number) => this.times.shift(byMicros);
   readonly memoryUse = () => memoryUseOf(this.slots);
-  readonly dueMicros = (offsetMicros = 0) => this.#times.dueMicros(offsetMicros);
+  readonly dueMicros = (offsetMicros = 0) => this.times.dueMicros(offsetMicros);
 
   /** Requests one snapshot after all moves finish, to free the disk space of deleted shards. */
   hasShrunk(): boolean {
@@ -192,10 +191,10 @@ export class GroupMachine implements StateMachine {
     });
   }
 
-  // ---- methods that the simulator overrides to inject bugs
+  // ---- configurations
 
   /** Whether `configuration` may start. It must wait for all current moves to finish (J4). */
-  protected isReadyFor(configuration: ShardConfiguration): boolean {
+  #isReadyFor(configuration: ShardConfiguration): boolean {
     const { number } = this.#configuration;
     if (configuration.number === number + 1) return this.isSettled;
     // A group with `isOutside` may skip configurations that do not include it, because the
@@ -204,13 +203,8 @@ export class GroupMachine implements StateMachine {
     return isOver && this.isOutside;
   }
 
-  /** Creates a session table. Each shard has its own, which moves with the shard (J3). */
-  protected sessions(): Sessions {
-    return new Sessions(this.#options.sessionTtlMicros);
-  }
-
-  protected configure(configuration: ShardConfiguration, context: ApplyContext): StepResult {
-    if (!this.isReadyFor(configuration)) return 'over';
+  #configure(configuration: ShardConfiguration, context: ApplyContext): StepResult {
+    if (!this.#isReadyFor(configuration)) return 'over';
     if (configuration.owners.length !== this.slots.length) return 'invalid';
     const { number } = configuration;
     for (const shard of this.slots.keys()) {
@@ -227,68 +221,37 @@ export class GroupMachine implements StateMachine {
     return 'done';
   }
 
-  /** The shard's content if this group serves it, otherwise undefined. */
-  protected servingAt(shard: Shard): Replicated | undefined {
-    return this.slots[shard]?.serving;
-  }
-
-  /**
-   * A group hands over shards even while it waits for incoming shards. Otherwise moves could
-   * deadlock (J12).
-   */
-  protected mayHandOver(): boolean {
-    return true;
-  }
-
-  protected advanceShard(_shard: Shard, content: Replicated, context: ApplyContext): void {
-    passTime(content, context);
-  }
-
-  protected operate(_shard: Shard, content: Replicated, entry: Uint8Array, at: ApplyContext) {
-    const whole = this.wholeAt(unixMicrosAt(at));
-    return content.apply(at.index, entry, true, at.timeMicros, whole) as Uint8Array;
-  }
-
-  /**
-   * The state machines that a cross-shard command may use: all shards, provided that this group
-   * owns them all and none is moving. The destination of a move replays entries on that shard
-   * alone, so it could not reproduce a cross-shard command (J16).
-   */
-  protected wholeAt(unixMicros: number): Whole | undefined {
-    return this.#times.wholeAt(unixMicros);
-  }
-
-  /** Applies one event to a shard's statechart and returns the effects. */
-  protected step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
-    const slot = this.slots[shard] as ShardSlot;
-    const [state, effects] = stepShard(slot.state, event);
-    slot.state = state;
-    return effects;
-  }
-
   // ---- operations
 
   #operate(shard: Shard, entry: Uint8Array, outer: ApplyContext): Uint8Array {
-    const content = this.servingAt(shard);
+    const content = this.slots[shard]?.serving;
     if (content === undefined) return this.#misrouted(shard);
     const context = timeIn(content, outer);
-    this.note(shard, context, entry);
+    const slot = this.slots[shard] as ShardSlot;
+    slot.note(context, entry);
     const before = content.commandCount;
-    const answer = this.operate(shard, content, entry, context);
-    (this.slots[shard] as ShardSlot).operations += content.commandCount - before;
+    const whole = this.times.wholeAt(unixMicrosAt(context));
+    const answer = content.apply(
+      context.index,
+      entry,
+      true,
+      context.timeMicros,
+      whole,
+    ) as Uint8Array;
+    slot.operations += content.commandCount - before;
     return answer;
   }
 
   #pass(shard: Shard, content: Replicated, outer: ApplyContext): void {
     const context = timeIn(content, outer);
-    this.note(shard, context);
-    this.advanceShard(shard, content, context);
+    this.slots[shard]?.note(context);
+    passTime(content, context);
   }
 
   #ask(shard: Shard, queries: Uint8Array, context: ReadContext): Uint8Array | undefined {
-    const content = this.servingAt(shard);
+    const content = this.slots[shard]?.serving;
     if (content === undefined) return this.#misrouted(shard);
-    const whole = this.wholeAt(unixMicrosAt(context));
+    const whole = this.times.wholeAt(unixMicrosAt(context));
     const results = resultsOf(content, decodeQueries(queries), context, whole);
     (this.slots[shard] as ShardSlot).operations += results?.length ?? 0;
     return results && encodeResults(results);
@@ -332,7 +295,7 @@ export class GroupMachine implements StateMachine {
       slot.dropCopy();
       slot.state = isKept ? { value: 'serving', context: { ...ABSENT.context, number } } : ABSENT;
       if (isKept) slot.content ??= this.#empty(shard);
-      if (!isServed) this.#times.adopt(slot.serving, context);
+      if (!isServed) this.times.adopt(slot.serving, context);
     }
     this.#before = configuration;
     this.#configuration = configuration;
@@ -357,6 +320,7 @@ export class GroupMachine implements StateMachine {
     return state.value === 'deleting' ? 'over' : 'notYet';
   }
 
+  /** A group hands over shards even while it waits for others, or moves could deadlock (J12). */
   #pull(of: ShardInConfiguration, wanted: WantedChunk, { index }: ReadContext): Uint8Array {
     const slot = this.slots[of.shard];
     const stage = this.#stageOf(of.shard, of.number, 'frozen');
@@ -364,14 +328,8 @@ export class GroupMachine implements StateMachine {
     if (slot?.content === undefined || (stage !== 'done' && !isOffered)) {
       return encodeStepResult(stage);
     }
-    if (!this.mayHandOver()) return encodeStepResult('notYet');
     const chunk = slot.chunk(wanted, index);
     return typeof chunk === 'string' ? encodeStepResult(chunk) : encodePulled(chunk);
-  }
-
-  /** Records an applied entry, so that the destination of a move can replay it. */
-  protected note(shard: Shard, context: ApplyContext, entry?: Uint8Array): void {
-    this.slots[shard]?.note(context, entry);
   }
 
   /** Drops all copies when this replica steps down. The next leader starts new ones. */
@@ -387,9 +345,10 @@ export class GroupMachine implements StateMachine {
   }
 
   #step(shard: Shard, event: ShardEvent, context: StepContext): void {
-    const before = this.slots[shard]?.serving;
-    for (const effect of this.step(shard, event)) this.perform(shard, effect, context);
-    if (before === undefined) this.#times.adopt(this.slots[shard]?.serving, context);
+    const slot = this.slots[shard] as ShardSlot;
+    const before = slot.serving;
+    for (const effect of slot.step(event)) this.perform(shard, effect, context);
+    if (before === undefined) this.times.adopt(slot.serving, context);
   }
 
   protected perform(shard: Shard, effect: ShardEffect, context: StepContext): void {
@@ -419,14 +378,15 @@ export class GroupMachine implements StateMachine {
     }
   }
 
+  /** Each shard has its own session table, which moves with the shard (J3). */
   #empty(shard: Shard): Replicated {
-    const { create, shards } = this.#options;
-    return new Replicated(create(shard, shards), this.sessions());
+    const { create, shards, sessionTtlMicros } = this.#options;
+    return new Replicated(create(shard, shards), new Sessions(sessionTtlMicros));
   }
 
   #recount(): void {
     this.#moving = this.slots.reduce((sum, { state }) => sum + (isSettled(state) ? 0 : 1), 0);
-    this.#times.look();
+    this.times.look();
   }
 
   readonly show = (): ShownGroup => shownGroup(this);

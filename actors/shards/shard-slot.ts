@@ -2,7 +2,14 @@
  * One shard on one replica: its statechart state and its content. The content is a replicated state
  * machine of its own (`actors/rsm/replicated.ts`), whose clock, sessions and data move together.
  */
-import { ABSENT, type ShardState, serves } from '../../machines/shards/shard.js';
+import {
+  ABSENT,
+  type ShardEffect,
+  type ShardEvent,
+  type ShardState,
+  serves,
+  stepShard,
+} from '../../machines/shards/shard.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type {
@@ -54,6 +61,13 @@ export class ShardSlot {
   set state(state: ShardState) {
     this.#state = state;
     this.#serves = serves(state);
+  }
+
+  /** Applies one event to the shard's statechart and returns the effects. */
+  step(event: ShardEvent): readonly ShardEffect[] {
+    const [state, effects] = stepShard(this.#state, event);
+    this.state = state;
+    return effects;
   }
 
   /** The state machines of the installed content and of any incoming content. */

@@ -52,7 +52,8 @@ export class ShardTimes {
 
   /**
    * Returns all shards as one store, if the group has all of them and no shard's time is later than
-   * `unixMicros`.
+   * `unixMicros`. No shard may be moving: the destination of a move replays entries on that shard
+   * alone, so it could not reproduce a cross-shard command (J16).
    */
   wholeAt(unixMicros: number): Whole | undefined {
     return unixMicros < this.#latestUnixMicros ? undefined : this.#whole;

@@ -51,8 +51,10 @@ export const FUZZER_BUGS: Readonly<Record<string, Bug>> = {
     what: 'a command on all shards executes although one shard is ahead in time',
     caughtBy: ['S72'],
     part: class extends GroupMachine {
-      protected override wholeAt() {
-        return super.wholeAt(Number.POSITIVE_INFINITY);
+      constructor(...args: ConstructorParameters<typeof GroupMachine>) {
+        super(...args);
+        const wholeAt = this.times.wholeAt.bind(this.times);
+        this.times.wholeAt = () => wholeAt(Number.POSITIVE_INFINITY);
       }
     },
   },

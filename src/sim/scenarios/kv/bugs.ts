@@ -1,7 +1,11 @@
 /** Injected bugs for the key/value scenario. Each replaces a component to test the checkers. */
+import { stringOf } from '../../../../actors/codec/byte-strings.js';
+import { ByteReader } from '../../../../actors/codec/bytes.js';
+import { encodePutIf, PUT_IF, WRONG_VERSION } from '../../../../actors/kv/commands.js';
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import type { Outgoing } from '../../../../actors/ports.js';
 import { RsmClient } from '../../../../actors/rsm/client.js';
+import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
 import { defineRsmActor, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { type Session, Sessions } from '../../../../actors/rsm/sessions.js';
 import { type ClockReading, TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
@@ -115,17 +119,21 @@ const wallClockKeeper: NonNullable<ReplicaParts['time']> = (replicated, options,
 
 /** Leads with the lag of its last apply, unless it has just restarted: then it skips any lag. */
 class LagSkippingKeeper extends TimeKeeper {
-  #startedAt: number | undefined;
-  #ageMicros = 0;
+  readonly #clock: { startedAt?: number; ageMicros: number };
 
-  override beginTurn(now: number, reading?: ClockReading): void {
-    this.#startedAt ??= now;
-    this.#ageMicros = now - this.#startedAt;
-    super.beginTurn(now, reading);
+  constructor(...[replicated, options]: ConstructorParameters<typeof TimeKeeper>) {
+    const clock = { ageMicros: 0 };
+    const lagMicros = (): number => (clock.ageMicros < 10_000_000 ? 0 : Number.MAX_SAFE_INTEGER);
+    const get = (state: object, key: PropertyKey): unknown =>
+      key === 'lagMicros' ? lagMicros() : Reflect.get(state, key);
+    super(new Proxy<typeof replicated>(replicated, { get }), options);
+    this.#clock = clock;
   }
 
-  protected override get recordedLagMicros(): number {
-    return this.#ageMicros < 10_000_000 ? 0 : Number.POSITIVE_INFINITY;
+  override beginTurn(now: number, reading?: ClockReading): void {
+    this.#clock.startedAt ??= now;
+    this.#clock.ageMicros = now - this.#clock.startedAt;
+    super.beginTurn(now, reading);
   }
 }
 
@@ -155,7 +163,15 @@ class RepeatingRsm extends WatchedRsm {
 }
 
 class MergingMachine extends KvMachine {
-  protected override clear(): void {}
+  override beginRestore(): ReturnType<KvMachine['beginRestore']> {
+    const { clear } = FrozenTable.prototype;
+    FrozenTable.prototype.clear = () => {};
+    try {
+      return super.beginRestore();
+    } finally {
+      FrozenTable.prototype.clear = clear;
+    }
+  }
 }
 
 /** Its snapshot is of the state as it is when the snapshot is written. */
@@ -170,8 +186,15 @@ class MovingMachine extends KvMachine {
 }
 
 class CarelessMachine extends KvMachine {
-  protected override accepts(): boolean {
-    return true;
+  /** Repeats a refused conditional put with the key's current version. */
+  override apply(...[command, context]: Parameters<KvMachine['apply']>): Uint8Array {
+    const result = super.apply(command, context);
+    if (command[0] !== PUT_IF || result[0] !== WRONG_VERSION) return result;
+    const reader = new ByteReader(command.subarray(1));
+    const key = stringOf(reader.bytes());
+    reader.count();
+    const version = new ByteReader(result.subarray(1)).count();
+    return super.apply(encodePutIf(key, reader.rest(), version), context);
   }
 }
 

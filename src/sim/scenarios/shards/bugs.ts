@@ -2,11 +2,15 @@
  * Injected bugs for the sharded store. Each replaces one component with a faulty variant, to show
  * that the checkers catch it.
  */
-import type { Replicated } from '../../../../actors/rsm/replicated.js';
+import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
-import type { ApplyContext } from '../../../../actors/rsm/state-machine.js';
-import type { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
-import { decodeGroupCommand, encodeDelete } from '../../../../actors/shards/group-commands.js';
+import type { ApplyContext, ReadContext } from '../../../../actors/rsm/state-machine.js';
+import {
+  decodeGroupCommand,
+  decodeGroupQuery,
+  encodeDelete,
+  encodeStepResult,
+} from '../../../../actors/shards/group-commands.js';
 import { Mover } from '../../../../actors/shards/mover.js';
 import { ShardMove } from '../../../../actors/shards/shard-move.js';
 import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
@@ -15,6 +19,8 @@ import { rebalance } from '../../../../machines/shards/rebalance.js';
 import type { ShardEffect, ShardEvent } from '../../../../machines/shards/shard.js';
 import { joined } from '../fuzzers/probe.js';
 import { type ShardParts, WatchedController, WatchedGroup } from './replica.js';
+
+type GroupArguments = ConstructorParameters<typeof WatchedGroup>;
 
 interface Mutant {
   readonly what: string;
@@ -32,14 +38,23 @@ class MoveCountingGroup extends WatchedGroup {
 
 /** Serves any shard whose data it holds, even after the handover. */
 class UnfencedGroup extends WatchedGroup {
-  protected override servingAt(shard: Shard): Replicated | undefined {
-    return this.slots[shard]?.content;
+  protected override execute(...args: Parameters<WatchedGroup['execute']>): Uint8Array {
+    const [command] = args;
+    const slot = command.type === 'operate' ? this.slots[command.shard] : undefined;
+    if (slot === undefined) return super.execute(...args);
+    Object.defineProperty(slot, 'serving', { value: slot.content, configurable: true });
+    const result = super.execute(...args);
+    Reflect.deleteProperty(slot, 'serving');
+    return result;
   }
 }
 
 /** Hands over the state from the start of the copy, which loses later writes. */
 class HastyGroup extends WatchedGroup {
-  protected override note(): void {}
+  constructor(...args: GroupArguments) {
+    super(...args);
+    for (const slot of this.slots) slot.note = () => {};
+  }
 }
 
 /** Leaves the sessions out of the chunks. */
@@ -50,14 +65,28 @@ class StayingSessions extends Sessions {
 }
 
 class ForgetfulGroup extends WatchedGroup {
-  protected override sessions(): Sessions {
-    return new StayingSessions(Number.MAX_SAFE_INTEGER);
+  protected override perform(...args: Parameters<WatchedGroup['perform']>): void {
+    super.perform(...args);
+    const slot = this.slots[args[0]];
+    if (args[1].type !== 'create' || slot?.content === undefined) return;
+    const sessions = new StayingSessions(Number.MAX_SAFE_INTEGER);
+    slot.content = new Replicated(slot.content.machine, sessions);
   }
 }
 
+/** Believes that its moves have finished whenever a configuration arrives. */
 class ImpatientGroup extends WatchedGroup {
-  protected override isReadyFor({ number }: ShardConfiguration): boolean {
-    return number === this.configuration.number + 1;
+  #isConfiguring = false;
+
+  override get isSettled(): boolean {
+    return this.#isConfiguring || super.isSettled;
+  }
+
+  protected override execute(...args: Parameters<WatchedGroup['execute']>): Uint8Array {
+    this.#isConfiguring = args[0].type === 'configure';
+    const result = super.execute(...args);
+    this.#isConfiguring = false;
+    return result;
   }
 }
 
@@ -79,10 +108,10 @@ class CredulousGroup extends WatchedGroup {
 }
 
 class WaitingGroup extends WatchedGroup {
-  protected override mayHandOver(): boolean {
-    return this.slots.every(
-      ({ state: { value } }) => value !== 'pulling' && value !== 'installing',
-    );
+  override read(bytes: Uint8Array, context: ReadContext): Uint8Array | undefined {
+    const isWaiting = this.slots.some(({ state }) => /^(pulling|installing)$/.test(state.value));
+    if (isWaiting && decodeGroupQuery(bytes).type === 'pull') return encodeStepResult('notYet');
+    return super.read(bytes, context);
   }
 }
 
@@ -135,26 +164,20 @@ class UnsortedController extends WatchedController {
     this.#isRestored = true;
   }
 
-  protected override next(
-    ...[newest, change]: Parameters<ControllerMachine['next']>
-  ): ReturnType<ControllerMachine['next']> {
-    const result = super.next(newest, change);
-    const isBalancing = change.type === 'join' || change.type === 'leave';
-    if (!this.#isRestored || !isBalancing || !result.ok) return result;
-    const { number, groups } = result.configuration;
-    if (number === newest.number) return result;
-    const owners = rebalance(newest.owners, [...groups].reverse());
-    return { ok: true, configuration: { number, owners, groups } };
+  protected override changed(before: ShardConfiguration): void {
+    const { groups } = this.newest;
+    if (!this.#isRestored || groups.length === before.groups.length) return;
+    Object.assign(this.newest, { owners: rebalance(before.owners, [...groups].reverse()) });
   }
 }
 
 /** Moves only the first of the requested shards, and reports success. */
 class LazyController extends WatchedController {
-  protected override next(
-    ...[newest, change]: Parameters<ControllerMachine['next']>
-  ): ReturnType<ControllerMachine['next']> {
-    if (change.type !== 'move') return super.next(newest, change);
-    return super.next(newest, { ...change, shards: change.shards.slice(0, 1) });
+  protected override changed(before: ShardConfiguration): void {
+    const { groups, owners } = this.newest;
+    const first = owners.findIndex((owner, shard) => owner !== before.owners[shard]);
+    if (groups.length !== before.groups.length || first < 0) return;
+    Object.assign(this.newest, { owners: before.owners.with(first, owners[first] as number) });
   }
 }
 

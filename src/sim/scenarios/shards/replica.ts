@@ -2,6 +2,7 @@
  * Instrumented group and controller replicas. They report everything that they execute, restore or
  * write to the checkers.
  */
+
 import { concatenate, SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import type { Pace, RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
@@ -18,6 +19,7 @@ import {
 import type { GroupCommand, StepContext } from '../../../../actors/shards/group-commands.js';
 import { GroupMachine, type GroupOptions } from '../../../../actors/shards/group-machine.js';
 import type { Mover, MoverOptions } from '../../../../actors/shards/mover.js';
+import { ShardSlot } from '../../../../actors/shards/shard-slot.js';
 import { timeIn } from '../../../../actors/shards/shard-time.js';
 import type { ShardedClient } from '../../../../actors/shards/sharded-client.js';
 import type {
@@ -25,7 +27,12 @@ import type {
   Shard,
   ShardConfiguration,
 } from '../../../../machines/shards/configuration.js';
-import { type ShardEffect, type ShardEvent, serves } from '../../../../machines/shards/shard.js';
+import {
+  isSettled as isShardSettled,
+  type ShardEffect,
+  type ShardEvent,
+  serves,
+} from '../../../../machines/shards/shard.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { CheckedRsm, completionsOf, HeardReplicated, snapshotsOf } from '../kv/checked-rsm.js';
 import { foldResult, NO_EFFECTS } from '../kv/effects.js';
@@ -86,6 +93,7 @@ export class WatchedGroup extends GroupMachine {
     super(options);
     this.#oracle = oracle;
     this.#name = name;
+    for (const [shard, slot] of this.slots.entries()) slot.step = (it) => this.step(shard, it);
   }
 
   /** The next entry: the first replica of a group that executes it says what is true. */
@@ -122,7 +130,18 @@ export class WatchedGroup extends GroupMachine {
   }
 
   protected override execute(command: GroupCommand, context: ApplyContext): Uint8Array {
+    const isSettled = this.slots.every(({ state }) => isShardSettled(state));
+    const before = this.configuration;
+    const content = command.type === 'operate' ? this.slots[command.shard]?.serving : undefined;
     const result = super.execute(command, context);
+    const at = this.#at;
+    if (at !== undefined && command.type === 'configure' && this.configuration !== before) {
+      this.#oracle.configured(at, this.configuration.number, isSettled);
+    }
+    if (at !== undefined && command.type === 'operate' && content !== undefined) {
+      const { timeMicros } = content;
+      this.#oracle.operated(at, command.shard, command.entry, { timeMicros, answer: result });
+    }
     // The rest of a copy is only where the copy was made.
     const common = command.type === 'freeze' ? result.subarray(0, 1) : result;
     this.#effects = foldResult(this.#effects, common);
@@ -141,20 +160,9 @@ export class WatchedGroup extends GroupMachine {
     return result;
   }
 
-  protected override configure(
-    configuration: ShardConfiguration,
-    context: ApplyContext,
-  ): ReturnType<GroupMachine['configure']> {
-    const { isSettled } = this;
-    const result = super.configure(configuration, context);
-    if (result === 'done' && this.#at !== undefined) {
-      this.#oracle.configured(this.#at, configuration.number, isSettled);
-    }
-    return result;
-  }
-
-  protected override step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
-    const effects = super.step(shard, event);
+  /** Every step of a shard's statechart passes through here. */
+  protected step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
+    const effects = ShardSlot.prototype.step.call(this.slots[shard], event);
     const state = this.slots[shard]?.state;
     if (this.#at !== undefined && state !== undefined) {
       this.#oracle.stepped(this.#at, { shard, state, event });
@@ -172,6 +180,7 @@ export class WatchedGroup extends GroupMachine {
     if (slot.content === undefined) return;
     const { content } = slot;
     if (effect.type === 'freeze') {
+      this.#oracle.advanced(shard, content.timeMicros);
       this.#oracle.frozen(at, { shard, number }, wholeOf(content.snapshot()));
     }
     if (effect.type === 'replay' && slot.state.value === 'claiming') {
@@ -179,23 +188,12 @@ export class WatchedGroup extends GroupMachine {
     }
   }
 
-  protected override advanceShard(shard: Shard, content: Replicated, context: ApplyContext): void {
-    super.advanceShard(shard, content, context);
-    if (this.#at !== undefined) this.#oracle.advanced(shard, content.timeMicros);
-  }
-
-  protected override operate(
-    shard: Shard,
-    content: Replicated,
-    entry: Uint8Array,
-    context: ApplyContext,
-  ): Uint8Array {
-    const answer = super.operate(shard, content, entry, context);
-    const { timeMicros } = content;
-    if (this.#at !== undefined) {
-      this.#oracle.operated(this.#at, shard, entry, { timeMicros, answer });
+  override advance(context: ApplyContext): void {
+    super.advance(context);
+    if (this.#at === undefined) return;
+    for (const [shard, { serving }] of this.slots.entries()) {
+      if (serving !== undefined) this.#oracle.advanced(shard, serving.timeMicros);
     }
-    return answer;
   }
 }
 
@@ -214,10 +212,14 @@ export class WatchedController extends ControllerMachine {
   override apply(bytes: Uint8Array, context?: ApplyContext): Uint8Array {
     const before = { newest: this.newest, complete: this.complete, oldest: this.oldest };
     const result = super.apply(bytes);
+    if (this.newest !== before.newest) this.changed(before.newest);
     const step = { bytes, result, before, after: this, limits: this.#options };
     this.#oracle.executed(this.#name, context?.index ?? 0, step);
     return result;
   }
+
+  /** Called when `newest` has replaced `_before`. An injected bug can alter `newest` here. */
+  protected changed(_before: ShardConfiguration): void {}
 
   override read(bytes: Uint8Array, context?: ReadContext): Uint8Array {
     const result = super.read(bytes);

@@ -209,9 +209,12 @@ class WatchfulExecution extends Execution<ClientServices> {
 
 /** Also shards that are being copied to another group. */
 class WidestGroup extends WatchedGroup {
-  protected override wholeAt(): Whole | undefined {
-    const machines = this.slots.flatMap(({ serving }) => serving?.machine ?? []);
-    return machines.length === this.slots.length ? machines : undefined;
+  constructor(...args: ConstructorParameters<typeof WatchedGroup>) {
+    super(...args);
+    this.times.wholeAt = (): Whole | undefined => {
+      const machines = this.slots.flatMap(({ serving }) => serving?.machine ?? []);
+      return machines.length === this.slots.length ? machines : undefined;
+    };
   }
 }
 
