@@ -1,73 +1,11 @@
 /**
  * `conclave`: the main entry point, with the APIs that most applications need. Self-contained parts
  * also have subpaths, such as `conclave/machines` and `conclave/actors`.
+ *
+ * TypeScript and bundlers read this file. Node.js loads the equivalent `entry/lazy.ts`.
  */
-
-export {
-  type CheckOptions,
-  type CheckResult,
-  checkLinearizable,
-  HistoryError,
-  type Model,
-  models,
-  type Operation,
-  type OperationResult,
-} from './checker/public.js';
-export type { GatewayStats } from './gateway/gateway.js';
-export type { Servers } from './gateway/servers.js';
-export { ActorSystem } from './host/actor-system.js';
-export type { ResourceLimits } from './host/actor-thread-pool.js';
-export type {
-  ActorBinding,
-  EndpointBinding,
-  EndpointContext,
-  PortContext,
-} from './host/binding.js';
-export { Endpoint, type EndpointOptions, type EndpointRequest } from './host/endpoint.js';
-export type { EventListener } from './host/event-hub.js';
-export type { SupervisionPolicy } from './host/supervision.js';
-export type {
-  ActorSpec,
-  ActorSystemOptions,
-  ServerEvent,
-  SystemEvent,
-  ThreadOptions,
-} from './host/system-options.js';
-export { writeTrace } from './host/trace-writer.js';
-export {
-  type Clerk,
-  type KvServer,
-  type KvServerOptions,
-  type KvStore,
-  type ReplicatedMachine,
-  type ReplicatedOptions,
-  type StoreOptions,
-  startKvServer,
-  startReplicated,
-  startStore,
-  type UserStateMachine,
-} from './kv/index.js';
+export * from './entry/common.js';
+export { startKvServer, startReplicated, startStore } from './kv/index.js';
 export { mapReduce } from './mapreduce/job/job.js';
-export type {
-  JobControl,
-  JobEvent,
-  JobProgress,
-  MapReduceOptions,
-  MapReduceReport,
-} from './mapreduce/options.js';
-export type {
-  Applied,
-  ApplyStream,
-  NodeStateEvent,
-  Placed,
-  RaftClusterEvent,
-  RaftClusterOptions,
-} from './raft/index.js';
-export { RaftCluster } from './raft/raft-cluster.js';
-export { type RedisServer, type RedisServerOptions, startServer } from './redis/index.js';
-export type { Delay, LinkSettings } from './router/link-settings.js';
-export { Network, type NetworkTotals } from './router/network.js';
-export { PRESETS, type PresetName } from './router/presets.js';
-export { type SimulateOptions, type SimulationResult, simulate } from './sim/index.js';
-export { ConclaveError, ERROR_CODES, type ErrorCode } from './support/errors.js';
-export type { StateValue, TraceBody, TraceEvent } from './trace/record.js';
+export { startServer } from './redis/index.js';
+export { simulate } from './sim/simulate.js';

@@ -1,5 +1,13 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -14,11 +22,23 @@ const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as
 };
 const subpaths = Object.keys(manifest.exports).filter((path) => path !== './package.json');
 
-/** A project that has installed the package, with one module that uses every subpath. */
+const run = promisify(execFile);
+const packed = await run('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
+  cwd: root,
+  env: { ...process.env, npm_config_loglevel: 'error' },
+  maxBuffer: 2 ** 24,
+});
+const [{ files, unpackedSize }] = JSON.parse(packed.stdout) as [
+  { files: { path: string }[]; unpackedSize: number },
+];
+
+/** A project that has installed the files that the package ships. */
 function consumer(source: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'conclave-consumer-'));
   mkdirSync(join(folder, 'node_modules'));
-  symlinkSync(root, join(folder, 'node_modules', 'conclave'));
+  const installed = join(folder, 'node_modules', 'conclave');
+  for (const { path } of files) cpSync(join(root, path), join(installed, path));
+  symlinkSync(join(root, 'node_modules'), join(installed, 'node_modules'));
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
   writeFileSync(join(folder, 'use.mts'), source);
   return folder;
@@ -63,20 +83,28 @@ console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
     .concat(ours.flatMap((file) => [...ts.getPreEmitDiagnostics(program, file)]))
     .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'));
   t.same(problems, []);
-  const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'use.mjs')]);
+  const { stdout } = await run(process.execPath, [join(folder, 'use.mjs')]);
   t.equal(stdout, `${subpaths.length} INPUT INPUT\n`);
+
+  await t.test('the main entry point loads the simulator only when it is called', async (t) => {
+    const program = `import * as conclave from 'conclave';
+      console.log(Object.keys(conclave).join());
+      await (await conclave.startKvServer()).close();
+      console.log(conclave.simulate({ scenario: 'raft', seed: 1, durationMicros: 1e5 }).scenario);`;
+    const start = () =>
+      run(process.execPath, ['--input-type=module', '-e', program], { cwd: folder });
+    const names = Object.keys(await import('../src/index.js')).join();
+    t.equal((await start()).stdout, `${names}\nraft\n`);
+    rmSync(join(folder, 'node_modules/conclave/dist/src/sim'), { recursive: true });
+    t.match(await start().catch((error) => error), {
+      stdout: `${names}\n`,
+      stderr: /sim\/simulate/,
+    });
+  });
 });
 
 test('package: it ships what it names, and neither tests nor sources', async (t) => {
-  const { stdout } = await promisify(execFile)(
-    'npm',
-    ['pack', '--dry-run', '--json', '--ignore-scripts'],
-    {
-      cwd: root,
-      env: { ...process.env, npm_config_loglevel: 'error' },
-    },
-  );
-  const [{ files }] = JSON.parse(stdout) as [{ files: { path: string }[] }];
+  t.ok(unpackedSize < 14e6, `${unpackedSize} bytes`);
   const shipped = new Set(files.map(({ path }) => path));
   for (const path of subpaths) {
     const target = manifest.exports[path];

@@ -1,0 +1,65 @@
+/** The classes, constants and types that `src/index.ts` and `lazy.ts` both export. */
+export {
+  type CheckOptions,
+  type CheckResult,
+  checkLinearizable,
+  HistoryError,
+  type Model,
+  models,
+  type Operation,
+  type OperationResult,
+} from '../checker/public.js';
+export type { GatewayStats } from '../gateway/gateway.js';
+export type { Servers } from '../gateway/servers.js';
+export { ActorSystem } from '../host/actor-system.js';
+export type { ResourceLimits } from '../host/actor-thread-pool.js';
+export type {
+  ActorBinding,
+  EndpointBinding,
+  EndpointContext,
+  PortContext,
+} from '../host/binding.js';
+export { Endpoint, type EndpointOptions, type EndpointRequest } from '../host/endpoint.js';
+export type { EventListener } from '../host/event-hub.js';
+export type { SupervisionPolicy } from '../host/supervision.js';
+export type {
+  ActorSpec,
+  ActorSystemOptions,
+  ServerEvent,
+  SystemEvent,
+  ThreadOptions,
+} from '../host/system-options.js';
+export { writeTrace } from '../host/trace-writer.js';
+export type {
+  Clerk,
+  KvServer,
+  KvServerOptions,
+  KvStore,
+  ReplicatedMachine,
+  ReplicatedOptions,
+  StoreOptions,
+  UserStateMachine,
+} from '../kv/index.js';
+export type {
+  JobControl,
+  JobEvent,
+  JobProgress,
+  MapReduceOptions,
+  MapReduceReport,
+} from '../mapreduce/options.js';
+export type {
+  Applied,
+  ApplyStream,
+  NodeStateEvent,
+  Placed,
+  RaftClusterEvent,
+  RaftClusterOptions,
+} from '../raft/index.js';
+export { RaftCluster } from '../raft/raft-cluster.js';
+export type { RedisServer, RedisServerOptions } from '../redis/index.js';
+export type { Delay, LinkSettings } from '../router/link-settings.js';
+export { Network, type NetworkTotals } from '../router/network.js';
+export { PRESETS, type PresetName } from '../router/presets.js';
+export type { SimulateOptions, SimulationResult } from '../sim/index.js';
+export { ConclaveError, ERROR_CODES, type ErrorCode } from '../support/errors.js';
+export type { StateValue, TraceBody, TraceEvent } from '../trace/record.js';
