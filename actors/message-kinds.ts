@@ -56,6 +56,8 @@ export const MESSAGE_KINDS = [
   'portLeadersResult',
   // The leader of a store notifies the first waiter of a lock.
   'lockWake',
+  // A gateway reports a new leader or a dead actor to the other servers.
+  'notice',
 ] as const;
 
 /**

@@ -4,7 +4,7 @@
  * one event (more if they are large), and then all reads in one event.
  */
 import type { Draft } from '../../machines/raft/drafts.js';
-import type { RaftEvent, SnapshotBytes } from '../../machines/raft/messages.js';
+import type { EventOf, RaftEvent, SnapshotBytes } from '../../machines/raft/messages.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { ActorPorts, Envelope, Input, LoggerPort, Turn } from '../ports.js';
 import { type Caller, decodeAdminRequest } from './clients.js';
@@ -22,6 +22,9 @@ export interface SnapshotTaken {
   /** The node keeps these bytes without copying them. A file must already be durable. */
   readonly bytes: SnapshotBytes;
 }
+
+/** The failure hint that a host sends with `complete('hints', …)`. */
+export type LeaderDown = Omit<EventOf<'leaderDown'>, 'now'>;
 
 export function eventsOf(
   inputs: readonly Input[],
@@ -60,7 +63,7 @@ class Inbox {
     } else if (input.type === 'timer') this.#events.push(this.#timer(input.timer));
     else if (input.type === 'message') this.#takeMessage(input.envelope);
     else if (input.type === 'completed') {
-      this.#events.push({ ...(input.event as SnapshotTaken), now });
+      this.#events.push({ ...(input.event as SnapshotTaken | LeaderDown), now });
     }
   }
 

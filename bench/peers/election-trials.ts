@@ -57,7 +57,7 @@ export class ElectionTrials {
       dataDir,
       electionMs: [minMs, maxMs],
       heartbeatMs: minMs / 2,
-      options: { preVote: on, checkQuorum: on },
+      options: { preVote: on, checkQuorum: on, failureHints: false },
       network: { seed },
       onEvent: (event) => trials.#receive(event),
     });

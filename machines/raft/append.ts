@@ -3,6 +3,7 @@
 import { draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { adopt } from './election.js';
+import { replaceLeader } from './failover.js';
 import {
   firstConflict,
   type Index,
@@ -40,9 +41,16 @@ export function follows(
   const { from, now } = event;
   const led = draftOf(adopt(context, event.term));
   led.leaderId = from;
-  led.contactAt = now;
   led.votersSyncMicros = 0;
+  // The leader sent this message before it died, so the message must not delay the election.
+  if (event.term === context.deadTerm) return replaceLeader(led, event);
+  led.contactAt = now;
   return armElection(postponeIn(led, now), now);
+}
+
+/** The suspected leader has answered, so the failure hint was wrong. */
+export function trustLeader(context: RaftContext, event: EventOf<'preVoteResult'>): Result {
+  return follows(context, event);
 }
 
 function take(context: RaftContext, event: Append): Result {

@@ -18,6 +18,8 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
     commitIndex: context.commitIndex,
     leaderId: context.leaderId,
     contactAt: context.contactAt,
+    deadTerm: context.deadTerm,
+    outrankedTerm: context.outrankedTerm,
     electionMicros: context.electionMicros,
     electionDeadline: context.electionDeadline,
     electionTimerAt: context.electionTimerAt,

@@ -1,6 +1,7 @@
 /** Leader election: requesting, granting and counting votes (Raft §5.2, §5.4.1). */
 import { isQuorum, isVoter, type NodeId, votersOf } from './configuration.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
+import { campaignBy, isOutrankedBy } from './failover.js';
 import { isUpToDate, lastTerm, type PlacedConfiguration } from './log-metadata.js';
 import { meetsVoteFloor } from './lost-entries.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
@@ -131,19 +132,54 @@ export function answerVote(context: RaftContext, event: EventOf<'requestVote'>):
 }
 
 /**
- * Replies whether this node would grant a vote, without changing any state. A rejection carries
- * this node's term, so a sender with an old term catches up instead of retrying forever (C2, C5).
+ * Replies whether this node would grant a vote, without changing its term or vote. A rejection
+ * carries this node's term, so a sender with an old term catches up instead of retrying forever
+ * (C2, C5).
  */
 export function answerPreVote(context: RaftContext, event: EventOf<'preVote'>): Result {
   const { from, term, now } = event;
   const isGranted =
-    term > context.currentTerm &&
-    !hasLiveLeader(context, now) &&
+    isOpenTo(context, event) &&
     isUpToDate(context.log, event.lastTerm, event.lastIndex) &&
     meetsVoteFloor(context, event);
   const answered = isGranted ? term : context.currentTerm;
   const result = { type: 'preVoteResult', term: answered, isGranted } as const;
   return [context, [reply(context, from, result, replyTiming(context, now))]];
+}
+
+/** Whether the pre-vote is for a new term, and this node has no live leader either. */
+function isOpenTo(context: RaftContext, { term, now }: EventOf<'preVote'>): boolean {
+  return term > context.currentTerm && !hasLiveLeader(context, now);
+}
+
+/**
+ * Whether this node should campaign instead of the sender of a pre-vote: both have lost the leader,
+ * and this node's log is more up to date. Without CheckQuorum a node does not track its leader.
+ */
+export function isBetterCandidate(context: RaftContext, event: EventOf<'preVote'>): boolean {
+  const { options, log } = context;
+  if (!options.staggeredElections || !options.preVote || !options.checkQuorum) return false;
+  return isOpenTo(context, event) && !isUpToDate(log, event.lastTerm, event.lastIndex);
+}
+
+/** Lets the election timeout expire now. */
+export function campaignNow(context: RaftContext, { now }: EventOf<'preVote'>): Result {
+  return campaignBy(context, now, now);
+}
+
+/**
+ * Whether a pre-candidate should withdraw in favor of the sender. If two pre-votes cross and both
+ * succeed, the two candidates split the vote.
+ */
+export function shouldWithdraw(context: RaftContext, event: EventOf<'preVote'>): boolean {
+  if (!context.options.staggeredElections) return false;
+  return isOpenTo(context, event) && isOutrankedBy(context, event);
+}
+
+/** Whether a vote request comes from another candidate of this candidate's term. */
+export function isRival(context: RaftContext, { term, now }: EventOf<'requestVote'>): boolean {
+  if (!context.options.staggeredElections) return false;
+  return term === context.currentTerm && !hasLiveLeader(context, now);
 }
 
 /** Rejects a vote and ignores its term, because the current leader is alive (thesis §4.2.3). */

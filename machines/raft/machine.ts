@@ -7,7 +7,15 @@ import { setup } from 'xstate';
 import { BOUNDED, reducerFor } from '../reducer.js';
 import { isJoint } from './configuration.js';
 import type { RaftEffect } from './effects.js';
-import { canCampaign, hasLiveLeader, hasVotes } from './election.js';
+import {
+  canCampaign,
+  hasLiveLeader,
+  hasVotes,
+  isBetterCandidate,
+  isRival,
+  shouldWithdraw,
+} from './election.js';
+import { isLeaderAnswer, isUsableHint } from './failover.js';
 import { lacksQuorum } from './leadership.js';
 import { isCatchingUp, isRemoved } from './membership.js';
 import type { EventOf, RaftEvent } from './messages.js';
@@ -64,6 +72,27 @@ const GUARDS = {
   mayTakeOver: ({ context, event }: Guarded) => {
     return termOf(event) === context.currentTerm && canCampaign(context);
   },
+  isLeaderDead: ({ context, event }: Guarded) => {
+    const hint = event as EventOf<'leaderDown'>;
+    return hint.isCertain && isUsableHint(context, hint);
+  },
+  isLeaderSuspect: ({ context, event }: Guarded) => {
+    return isUsableHint(context, event as EventOf<'leaderDown'>);
+  },
+  isLeaderAnswer: ({ context, event }: Guarded) => {
+    return isLeaderAnswer(context, event as EventOf<'preVoteResult'>);
+  },
+  isBetterCandidate: ({ context, event }: Guarded) => {
+    return isBetterCandidate(context, event as EventOf<'preVote'>);
+  },
+  /** A follower that knows no leader may have just voted, and must let that election finish. */
+  isBetterSuccessor: ({ context, event }: Guarded) => {
+    return context.leaderId !== null && isBetterCandidate(context, event as EventOf<'preVote'>);
+  },
+  shouldWithdraw: ({ context, event }: Guarded) => {
+    return shouldWithdraw(context, event as EventOf<'preVote'>);
+  },
+  isRival: ({ context, event }: Guarded) => isRival(context, event as EventOf<'requestVote'>),
   hasVotes: ({ context }: Guarded) => hasVotes(context),
   lacksQuorum: ({ context, event }: Guarded) => {
     return lacksQuorum(context, (event as EventOf<'heartbeatTimer'>).now);
@@ -93,6 +122,7 @@ function actionsOf(r: RaftReducers) {
     sendHeartbeats: on('heartbeatTimer', r.sendHeartbeats),
     beginTransfer: on('transferRequested', r.beginTransfer),
     campaign: on('*', r.campaign),
+    campaignNow: on('preVote', r.campaignNow),
     catchUpDeferred: on('reserveTimer', r.catchUpDeferred),
     countAppendResult: on('appendResult', r.countAppendResult),
     countOwnDisk: on('persisted', r.countOwnDisk),
@@ -112,6 +142,10 @@ function actionsOf(r: RaftReducers) {
     refuseVote: on('requestVote', r.refuseVote),
     rejectStaleAppend: on('appendEntries', r.rejectStaleAppend),
     rejectStaleSnapshot: on('installSnapshot', r.rejectStaleSnapshot),
+    replaceLeader: on('leaderDown', r.replaceLeader),
+    resolveSplitVote: on('requestVote', r.resolveSplitVote),
+    suspectLeader: on('leaderDown', r.suspectLeader),
+    trustLeader: on('preVoteResult', r.trustLeader),
     requestChange: on('changeRequested', r.requestChange),
     stepDown: on('*', r.stepDown),
     becomeLeader: on('*', r.becomeLeader),
@@ -211,6 +245,24 @@ export const raftMachine = setup({
               { actions: 'acceptSnapshot' },
             ],
             timeoutNow: takesOver,
+            leaderDown: [
+              { guard: 'isLeaderDead', actions: 'replaceLeader', description: 'leader known dead' },
+              {
+                guard: 'isLeaderSuspect',
+                actions: 'suspectLeader',
+                description: 'leader may be dead',
+              },
+            ],
+            preVoteResult: {
+              guard: 'isLeaderAnswer',
+              actions: 'trustLeader',
+              description: 'leader is alive',
+            },
+            preVote: {
+              guard: 'isBetterSuccessor',
+              actions: ['answerPreVote', 'campaignNow'],
+              description: 'own log is newer',
+            },
           },
         },
         preCandidate: {
@@ -230,6 +282,20 @@ export const raftMachine = setup({
               { ...deposed, meta: secondary, guard: 'isNewerRefusal', actions: 'adoptTerm' },
               { actions: 'countPreVote' },
             ],
+            preVote: [
+              {
+                guard: 'shouldWithdraw',
+                target: 'follower',
+                actions: 'answerPreVote',
+                description: 'better candidate asks',
+                meta: secondary,
+              },
+              {
+                guard: 'isBetterCandidate',
+                actions: ['answerPreVote', 'campaignNow'],
+                description: 'own log is newer',
+              },
+            ],
           },
         },
         candidate: {
@@ -244,6 +310,11 @@ export const raftMachine = setup({
               { ...deposed, meta: secondary, actions: 'adoptTerm' },
               { actions: 'countVote' },
             ],
+            requestVote: {
+              guard: 'isRival',
+              actions: ['answerVote', 'resolveSplitVote'],
+              description: 'vote is split',
+            },
           },
         },
         leader: {

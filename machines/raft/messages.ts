@@ -144,6 +144,11 @@ export type RaftInternal =
       readonly index: Index;
       readonly bytes: SnapshotBytes;
     })
+  /**
+   * A failure hint: the leader of `term` has failed. `isCertain` means that its thread has exited.
+   * Otherwise the hint may be wrong. Any hint may be late or duplicated.
+   */
+  | (Told & { readonly type: 'leaderDown'; readonly term: Term; readonly isCertain: boolean })
   /** `draw` is a random unsigned 32-bit number, used to randomize the election timeout. */
   | (Told & { readonly type: 'electionTimer'; readonly draw: number })
   | (Told & { readonly type: 'heartbeatTimer' })

@@ -3,17 +3,19 @@
  * is. The simulator replaces single reducers with buggy ones, to test that its checkers detect the
  * bugs.
  */
-import { acceptAppend, failOnSecondLeader, rejectStaleAppend } from './append.js';
+import { acceptAppend, failOnSecondLeader, rejectStaleAppend, trustLeader } from './append.js';
 import {
   adoptTerm,
   answerPreVote,
   answerVote,
   askPreVotes,
   campaign,
+  campaignNow,
   countPreVote,
   countVote,
   refuseVote,
 } from './election.js';
+import { replaceLeader, resolveSplitVote, suspectLeader } from './failover.js';
 import {
   becomeLeader,
   countAppendResult,
@@ -64,6 +66,7 @@ export const RAFT_REDUCERS = {
   sendHeartbeats,
   beginTransfer,
   campaign,
+  campaignNow,
   catchUpDeferred,
   countAppendResult,
   countOwnDisk,
@@ -83,7 +86,11 @@ export const RAFT_REDUCERS = {
   refuseVote,
   rejectStaleAppend,
   rejectStaleSnapshot,
+  replaceLeader,
   requestChange,
+  resolveSplitVote,
+  suspectLeader,
+  trustLeader,
   stepDown,
   becomeLeader,
   takeSnapshot,

@@ -12,7 +12,7 @@ import type { Micros, RaftEvent, Waiter } from './messages.js';
 
 /** Tuning options of the Raft protocol. Times are in microseconds. */
 export interface RaftOptions {
-  /** The minimum election timeout. Each timeout is random, between this and the maximum. */
+  /** The minimum election timeout. Each timeout is between this and the maximum. */
   readonly electionMinMicros: Micros;
   /** The maximum election timeout. */
   readonly electionMaxMicros: Micros;
@@ -25,6 +25,16 @@ export interface RaftOptions {
    * votes (thesis §6.2, §4.2.3).
    */
   readonly checkQuorum: boolean;
+  /**
+   * Start an election at once when the leader's thread dies or its server refuses connections,
+   * instead of waiting for the election timeout.
+   */
+  readonly failureHints: boolean;
+  /**
+   * Followers time out one after another in a fixed order, and the best candidate retries a split
+   * vote early. If false, every timeout is uniformly random, as in the Raft paper.
+   */
+  readonly staggeredElections: boolean;
   /**
    * Thrifty replication: followers outside the fastest quorum get entries in batches, up to this
    * much later. 0 turns it off.
@@ -68,6 +78,8 @@ export const DEFAULT_OPTIONS: RaftOptions = {
   reserveMicros: 5000,
   preVote: true,
   checkQuorum: true,
+  failureHints: true,
+  staggeredElections: true,
   leaseReads: false,
   clockDriftPpm: 10_000,
   windowBytes: 8 * 1024 * 1024,
@@ -238,8 +250,15 @@ export interface RaftContext {
   readonly commitIndex: Index;
   /** The leader of the current term, if known. */
   readonly leaderId: NodeId | null;
-  /** When the last message from a leader arrived; null if none has in this incarnation. */
+  /**
+   * When the last message from a leader arrived. It is null if none has in this incarnation, or if
+   * a failure hint has ended leader stickiness since then (`failover.ts`).
+   */
   readonly contactAt: Micros | null;
+  /** The latest term whose leader is known to be dead; 0 if there is none. */
+  readonly deadTerm: Term;
+  /** The latest term in which this node campaigned against a better candidate, or 0. */
+  readonly outrankedTerm: Term;
   /** The randomized election timeout; null until the minimum timeout has passed (`timing.ts`). */
   readonly electionMicros: Micros | null;
   /**
@@ -315,6 +334,8 @@ export function initialContext(input: RaftInput): RaftContext {
     leaderId: null,
     // A leader's lease may rely on the previous incarnation, so refuse votes for one timeout.
     contactAt: options.leaseReads && firstMicros === undefined ? now : null,
+    deadTerm: 0,
+    outrankedTerm: 0,
     electionMicros,
     electionDeadline: now + electionMicros,
     electionTimerAt: null,

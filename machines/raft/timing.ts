@@ -1,7 +1,8 @@
 /**
  * The election timeout. A node first waits for the minimum timeout, and only then samples the
  * random remainder. Each loss of contact thus gets a fresh, uniformly distributed timeout (Raft
- * §5.2), and heartbeats need no random numbers.
+ * §5.2), and heartbeats need no random numbers. With `staggeredElections`, the first timeout after
+ * the loss of a leader is not random: each follower has its own slot in the range.
  *
  * A heartbeat moves the deadline but does not touch the timer. If the timer fires early, it is set
  * again for the remaining time. It is replaced only when the deadline moves earlier.
@@ -10,11 +11,13 @@
  * (`leaseEnd`): the leader can rely only on the configured minimum, because it does not know which
  * followers wait longer (`hasLiveLeader`).
  */
+import { votersOf } from './configuration.js';
 import { type Draft, draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
 import {
   changeContext,
+  configurationOf,
   drawTimeout,
   nowOf,
   type RaftContext,
@@ -96,12 +99,36 @@ export function rearmElection(
   if (electionMicros !== null) return armElection(postponeElection(fired, now), now);
   const shortest = shortestTimeout(context, now);
   const share = shortest / options.electionMinMicros;
-  const drawn = Math.round(share * drawTimeout(options, draw));
+  const drawn = Math.round(share * chooseTimeout(context, draw));
   const deadline = electionDeadline - shortest + drawn;
   return armElection(
     changeContext(fired, { electionMicros: drawn, electionDeadline: deadline }),
     now,
   );
+}
+
+/**
+ * The order in which the followers campaign when their leader fails: the order of the voters,
+ * starting after the leader. `rank` is this node's position, from 0 to `count - 1`.
+ */
+export function successionRank(context: RaftContext): { rank: number; count: number } {
+  const voters = votersOf(configurationOf(context));
+  const leaderAt = voters.indexOf(context.leaderId ?? '');
+  const line = [...voters.slice(leaderAt + 1), ...voters.slice(0, Math.max(0, leaderAt))];
+  return { rank: Math.max(0, line.indexOf(context.id)), count: Math.max(1, line.length) };
+}
+
+/**
+ * Chooses a timeout within the configured range. The followers of a known leader divide the range
+ * into equal slots, so they do not split the vote. Each times out a quarter of the way into its
+ * slot. By then the other followers, which may have heard the leader slightly later, grant votes.
+ */
+function chooseTimeout(context: RaftContext, draw: number): Micros {
+  const { options, leaderId } = context;
+  if (!options.staggeredElections || leaderId === null) return drawTimeout(options, draw);
+  const { rank, count } = successionRank(context);
+  const slotMicros = (options.electionMaxMicros - options.electionMinMicros) / count;
+  return options.electionMinMicros + Math.floor((rank + 1 / 4) * slotMicros);
 }
 
 /** A leader needs no election timer. The timer is set again when the leader steps down. */

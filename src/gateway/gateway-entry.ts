@@ -18,6 +18,9 @@ export const actor: EndpointBinding = {
     let gateway: Gateway | undefined;
     const questions = new Questions();
     const relay = context.openRelay((message) => gateway?.send(message));
+    context.notices.subscribe((notice, isLocal) => {
+      if (isLocal) gateway?.announce(notice);
+    });
     context.onStop(async () => {
       // Wait for the last messages of the stopped actors, so that the gateway still forwards them.
       await nextTurn();
@@ -85,6 +88,7 @@ function open(
       answer,
       onChange: (name, isConnected, reason) =>
         post(port, { type: 'changed', server: name, isConnected, reason }),
+      onNotice: (notice) => context.notices.publish(notice, false),
       onMet: (name, met) => post(port, { type: 'met', server: name, disk: met, at: context.now() }),
       onClock: (agreed, message) => {
         post(port, { type: 'clock', agreed });

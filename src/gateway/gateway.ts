@@ -6,6 +6,7 @@
 
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Relay } from '../host/binding.js';
+import type { Notice } from '../host/notices.js';
 import { serverAddress, splitAddress } from '../router/server-address.js';
 import { type ServerIdentity, withTwin } from '../router/server-identity.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../support/timers.js';
@@ -20,6 +21,7 @@ import { IncomingConnection } from './incoming-connection.js';
 import { type ClockSample, MajorityClock } from './majority-clock.js';
 import { Peer, type PeerStats } from './peer.js';
 import { type Answerer, answerQuestion } from './questions.js';
+import { noticeMessage, readNotice } from './remote-notices.js';
 import type { Accepted, Listener, Place, Transport } from './transport.js';
 import { TICK_MS } from './watch.js';
 
@@ -40,6 +42,8 @@ export interface GatewayOptions {
   readonly now: () => number;
   readonly onChange: ChangeListener;
   readonly answer: Answerer;
+  /** Called with each notice from a peer, and when a peer's process appears to have ended. */
+  readonly onNotice: (notice: Notice) => void;
   /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
   readonly onMet: (server: string, disk: ServerIdentity) => void;
   /** Called when the time that a majority of servers agree on changes, or with a clock warning. */
@@ -103,7 +107,7 @@ export class Gateway implements KnownPeers {
   add(server: string, place: Place): void {
     const address = serverAddress(server);
     void this.#peers.get(address)?.close();
-    const { self, transport, now, onChange } = this.#options;
+    const { self, transport, now, onChange, onNotice } = this.#options;
     const peer = new Peer({
       self,
       transport,
@@ -112,6 +116,7 @@ export class Gateway implements KnownPeers {
       place,
       authenticate: (other) => answerMismatch(other, self, server) ?? this.#checkDisk(other),
       onChange: (...change) => onChange(server, ...change),
+      onDown: () => onNotice({ type: 'down', node: address, at: now(), isCertain: false }),
       onClockSample: () => this.#compareClocks(),
     });
     this.#peers.set(address, peer);
@@ -134,6 +139,14 @@ export class Gateway implements KnownPeers {
     // it.
     const hasServerPart = from?.server === serverAddress(this.#options.self.server);
     peer.send(message, hasServerPart ? from.name : message.from, to.name);
+  }
+
+  /** Forwards a notice about an actor of this server to the connected peers. */
+  announce(notice: Notice): void {
+    const message = noticeMessage(notice);
+    for (const peer of this.#peers.values()) {
+      if (peer.isReachable) peer.send(message, message.from, message.to);
+    }
   }
 
   stats(): GatewayStats {
@@ -182,12 +195,22 @@ export class Gateway implements KnownPeers {
         accepted.welcomed?.();
         this.#peers.get(serverAddress(incoming.server ?? ''))?.addIncoming(incoming);
       },
-      deliver: (server, message) => relay.forward(serverAddress(server), message),
+      deliver: (server, message) => this.#deliver(serverAddress(server), message),
       delivered: () => relay.flush(),
       closed: (wasUnauthenticated) => this.#closed(incoming, wasUnauthenticated),
     });
     this.#incoming.add(incoming);
     return incoming;
+  }
+
+  #deliver(server: Address, message: Envelope): void {
+    const { relay, now, onNotice } = this.#options;
+    if (message.kind !== 'notice') {
+      relay.forward(server, message);
+      return;
+    }
+    const notice = readNotice(message.payload, server, now());
+    if (notice !== undefined) onNotice(notice);
   }
 
   /** Records a peer's disk identity, or returns a reason if it conflicts with the known one. */

@@ -6,12 +6,12 @@
 
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
-import { queueMicrotask, unixMs } from '../support/timers.js';
+import { clearTimeout, queueMicrotask, setTimeout, unixMs } from '../support/timers.js';
 import { BadFrame, FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
 import type { ClockSample } from './majority-clock.js';
 import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
-import type { Connection, Place, Transport } from './transport.js';
+import { type Connection, type Place, REFUSED, type Transport } from './transport.js';
 import { SenderWatch, TICK_MS } from './watch.js';
 
 /** New messages are dropped while more than this is queued. */
@@ -26,6 +26,11 @@ const AHEAD_BYTES = 256 * 1024;
 const BULK_BYTES_PER_TICK = Math.floor((8 * 1024 * 1024 * TICK_MS) / 1000);
 /** The reconnect backoff in ticks, indexed by the number of attempts. The last value repeats. */
 const BACKOFF_TICKS = [0, 0, 1, 2, 3];
+/**
+ * After the control lane loses its connection, it redials with these delays before it falls back to
+ * the backoff. A dying process may still accept the first attempt.
+ */
+const PROBE_DELAYS_MS = [0, 4, 8, 16, 32, 64, 128];
 /** Queued messages are dropped once the peer has been unreachable for more ticks than this. */
 const QUEUE_TIMEOUT_TICKS = 5;
 /** The timeout for connecting and the handshake, about 5 s. */
@@ -49,6 +54,8 @@ export interface OutgoingLaneOptions {
   readonly authenticate: (answer: Identity) => string | undefined;
   /** Called when the lane goes up or down, and after each failed connection attempt. */
   readonly onChange: (isUp: boolean, reason: string | undefined) => void;
+  /** Called when the peer refuses one of the quick redials that follow a lost connection. */
+  readonly onRefused?: () => void;
   /** The first sample of the other server's clock has arrived on this connection. */
   readonly onClockSample?: () => void;
 }
@@ -91,6 +98,9 @@ export class OutgoingLane {
   #isPumpScheduled = false;
   #allowanceBytes: number;
   #attempts = 0;
+  /** The number of quick redials since the connection was lost; undefined once they are over. */
+  #probeCount: number | undefined;
+  #probeTimer: NodeJS.Timeout | undefined;
   /** Ticks since the lane was last up. `#ticksInState` counts from the last dial or close. */
   #ticksDown = 0;
   #ticksInState = 0;
@@ -150,7 +160,7 @@ export class OutgoingLane {
     }
   }
 
-  /** Dials immediately, skipping the backoff, because the peer has just connected to us. */
+  /** Dials immediately, skipping the backoff, for example when the peer has connected to us. */
   dialNow(): void {
     if (this.#connection === undefined) this.#dial();
   }
@@ -175,6 +185,7 @@ export class OutgoingLane {
   close(closed: () => void = () => {}): void {
     this.#isClosed = true;
     this.#onClosed = closed;
+    clearTimeout(this.#probeTimer);
     if (this.#connection === undefined) closed();
     else if (this.#isUp) this.#connection.end(Buffer.concat(this.#writer.take(Infinity)));
     else this.#connection.destroy();
@@ -320,9 +331,24 @@ export class OutgoingLane {
     const why = this.#reason ?? reason ?? (this.#isUp ? ENDED : UNANSWERED);
     // A message may have been sent in part, so the rest of the queue cannot be reused.
     if (this.#isUp) this.#dropQueue();
+    if (this.#isUp && this.#options.lane === 'control') this.#probeCount = 0;
     this.#isUp = false;
-    if (this.#isClosed) this.#onClosed();
-    else this.#options.onChange(false, why);
+    if (this.#isClosed) {
+      this.#onClosed();
+      return;
+    }
+    this.#options.onChange(false, why);
+    this.#probe(why);
+  }
+
+  /** Finds out quickly whether the peer's process has ended or only the connection was lost. */
+  #probe(reason: string): void {
+    if (this.#probeCount === undefined) return;
+    if (reason === REFUSED) this.#options.onRefused?.();
+    const delayMs = PROBE_DELAYS_MS[this.#probeCount++];
+    clearTimeout(this.#probeTimer);
+    if (delayMs === undefined) this.#probeCount = undefined;
+    else this.#probeTimer = setTimeout(() => this.dialNow(), delayMs);
   }
 
   /** Drops the queue, and with it the table of names, which a new connection does not share. */

@@ -8,7 +8,12 @@ import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoi
 import { RaftBackpressure } from './raft-backpressure.js';
 import { SILENT_TICKS } from './watch.js';
 
-export interface PeerOptions extends Omit<OutgoingLaneOptions, 'lane' | 'onChange'> {
+export interface PeerOptions extends Omit<OutgoingLaneOptions, 'lane' | 'onChange' | 'onRefused'> {
+  /**
+   * Called when all connections from the peer have closed and it refuses a new one. Its process has
+   * then most likely ended, but a firewall or a proxy can cause the same. The call may repeat.
+   */
+  readonly onDown: () => void;
   /**
    * Called when the peer becomes connected in both directions or stops being so, and when the
    * reason for being disconnected changes.
@@ -54,6 +59,9 @@ export class Peer {
         ...options,
         lane: name,
         onChange: (_, reason) => this.#changed(reason),
+        onRefused: () => {
+          if (this.#incoming.size === 0) options.onDown();
+        },
       });
     this.#lanes = { control: lane('control'), log: lane('log'), bulk: lane('bulk') };
     this.#backpressure = new RaftBackpressure(this.#lanes, options.now);
@@ -68,6 +76,11 @@ export class Peer {
     const { control, log, bulk } = this.#lanes;
     const lanes = { control: control.stats(), log: log.stats(), bulk: bulk.stats() };
     return { isConnected: this.#isConnected, reason: this.#reason, lanes };
+  }
+
+  /** Whether a message on the control lane would be sent now instead of being queued. */
+  get isReachable(): boolean {
+    return this.#lanes.control.isUp;
   }
 
   /** The peer's wall clock, or undefined while it is unknown. */

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { codeOf, messageOf } from '../support/errors.js';
 import { describeCertificateError } from './certificates.js';
-import type { Connection, ConnectionHandler } from './transport.js';
+import { type Connection, type ConnectionHandler, REFUSED } from './transport.js';
 
 export class SocketConnection implements Connection {
   /** Must be set before the socket can emit an event. */
@@ -67,7 +67,7 @@ const CLOSED_BY_PEER = ['ECONNRESET', 'EPIPE'];
 const NO_TLS = 'it does not use TLS and this server does: start both with --certs, or neither';
 /** Explanations for the operator, by Node's error code. */
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'connection refused',
+  ECONNREFUSED: REFUSED,
   ENOTFOUND: 'the host name does not resolve: correct it, or add it to DNS',
   EAI_AGAIN: 'the DNS lookup failed: check the host name and the DNS settings of this machine',
   ETIMEDOUT: 'connection timed out',

@@ -22,6 +22,9 @@ export interface Connection {
   destroy(): void;
 }
 
+/** The `reason` of a failed dial when the host is up but nothing listens on the port. */
+export const REFUSED = 'connection refused';
+
 /** Receives the events of a connection. */
 export interface ConnectionHandler {
   received(bytes: Buffer): void;

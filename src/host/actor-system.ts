@@ -34,6 +34,7 @@ import { NOWHERE } from './directory.js';
 import { Endpoint } from './endpoint.js';
 import type { EventListener } from './event-hub.js';
 import { livenessTicks } from './liveness-ticks.js';
+import { type Notice, NoticeBoard } from './notices.js';
 import { type BatchListener, Observation } from './observation.js';
 import { Registrar } from './registrar.js';
 import { assertSpelt, checkThreadOptions, SPEC_OPTIONS, THREAD_OPTIONS } from './system-names.js';
@@ -88,6 +89,7 @@ export class ActorSystem {
   /** The error of each crashed actor, until it is restarted or stopped. */
   readonly #crashes = new Map<Address, Error>();
   readonly #threads = new Map<number, ActorThread>();
+  readonly #notices = new NoticeBoard((notice, isLocal) => this.#broadcast(notice, isLocal));
   readonly #servers: Servers | undefined;
   #threadCount = MAIN_THREAD + 1;
   #closing: Promise<void> | undefined;
@@ -344,6 +346,7 @@ export class ActorSystem {
       now: () => this.#clock.now(),
       alarm: (deadline) => this.#host.alarm(deadline),
       onClose: (closed) => this.#closed(closed),
+      notices: this.#notices,
       crashOf: (actor) => this.#crashes.get(actor),
     });
     this.#endpoints.set(name, endpoint);
@@ -417,6 +420,7 @@ export class ActorSystem {
       thread,
       onLog: (line) => this.#emit(line),
       onEvents: this.#observation.take,
+      onNotice: this.#notices.publish,
     });
     cell.incarnation = incarnation;
     this.#router.connect(thread, actorThread.open(MAIN_THREAD));
@@ -439,6 +443,7 @@ export class ActorSystem {
   #ended(cell: Cell, death: ThreadDeath, restartInMs: number | undefined): void {
     const { incarnation } = cell;
     for (const { name } of cell.specs) {
+      this.#broadcast({ type: 'down', node: name, at: this.now(), isCertain: true }, true);
       if (death.cause === 'failed' && death.error !== undefined && this.#cells.has(name)) {
         this.#crashes.set(name, death.error);
         for (const endpoint of this.#endpoints.values()) endpoint.actorCrashed(name, death.error);
@@ -446,6 +451,12 @@ export class ActorSystem {
       this.#observation.died(name, incarnation, death);
       this.#emit({ type: 'exited', actor: name, incarnation, death, restartInMs });
     }
+  }
+
+  #broadcast(notice: Notice, isLocal: boolean): void {
+    if (this.#closing !== undefined) return;
+    for (const thread of this.#threads.values()) thread.notify(notice, isLocal);
+    this.#notices.deliver(notice, isLocal);
   }
 
   #leave(cell: Cell): void {

@@ -27,6 +27,7 @@ import {
   UNTAKEN_FLAG,
 } from './control-protocol.js';
 import { failureError } from './failure.js';
+import type { Notice, NoticeListener } from './notices.js';
 
 /** Why a thread died. */
 export interface ThreadDeath {
@@ -50,6 +51,8 @@ export interface ActorThreadOptions {
   readonly onLog: (line: LogLine) => void;
   /** Called with each batch of trace events from the thread. */
   readonly onEvents: (batch: EventBatch) => void;
+  /** Called with each notice that the thread publishes. */
+  readonly onNotice?: NoticeListener;
 }
 
 interface ControlRequest {
@@ -118,6 +121,10 @@ export class ActorThread {
     const { port1, port2 } = new MessageChannel();
     this.#post({ type: 'channel', actor, port: port2 }, [port2]);
     return port1;
+  }
+
+  notify(notice: Notice, isLocal: boolean): void {
+    this.#post({ type: 'notice', notice, isLocal });
   }
 
   /** Terminates the thread at once, without flushing. */
@@ -199,10 +206,11 @@ export class ActorThread {
     });
   }
 
-  #listen({ onLog, onEvents }: ActorThreadOptions, onReady: () => void): void {
+  #listen({ onLog, onEvents, onNotice }: ActorThreadOptions, onReady: () => void): void {
     this.#control.on('message', (message: FromThread) => {
       if (message.type === 'ready') onReady();
       else if (message.type === 'log') onLog(message);
+      else if (message.type === 'notice') onNotice?.(message.notice, message.isLocal);
       else if (message.type === 'events') {
         onEvents(message.batch);
         Atomics.store(this.#flags, UNTAKEN_FLAG, 0);

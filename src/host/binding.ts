@@ -10,6 +10,7 @@ import type { Address, Envelope, Micros, RecordArchive } from '../../actors/port
 import type { SnapshotFiles } from '../../actors/raft/snapshot-store.js';
 import type { ClusterClock } from './directory.js';
 import type { Endpoint } from './endpoint.js';
+import type { NoticeBoard } from './notices.js';
 
 /** The host facilities that an actor's custom ports can use. */
 export interface PortContext {
@@ -54,6 +55,8 @@ export interface ThreadContext {
   unixMs(): number;
   /** The time on which a majority of servers agree. */
   clusterClock(): ClusterClock;
+  /** Reports of dead actors and new leaders, from all threads and servers. */
+  readonly notices: NoticeBoard;
   /** Reads back the actor's records. Undefined if the log does not support that. */
   readonly archive: RecordArchive | undefined;
   /**
@@ -110,6 +113,8 @@ export interface EndpointContext extends PortContext {
   now(): Micros;
   /** The other servers, each written as `@b`. The actor `counter` on that server is `counter@b`. */
   servers(): readonly Address[];
+  /** See `ThreadContext.notices`. */
+  readonly notices: NoticeBoard;
   /** For a gateway: `deliver` receives outbound messages, and the relay injects inbound ones. */
   openRelay(deliver: (envelope: Envelope) => void): Relay;
 }

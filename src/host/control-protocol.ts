@@ -7,6 +7,7 @@ import type { Address, LogLevel, Micros } from '../../actors/ports.js';
 import type { LogStats } from '../storage/actor-log.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { Failure } from './failure.js';
+import type { Notice } from './notices.js';
 
 /** The plain data that a thread needs to create one actor. */
 export interface ActorSeat {
@@ -64,7 +65,15 @@ export interface ActorStats {
   readonly storage: LogStats;
 }
 
+/** A notice on its way to the main thread, or from there to every thread. */
+interface NoticeMessage {
+  readonly type: 'notice';
+  readonly notice: Notice;
+  readonly isLocal: boolean;
+}
+
 export type ToThread =
+  | NoticeMessage
   | { readonly type: 'connect'; readonly peer: Peer }
   | { readonly type: 'channel'; readonly actor: Address; readonly port: MessagePort }
   | { readonly type: 'stop' }
@@ -90,6 +99,7 @@ export type FromThread =
   | { readonly type: 'events'; readonly batch: EventBatch }
   /** All buffered trace events have been sent. */
   | { readonly type: 'observed' }
+  | NoticeMessage
   | LogLine;
 
 /** A line that an actor wrote for the operator. */

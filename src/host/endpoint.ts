@@ -12,6 +12,7 @@ import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { queueMicrotask } from '../support/timers.js';
 import type { DropReason } from '../trace/record.js';
+import type { Notice, NoticeBoard } from './notices.js';
 import type { Resident } from './thread-host.js';
 
 /** The constructor arguments of an `Endpoint`. `ActorSystem.endpoint` provides them. */
@@ -24,6 +25,7 @@ export interface EndpointOptions {
   /** Asks the thread's loop to run a turn no later than `deadline`. */
   readonly alarm: (deadline: Micros) => void;
   readonly onClose: (endpoint: Endpoint) => void;
+  readonly notices?: NoticeBoard;
   /** The error of an actor that has crashed and has not been started again. */
   readonly crashOf?: (actor: Address) => Error | undefined;
 }
@@ -68,6 +70,7 @@ export class Endpoint implements Mailbox, Resident {
   onMessage: (envelope: Envelope) => void = () => {};
   readonly #options: EndpointOptions;
   readonly #calls = new PendingRequests<Call>();
+  readonly #subscriptions: (() => void)[] = [];
   #correlation: number;
   #isFlushScheduled = false;
   #isClosed = false;
@@ -138,6 +141,16 @@ export class Endpoint implements Mailbox, Resident {
     return this.#calls.size;
   }
 
+  /**
+   * Calls the listener when any actor of the cluster dies or becomes the leader of a Raft group,
+   * until this endpoint closes. Notices are best effort, so requests still need timeouts.
+   */
+  onNotice(listener: (notice: Notice) => void): void {
+    if (this.#isClosed) return;
+    const unsubscribe = this.#options.notices?.subscribe(listener);
+    if (unsubscribe !== undefined) this.#subscriptions.push(unsubscribe);
+  }
+
   /** Fails the pending requests to a dead node now, without waiting for their timeouts. */
   nodeDied(node: Address): void {
     for (const call of this.#calls.closeAll(node)) this.#fail(call, ': it is down');
@@ -158,6 +171,7 @@ export class Endpoint implements Mailbox, Resident {
     if (this.#isClosed) return;
     this.#options.router.flush();
     this.#isClosed = true;
+    for (const unsubscribe of this.#subscriptions) unsubscribe();
     for (const { waiter } of this.#calls.closeAll()) waiter.reject(this.#closedError());
     this.#options.onClose(this);
   }

@@ -23,6 +23,7 @@ import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';
 import type { ClusterClock } from './directory.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
+import type { NoticeBoard } from './notices.js';
 import { observedHost } from './observed-host.js';
 import { StateSampler } from './state-sampler.js';
 import type { Resident, ThreadHost } from './thread-host.js';
@@ -44,6 +45,7 @@ export interface LocalActorOptions {
   readonly now: () => Micros;
   /** See `ThreadContext.clusterClock`. */
   readonly clusterClock: () => ClusterClock;
+  readonly notices: NoticeBoard;
   /** The loop that runs this actor's turns. */
   readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard'>;
   readonly observer: ThreadObserver;
@@ -58,6 +60,13 @@ export interface LocalActorOptions {
 function clusterUnixMs({ clusterClock, now }: LocalActorOptions): number {
   const clock = clusterClock();
   return typeof clock === 'object' ? Math.floor((clock.epochMicros + now()) / 1000) : unixMs();
+}
+
+function loggerOf({ seat, now, onLog }: LocalActorOptions): ActorPorts['logger'] {
+  return {
+    log: (level, message, fields) =>
+      onLog({ type: 'log', actor: seat.name, at: now(), level, message, fields }),
+  };
 }
 
 export class LocalActor implements Mailbox, Resident {
@@ -107,6 +116,7 @@ export class LocalActor implements Mailbox, Resident {
         now: options.now,
         unixMs: () => clusterUnixMs(options),
         clusterClock: options.clusterClock,
+        notices: options.notices,
         // A recording reads all records up front, so it cannot use the archive's positions.
         archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
         openSnapshots: () => {
@@ -134,17 +144,7 @@ export class LocalActor implements Mailbox, Resident {
             if (sequence !== undefined) this.#deleteBefore(sequence);
           },
         },
-        logger: {
-          log: (level, message, fields) =>
-            options.onLog({
-              type: 'log',
-              actor: seat.name,
-              at: options.now(),
-              level,
-              message,
-              fields,
-            }),
-        },
+        logger: loggerOf(options),
       },
       clock: { now: options.now },
       random: stream(options.seed, `actor.${seat.name}.${seat.incarnation}`),

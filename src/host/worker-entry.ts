@@ -15,7 +15,7 @@ import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
 import { messageOf } from '../support/errors.js';
-import { performance } from '../support/timers.js';
+import { performance, setImmediate } from '../support/timers.js';
 import { UserModule } from '../support/user-module.js';
 import type { Interest } from '../trace/event-ring.js';
 import {
@@ -39,6 +39,7 @@ import { Directory } from './directory.js';
 import { Endpoint } from './endpoint.js';
 import { describeFailure } from './failure.js';
 import { LocalActor } from './local-actor.js';
+import { NoticeBoard } from './notices.js';
 import { ThreadHost } from './thread-host.js';
 import { ThreadObserver } from './thread-observer.js';
 
@@ -63,6 +64,9 @@ class ThreadMain {
   readonly #now: () => number;
   readonly #directory: Directory;
   readonly #actors: LocalActor[] = [];
+  readonly #notices = new NoticeBoard((notice, isLocal) => {
+    this.#post({ type: 'notice', notice, isLocal });
+  });
   /** Channels that arrived before the actors had booted. */
   #waiting: Extract<ToThread, { type: 'channel' }>[] | undefined = [];
   #isStopping = false;
@@ -143,6 +147,7 @@ class ThreadMain {
       seed: this.#boot.seed,
       now: this.#now,
       clusterClock: () => this.#directory.clusterClock(),
+      notices: this.#notices,
       host: this.#host,
       observer: this.#observer,
       onLog: (line) => this.#log(line),
@@ -160,6 +165,7 @@ class ThreadMain {
       router: this.#router,
       now: this.#now,
       alarm: (deadline) => this.#host.alarm(deadline),
+      notices: this.#notices,
       onClose: (closed) => {
         this.#router.detach(seat.id);
         this.#host.remove(closed);
@@ -176,6 +182,7 @@ class ThreadMain {
         onChannel: (listener) => this.#channelListeners.set(seat.name, listener),
         now: this.#now,
         servers: () => this.#directory.servers(),
+        notices: this.#notices,
         openRelay: (deliver) => this.#openRelay(deliver),
       }),
     );
@@ -218,6 +225,11 @@ class ThreadMain {
       case 'channel':
         if (this.#waiting === undefined) this.#open(message);
         else this.#waiting.push(message);
+        break;
+      case 'notice':
+        // Receive pending messages first. A follower takes a message that follows a failure hint
+        // as a sign that its leader is alive.
+        setImmediate(() => this.#notices.deliver(message.notice, message.isLocal));
         break;
       case 'observe':
         this.#observe(message.interest);

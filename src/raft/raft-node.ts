@@ -12,6 +12,7 @@ import { SnapshotStore } from '../../actors/raft/snapshot-store.js';
 import type { RaftContext } from '../../machines/raft/state.js';
 import type { ActorBinding, PortContext } from '../host/binding.js';
 import { ApplyFeed } from './apply-feed.js';
+import { connectFailureHints } from './failure-hints.js';
 import type { FromNode, NodeState, ToNode } from './node-protocol.js';
 import { type CreateService, loadService, noService, type ServiceSeat } from './service.js';
 import { laterIn, SnapshotTaker } from './snapshot-taker.js';
@@ -52,6 +53,7 @@ function nodePorts(
     snapshot: take,
     onStop: (cleanup) => context.onStop(cleanup),
   });
+  connectFailureHints(context);
   const feed = new ApplyFeed(service, log, snapshots, later);
   const owners = new Owners(feed, take);
   context.thread?.onChannel((port) => owners.add(port, (work) => context.thread?.guard(work)));

@@ -21,6 +21,7 @@ const LANE_OF_KIND: Readonly<Partial<Record<MessageKind, Lane>>> = {
   raftAppendResult: 'control',
   raftSnapshotResult: 'control',
   raftTimeoutNow: 'control',
+  notice: 'control',
   raftSnapshot: 'bulk',
 };
 

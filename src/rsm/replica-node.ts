@@ -11,6 +11,7 @@ import { type RsmSpawnInput, rsmActor } from '../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../actors/rsm/state-machine.js';
 import type { ActorBinding, PortContext } from '../host/binding.js';
+import { connectFailureHints } from '../raft/failure-hints.js';
 import { laterIn, SnapshotTaker } from '../raft/snapshot-taker.js';
 import { WATCH_MEMORY } from '../replicas/memory-space.js';
 import { ClockWatch } from './clock-watch.js';
@@ -61,6 +62,7 @@ export function workingReplicaBinding(
         taker.close();
         service.shutDown();
       });
+      connectFailureHints(context);
       const { thread } = context;
       thread?.onTurn(() => gauge.look());
       // A message subscribes to memory reports, lists new addresses, or requests a snapshot.

@@ -12,6 +12,7 @@ const BUILDERS = [
   /^[a-z-]+\.ts$/,
   /\/bugs(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
+  /^raft\/failover\.ts$/,
   /^(kv|shards)\/(replica|checked-rsm|operations|old-steps|members|operator)\.ts$/,
   /^(fuzzers|topology)\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,

@@ -60,7 +60,7 @@ export class ScriptCluster {
     }
     const [state, effects] = this.#stepper.initial({
       id: name,
-      options: { ...DEFAULT_OPTIONS, reserveMicros: 0, ...options },
+      options: { ...DEFAULT_OPTIONS, reserveMicros: 0, staggeredElections: false, ...options },
       currentTerm: term,
       votedFor: null,
       log,

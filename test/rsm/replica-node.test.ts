@@ -15,7 +15,7 @@ async function timersOf(...counts: readonly number[]): Promise<string[]> {
   const thread = {
     archive: { position: 0, has: () => false, read: () => [] },
     ...{ openSnapshots: ignore, onShow: ignore, onTurn: ignore, onChannel: ignore },
-    ...{ now: () => 0, clusterClock: () => 'alone' },
+    ...{ now: () => 0, clusterClock: () => 'alone', notices: { subscribe: ignore } },
   };
   const onStop = (cleanup: () => unknown) => cleanups.push(cleanup);
   const context = { incarnation: 1, complete: ignore, onStop, thread } as unknown as PortContext;

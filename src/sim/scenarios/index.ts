@@ -7,6 +7,7 @@ import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
 import { mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
 import { pipelineScenario } from './pipeline.js';
+import { raftFailover } from './raft/failover.js';
 import { raftLab } from './raft/lab.js';
 import { raftWithOldDisk } from './raft/old-disk.js';
 import { raftScenario } from './raft/raft.js';
@@ -37,6 +38,7 @@ export const LABS: readonly Scenario[] = [
   raftOnSlowDisks,
   kvOnSlowDisks,
   raftWithOldDisk,
+  raftFailover,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */

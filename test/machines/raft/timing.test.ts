@@ -14,7 +14,7 @@ function follower({ draw = 0, electionMaxMicros = 300_000 } = {}) {
   const stepper = createStepper(raftMachine);
   let [state] = stepper.initial({
     id: 'a',
-    options: { ...DEFAULT_OPTIONS, electionMaxMicros },
+    options: { ...DEFAULT_OPTIONS, electionMaxMicros, staggeredElections: false },
     currentTerm: 1,
     votedFor: null,
     log: logAfter({ index: 0, term: 0, configuration }),

@@ -73,6 +73,7 @@ class NodeFuzzer implements Fuzzer {
     [4, () => this.#read(this.#ground.oneOf(1, 2))],
     [4, () => this.#takeSnapshot()],
     [3, () => this.#administer()],
+    [2, () => this.#hint()],
     [1, () => this.#sayNonsense()],
     [2, () => checkIdle(this.#node, this.#now)],
     [3, () => questionLog(this.#ground, this.#node.log)],
@@ -117,6 +118,11 @@ class NodeFuzzer implements Fuzzer {
     this.#elect();
     if (this.#ground.oneIn(3)) for (const count of [EARLY_READS - 1, 2, 1, 1]) this.#read(count);
     else for (let left = FLOOD.count; left > 0; left--) this.#propose(1, FLOOD.bytes);
+  }
+
+  #hint(): void {
+    const term = this.#node.currentTerm - this.#ground.oneOf(0, 0, 1);
+    this.#step({ type: 'leaderDown', term, isCertain: this.#ground.oneIn(2) });
   }
 
   get #node(): State['context'] {

@@ -12,6 +12,7 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { RaftChecker } from '../raft/checker.js';
 import { RaftOperator } from '../raft/clients.js';
+import { HintSource } from '../raft/hints.js';
 import { stateIn } from '../raft/service.js';
 import { TargetedFaults } from '../raft/targeted-faults.js';
 import { KV_BUGS, partsOf } from './bugs.js';
@@ -57,6 +58,7 @@ class KvRun {
   readonly #services = new Map<string, WatchedRsm>();
   readonly #clients: KvSimClient[] = [];
   readonly #ambushes: TargetedFaults | undefined;
+  readonly #hints: HintSource;
   readonly #beginTogether: boolean;
   readonly #wallClocks: WallClocks;
   readonly #visitor: KvVisitor;
@@ -83,6 +85,10 @@ class KvRun {
     this.#kv = new KvChecker(world.sim, rsm);
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     if (needs === 'lateAnswers') this.#ambushes = this.#layAmbushes();
+    this.#hints = new HintSource(world.sim);
+    const hasHints = world.sim.stream('plan.failover').chance(1, 2);
+    const isLab = this.#plan.clients !== undefined;
+    if (hasHints && !isLab && world.isCalm !== true) this.#hints.sendDuringFaults(world, options);
     this.#spawn(bug);
     const quiet = { ...load, slots: 0 };
     this.#visitor = new KvVisitor({
@@ -145,8 +151,11 @@ class KvRun {
         this.#services.set(name, made['service'] as WatchedRsm);
         return made;
       };
-      const observe = this.#raft.observerOf(name, (step) => this.#ambushes?.look(step));
-      sim.spawn(name, { definition }, { input, ports: watched, observe });
+      const observe = this.#raft.observerOf(name, (step) => {
+        this.#ambushes?.look(step);
+        this.#hints.observe(name, step.after);
+      });
+      sim.spawn(name, { definition }, { input, ports: this.#hints.connect(watched), observe });
       this.#raft.watchDisk(name);
     }
     const count = this.#plan.clients ?? random.uniform(2, 5);

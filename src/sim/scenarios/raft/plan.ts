@@ -33,6 +33,8 @@ export interface RaftPlan {
   readonly losesMembers?: boolean;
   /** Old messages come again when much has happened since. */
   readonly repeatsOld?: boolean;
+  /** The nodes receive failure hints; see `hints.ts`. */
+  readonly hasHints?: boolean;
   /** See `noise.ts`. */
   readonly isNoisy?: boolean;
   /** One direction of a link is cut for good, if the members can do without it. */

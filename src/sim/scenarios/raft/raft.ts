@@ -16,6 +16,7 @@ import { RAFT_BUGS, raftDefinition } from './bugs/index.js';
 import { RaftChecker } from './checker.js';
 import { RaftClient, RaftOperator } from './clients.js';
 import { FaultScriptRun } from './fault-scripts.js';
+import { HintSource } from './hints.js';
 import { drawLosses, type Losses } from './losses.js';
 import { Noise } from './noise.js';
 import { drawPlan, NODES_MAX, type RaftPlan } from './plan.js';
@@ -34,10 +35,18 @@ export const raftScenario: Scenario = raftScenarioWith((world) => {
   const ground = new Ground(stream(world.sim.kernel.seed, 'raft.drill'), undefined);
   for (const row of [NODE_FUZZER, MAILBOX_FUZZER]) playRound(world.sim, ground, row);
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
-  const plan = withWorld(drawn, world);
+  const plan = withFailover(withWorld(drawn, world), world);
   const under = RAFT_BUGS[bugOf(world) ?? '']?.under;
   return under === undefined ? plan : { ...plan, options: { ...plan.options, ...under } };
 });
+
+/** Half of the seeds get failure hints, and a quarter use uniformly random timeouts. */
+function withFailover(plan: RaftPlan, { sim, isCalm }: World): RaftPlan {
+  const random = sim.stream('plan.failover');
+  const hasHints = random.chance(1, 2) && isCalm !== true;
+  const staggeredElections = random.chance(3, 4);
+  return { ...plan, hasHints, options: { ...plan.options, staggeredElections } };
+}
 
 /** The bug that is switched on. */
 function bugOf(world: World): string | undefined {
@@ -68,6 +77,7 @@ class RaftRun {
   readonly #plot: FaultScriptRun | undefined;
   readonly #oldMail: OldMail | undefined;
   readonly #noise: Noise | undefined;
+  readonly #hints: HintSource;
   readonly #losses: Losses;
   #recovery: Recovery | undefined;
   #visitor: RaftVisitor | undefined;
@@ -98,6 +108,8 @@ class RaftRun {
     if (plan.repeatsOld === true) this.#oldMail = new OldMail(sim, this.#names);
     if (plan.isNoisy === true)
       this.#noise = new Noise(sim, this.#names, () => this.#operator?.act());
+    this.#hints = new HintSource(sim);
+    if (plan.hasHints === true) this.#hints.sendDuringFaults(world, plan.options);
     const bug = bugOf(world);
     for (const name of this.#names) {
       this.#spawn(name, members.includes(name) ? configuration : NO_MEMBERS, bug);
@@ -149,7 +161,7 @@ class RaftRun {
       { definition: checkedNode(definition, this.#oracle, name) },
       {
         input: { options, configuration },
-        ports: oracleService(this.#oracle, service),
+        ports: this.#hints.connect(oracleService(this.#oracle, service)),
         observe: this.#oracle.observerOf(name, (step) => this.#look(step)),
         ...(files && { files }),
         meter: RAFT_BUGS[bug ?? '']?.meter,
@@ -163,6 +175,7 @@ class RaftRun {
     this.#plot?.look(step);
     this.#oldMail?.look(step);
     this.#noise?.look(step);
+    this.#hints.observe(step.name, step.after);
   }
 
   #leads(name: string): boolean {

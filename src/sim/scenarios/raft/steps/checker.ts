@@ -241,7 +241,7 @@ function checkAfter(step: CheckedStep, memory: Memory): string | undefined {
     (is.commitIndex === was.commitIndex ? undefined : checkApplied(step)) ??
     checkPieces(step) ??
     checkBallot(step) ??
-    checkContact(step) ??
+    checkContact(step, memory) ??
     checkTimers(step, memory) ??
     checkPromised(step, memory);
   if (wrong !== undefined) return wrong;

@@ -2,7 +2,8 @@
  * Checks votes and campaigns (thesis §3.4, §3.6.1, §4.2.3, §9.6).
  *
  * S32: a node that has heard from its leader within the minimum election timeout neither campaigns
- * nor votes, except in a leadership transfer. A node whose election timeout expires does campaign.
+ * nor votes, except in a leadership transfer or after a failure hint. A node whose election timeout
+ * expires does campaign.
  *
  * S33: a node grants a vote exactly when the candidate's log is at least as up to date as its own
  * and it has not voted for another node in that term. Every vote is counted, and a quorum makes the
@@ -31,13 +32,10 @@ function hasLiveLeader({ was, wasRole, now }: CheckedStep, { heardAt }: Memory):
   return wasRole === 'leader' || now < heardAt + shortestSilence(was, now);
 }
 
-/** Its loyalty counts from whatever it has last heard of a leader, and from nothing else. */
-export function checkContact({ event, now, was, is }: CheckedStep): string | undefined {
-  const { type } = event;
-  const isLeading = type === 'appendEntries' || type === 'installSnapshot';
-  const heardAt = isLeading && event.term >= was.currentTerm ? now : was.contactAt;
-  if (is.contactAt === heardAt) return undefined;
-  return `S32: it has heard a leader at ${heardAt}, and is loyal from ${is.contactAt} on`;
+/** Leader stickiness starts at the last contact with a leader. Only a hint ends it early. */
+export function checkContact({ is }: CheckedStep, { heardAt }: Memory): string | undefined {
+  if ((is.contactAt ?? Number.NEGATIVE_INFINITY) === heardAt) return undefined;
+  return `S32: its last contact with a leader was at ${heardAt}, but it has ${is.contactAt}`;
 }
 
 /** A vote for itself that is still to count is in the write of its present term. */
@@ -154,11 +152,11 @@ export function checkCampaign(step: CheckedStep, memory: Memory): string | undef
   const { electionMinMicros } = was.options;
   const isSelf = (id: NodeId) => id === was.id;
   const silence = now - memory.heardAt;
-  if (silence < electionMinMicros) {
+  if (silence < electionMinMicros && (was.options.checkQuorum || !memory.mayCampaignEarly)) {
     return `S32: it campaigns ${silence} µs after it heard its leader`;
   }
   const waited = now - memory.waitsSince;
-  if (event.type === 'electionTimer' && waited < electionMinMicros) {
+  if (event.type === 'electionTimer' && waited < electionMinMicros && !memory.mayCampaignEarly) {
     return `S32: it campaigns again after ${waited} µs`;
   }
   const isEarly =
@@ -172,18 +170,9 @@ export function checkCampaign(step: CheckedStep, memory: Memory): string | undef
 }
 
 /** The timer has fired, and it goes on waiting. Slow disks stretch time-outs. */
-function checkPatience({ event, now, was, wasRole, is }: CheckedStep, memory: Memory) {
+function checkPatience({ event, now, was, wasRole }: CheckedStep, memory: Memory) {
   if (event.type !== 'electionTimer' || wasRole === 'leader') return undefined;
-  const { electionMinMicros: least, electionMaxMicros: most } = was.options;
-  if (was.electionMicros === null && now >= was.electionDeadline) {
-    const drawn = least + (event.draw % (most - least + 1));
-    const stretched = Math.round((shortestSilence(was, now) / least) * drawn);
-    if (is.electionMicros !== stretched) {
-      return `S32: a time-out of ${is.electionMicros} µs, ${stretched} were drawn`;
-    }
-    const rest = is.electionDeadline - was.electionDeadline;
-    if (rest !== stretched - shortestSilence(was, now)) return `S32: it waits ${rest} µs more`;
-  }
+  const { electionMaxMicros: most } = was.options;
   if (was.termToken !== null || !mayStand(was)) {
     memory.patientSince = now;
     return undefined;

@@ -46,6 +46,10 @@ export class Memory {
   waitsSince: Micros;
   /** The same, or when it last had a reason not to campaign. */
   patientSince: Micros;
+  /** Whether a failure hint or another candidate may have shortened the current timeout. */
+  mayCampaignEarly = false;
+  /** The latest term whose leader a certain hint has reported dead. */
+  #deadTerm: Term = 0;
   /** When a slow disk last made its time-outs longer. */
   #stretchedAt: Micros = Number.NEGATIVE_INFINITY;
   /** When each timer fires; undefined: it is not armed. */
@@ -78,6 +82,7 @@ export class Memory {
   waitsFrom(now: Micros): void {
     this.waitsSince = now;
     this.patientSince = now;
+    this.mayCampaignEarly = false;
   }
 
   isStretched({ slowDisk, votersSyncMicros }: RaftContext): boolean {
@@ -86,11 +91,13 @@ export class Memory {
   }
 
   /** What an event says by itself, whatever the node makes of it. */
-  hear({ event, now, was, wasRole }: CheckedStep): void {
+  hear(step: CheckedStep): void {
+    const { event, now, was, wasRole } = step;
+    this.#noteFailover(step);
     switch (event.type) {
       case 'appendEntries':
       case 'installSnapshot':
-        if (event.term < was.currentTerm) return;
+        if (event.term < was.currentTerm || event.term === this.#deadTerm) return;
         this.heardAt = now;
         this.waitsFrom(now);
         break;
@@ -126,6 +133,34 @@ export class Memory {
         this.timers.reserve = undefined;
         break;
       default:
+    }
+  }
+
+  /** Records the events that end leader stickiness or allow an early campaign. */
+  #noteFailover({ event, now, was, wasRole }: CheckedStep): void {
+    const { options, leaderId, currentTerm } = was;
+    const follows = wasRole === 'follower' && leaderId !== null;
+    if (event.type === 'leaderDown') {
+      if (!follows || !options.failureHints || event.term !== currentTerm) return;
+      if (!event.isCertain && !(options.preVote && options.checkQuorum)) return;
+      if (event.isCertain) this.#deadTerm = currentTerm;
+      if (event.isCertain || !options.leaseReads) this.heardAt = Number.NEGATIVE_INFINITY;
+      this.mayCampaignEarly = true;
+    } else if (event.type === 'preVote') {
+      this.mayCampaignEarly ||= options.staggeredElections;
+    } else if (event.type === 'requestVote') {
+      const isRival = wasRole === 'candidate' && event.term === currentTerm;
+      if (!isRival || !options.staggeredElections) return;
+      // The worse of two rivals restarts its timeout, and the better one shortens it.
+      this.patientSince = now;
+      this.mayCampaignEarly = true;
+    } else if ('from' in event && event.term === currentTerm) {
+      const isAnswer = event.type === 'preVoteResult' && !event.isGranted;
+      if (currentTerm === this.#deadTerm) this.mayCampaignEarly = true;
+      else if (isAnswer && follows && event.from === leaderId && was.contactAt === null) {
+        this.heardAt = now;
+        this.waitsFrom(now);
+      }
     }
   }
 

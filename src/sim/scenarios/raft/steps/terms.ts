@@ -39,9 +39,8 @@ function meantFor({ type }: RaftEvent): string | undefined {
       return 'leader';
     case 'voteResult':
       return 'candidate';
-    case 'preVoteResult':
-      return 'preCandidate';
-    case 'preVote':
+    case 'leaderDown':
+      return 'follower';
     case 'statusRequested':
       return 'nobody';
     default:
@@ -54,6 +53,9 @@ export function checkTerms(step: CheckedStep): string | undefined {
   const told = termTold(event);
   if (told !== undefined && told < was.currentTerm) {
     return unchanged(step, `a ${event.type} of term ${told}, which is over,`);
+  }
+  if (event.type === 'leaderDown' && event.term !== was.currentTerm) {
+    return unchanged(step, `a failure hint for term ${event.term}`);
   }
   const isNewer = told !== undefined && told > was.currentTerm;
   if (!isNewer) {
@@ -105,6 +107,7 @@ function checkRole({ event, wasRole, is, role }: CheckedStep): string | undefine
   const isRight =
     (role === 'follower' && wasRole !== 'leader' && isLed) ||
     (role === 'preCandidate' && event.type === 'electionTimer') ||
+    (change === 'preCandidate to follower' && event.type === 'preVote') ||
     (role === 'leader' && wasRole === 'candidate') ||
     // Check-quorum is judged by itself.
     (change === 'leader to follower' && (event.type === 'heartbeatTimer' || isRemoved(is)));

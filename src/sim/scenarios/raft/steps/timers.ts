@@ -33,10 +33,14 @@ export function checkTimers(step: CheckedStep, memory: Memory): string | undefin
   if (isAnew) memory.patientSince = now;
   // Or a candidate that cannot win would keep those who can from standing (thesis §3.4).
   const mayMove = memory.waitsSince === now || (isAnew && was.electionDeadline <= now);
-  if (is.electionDeadline !== was.electionDeadline && !mayMove) {
-    const { type } = step.event;
+  const { type } = step.event;
+  const isRival = type === 'requestVote' && role === 'candidate' && is.options.staggeredElections;
+  // A scheduled early campaign replaces the minimum timeout, which may have been shorter.
+  const isScheduled = memory.mayCampaignEarly && is.electionMicros !== null;
+  if (is.electionDeadline > was.electionDeadline && !mayMove && !isRival && !isScheduled) {
     if (type !== 'electionTimer') return `S39: ${type} has put off its election`;
   }
+  if (isScheduled) return undefined;
   const isOverdue = isAnew && role === 'follower' && was.electionDeadline <= now;
   if (beginsTimeout(step) || isOverdue) {
     const isWhole = is.electionDeadline === now + shortestSilence(is, now);

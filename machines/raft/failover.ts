@@ -1,0 +1,119 @@
+/**
+ * Fast failover: rules that start an election before the election timeout expires.
+ *
+ * A failure hint (`leaderDown`) reports that the leader of a term has failed. A certain hint comes
+ * from the supervisor, which has seen the leader's thread exit. An uncertain hint comes from the
+ * network and may be wrong, so it leads only to a pre-vote and never shortens a lease.
+ *
+ * The followers campaign one after another, in the order of `successionRank`. A follower cannot
+ * know whose log is the most up to date. It learns that from the first pre-vote, and campaigns
+ * immediately if its own log is ahead of the sender's.
+ */
+import type { NodeId } from './configuration.js';
+import type { RaftEffect } from './effects.js';
+import { isUpToDate, lastTerm } from './log-metadata.js';
+import type { EventOf, Micros } from './messages.js';
+import { chain, changeContext, type LogEnd, type RaftContext, type Result } from './state.js';
+import { armElection, postponeElection, shortestTimeout, successionRank } from './timing.js';
+
+/**
+ * After a hint, the followers campaign at intervals of this fraction of the minimum election
+ * timeout. An interval should be longer than a round trip.
+ */
+const STAGGER_SHARE = 1 / 30;
+/** After a split vote, the best candidate waits for this fraction of the timeout, then retries. */
+const SPLIT_RETRY_SHARE = 1 / 3;
+
+type Rival = LogEnd & { readonly from: NodeId; readonly now: Micros };
+
+/**
+ * Whether the hint is about the leader that this node follows, and is safe to act on. An uncertain
+ * hint needs pre-vote and leader stickiness. Without them, one follower with a wrong hint would
+ * depose a healthy leader.
+ */
+export function isUsableHint(context: RaftContext, hint: EventOf<'leaderDown'>): boolean {
+  const { options, currentTerm, leaderId } = context;
+  if (!options.failureHints || hint.term !== currentTerm || leaderId === null) return false;
+  return hint.isCertain || (options.preVote && options.checkQuorum);
+}
+
+/** Handles a certain hint. A dead leader serves no reads, so its lease no longer matters. */
+export function replaceLeader(context: RaftContext, { now }: { readonly now: Micros }): Result {
+  const released = changeContext(context, { contactAt: null, deadTerm: context.currentTerm });
+  return campaignInTurn(released, now, now);
+}
+
+/**
+ * Handles an uncertain hint. The follower sends a pre-vote to the leader alone, and campaigns
+ * unless the leader answers within half an interval (`trustLeader`).
+ *
+ * With lease reads, the leader may be alive and serving reads. The follower then keeps refusing
+ * votes, and campaigns only when the lease has expired.
+ */
+export function suspectLeader(context: RaftContext, { now }: EventOf<'leaderDown'>): Result {
+  const { options, contactAt, leaderId, currentTerm, log } = context;
+  // The follower has already acted on an earlier hint.
+  if (contactAt === null) return [context, []];
+  if (options.leaseReads) {
+    return campaignInTurn(context, Math.max(now, contactAt + shortestTimeout(context, now)), now);
+  }
+  const end = { lastIndex: log.lastIndex, lastTerm: lastTerm(log) };
+  const message = { type: 'preVote', term: currentTerm + 1, ...end, isTransfer: false } as const;
+  const probe: RaftEffect = { type: 'send', to: leaderId as NodeId, message, after: 'now' };
+  const firstAt = now + Math.ceil(staggerMicros(context, now) / 2);
+  return chain([changeContext(context, { contactAt: null }), [probe]], (next) =>
+    campaignInTurn(next, firstAt, now),
+  );
+}
+
+/** Whether this is the suspected leader's answer to the pre-vote that `suspectLeader` sent. */
+export function isLeaderAnswer(context: RaftContext, event: EventOf<'preVoteResult'>): boolean {
+  const { contactAt, leaderId, currentTerm } = context;
+  const isSuspected = contactAt === null && event.from === leaderId;
+  return isSuspected && !event.isGranted && event.term === currentTerm;
+}
+
+/**
+ * Whether a rival is a better candidate than this node: its log is more up to date, or the logs are
+ * equal and its name sorts first.
+ */
+export function isOutrankedBy({ id, log }: RaftContext, rival: Rival): boolean {
+  const isEqual = rival.lastTerm === lastTerm(log) && rival.lastIndex === log.lastIndex;
+  return isEqual ? rival.from < id : isUpToDate(log, rival.lastTerm, rival.lastIndex);
+}
+
+/**
+ * Handles a vote request from another candidate of the same term, which means that the vote may be
+ * split. The best candidate retries early and the others wait for a full timeout, so the next round
+ * has one candidate.
+ */
+export function resolveSplitVote(context: RaftContext, rival: EventOf<'requestVote'>): Result {
+  const { currentTerm, outrankedTerm } = context;
+  const { now } = rival;
+  if (outrankedTerm === currentTerm) return [context, []];
+  if (isOutrankedBy(context, rival)) {
+    const outranked = changeContext(context, { outrankedTerm: currentTerm });
+    return armElection(postponeElection(outranked, now), now);
+  }
+  const waitMicros = Math.ceil(SPLIT_RETRY_SHARE * shortestTimeout(context, now));
+  return campaignBy(context, now + waitMicros, now);
+}
+
+/** Makes the election timeout expire at `at`, unless it is set to expire earlier. */
+export function campaignBy(context: RaftContext, at: Micros, now: Micros): Result {
+  // A node that becomes a follower restarts a timeout that has already expired (`follow`).
+  const deadline = Math.max(at, now + 1);
+  if (context.electionMicros !== null && context.electionDeadline <= deadline) return [context, []];
+  const timeout = { electionMicros: deadline - now, electionDeadline: deadline };
+  return armElection(changeContext(context, timeout), now);
+}
+
+/** Schedules this follower's campaign. The first follower in line campaigns at `firstAt`. */
+function campaignInTurn(context: RaftContext, firstAt: Micros, now: Micros): Result {
+  const { rank } = successionRank(context);
+  return campaignBy(context, firstAt + rank * staggerMicros(context, now), now);
+}
+
+function staggerMicros(context: RaftContext, now: Micros): Micros {
+  return Math.ceil(STAGGER_SHARE * shortestTimeout(context, now));
+}
