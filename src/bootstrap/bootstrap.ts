@@ -15,6 +15,7 @@ import { SocketTransport } from '../gateway/socket-transport.js';
 import type { Place, Transport } from '../gateway/transport.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
+import { assertContent, hasLayout } from '../storage/layout-file.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { performance, sleep } from '../support/timers.js';
 import { openBootstrapListener } from './bootstrap-listener.js';
@@ -27,12 +28,15 @@ import {
   type Member,
   type PeerReply,
   type StoreSize,
+  type Workload,
+  whyIncompatible,
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
 
 export interface BootstrapOptions extends JoinOptions {
   readonly dataDir: string;
   readonly wishes: StoreSize;
+  readonly workload?: Workload;
   /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */
@@ -67,19 +71,64 @@ export async function bootstrap(seeker: BootstrapOptions): Promise<Membership> {
   const places = placesOf(seeker);
   const data = await DataDirectory.open(seeker.dataDir);
   try {
+    assertUsable(seeker);
     const known = readClusterFile(seeker.dataDir);
     if (known !== undefined) assertSameName(seeker.dataDir, known.name, seeker.name);
     if (known?.isMember === true) {
       checkRestart(seeker, known);
       return known;
     }
-    const transport = new SocketTransport(
-      seeker.certs === undefined ? undefined : new Certificates(seeker.certs),
-    );
-    return await new Search(seeker, places, transport, known).run();
+    return await new Search(seeker, places, transportOf(seeker), known).run();
   } finally {
     data.close();
   }
+}
+
+function transportOf({ certs }: JoinOptions): Transport {
+  return new SocketTransport(certs === undefined ? undefined : new Certificates(certs));
+}
+
+/** Throws `USAGE` before the directory is changed, so that it still opens as it did before. */
+function assertUsable({ dataDir, workload }: BootstrapOptions): void {
+  if (hasLayout(dataDir, 'group')) {
+    throw usage(
+      `${dataDir} holds one unsharded group, which cannot span servers. It is unchanged: open it ` +
+        'without join. To move its state, start the cluster in empty directories and copy it there',
+    );
+  }
+  const { content } = workload ?? {};
+  if (content !== undefined) assertContent(dataDir, readStoreLayout(dataDir)?.content, content);
+}
+
+/** Asks all addresses in parallel who they are. */
+async function introductionsAt(
+  transport: Transport,
+  places: ReadonlyMap<string, Place>,
+): Promise<ReadonlyMap<string, PeerReply>> {
+  const asked = [...places].map(async ([name, place]): Promise<[string, PeerReply]> => {
+    try {
+      const answer = await askPlace(transport, place, WHO, ASK_MS);
+      return [name, introductionIn(answer) ?? { failure: 'it runs an incompatible version' }];
+    } catch (error) {
+      return [name, { failure: messageOf(error) }];
+    }
+  });
+  return new Map(await Promise.all(asked));
+}
+
+/**
+ * Rejects with `USAGE` if a member's code differs from that of its cluster. A server that is
+ * already serving is right, and among starting servers the majority is.
+ */
+export async function assertSameCode(
+  options: JoinOptions,
+  workload: Workload,
+  members: readonly Pick<Member, 'place'>[],
+): Promise<void> {
+  const places = new Map(members.map(({ place }) => [place, parsePlace(place)]));
+  const replies = await introductionsAt(transportOf(options), places);
+  const problem = whyIncompatible(workload, replies, ({ isServing }) => isServing === true);
+  if (problem !== undefined) throw usage(problem);
 }
 
 /** Throws `USAGE` if the options of a member contradict its data directory. */
@@ -168,6 +217,7 @@ class Search {
       place: null,
       list: [...places.keys()],
       wishes: seeker.wishes,
+      ...seeker.workload,
       consent: agreed?.cluster ?? null,
       cluster: hasStore ? randomUUID().slice(0, 8) : null,
     };
@@ -204,15 +254,7 @@ class Search {
   /** Queries all addresses in parallel. */
   async #ask(): Promise<ReadonlyMap<string, PeerReply>> {
     this.#askedAt = performance.now();
-    const asked = [...this.#places].map(async ([name, place]): Promise<[string, PeerReply]> => {
-      try {
-        const answer = await askPlace(this.#transport, place, WHO, ASK_MS);
-        return [name, introductionIn(answer) ?? { failure: 'it runs an incompatible version' }];
-      } catch (error) {
-        return [name, { failure: messageOf(error) }];
-      }
-    });
-    const replies = new Map(await Promise.all(asked));
+    const replies = await introductionsAt(this.#transport, this.#places);
     const own = [...replies].find(([, it]) => {
       return !('failure' in it) && it.instance === this.#self.instance;
     });
@@ -258,6 +300,8 @@ class Search {
 
   /** Acts on one round of replies. Returns undefined if another round is needed. */
   async #step(replies: ReadonlyMap<string, PeerReply>): Promise<Membership | undefined> {
+    const problem = whyIncompatible(this.#self, replies, ({ cluster }) => cluster !== null);
+    if (problem !== undefined) throw usage(problem);
     const decision = decide(this.#self, replies, clusterOf);
     switch (decision.type) {
       case 'wait':

@@ -21,7 +21,17 @@ export interface StoreSize {
   readonly shards: number;
 }
 
-export interface Introduction {
+/** What a server replicates. An earlier release reports neither field. */
+export interface Workload {
+  /** See `Content.name`. */
+  readonly content?: string | undefined;
+  /** See `Content.code`. */
+  readonly code?: string | undefined;
+}
+
+export interface Introduction extends Workload {
+  /** The server has finished its start. */
+  readonly isServing?: boolean;
   /** Random at each start. A server uses it to recognize its own reply. */
   readonly instance: string;
   readonly disk: string;
@@ -123,6 +133,8 @@ function agreement(
 
 /** Returns the reason why two servers cannot bootstrap together yet, or undefined. */
 function whyApart(self: Introduction, other: Introduction): string | undefined {
+  const difference = workloadDifference(self, other);
+  if (difference !== undefined) return difference;
   if (other.list.join() !== self.list.join()) {
     return `it was started with another list, ${other.list.join(',')}: use the same --join`;
   }
@@ -132,6 +144,38 @@ function whyApart(self: Introduction, other: Introduction): string | undefined {
       return `it was started with --${what} ${its}, not ${own}: use the same value on every server`;
   }
   return other.name === null ? 'it has not yet matched its own address in --join' : undefined;
+}
+
+function workloadDifference(self: Workload, other: Workload): string | undefined {
+  if (self.content === undefined || other.content === undefined) return undefined;
+  if (self.content !== other.content) {
+    const remedy = 'list only servers of the same kind in --join';
+    return `it replicates '${other.content}', and this server '${self.content}': ${remedy}`;
+  }
+  if (self.code === other.code) return undefined;
+  const remedy =
+    'use the same file on every server. To upgrade, stop all servers first; if the change does ' +
+    'not affect any result or snapshot, give both versions the same codeVersion';
+  return `it runs state machine code ${other.code}, and this server ${self.code}: ${remedy}`;
+}
+
+/**
+ * Returns the reason why this server must give up, if its content or code differs from that of the
+ * cluster. One server that `isAuthority` decides that. Otherwise at least half of the servers must
+ * differ, so that one wrong server cannot stop the others. `replies` includes this server's
+ * address.
+ */
+export function whyIncompatible(
+  self: Workload,
+  replies: ReadonlyMap<string, PeerReply>,
+  isAuthority: (other: Introduction) => boolean,
+): string | undefined {
+  const differing = [...replies].flatMap(([place, it]) => {
+    const why = 'failure' in it ? undefined : workloadDifference(self, it);
+    return why === undefined ? [] : [{ place, why, decides: isAuthority(it as Introduction) }];
+  });
+  const found = differing.find(({ decides }) => decides || 2 * differing.length >= replies.size);
+  return found && `cannot form a cluster with ${found.place}, because ${found.why}`;
 }
 
 function wait(reason: string): Decision {

@@ -1,21 +1,23 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
 
-import type { LogLine } from '../host/control-protocol.js';
+import type { Content } from '../replicas/options.js';
+import { checkReplicasOptions, type ReplicasOptions } from '../replicas/replicas.js';
 import { type ClusterMember, removalNotice } from '../shards/cluster-member.js';
 import { type AskedSize, CLUSTER_SIZE, readStoreLayout, sizeOf } from '../shards/sharded-layout.js';
 import { usage } from '../support/errors.js';
-import { bootstrap, listenPlace } from './bootstrap.js';
+import { sleep } from '../support/timers.js';
+import { assertSameCode, bootstrap, listenPlace } from './bootstrap.js';
 import { readClusterFile } from './cluster-file.js';
 import { introductionOf } from './introduction.js';
 import { certificateEnd, checkJoinOptions, type JoinOptions } from './join-check.js';
 
 /** The server options that bootstrap needs. */
-export interface MemberOptions extends JoinOptions, AskedSize {
-  readonly dataDir?: string;
-  readonly fsync?: boolean;
-  readonly signal?: AbortSignal;
-  readonly onEvent?: (event: LogLine) => void;
-}
+export type MemberOptions = JoinOptions &
+  AskedSize &
+  ReplicasOptions & { readonly content?: Content };
+
+/** How often a starting member compares its code with that of its peers. */
+const CODE_CHECK_MS = 500;
 
 /**
  * Returns undefined without `join`. Otherwise waits for the other servers, with no timeout. Rejects
@@ -38,10 +40,13 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     throw usage('a cluster member must sync its writes to disk: fsync must be on');
   }
   checkJoinOptions(options);
+  checkReplicasOptions({ ...options, deployment: 'cluster' });
+  const workload = { content: options.content?.name, code: options.content?.code };
   const found = await bootstrap({
     ...options,
     dataDir,
     signal,
+    workload,
     wishes: sizeOf(options, CLUSTER_SIZE),
     tell: (message) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
@@ -51,13 +56,22 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   const members = readStoreLayout(dataDir)?.servers ?? found.members;
   const own = members.find((it) => it.name === found.name);
   if (own === undefined) throw usage(removalNotice(found.name));
+  const checkCode = async () => workload.code && assertSameCode(options, workload, members);
+  // The first check comes before any replica can replay its log with the wrong code.
+  await checkCode();
   const listen = listenPlace(options);
   return {
     name: found.name,
     cluster: found.cluster,
     members,
     listen: `${listen.host}:${listen.port}`,
-    introduction: introductionOf(found.cluster, own.name, own.place),
+    introduction: { ...introductionOf(found.cluster, own.name, own.place), ...workload },
+    watchCode: async (over) => {
+      while (workload.code !== undefined && !over.aborted) {
+        await sleep(CODE_CHECK_MS, { signal: over });
+        if (!over.aborted) await checkCode();
+      }
+    },
     certificateEnd: () => (certs === undefined ? null : certificateEnd(certs)),
     ...(certs !== undefined && { certs }),
   };

@@ -14,11 +14,14 @@ export type { ReplicaGroupOptions } from '../replicas/options.js';
 export type { RequestOptions } from '../rsm/asker.js';
 export type { CreateStateMachine, UserStateMachine } from '../rsm/plain-machine.js';
 export {
+  type OperationOptions,
+  type ReplicatedAdmin,
   type ReplicatedMachine,
   type ReplicatedOptions,
   type SubmitOptions,
   startReplicated,
 } from '../rsm/start-replicated.js';
+export type { MeasuredServer } from '../shards/peers.js';
 export type {
   AddReplicaOptions,
   AdminOptions,

@@ -40,6 +40,8 @@ export interface CapacityMonitorOptions {
   /** Called after each report of a replica, with the totals and the highest fsync latency. */
   readonly onMemory?: (space: MemorySpace, syncMicros: Micros) => void;
   readonly onDisk?: (space: DiskSpace) => void;
+  /** A full memory causes a warning, but `assert` does not throw. */
+  readonly isMemoryAdvisory?: boolean;
   /** The warning when memory runs low or recovers; default `memoryAdviceOn`. */
   readonly memoryAdvice?: (space: MemorySpace) => string;
 }
@@ -83,9 +85,11 @@ export class CapacityMonitor {
   }
 
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
-  readonly assert = (): void => {
-    if (this.#memoryMessage) throw new ConclaveError('MEMORY_FULL', this.#memoryMessage);
-    if (this.#diskMessage) throw new ConclaveError('DISK_FULL', this.#diskMessage);
+  readonly assert = (advice = ''): void => {
+    if (this.#memoryMessage && !this.#options.isMemoryAdvisory) {
+      throw new ConclaveError('MEMORY_FULL', this.#memoryMessage + advice);
+    }
+    if (this.#diskMessage) throw new ConclaveError('DISK_FULL', this.#diskMessage + advice);
   };
 
   /** The totals as of the last report. */

@@ -20,6 +20,10 @@ export interface Content {
   readonly module: URL;
   /** Plain data that is merged into the input of `actor`. */
   readonly input?: object;
+  /** Identifies a user's code. Servers whose `code` differs refuse to work together. */
+  readonly code?: string;
+  /** The state cannot be split by key, so it stays in one shard of one group. */
+  readonly isIndivisible?: boolean;
 }
 
 /** The options that `startStore` and `startReplicated` have in common. */

@@ -7,6 +7,7 @@
  * differ in their `Content`, and in whether their layout is one group or a sharded store.
  */
 
+import type { MessagePort } from 'node:worker_threads';
 import type { Envelope } from '../../actors/ports.js';
 import {
   type AdminRequest,
@@ -64,6 +65,9 @@ export interface ReplicaLayout {
   readonly addressOf: (node: string) => string;
 }
 
+/** An action that only the server that runs a replica can carry out. */
+export type ReplicaAction = 'kill' | 'restart' | 'snapshot';
+
 export type ReplicasOptions = Omit<ReplicaGroupOptions, 'replicas'> &
   CapacityOptions &
   TimingOptions & {
@@ -98,6 +102,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   capacity: CapacityMonitor | undefined;
   /** Called when disk space is low, before the logs are compacted. */
   onCompaction: () => void = () => {};
+  /** If set, passes an action on to the server that runs the replica. */
+  forward: ((node: string, action: ReplicaAction) => Promise<void>) | undefined;
   readonly #given: ReplicasOptions;
   readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
@@ -380,43 +386,56 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
 
   async #snapshotOf(node: string, upTo: number | undefined): Promise<void> {
     const index = upTo ?? (await this.status(node)).commitIndex;
-    const channel = this.system.channel(node);
-    try {
-      const end = performance.now() + SNAPSHOT_MS;
-      let before: number | undefined;
-      for (let polls = 0; ; polls++) {
-        const { snapshotIndex, commitIndex } = await this.status(node);
-        if (snapshotIndex >= index) return;
-        if (performance.now() > end) {
-          throw new ConclaveError(
-            'TIMEOUT',
-            `'${node}' did not write a snapshot within ${SNAPSHOT_MS} ms`,
-          );
-        }
-        // Repeat the request. A replica ignores it while it writes a snapshot or is catching up.
-        if (commitIndex < index) before = undefined;
-        else {
-          if (snapshotIndex !== before || polls % ASK_AGAIN === 0) channel.postMessage('snapshot');
-          before = snapshotIndex;
-        }
-        await sleep(AGAIN_MS);
+    const end = performance.now() + SNAPSHOT_MS;
+    let before: number | undefined;
+    for (let polls = 0; ; polls++) {
+      const { snapshotIndex, commitIndex } = await this.status(node);
+      if (snapshotIndex >= index) return;
+      if (performance.now() > end) {
+        throw new ConclaveError(
+          'TIMEOUT',
+          `'${node}' did not write a snapshot within ${SNAPSHOT_MS} ms`,
+        );
       }
-    } finally {
-      channel.close();
+      // Repeat the request. A replica ignores it while it writes a snapshot or is catching up.
+      if (commitIndex < index) before = undefined;
+      else {
+        if (snapshotIndex !== before || polls % ASK_AGAIN === 0)
+          await this.perform(node, 'snapshot');
+        before = snapshotIndex;
+      }
+      await sleep(AGAIN_MS);
     }
   }
 
   /** Terminates a replica's thread without flushing. Resolves when the thread has exited. */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return abortableOn('kill', node, options, (name) => this.system.kill(name));
+    return abortableOn('kill', node, options, (name) => this.perform(name, 'kill'));
   }
 
   /** Kills a replica if it is running, and restarts it from its data on disk. */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return abortableOn('restart', node, options, (name) => {
-      if (this.#given.dataDir !== undefined) return this.system.restart(name);
-      throw usage(`cannot restart replica '${name}': it kept its log in memory; set dataDir`);
-    });
+    return abortableOn('restart', node, options, (name) => this.perform(name, 'restart'));
+  }
+
+  /** For `snapshot`, this only sends the request and does not wait for the snapshot. */
+  async perform(node: string, action: ReplicaAction): Promise<void> {
+    if (this.forward !== undefined && !this.layout.isHere(node)) return this.forward(node, action);
+    if (action === 'snapshot') return void this.post(node, 'snapshot');
+    if (action === 'kill') return this.system.kill(node);
+    if (this.#given.dataDir !== undefined) return this.system.restart(node);
+    throw usage(`cannot restart replica '${node}': it kept its log in memory; set dataDir`);
+  }
+
+  /**
+   * Sends a message to the thread of a local replica, and returns the port on which a reply would
+   * arrive. The replica closes the channel, because closing it here could drop the message.
+   */
+  post(node: string, message: unknown): MessagePort {
+    const port = this.system.channel(node);
+    port.unref();
+    port.postMessage(message);
+    return port;
   }
 
   /** Resolves with the reply, or with undefined if the replica dies first. */

@@ -53,11 +53,18 @@ export class CodeRecord {
 }
 
 /** A module without a readable file, such as a `data:` URL or a package, is hashed by its name. */
-function hashOf(module: string): string {
+export function hashOf(module: string): string {
   const hash = createHash('sha256');
   try {
     return hash.update(readFileSync(localPath(module) ?? module)).digest('hex');
   } catch {
     return hash.update(module).digest('hex');
   }
+}
+
+export const CODE_TAG_BYTES = 4;
+
+/** In a cluster, every operation in the log begins with this tag of the code that submitted it. */
+export function codeTagOf(code: string): Uint8Array {
+  return createHash('sha256').update(code).digest().subarray(0, CODE_TAG_BYTES);
 }

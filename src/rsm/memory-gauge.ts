@@ -107,14 +107,14 @@ export class MemoryGauge {
 }
 
 /** The used size of the old generation. V8 terminates a thread when that is full. */
-function oldBytes(): number {
+export function oldBytes(): number {
   return getHeapSpaceStatistics().reduce((sum, { space_name, space_used_size }) => {
     return NOT_OLD.has(space_name) ? sum : sum + space_used_size;
   }, 0);
 }
 
 /** The limit of the old generation. V8's `heap_size_limit` includes the young generation. */
-function heapLimitBytes(): number {
+export function heapLimitBytes(): number {
   const youngMb = resourceLimits.maxYoungGenerationSizeMb ?? YOUNG_MB;
   const { heap_size_limit: limitBytes } = getHeapStatistics();
   return Math.max(limitBytes / 4, limitBytes - youngMb * MEBIBYTE);

@@ -46,13 +46,13 @@ export class PlainMachine implements StateMachine {
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
-    return answer(() => this.#machine.apply(decodeStructured(command), context));
+    return answer(() => this.#machine.apply(decodeStructured(command), withoutShards(context)));
   }
 
   read(query: Uint8Array, context: ReadContext): Uint8Array {
     return answer(() => {
       if (this.#machine.read === undefined) throw new TypeError('it has no read() method');
-      return this.#machine.read(decodeStructured(query), context);
+      return this.#machine.read(decodeStructured(query), withoutShards(context));
     });
   }
 
@@ -63,6 +63,13 @@ export class PlainMachine implements StateMachine {
   restore(bytes: Uint8Array): void {
     this.#machine.restore(decodeStructured(bytes));
   }
+}
+
+/**
+ * A group's `whole` gives access to internal state machines, so the user's code does not get it.
+ */
+function withoutShards<Context extends ApplyContext>(context: Context): Context {
+  return context.whole === undefined ? context : { ...context, whole: undefined };
 }
 
 /** Encodes the result or the exception of `run`. A result that cannot be encoded is an error. */

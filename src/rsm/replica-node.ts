@@ -17,11 +17,15 @@ import { WATCH_MEMORY } from '../replicas/memory-space.js';
 import { ClockWatch } from './clock-watch.js';
 import { MemoryGauge } from './memory-gauge.js';
 
+export const SELF_CHECK = 'check';
+
 /** The parts that are created for each incarnation of a replica. */
 export interface ReplicaParts {
   readonly machine: StateMachine;
   /** Background work that the replica does while it is the leader. */
   readonly work?: LeaderWork;
+  /** Answers the message `SELF_CHECK` from the replica's own server, with plain data. */
+  readonly selfCheck?: (() => unknown) | undefined;
 }
 
 /** The binding of a replica. Each incarnation gets a new state machine. */
@@ -41,7 +45,7 @@ export function workingReplicaBinding(
       const snapshots = new SnapshotStore({ files: context.thread?.openSnapshots() });
       const done = (event: SnapshotTaken) => context.complete('service', event);
       const taker = new SnapshotTaker({ snapshots, log, later: laterIn(context), done });
-      const { machine, ...work } = create(context);
+      const { machine, selfCheck, ...work } = create(context);
       context.thread?.onShow(() => machine.show?.());
       const replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
       const clockWatch = watchClocks(context);
@@ -65,14 +69,17 @@ export function workingReplicaBinding(
       connectFailureHints(context);
       const { thread } = context;
       thread?.onTurn(() => gauge.look());
-      // A message subscribes to memory reports, lists new addresses, or requests a snapshot.
+      // A message subscribes to memory reports, lists new addresses, or requests a check or a
+      // snapshot.
       thread?.onChannel((port) => {
         port.on('message', (wanted) => {
-          if (wanted === WATCH_MEMORY) gauge.watch(port);
-          else if (Array.isArray(wanted)) {
-            port.close();
-            thread.guard(() => work.work?.readdress?.(wanted));
-          } else thread.guard(() => service.takeSnapshot());
+          if (wanted === WATCH_MEMORY) return gauge.watch(port);
+          thread.guard(() => {
+            if (Array.isArray(wanted)) work.work?.readdress?.(wanted);
+            else if (wanted === SELF_CHECK) port.postMessage(selfCheck?.());
+            else service.takeSnapshot();
+          });
+          port.close();
         });
       });
       return { log, snapshots, service };

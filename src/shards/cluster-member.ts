@@ -14,15 +14,21 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
   readonly introduction: object;
   /** The expiry of this server's certificate as ISO 8601, or null if it has no readable one. */
   certificateEnd(): string | null;
+  /** Rejects if the cluster turns out to run other code. Resolves once `signal` is aborted. */
+  watchCode(signal: AbortSignal): Promise<void>;
 }
 
 /** The cluster options to pass to the actor system. */
-export function systemOptionsOf(member: ClusterMember): ActorSystemOptions {
+export function systemOptionsOf(
+  member: ClusterMember,
+  code: string | undefined,
+): ActorSystemOptions {
   const { name: server, cluster, members, listen, certs } = member;
   const others = members.filter(({ name }) => name !== server);
   return {
     server,
-    cluster,
+    // Gateways refuse a peer with another cluster name, so different code never shares a log.
+    cluster: code === undefined ? cluster : `${cluster} with code ${code}`,
     peers: Object.fromEntries(others.map(({ name, place }) => [name, place])),
     ...(listen !== undefined && { listen }),
     ...(certs !== undefined && { certs }),

@@ -51,11 +51,13 @@ type CreateSpeaking<S> = (shard: Shard, shards: number, speaker: S) => StateMach
 
 /**
  * Creates the `BindingFactory` of a group replica. If `newSpeaker` is given, each incarnation gets
- * its own speaker, which is passed to the shards' state machines.
+ * its own speaker, which is passed to the shards' state machines. For `selfCheck`, see
+ * `ReplicaParts`.
  */
 export function groupReplica<S extends Speaker | undefined = undefined>(
   createOne: CreateSpeaking<S>,
   newSpeaker: () => S = () => undefined as S,
+  selfCheck?: () => unknown,
 ): (input: unknown) => ActorBinding {
   return (input) => {
     const { gid, shards, mover, rsm } = input as GroupReplicaInput;
@@ -66,7 +68,11 @@ export function groupReplica<S extends Speaker | undefined = undefined>(
       const options = { gid, shards, sessionTtlMicros, create };
       const machine = new SecureGroup(options, () => thread?.secureLog(), speaker);
       const work = new Mover(machine, mover);
-      return { machine, work: speaker === undefined ? work : new PublishingWork(work, speaker) };
+      return {
+        machine,
+        selfCheck,
+        work: speaker === undefined ? work : new PublishingWork(work, speaker),
+      };
     });
   };
 }

@@ -22,8 +22,8 @@ import { parsePlace } from '../gateway/place.js';
 import { askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';
 import type { ServerEvent } from '../host/system-options.js';
-import type { Replicas } from '../replicas/replicas.js';
-import { ConclaveError, usage } from '../support/errors.js';
+import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
+import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
 import type { ClusterMember } from './cluster-member.js';
 import type { AskedStore } from './group-health.js';
@@ -63,6 +63,8 @@ type LaneReport = Pick<LaneStats, 'isUp' | 'sentCount' | 'droppedCount' | 'waiti
 const SPREAD_LEADERS_MS = 1_000;
 const PROBE_MS = 100;
 const QUESTION_MS = 2_000;
+/** The gateway drops a question that has had no answer for this long. */
+const ACTION_MS = 10_000;
 
 /** The parts of the store that `Peers` uses. */
 interface PeerStore extends AskedStore {
@@ -91,6 +93,7 @@ export class Peers {
   #partitionTimer: NodeJS.Timeout | undefined;
   #health: readonly GroupHealth[] = [];
   #takingOver: Promise<void> | undefined;
+  #isServing = false;
   #isHandingOver = false;
   #isClosed = false;
 
@@ -147,8 +150,23 @@ export class Peers {
     await Promise.allSettled(handed);
   }
 
+  /**
+   * Lets this server kill, restart and snapshot the replicas of its peers, and lets them do so
+   * here.
+   */
+  shareReplicas(): void {
+    this.#store.replicas.forward = async (node, action) => {
+      const server = serverOf(this.#layout, node);
+      await this.#ask(server, { type: 'replica', node, action }, ACTION_MS).catch((cause) => {
+        const message = `cannot ${action} '${node}' on server '${server}': ${messageOf(cause)}`;
+        throw new ConclaveError((cause as ConclaveError).code, message, { cause });
+      });
+    };
+  }
+
   /** Called once the store is serving requests. */
   begin(): void {
+    this.#isServing = true;
     void this.#spreadLeaders();
     void this.#watchPartition();
   }
@@ -250,20 +268,23 @@ export class Peers {
    * refuse this server if it has been removed.
    */
   async #learnFrom(server: string): Promise<void> {
-    const { cluster, certs } = this.#member;
-    const place = this.#servers.find(({ name }) => name === server)?.place;
-    if (place === undefined || this.#asked.has(server) || this.#isClosed) return;
+    if (this.#asked.has(server) || this.#isClosed) return;
     this.#asked.add(server);
-    const question = { type: 'layout', cluster, number: this.#layout.number ?? 0 };
-    const answer = await (async () => {
-      const transport = new SocketTransport(
-        certs === undefined ? undefined : new Certificates(certs),
-      );
-      return await askPlace(transport, parsePlace(place), question, QUESTION_MS);
-    })().catch(() => undefined);
+    const question = { type: 'layout', number: this.#layout.number ?? 0 };
+    const answer = await this.#ask(server, question, QUESTION_MS).catch(() => undefined);
     this.#asked.delete(server);
     if (answer?.['layout'] !== undefined)
       this.#store.placement.learn(answer['layout'] as StoreLayout);
+  }
+
+  async #ask(server: string | undefined, question: object, timeoutMs: number) {
+    const { cluster, certs } = this.#member;
+    const place = this.#servers.find(({ name }) => name === server)?.place;
+    if (place === undefined) throw new ConclaveError('NO_SUCH_ACTOR', 'there is no such server');
+    const transport = new SocketTransport(
+      certs === undefined ? undefined : new Certificates(certs),
+    );
+    return askPlace(transport, parsePlace(place), { ...question, cluster }, timeoutMs);
   }
 
   /**
@@ -296,7 +317,20 @@ export class Peers {
     if (question['type'] === 'layout' && question['cluster'] === cluster) {
       return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
     }
-    return introduction;
+    if (question['type'] === 'replica') return this.#perform(question);
+    return { ...introduction, isServing: this.#isServing };
+  }
+
+  async #perform({ cluster, node, action }: Readonly<Record<string, unknown>>): Promise<object> {
+    const { replicas } = this.#store;
+    if (replicas.forward === undefined || cluster !== this.#member.cluster) {
+      throw usage('it does not accept commands for its replicas');
+    }
+    if (!nodesOn(this.#layout, this.#member.name).includes(String(node))) {
+      throw usage('it has no such replica');
+    }
+    await replicas.perform(String(node), action as ReplicaAction);
+    return {};
   }
 
   async #admit({ name, place, disk }: Readonly<Record<string, unknown>>): Promise<StoreLayout> {

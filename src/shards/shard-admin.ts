@@ -39,6 +39,7 @@ import {
 } from '../../machines/topology/requests.js';
 import { retryAdminRequest } from '../raft/admin-retry.js';
 import { Deadline } from '../raft/leader-watch.js';
+import type { Content } from '../replicas/options.js';
 import { asItsCause, type Replicas } from '../replicas/replicas.js';
 import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
@@ -46,6 +47,7 @@ import { ConclaveError, type ErrorCode, hasCode, usage } from '../support/errors
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { clearTimeout, setTimeout, sleep } from '../support/timers.js';
 import { assertMemoryFor, type ChangeOfHolders } from './memory-check.js';
+import type { MeasuredServer } from './peers.js';
 import { PendingRequest } from './pending-request.js';
 import type { ProgressClient } from './progress.js';
 import type { Reconciler } from './reconciler.js';
@@ -135,6 +137,9 @@ export interface AdminStore {
   readonly placement: Reconciler;
   readonly progress: ProgressClient;
   readonly controller: Asker;
+  readonly content: Content;
+  /** Undefined on a single server. */
+  servers(): Promise<readonly MeasuredServer[]> | undefined;
   /** Why a replica on this server last failed to boot. */
   lastFailure(): unknown;
   /** Resolves when the replicas that this server is stopping have ended. */
@@ -177,6 +182,7 @@ export class ShardAdmin {
    * `USAGE` for an invalid group number or if too many servers are down.
    */
   async join(...joining: readonly (Joining | readonly Joining[] | Abortable)[]): Promise<void> {
+    this.#assertDivisible('join');
     const [given, options] = splitOptions<Joining>(joining);
     const groups = given.map(joiningOf);
     if (groups.length === 0) throw usage('join needs the number of at least one group');
@@ -197,6 +203,7 @@ export class ShardAdmin {
    * `UNKNOWN_GROUP`, `LAST_GROUP`, and `MEMORY_FULL` if the other groups cannot hold the shards.
    */
   async leave(...leaving: readonly (GroupId | readonly GroupId[] | Abortable)[]): Promise<void> {
+    this.#assertDivisible('leave');
     const [given, options] = splitOptions<GroupId>(leaving);
     const gids = given.map(checkedGroup);
     await this.#change('leave', options, async (call) => {
@@ -211,6 +218,7 @@ export class ShardAdmin {
    * `UNKNOWN_GROUP`, `UNKNOWN_SHARD` and `MEMORY_FULL`.
    */
   async move(moving: Shard | readonly Shard[], gid: GroupId, options?: Abortable): Promise<void> {
+    this.#assertDivisible('move');
     const shards = [moving].flat();
     for (const shard of shards) {
       if (Number.isInteger(shard) && shard >= 0 && shard < this.#store.placement.current.shards)
@@ -357,6 +365,28 @@ export class ShardAdmin {
   /** The status of every replica, and the owner of each shard. */
   status(options?: Abortable): Promise<StoreReport> {
     return this.#call('status', options, () => this.#status());
+  }
+
+  /**
+   * The servers of the cluster, with their replicas and their connections to this server.
+   *
+   * @example
+   * for (const { server, isConnected } of await admin.servers()) console.log(server, isConnected);
+   */
+  servers(options?: Abortable): Promise<readonly MeasuredServer[]> {
+    return this.#call(
+      'servers',
+      options,
+      () => this.#store.servers() ?? Promise.reject(usage(ALONE)),
+    );
+  }
+
+  #assertDivisible(verb: string): void {
+    if (this.#store.content.isIndivisible !== true) return;
+    const remedy = 'use addReplica, or start another server with the join option';
+    throw usage(
+      `cannot ${verb}: a state machine has one group and no shards; to grow it, ${remedy}`,
+    );
   }
 
   async #status(): Promise<StoreReport> {

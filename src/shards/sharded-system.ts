@@ -107,6 +107,8 @@ export class ShardedSystem {
   readonly #stopping = new Set<Promise<void>>();
   /** Why a replica last failed to boot. */
   #lastFailure: unknown;
+  /** Aborted when the start is over. */
+  readonly #starting = new AbortController();
   #cleanupTimer: NodeJS.Timeout | undefined;
   #hasSaveFailed = false;
 
@@ -135,7 +137,7 @@ export class ShardedSystem {
       given.onEvent?.(event);
       if (made !== undefined) made.#track(event);
     };
-    const gateway = member && { ...systemOptionsOf(member), onServer };
+    const gateway = member && { ...systemOptionsOf(member, content.code), onServer };
     const replicas = await Replicas.open(
       { ...given, onEvent, gateway, deployment: member ? 'cluster' : 'sharded' },
       () => new ShardedLayout(dataDir, { ...given, content: content.name }),
@@ -180,8 +182,10 @@ export class ShardedSystem {
     const { replicas, placement, progress, stopped } = this;
     const { controller } = this.#client;
     const lastFailure = () => this.#lastFailure;
+    const servers = () => this.fleet?.measure();
+    const { content } = this.#given;
     return new ShardAdmin(
-      { replicas, placement, progress, controller, lastFailure, stopped },
+      { replicas, placement, progress, controller, content, servers, lastFailure, stopped },
       options,
     );
   }
@@ -260,10 +264,7 @@ export class ShardedSystem {
   #readdress(node: string): void {
     if (this.#toldControllers === '' || !this.#running.has(node)) return;
     try {
-      const channel = this.system.channel(node);
-      channel.unref();
-      // The receiver closes the channel. Closing it here could drop the message.
-      channel.postMessage(this.#layout.controllerAddresses);
+      this.replicas.post(node, this.#layout.controllerAddresses);
     } catch (error) {
       // The replica is restarting, and gets the addresses once it has been spawned.
       if (!hasCode(error, 'NO_SUCH_ACTOR')) throw error;
@@ -324,6 +325,7 @@ export class ShardedSystem {
 
   /** Stops everything cleanly. */
   async close(): Promise<void> {
+    this.#starting.abort();
     this.fleet?.close();
     this.placement.close();
     clearInterval(this.#cleanupTimer);
@@ -344,7 +346,9 @@ export class ShardedSystem {
     const removed = this.removed.then(() => Promise.reject(usage(notice)));
     const quietMs = member === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
     const booted = this.replicas.waitForBoot([...this.#running.values()]);
-    await Promise.race([booted.then(() => untilReady(this, quietMs)), removed]);
+    const ready = booted.then(() => untilReady(this, quietMs));
+    const refused = member?.watchCode(this.#starting.signal).then(() => ready) ?? ready;
+    await Promise.race([ready, removed, refused]).finally(() => this.#starting.abort());
     // Retired files are deleted only now, because a store that cannot start may need them.
     this.#cleanupTimer = setInterval(() => this.deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
     this.fleet?.begin();

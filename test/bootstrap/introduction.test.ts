@@ -4,7 +4,9 @@ import {
   type Decision,
   decide,
   type Introduction,
+  introductionOf,
   type PeerReply,
+  whyIncompatible,
 } from '../../src/bootstrap/introduction.js';
 
 const LIST = ['a:1', 'b:1', 'c:1'];
@@ -86,5 +88,28 @@ test('bootstrap: servers of two clusters are never joined', (t) => {
     { ...c, cluster: 'blue' },
   ];
   t.match(reasonsOf(decided([a, red, blue])), /b:1 belongs to cluster red, c:1 to blue/);
+  t.end();
+});
+
+test('introduction: only the server whose code differs from the majority gives up', (t) => {
+  const runs = (code: string) => ({ ...introductionOf('x', 'a', 'a:1'), content: 'c', code });
+  const replies = new Map([
+    ['a', runs('1')],
+    ['b', runs('1')],
+    ['c', runs('2')],
+  ]);
+  t.equal(
+    whyIncompatible(runs('1'), replies, () => false),
+    undefined,
+  );
+  t.match(
+    whyIncompatible(runs('2'), replies, () => false),
+    /with a, because it runs .* code 1/,
+  );
+  t.match(
+    whyIncompatible(runs('1'), replies, () => true),
+    /with c/,
+    'unless that one is serving',
+  );
   t.end();
 });

@@ -143,7 +143,7 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
   await assertFree(host, options.port ?? DEFAULT_PORT);
   const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
-  const member = await joinCluster({ ...options, groups: groupsNow() });
+  const member = await joinCluster({ ...options, content: CONTENT, groups: groupsNow() });
   // Joining a cluster writes its layout to the data directory, so read the layout again.
   const groups = groupsNow();
   const announced = announcedAs(
