@@ -1,126 +1,114 @@
 /**
  * The clients that a group's leader uses to reach other groups and the controller. They share the
- * replica's router and mailbox, and use no sessions.
+ * replica's router, mailbox and timers, and use no sessions.
  */
 import { firstCorrelation } from '../../machines/correlation.js';
+import { Client } from '../client/client.js';
+import type { Call, ClientHost } from '../client/host.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
-import { AdaptiveTimeout } from '../rsm/adaptive-timeout.js';
-import { RsmClient } from '../rsm/client.js';
 
-export type Peer = RsmClient;
+export type Peer = Client;
 
-/** The mover's own timer. Each client also has a backoff timer. */
+/** The mover's own timer. */
 export const MAIN_TIMER = 'work';
-const PAUSE_TIMER = 'work.pause.';
+/** The prefix of the clients' timers. It is followed by an index into `#timers`. */
+const CLIENT_TIMER = 'work.client.';
 
-const REQUEST_MICROS = 500_000;
-const PAUSES = { pauseMicrosMin: 10_000, pauseMicrosMax: 200_000 } as const;
-/** No session is needed, because all requests are idempotent. */
-const NO_SESSIONS = Number.MAX_SAFE_INTEGER;
-
-interface Sent {
-  readonly client: RsmClient;
-  readonly request: number;
-  readonly at: Micros;
-}
-
-interface Known {
-  readonly client: RsmClient;
-  nodes: readonly Address[];
-}
+const SETTINGS = {
+  callTimeoutMicros: 500_000,
+  pauseMicrosMin: 10_000,
+  pauseMicrosMax: 200_000,
+  /** No session is opened, because all requests are idempotent. */
+  sessionTtlMicros: Number.MAX_SAFE_INTEGER,
+} as const;
 
 export class Peers {
   #router: RouterPort | undefined;
   #wake: () => void = () => {};
   #now: Micros = 0;
-  readonly #clients = new Map<string, Known>();
-  readonly #sent = new Map<number, Sent>();
-  readonly #pauses = new Map<string, Micros>();
-  readonly #patience = new AdaptiveTimeout(REQUEST_MICROS);
-  readonly #waiting = new Set<RsmClient>();
-  #count = 0;
+  #correlation = 0;
+  readonly #clients = new Map<string, Client>();
+  readonly #calls = new Map<number, Call>();
+  /** The callbacks of the running timers. A slot is reused after its timer has fired. */
+  #timers: ((() => void) | undefined)[] = [];
+  /** The delays of the timers that the next `flush` sets, by slot. */
+  readonly #delays = new Map<number, Micros>();
+
+  readonly #host: ClientHost = {
+    now: () => this.#now,
+    send: (call) => {
+      const { to, kind, timeoutMicros } = call;
+      const [correlation, payload] = [++this.#correlation, call.encode()];
+      this.#calls.set(correlation, call);
+      this.#router?.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
+    },
+    setTimer: (delayMicros, fire) => {
+      const timers = this.#timers;
+      const slot = timers.includes(fire) ? timers.indexOf(fire) : [...timers, undefined].indexOf(undefined);
+      timers[slot] = fire;
+      this.#delays.set(slot, delayMicros);
+    },
+    wantFlush: () => this.#wake(),
+  };
 
   /** `incarnation` is the replica's, starting at 1. It keeps correlation ids unique. */
   begin(incarnation: number, router: RouterPort, wake: () => void): void {
-    this.#count = firstCorrelation(incarnation);
+    this.#correlation = firstCorrelation(incarnation);
     this.#router = router;
     this.#wake = wake;
   }
 
   /** Returns the client with this name, creating it or updating its addresses as needed. */
   of(name: string, nodes: readonly Address[]): Peer {
-    const known = this.#clients.get(name);
-    if (known !== undefined) {
-      if (known.nodes.join() !== nodes.join()) {
-        known.nodes = nodes;
-        known.client.moveTo(nodes);
-      }
-      return known.client;
-    }
-    const client: RsmClient = new RsmClient(
-      { nodes, ...PAUSES, sessionTtlMicros: NO_SESSIONS },
-      {
-        now: () => this.#now,
-        request: (to, kind, request, payload) => {
-          const correlation = ++this.#count;
-          this.#sent.set(correlation, { client, request, at: this.#now });
-          const timeoutMicros = this.#patience.micros;
-          this.#router?.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
-        },
-        pause: (delayMicros) => this.#pauses.set(name, delayMicros),
-        wantFlush: () => {
-          this.#waiting.add(client);
-          this.#wake();
-        },
-      },
-    );
-    this.#clients.set(name, { client, nodes });
+    const client = this.#clients.get(name) ?? new Client({ nodes, ...SETTINGS }, this.#host);
+    this.#clients.set(name, client);
+    client.moveTo(nodes);
     return client;
   }
 
+  /** Returns true if it consumed the input. */
   take(input: Input, now: Micros): boolean {
     this.#now = now;
-    if (input.type === 'timer') return this.#timer(input.timer);
-    if (input.type === 'noReply') {
-      const sent = this.#sent.get(input.correlation);
-      this.#sent.delete(input.correlation);
-      if (sent !== undefined) this.#patience.missed(now - sent.at);
-      sent?.client.noReply(sent.request);
-      return true;
-    }
-    if (input.type !== 'message' || input.envelope.kind !== 'rsmResult') return false;
-    const { correlation, from, payload } = input.envelope;
-    const sent = this.#sent.get(correlation);
-    this.#sent.delete(correlation);
-    this.#patience.answered();
-    // The receiver may keep parts of the payload after this turn.
-    sent?.client.answered(sent.request, from, payload);
+    if (input.type === 'timer') return this.#fire(input.timer);
+    if (input.type === 'noReply') this.#takeCall(input.correlation)?.noReply();
+    else if (input.type === 'message' && input.envelope.kind === 'rsmResult') {
+      const { correlation, from, payload } = input.envelope;
+      this.#takeCall(correlation)?.answered(from, payload);
+    } else return false;
     return true;
   }
 
-  /** Sends the queued requests and sets backoff timers. Called at the end of a turn. */
+  /** Sends the queued requests and sets the clients' timers. Called at the end of a turn. */
   flush(now: Micros, timers: TimersPort): void {
     this.#now = now;
-    for (const client of this.#waiting) client.flush();
-    this.#waiting.clear();
-    for (const [name, delay] of this.#pauses) timers.set(PAUSE_TIMER + name, delay);
-    this.#pauses.clear();
+    for (const client of this.#clients.values()) client.flush();
+    for (const [slot, delayMicros] of this.#delays) timers.set(CLIENT_TIMER + slot, delayMicros);
+    this.#delays.clear();
   }
 
   /** Closes all clients. Called when the replica steps down. */
   close(): void {
     const clients = [...this.#clients.values()];
     this.#clients.clear();
-    this.#sent.clear();
-    this.#pauses.clear();
-    this.#waiting.clear();
-    for (const { client } of clients) client.close();
+    this.#calls.clear();
+    this.#timers = [];
+    this.#delays.clear();
+    for (const client of clients) client.close();
   }
 
-  #timer(timer: string): boolean {
-    if (timer === MAIN_TIMER) return true;
-    if (!timer.startsWith(PAUSE_TIMER)) return false;
-    this.#clients.get(timer.slice(PAUSE_TIMER.length))?.client.pauseOver();
+  #takeCall(correlation: number): Call | undefined {
+    const call = this.#calls.get(correlation);
+    this.#calls.delete(correlation);
+    return call;
+  }
+
+  #fire(timer: string): boolean {
+    if (!timer.startsWith(CLIENT_TIMER)) return timer === MAIN_TIMER;
+    const slot = Number(timer.slice(CLIENT_TIMER.length));
+    const fire = this.#timers[slot];
+    if (fire === undefined) return true;
+    this.#timers[slot] = undefined;
+    fire();
     return true;
   }
 }

@@ -107,7 +107,7 @@ export class ShardLoad {
   }
 
   async #put(shard: Shard, key: string, value: Uint8Array): Promise<void> {
-    const outcome = await this.#client.ask(shard, 'once', encodePut(key, value));
+    const outcome = await this.#client.shard(shard).ask('once', encodePut(key, value));
     if (!outcome.ok) this.failures++;
   }
 }

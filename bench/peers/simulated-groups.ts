@@ -18,6 +18,8 @@ import type { WorkCosts } from '../../src/sim/processor.js';
 import { CLIENT_PAUSES } from '../../src/sim/scenarios/kv/clients.js';
 import { partsOf } from '../../src/sim/scenarios/shards/bugs.js';
 import { ShardsChecker } from '../../src/sim/scenarios/shards/checker.js';
+import type { Call } from '../../actors/client/host.js';
+import { simTimers } from '../../src/sim/scenarios/sim-client.js';
 import { SimShardedClient, shardOf } from '../../src/sim/scenarios/shards/client.js';
 import { controllerClient } from '../../src/sim/scenarios/shards/operator.js';
 import { replicaPorts } from '../../src/sim/scenarios/shards/replica.js';
@@ -179,7 +181,7 @@ class ClientMachine {
   readonly #sim: Simulation;
   readonly #shardOf: (key: string) => Shard;
   readonly #endpoint: Endpoint;
-  readonly #asked = new Map<number, readonly [SimShardedClient, number]>();
+  readonly #calls = new Map<number, Call>();
   #count = 0;
 
   constructor(sim: Simulation, name: string, of: (key: string) => Shard) {
@@ -195,15 +197,16 @@ class ClientMachine {
       settings,
       {
         now: () => sim.now,
-        request: (to, kind, request, payload) => {
+        send: (call) => {
+          const { to, kind } = call;
           const correlation = ++this.#count;
-          this.#asked.set(correlation, [client, request]);
-          this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload });
+          this.#calls.set(correlation, call);
+          this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload: call.encode() });
         },
-        pause: () => {},
+        setTimer: simTimers(sim),
         wantFlush: () => sim.after(0, () => client.flush()),
       },
-      { sim, shardOf: this.#shardOf },
+      this.#shardOf,
     );
     return client;
   }
@@ -212,8 +215,8 @@ class ClientMachine {
     if (input.type !== 'message')
       throw new Error('a request was lost although no faults were injected');
     const { correlation, from, payload } = input.envelope;
-    const asked = this.#asked.get(correlation);
-    this.#asked.delete(correlation);
-    if (asked !== undefined) asked[0].answered(asked[1], from, payload);
+    const call = this.#calls.get(correlation);
+    this.#calls.delete(correlation);
+    call?.answered(from, payload);
   }
 }

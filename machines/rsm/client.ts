@@ -1,197 +1,157 @@
 /**
- * The statechart of a replicated state machine client. It tracks which node to send to and whether
- * the client has a session. The host keeps the requests; the chart sees only batch ids.
+ * The statechart of a client's connection to one replica group. Every batch of requests passes
+ * through it: the chart decides whether the batch is sent now, and to which replica (Raft §8).
  *
- * The client retries each batch until it gets a reply or the host abandons it. Retries are safe
- * because the replicas deduplicate the commands of a session (Raft thesis §6.3).
+ * The client sends to the presumed leader. After a failure it follows the replica's hint or tries
+ * the next replica, and it backs off once every replica has failed. A frozen leader causes no
+ * failure until a long timeout. A client that gets no replies therefore probes the other replicas,
+ * and resends its requests as soon as one of them proves to be the leader.
  */
 import { setup } from 'xstate';
 import { type Reduced, reducerFor, unchanged } from '../reducer.js';
-import {
-  afterAnswer,
-  afterMiss,
-  afterMove,
-  endsRound,
-  firstRoute,
-  type Miss,
-  type Pauses,
-  pauseMicros,
-  type Route,
-} from './route.js';
 
 type NodeId = string;
-/** A batch id, assigned by the host. */
-type Batch = number;
 
-export interface RsmClientOptions extends Pauses {
+export interface RsmClientOptions {
   /** The replicas of the group. There must be at least one. */
   readonly nodes: readonly NodeId[];
+  /** The first backoff, and the first interval between probes. */
+  readonly pauseMicrosMin: number;
+  /** The longest backoff, and the longest interval between probes. */
+  readonly pauseMicrosMax: number;
 }
 
-export interface RsmClientContext extends RsmClientOptions, Route {
-  /** The batches in flight, each with the node that it was sent to. */
-  readonly out: readonly (readonly [batch: Batch, node: NodeId])[];
-  /** The batches that wait for the backoff to end. */
-  readonly backlog: readonly Batch[];
+export interface RsmClientContext extends RsmClientOptions {
+  /** The replica that receives requests. A hint can name a new member that is not in `nodes`. */
+  readonly target: NodeId;
+  /** The round-robin position in `nodes`. Without a leader hint, the next replica is tried. */
+  readonly turn: NodeId;
+  /** The number of failed attempts since the last reply. */
+  readonly failures: number;
+  /** The number of rounds of probes since the last reply. */
+  readonly probes: number;
+  /** A leader that has replied `busy`. Finding this leader does not end a backoff. */
+  readonly overloaded: NodeId | null;
 }
 
 export type RsmClientEvent =
-  /** The host has a new batch to send. */
-  | { readonly type: 'submitted'; readonly batch: Batch }
-  /** A node executed the batch. */
-  | { readonly type: 'answered'; readonly batch: Batch; readonly from: NodeId }
-  /** A node rejected the batch. `leader` is its hint about the current leader. */
+  /** Requests are queued for the group. */
+  | { readonly type: 'batchReady' }
+  /** A replica executed a batch. */
+  | { readonly type: 'answered'; readonly node: NodeId }
+  /** A replica rejected a batch or did not reply. `leader` is the replica's hint. */
   | {
-      readonly type: 'refused';
-      readonly batch: Batch;
-      readonly from: NodeId;
+      readonly type: 'failed';
+      readonly node: NodeId;
+      readonly reason: 'refused' | 'busy' | 'noReply';
       readonly leader: NodeId | null;
     }
+  /** A replica has confirmed that it is the leader. */
+  | { readonly type: 'leaderFound'; readonly node: NodeId }
   /** The group's list of replicas has changed. */
   | { readonly type: 'moved'; readonly nodes: readonly NodeId[] }
-  /** The request got no reply: a message was lost, or the node is down or slow. */
-  | { readonly type: 'noReply'; readonly batch: Batch }
-  /** The host has abandoned the batch. */
-  | { readonly type: 'givenUp'; readonly batch: Batch }
-  /** A request for an abandoned batch got no reply from node `from`. */
-  | { readonly type: 'unheard'; readonly from: NodeId }
-  | { readonly type: 'pauseTimer' }
-  /** There are commands that need a session. */
-  | { readonly type: 'sessionWanted' }
-  | { readonly type: 'sessionOpened' }
-  /** The session has expired or is about to. */
-  | { readonly type: 'sessionLost' };
+  | { readonly type: 'backoffTimer' }
+  /** The progress timer fired, and a reply has arrived since the timer was set. */
+  | { readonly type: 'progressed' }
+  /** The progress timer fired, and requests are waiting without a reply. */
+  | { readonly type: 'stalled' }
+  /** The progress timer fired, and no request is waiting. */
+  | { readonly type: 'drained' };
 
 export type RsmClientEffect =
-  | { readonly type: 'send'; readonly batch: Batch; readonly to: NodeId }
-  | { readonly type: 'openSession' }
-  /** The session is open, so the host can send commands. */
-  | { readonly type: 'useSession' }
-  | { readonly type: 'setTimer'; readonly timer: 'pause'; readonly delayMicros: number };
+  /** Send the queued requests. */
+  | { readonly type: 'send'; readonly to: NodeId }
+  /** Ask these replicas whether they are the leader. */
+  | { readonly type: 'probe'; readonly nodes: readonly NodeId[] }
+  /** Resend the batches that are in flight to other replicas, and send the queued requests. */
+  | { readonly type: 'resend'; readonly to: NodeId }
+  /** Every replica has failed, so the list of replicas may be out of date. */
+  | { readonly type: 'unreachable' }
+  | { readonly type: 'setTimer'; readonly timer: Timer; readonly delayMicros: number };
 
+type Timer = 'backoff' | 'progress';
 type Result = Reduced<RsmClientContext, RsmClientEffect>;
 type EventOf<T extends RsmClientEvent['type']> = Extract<RsmClientEvent, { type: T }>;
 
+/** The client starts to probe after waiting between once and twice this long for a reply. */
+export const STALL_MICROS = 50_000;
+/** The interval between probes grows by `pauseMicrosMin` after this many rounds. */
+const PROBES_PER_STEP = 256;
+
 const on = reducerFor<RsmClientContext, RsmClientEvent, RsmClientEffect>();
 
-/** Copies the context with changes. Listing each field is faster in V8 than an object spread. */
-function change(context: RsmClientContext, changes: Partial<RsmClientContext>): RsmClientContext {
-  const copy: RsmClientContext = {
-    nodes: context.nodes,
-    pauseMicrosMin: context.pauseMicrosMin,
-    pauseMicrosMax: context.pauseMicrosMax,
-    target: context.target,
-    turn: context.turn,
-    misses: context.misses,
-    out: context.out,
-    backlog: context.backlog,
-  };
-  return Object.assign(copy, changes);
+function setTimer(context: RsmClientContext, timer: Timer, micros: number): Result {
+  return [context, [{ type: 'setTimer', timer, delayMicros: micros }]];
 }
 
-function dispatch(context: RsmClientContext, batch: Batch): Result {
-  const { target: to, out } = context;
-  const others = out.filter(([it]) => it !== batch);
-  return [change(context, { out: [...others, [batch, to]] }), [{ type: 'send', batch, to }]];
+/** Targets the replica that replied, because it is the leader or was a moment ago. */
+function recordAnswer(context: RsmClientContext, { node }: EventOf<'answered'>): Result {
+  const isSteady = node === context.target && context.failures + context.probes === 0;
+  if (isSteady && context.overloaded === null) return unchanged(context);
+  return follow({ ...context, failures: 0, probes: 0, overloaded: null }, node);
 }
 
-function submit(context: RsmClientContext, { batch }: EventOf<'submitted'>): Result {
-  return dispatch(context, batch);
+function follow(context: RsmClientContext, node: NodeId): Result {
+  const turn = context.nodes.includes(node) ? node : context.turn;
+  return [{ ...context, target: node, turn }, [{ type: 'resend', to: node }]];
 }
 
-function queue(context: RsmClientContext, { batch }: EventOf<'submitted'>): Result {
-  return [change(context, { backlog: [...context.backlog, batch] }), []];
-}
-
-function settle(context: RsmClientContext, { batch, from }: EventOf<'answered'>): Result {
-  const { target, turn, misses } = afterAnswer(context, from);
-  const out = context.out.filter(([it]) => it !== batch);
-  return [change(context, { out, target, turn, misses }), []];
-}
-
-function giveUp(context: RsmClientContext, { batch }: EventOf<'givenUp'>): Result {
-  const out = context.out.filter(([it]) => it !== batch);
-  return [change(context, { out, backlog: context.backlog.filter((it) => it !== batch) }), []];
+/** Picks the next target: the hinted leader, or else the next replica in round-robin order. */
+function tryNext(context: RsmClientContext, event: EventOf<'failed'>): Result {
+  const { nodes, target, turn } = context;
+  const { node, leader, reason } = event;
+  // Another failure has already moved the client on.
+  if (node !== target) return unchanged(context);
+  const failures = context.failures + (isCounted(context, event) ? 1 : 0);
+  const counted = { ...context, failures, overloaded: reason === 'busy' ? node : context.overloaded };
+  if (leader !== null && leader !== node) return [{ ...counted, target: leader }, []];
+  const after = nodes.indexOf(turn) + 1;
+  const at = nodes[after % nodes.length] === node ? after + 1 : after;
+  const next = nodes[at % nodes.length] as NodeId;
+  return [{ ...counted, target: next, turn: next }, []];
 }
 
 /**
- * Resends a failed batch. If the batch failed at the current target, the client first switches to
- * another node.
+ * Whether a failure counts toward the current round. A timeout from a hinted replica that is not in
+ * `nodes` does not count, so that each round tries every member.
  */
-function resend(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>): Result {
-  const { batch } = event;
-  const sent = context.out.find(([it]) => it === batch);
-  if (sent === undefined) return unchanged(context);
-  return dispatch(moveOn(context, event, sent[1]), batch);
+function isCounted({ nodes, target }: RsmClientContext, event: EventOf<'failed'>): boolean {
+  return event.node === target && (event.reason !== 'noReply' || nodes.includes(target));
 }
 
-/** Like `resend`, but queues the batch until the backoff ends. */
-function hold(context: RsmClientContext, event: EventOf<'refused' | 'noReply'>): Result {
-  const { batch } = event;
-  const sent = context.out.find(([it]) => it === batch);
-  if (sent === undefined) return unchanged(context);
-  const moved = moveOn(context, event, sent[1]);
-  const out = moved.out.filter(([it]) => it !== batch);
-  return [change(moved, { out, backlog: [...moved.backlog, batch] }), []];
+/** Applies a new list of replicas. Keeps the target if it is still a member. */
+function updateNodes(context: RsmClientContext, { nodes }: EventOf<'moved'>): Result {
+  if (nodes.join() === context.nodes.join()) return unchanged(context);
+  const target = nodes.includes(context.target) ? context.target : (nodes[0] as NodeId);
+  return [{ ...context, nodes, target, turn: target }, []];
 }
 
-/**
- * Switches away from an unresponsive node, even though the batch that was sent to it was abandoned.
- * Otherwise a client whose callers all use short timeouts would keep sending to a dead node.
- */
-function skip(context: RsmClientContext, event: EventOf<'unheard'>): Result {
-  return [moveOn(context, event, event.from), []];
+/** The backoff doubles with each round in which every attempt failed. */
+function backOff(context: RsmClientContext): Result {
+  const { failures, nodes, pauseMicrosMin, pauseMicrosMax } = context;
+  const doublings = Math.min(20, Math.max(0, Math.floor(failures / nodes.length) - 1));
+  return setTimer(context, 'backoff', Math.min(pauseMicrosMax, pauseMicrosMin * 2 ** doublings));
 }
 
-/** Updates the list of replicas. Batches in flight are not resent. */
-function move(context: RsmClientContext, { nodes }: EventOf<'moved'>): Result {
-  const route = afterMove(context, nodes);
-  return route === context ? unchanged(context) : [change(context, route), []];
+function scheduleProbe(context: RsmClientContext): Result {
+  const { probes, pauseMicrosMin, pauseMicrosMax } = context;
+  const steps = 1 + Math.floor(probes / PROBES_PER_STEP);
+  return setTimer(context, 'progress', Math.min(pauseMicrosMax, pauseMicrosMin * steps));
 }
 
-type Missed = EventOf<'refused' | 'noReply' | 'unheard'>;
-
-function missOf(event: Missed, asked: NodeId): Miss {
-  const isRefusal = event.type === 'refused';
-  return { asked, isRefusal, leader: isRefusal ? event.leader : null };
-}
-
-function moveOn(context: RsmClientContext, event: Missed, asked: NodeId): RsmClientContext {
-  return change(context, afterMiss(context, missOf(event, asked)));
-}
-
-/** Starts the exponential backoff after a round in which every attempt failed. */
-function pause(context: RsmClientContext): Result {
-  const delayMicros = pauseMicros(context, context);
-  return [context, [{ type: 'setTimer', timer: 'pause', delayMicros }]];
-}
-
-function release(context: RsmClientContext): Result {
-  let next: RsmClientContext = change(context, { backlog: [] });
-  const effects: RsmClientEffect[] = [];
-  for (const batch of context.backlog) {
-    const [after, sent] = dispatch(next, batch);
-    next = after;
-    effects.push(...sent);
-  }
-  return [next, effects];
-}
-
-function isRoundOver(context: RsmClientContext, event: RsmClientEvent): boolean {
-  const isMissing = event.type === 'refused' || event.type === 'noReply';
-  if (!isMissing && event.type !== 'unheard') return false;
-  const asked = isMissing ? context.out.find(([it]) => it === event.batch)?.[1] : event.from;
-  return asked !== undefined && endsRound(context, missOf(event, asked));
-}
-
-interface Guarded {
-  readonly context: RsmClientContext;
-  readonly event: RsmClientEvent;
+function probe(context: RsmClientContext, except: NodeId | null): Result {
+  const nodes = context.nodes.filter((node) => node !== except && node !== context.overloaded);
+  return [{ ...context, probes: context.probes + 1 }, [{ type: 'probe', nodes }]];
 }
 
 const failed = [
-  { guard: 'isRoundOver', target: 'pausing', actions: 'hold' },
-  { actions: 'resend' },
+  {
+    guard: 'isRoundOver',
+    target: '#rsm-client.searching.backingOff',
+    actions: 'tryNext',
+    description: 'every replica failed',
+  },
+  { actions: 'tryNext' },
 ] as const;
 
 export const rsmClientMachine = setup({
@@ -202,85 +162,84 @@ export const rsmClientMachine = setup({
     input: RsmClientOptions;
   },
   guards: {
-    isRoundOver: ({ context, event }: Guarded) => isRoundOver(context, event),
+    isRoundOver: ({ context, event }) =>
+      event.type === 'failed' &&
+      isCounted(context, event) &&
+      (context.failures + 1) % context.nodes.length === 0,
   },
   actions: {
-    giveUp: on('givenUp', giveUp),
-    move: on('moved', move),
-    hold: on(['refused', 'noReply'], hold),
-    open: on('*', (context) => [context, [{ type: 'openSession' }]]),
-    pause: on('*', pause),
-    queue: on('submitted', queue),
-    release: on('*', release),
-    resend: on(['refused', 'noReply'], resend),
-    settle: on('answered', settle),
-    skip: on('unheard', skip),
-    submit: on('submitted', submit),
-    use: on('*', (context) => [context, [{ type: 'useSession' }]]),
+    backOff: on('*', backOff),
+    follow: on('leaderFound', (context, { node }) => follow(context, node)),
+    probeAll: on('stalled', (context) => probe(context, null)),
+    probeOthers: on('stalled', (context) => probe(context, context.target)),
+    recordAnswer: on('answered', recordAnswer),
+    reportUnreachable: on('*', (context) => [context, [{ type: 'unreachable' }]]),
+    resume: on('backoffTimer', (context) => [context, [{ type: 'resend', to: context.target }]]),
+    scheduleProbe: on('*', scheduleProbe),
+    send: on('batchReady', (context) => [context, [{ type: 'send', to: context.target }]]),
+    tryNext: on('failed', tryNext),
+    updateNodes: on('moved', updateNodes),
+    watchProgress: on('*', (context) => setTimer(context, 'progress', STALL_MICROS)),
   },
 }).createMachine({
   id: 'rsm-client',
-  description: 'A client that finds the leader and retries until it gets a reply.',
-  type: 'parallel',
-  context: ({ input }) => ({ ...input, ...firstRoute(input.nodes), out: [], backlog: [] }),
+  description: 'A client that finds the leader of a group and retries until it gets a reply.',
+  context: ({ input: { nodes, pauseMicrosMin, pauseMicrosMax } }) => {
+    const route = { target: nodes[0] as NodeId, turn: nodes[0] as NodeId, overloaded: null };
+    return { nodes, pauseMicrosMin, pauseMicrosMax, ...route, failures: 0, probes: 0 };
+  },
+  initial: 'idle',
+  on: {
+    answered: { actions: 'recordAnswer' },
+    failed: { actions: 'tryNext' },
+    leaderFound: { actions: 'follow' },
+    moved: { actions: 'updateNodes' },
+  },
   states: {
-    route: {
-      description: 'Chooses the node that receives requests.',
-      initial: 'asking',
+    idle: {
+      description: 'No request is waiting, and no timer runs.',
+      on: { batchReady: { target: 'sending', actions: 'send', description: 'a request arrives' } },
+    },
+    sending: {
+      description: 'Sends every batch to the presumed leader.',
+      meta: { source: 'Raft §8', timers: { progress: 'S' } },
+      entry: 'watchProgress',
       on: {
-        givenUp: { actions: 'giveUp' },
-        moved: { actions: 'move' },
-      },
-      states: {
-        asking: {
-          description: 'Sends all requests to one node, and switches node on a failure.',
-          meta: { source: 'Raft §8' },
-          on: {
-            submitted: { actions: 'submit' },
-            answered: { actions: 'settle' },
-            refused: failed,
-            noReply: failed,
-            unheard: [
-              { guard: 'isRoundOver', target: 'pausing', actions: 'skip' },
-              { actions: 'skip' },
-            ],
-          },
-        },
-        pausing: {
-          description: 'A whole round of attempts failed. Backs off before the next round.',
-          meta: { source: 'Raft §8', timers: { pause: 'P..max' } },
-          entry: 'pause',
-          exit: 'release',
-          on: {
-            submitted: { actions: 'queue' },
-            answered: { target: 'asking', actions: 'settle' },
-            refused: { actions: 'hold' },
-            noReply: { actions: 'hold' },
-            unheard: { actions: 'skip' },
-            pauseTimer: 'asking',
-          },
-        },
+        batchReady: { actions: 'send' },
+        failed,
+        progressed: { actions: 'watchProgress' },
+        stalled: { target: 'searching', description: 'replies have stopped' },
+        drained: { target: 'idle', description: 'no requests left' },
       },
     },
-    session: {
-      description: 'The session that lets replicas deduplicate retried commands.',
-      initial: 'none',
+    searching: {
+      description: 'Gets no replies. Probes the replicas to find a new leader.',
+      meta: { timers: { progress: 'P..max' } },
+      entry: 'scheduleProbe',
+      initial: 'waiting',
+      on: {
+        answered: { target: 'sending', actions: 'recordAnswer', description: 'replies resume' },
+        leaderFound: { target: 'sending', actions: 'follow', description: 'leader confirmed' },
+        drained: { target: 'idle', description: 'no requests left' },
+      },
       states: {
-        none: {
-          description: 'No command has needed a session yet, or the session expired.',
-          meta: { source: 'thesis §6.3' },
-          on: { sessionWanted: 'opening' },
+        waiting: {
+          description: 'Keeps sending to the presumed leader, which may only be slow.',
+          meta: { source: 'Raft §8' },
+          on: {
+            batchReady: { actions: 'send' },
+            failed,
+            stalled: { actions: ['probeOthers', 'scheduleProbe'] },
+          },
         },
-        opening: {
-          description: 'Has requested a session. Commands wait.',
-          meta: { source: 'thesis §6.3' },
-          entry: 'open',
-          on: { sessionOpened: { target: 'open', actions: 'use' } },
-        },
-        open: {
-          description: 'Commands carry sequence numbers and execute exactly once.',
-          meta: { source: 'thesis §6.3' },
-          on: { sessionLost: 'none' },
+        backingOff: {
+          description: 'A whole round of attempts failed. Sends no requests until the backoff ends.',
+          meta: { source: 'Raft §8', timers: { backoff: 'P..max' } },
+          entry: ['backOff', 'reportUnreachable'],
+          on: {
+            stalled: { actions: ['probeAll', 'scheduleProbe'] },
+            backoffTimer: { target: 'waiting', actions: 'resume', description: 'backoff ends' },
+          },
         },
       },
     },

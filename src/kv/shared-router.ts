@@ -47,11 +47,7 @@ class OwnAsker extends Asker {
     this.#shared = shared;
   }
 
-  request(kind: RequestKind, bytes: Uint8Array, done: Done): Pending {
-    return this.requestWithin(kind, bytes, undefined, done);
-  }
-
-  override requestWithin(
+  requestWithin(
     kind: RequestKind,
     bytes: Uint8Array,
     timeoutMs: number | undefined,

@@ -13,7 +13,7 @@ import type { ShardConfiguration } from '../../machines/shards/configuration.js'
 import type { EndpointBinding, EndpointContext } from '../host/binding.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { DiskSpace, MemorySpace } from '../replicas/shortage.js';
-import { ShardEndpoint } from '../shards/shard-endpoint.js';
+import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { messageOf } from '../support/errors.js';
 import { clearInterval, setInterval, setTimeout, unixMs } from '../support/timers.js';
 import { isTokenProof, TOKEN_USER } from './admin/admin-token.js';
@@ -96,7 +96,7 @@ class PortThread implements PortServices {
   readonly sentinel: Sentinel;
   readonly #endpoint: Endpoint;
   readonly #dead = new Set<string>();
-  readonly #shards: ShardEndpoint;
+  readonly #shards: RsmEndpoint;
   /** The listeners by group. The key is null for a port that serves all groups. */
   readonly #servers = new Map<number | null, RespServer>();
   readonly #changes = new Map<number, (outcome: Administered) => void>();
@@ -122,10 +122,10 @@ class PortThread implements PortServices {
     const { controllers, sessionTtlMicros, times, isCluster, about, server } = this.input;
     const isDead = (node: string): boolean => this.#dead.has(node);
     const isMoreNear = (): boolean => this.clients.size > 1;
-    const options = { controllers, sessionTtlMicros, isDead, isMoreNear };
-    this.#shards = new ShardEndpoint(endpoint, () => context.now(), options);
+    const options = { nodes: controllers, sessionTtlMicros, isDead, isMoreNear };
+    this.#shards = new RsmEndpoint(endpoint, () => context.now(), options);
     const isWhole = !isCluster;
-    this.store = new StoreLink({ shards: this.#shards, requestMs: times.requestMs, isWhole });
+    this.store = new StoreLink({ shards: this.#shards.client, requestMs: times.requestMs, isWhole });
     this.shards = about.shards;
     this.tracking = new Tracking(
       (id) => this.clients.get(id),
@@ -159,7 +159,7 @@ class PortThread implements PortServices {
     this.#keys = new KeyListener({
       ...{ endpoint, settings, subscriptions, tracking: this.tracking },
       ports: () => this.#others.addresses,
-      known: () => this.#shards.configuration,
+      known: () => this.#shards.client.configuration,
       newest: () => this.configuration(),
     });
     endpoint.onMessage = (envelope) => {
@@ -249,7 +249,7 @@ class PortThread implements PortServices {
     clearInterval(this.#clientMemoryTimer);
     this.#keys.close();
     for (const server of this.#servers.values()) server.close();
-    this.store.close();
+    this.#shards.close();
   }
 
   async #open(ports: readonly PortOfGroup[]): Promise<void> {
@@ -323,7 +323,7 @@ class PortThread implements PortServices {
         this.#leaderPoller?.nodeDied(message.node);
         break;
       case 'controllers':
-        this.#shards.readdress(message.nodes);
+        this.#shards.moveTo(message.nodes);
         break;
       case 'lives':
         this.#dead.delete(message.node);

@@ -4,7 +4,6 @@ import type { Done, Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { COMMAND_BYTES_MAX } from '../../actors/rsm/wire.js';
 import { type Abortable, interrupted, onAbort, signalOf } from '../support/aborted.js';
 import { ConclaveError, type ErrorCode } from '../support/errors.js';
-import { type EventLoop, THREAD_LOOP, type Timer } from '../support/event-loop.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { queueMicrotask } from '../support/timers.js';
 
@@ -40,16 +39,11 @@ export interface Pending {
 }
 
 export abstract class Asker<P extends Pending = Pending> {
-  readonly #loop: EventLoop;
   readonly #closeListeners = new Set<() => void>();
   #hasClosed = false;
 
-  constructor(loop = THREAD_LOOP) {
-    this.#loop = loop;
-  }
-
   /** The callback form of `ask`. `done` is called exactly once. `giveUp` cancels the wait. */
-  abstract request(kind: RequestKind, bytes: Uint8Array, done: Done): P;
+  abstract requestWithin(kind: RequestKind, bytes: Uint8Array, timeoutMs: number | undefined, done: Done): P;
   abstract giveUp(request: P): void;
 
   /**
@@ -124,26 +118,6 @@ export abstract class Asker<P extends Pending = Pending> {
     this.#hasClosed = true;
     for (const listener of this.#closeListeners) listener();
     this.#closeListeners.clear();
-  }
-
-  /** Like `request`, with a timeout. This default implementation sets one timer per request. */
-  requestWithin(
-    kind: RequestKind,
-    bytes: Uint8Array,
-    timeoutMs: number | undefined,
-    done: Done,
-  ): P {
-    // Node.js would fire a longer timer immediately.
-    if (timeoutMs === undefined || timeoutMs > TIMEOUT_MS_MAX) {
-      return this.request(kind, bytes, done);
-    }
-    let timer: Timer | undefined;
-    const request = this.request(kind, bytes, (outcome) => {
-      this.#loop.cancel(timer);
-      done(outcome);
-    });
-    if (!request.isOver) timer = this.#loop.after(timeoutMs, () => this.giveUp(request));
-    return request;
   }
 }
 

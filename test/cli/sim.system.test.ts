@@ -114,7 +114,7 @@ test('sim: --coverage counts seeds, whatever the number of jobs, and changes no 
 
 test('sim: fuzzers is an alias of the scenario drills', (t) => {
   t.equal(findScenario('fuzzers'), findScenario('drills'));
-  t.equal(findScenario('fuzzers/client'), findScenario('drills/client'));
+  t.equal(findScenario('fuzzers/group'), findScenario('drills/group'));
   t.end();
 });
 

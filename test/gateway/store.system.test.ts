@@ -72,7 +72,7 @@ test('gateway: a store on three servers loses nothing when any of them is killed
     for (let at = 0; at < times; at++) await clerk.append('log', `${++count} `);
   };
   await append(20);
-  for (const victim of [...SERVERS, asked.client.target.split('@')[1] as Server]) {
+  for (const victim of [...SERVERS, asked.client.client.target.split('@')[1] as Server]) {
     const writing = append(20);
     await processes.kill(victim);
     await writing;
@@ -100,7 +100,7 @@ test('gateway: writes go on while a leader and one of the others do not hear eac
   const { client, clerk } = clientOf(first.system);
   t.teardown(() => clerk.close());
   await clerk.put('key', 'before');
-  const leader = client.target.split('@')[1] as Server;
+  const leader = client.client.target.split('@')[1] as Server;
   // The client is on server a, and must reach the leader.
   const deaf = SERVERS.findLast((name) => name !== leader) as Server;
   const noticed = servers[SERVERS.indexOf(deaf)]?.next(({ isConnected }) => !isConnected);

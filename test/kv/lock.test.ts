@@ -26,10 +26,11 @@ class CutStore extends Asker<Asked> {
   #isCut = false;
   #onSent = (): void => {};
 
-  request(kind: RequestKind, bytes: Uint8Array, done: Done): Asked {
+  requestWithin(kind: RequestKind, bytes: Uint8Array, ms: number | undefined, done: Done): Asked {
     const asked = { isOver: false, kind, bytes, done };
     if (this.#isCut) this.sent.push(asked);
     else this.#execute(asked);
+    if (this.#isCut && ms !== undefined) setTimeout(() => asked.isOver || this.giveUp(asked), ms);
     this.#onSent();
     return asked;
   }

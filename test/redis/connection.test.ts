@@ -100,7 +100,6 @@ async function play(plan: Plan): Promise<void> {
     await nextRound();
   }
   if (services.store.openCount > 0) throw new Error('the store waits for what nobody wants');
-  services.store.close();
   for (const { socket, expected } of clients) {
     const isWhole = socket.writableFinished;
     socket.destroy();
@@ -150,7 +149,6 @@ test('connection: who has sent a whole request is not cut because the store is f
   for (const { socket } of [first, second]) socket.destroy();
   await nextRound();
   t.equal(shards.open.length, 0, 'for who has gone nothing is asked');
-  services.store.close();
 });
 
 test('connection: who waits for room in the store comes before who was just answered', async (t) => {
@@ -174,7 +172,6 @@ test('connection: who waits for room in the store comes before who was just answ
   }
   t.same(order, ['a0', 'a1', 'a2', 'b0']);
   for (const socket of sockets) socket.destroy();
-  services.store.close();
 });
 
 function keyIn(query: Uint8Array): string {

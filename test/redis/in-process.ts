@@ -55,7 +55,7 @@ export class PatientShards {
     this.#haveOneGroup = haveOneGroup;
   }
 
-  request(shard: number, kind: RequestKind, bytes: Uint8Array, done: Done): Asked {
+  ask(kind: RequestKind, bytes: Uint8Array, done: Done, shard: number): Asked {
     const asked = { shard, kind, bytes, done };
     this.open.push(asked);
     return asked;
@@ -66,10 +66,6 @@ export class PatientShards {
     if (at < 0) return;
     this.open.splice(at, 1);
     asked.done({ ok: false, error: 'timeout', isUnknown: true });
-  }
-
-  close(): void {
-    for (const asked of [...this.open]) this.giveUp(asked);
   }
 
   /** One that was asked is answered; if it only reads, perhaps not all of it. */

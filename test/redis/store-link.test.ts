@@ -1,14 +1,13 @@
 import { test } from 'tap';
 import { ByteWriter } from '../../actors/codec/bytes.js';
 import type { Done, Outcome } from '../../actors/rsm/requests.js';
-import { ShardedClient } from '../../actors/shards/sharded-client.js';
+import { Client } from '../../actors/client/client.js';
 import { Run } from '../../src/redis/dispatch/run.js';
 import { spreadOverKeys } from '../../src/redis/dispatch/spread.js';
 import { type Answer, type AskedShards, StoreLink } from '../../src/redis/dispatch/store-link.js';
 import { type SpreadRequest, StoreRequest } from '../../src/redis/dispatch/store-request.js';
 import { ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
 import { encodeReply } from '../../src/redis/store/reply.js';
-import type { ShardEndpoint } from '../../src/shards/shard-endpoint.js';
 
 /** After these some clients send a command again without asking anybody. */
 const SENT_AGAIN =
@@ -23,11 +22,10 @@ const OUTCOMES: readonly Outcome[] = [{ ok: true, result, isRepeated: false }, .
 /** What the client reads when each shard's part has had its outcome. */
 function replyTo(request: StoreRequest | SpreadRequest, outcomes: readonly Outcome[]): string {
   const shards = {
-    request: (shard: number, _kind: string, _bytes: Uint8Array, done: Done) => {
+    ask: (_kind: string, _bytes: Uint8Array, done: Done, shard: number) => {
       done(outcomes[shard] as Outcome);
     },
-    close: () => {},
-  } as unknown as ShardEndpoint;
+  } as unknown as AskedShards;
   const run = new Run();
   run.ask(request);
   run.send(new StoreLink({ shards, requestMs: 1000 }), () => {});
@@ -79,7 +77,6 @@ test('port: a request has the time that disks need, and no more', (t) => {
     wait(1);
     t.match(answers, [{ error: `No leader answered within ${limitMs} ms` }]);
     t.equal(link.openBytes, 0);
-    link.close();
   }
   t.end();
 });
@@ -102,7 +99,7 @@ test('port: after a standstill the mailbox comes before any time-out, but not fo
     const { shards, wait } = silentStore();
     const answers: Answer[] = [];
     // A standstill in which nobody had to be spared does not count.
-    shards.giveUp(shards.request(0, 'read', new Uint8Array(1), () => {}, { micros: 1000 }));
+    shards.giveUp(shards.ask('read', new Uint8Array(1), () => {}, 0, { micros: 1000 }));
     wait(700, 700);
     new StoreLink({ shards, requestMs }).ask(0, 'write', result, (it) => answers.push(it));
     wait(700, 700);
@@ -117,13 +114,13 @@ test('port: after a standstill the mailbox comes before any time-out, but not fo
 function silentStore(): { shards: AskedShards; wait: (ms: number, stepMs?: number) => void } {
   let now = 0;
   const timers = new Map<object, readonly [at: number, over: () => void]>();
-  const times = { sessionTtlMicros: 1, refreshMicros: 1, pauseMicrosMin: 1, pauseMicrosMax: 1 };
-  const client = new ShardedClient(
-    { controllers: ['controller'], ...times },
+  const times = { sessionTtlMicros: 1, pauseMicrosMin: 1, pauseMicrosMax: 1 };
+  const client = new Client(
+    { nodes: ['controller'], ...times },
     {
       now: () => now,
       send: () => {},
-      pause: (whose, delayMicros, over) => timers.set(whose, [now + delayMicros, over]),
+      setTimer: (delayMicros, over) => timers.set(over, [now + delayMicros, over]),
       wantFlush: () => {},
     },
   );
@@ -133,10 +130,5 @@ function silentStore(): { shards: AskedShards; wait: (ms: number, stepMs?: numbe
       for (const [whose, [at, over]] of timers) if (at <= now && timers.delete(whose)) over();
     }
   };
-  const shards: AskedShards = {
-    request: (...asked) => client.ask(...asked),
-    giveUp: (request) => client.giveUp(request),
-    close: () => client.close(),
-  };
-  return { shards, wait };
+  return { shards: client, wait };
 }

@@ -8,7 +8,7 @@ import { encodePipeline, repliesIn } from '../../redis/store/pipeline.js';
 import { decodeReply, isError, type Reply } from '../../redis/store/reply.js';
 import { encodeCommand } from '../../redis/store/request.js';
 import { shardOf, slotOf } from '../../redis/store/slots.js';
-import type { ShardEndpoint } from '../../shards/shard-endpoint.js';
+import type { RsmEndpoint } from '../../rsm/rsm-endpoint.js';
 import { ConclaveError } from '../../support/errors.js';
 
 const COMMANDS = { get: 'GET', put: 'SET', append: 'APPEND' } as const;
@@ -26,11 +26,11 @@ export class History {
 
 export class DemoClerk {
   readonly #name: string;
-  readonly #client: ShardEndpoint;
+  readonly #client: RsmEndpoint;
   readonly #shards: number;
   readonly #history: History;
 
-  constructor(name: string, client: ShardEndpoint, shards: number, history: History) {
+  constructor(name: string, client: RsmEndpoint, shards: number, history: History) {
     this.#name = name;
     this.#client = client;
     this.#shards = shards;
@@ -56,7 +56,7 @@ export class DemoClerk {
     const shard = shardOf(slotOf(bytes), this.#shards);
     const kind = op === 'get' ? 'read' : 'once';
     const call = this.#history.now();
-    const reply = await this.#client.result(shard, kind, encodePipeline([command]), replyIn);
+    const reply = await this.#client.shard(shard).result(kind, encodePipeline([command]), replyIn);
     const read = reply instanceof Uint8Array ? new TextDecoder().decode(reply) : null;
     this.#history.operations.push({
       client: this.#name,

@@ -1,12 +1,12 @@
 /**
  * Connects the Redis server to the store. It limits the bytes in flight (backpressure), and turns
  * failures into error replies that say whether the command may have taken effect. Routing and
- * retries are in `actors/shards/sharded-client.ts`.
+ * retries are in `actors/client/client.ts`.
  */
 import type { Micros } from '../../../actors/ports.js';
 import type { Outcome } from '../../../actors/rsm/requests.js';
 import { timeWithDisk } from '../../rsm/disk-time.js';
-import type { ShardEndpoint } from '../../shards/shard-endpoint.js';
+import type { Client } from '../../../actors/client/client.js';
 import { type EventLoop, THREAD_LOOP } from '../../support/event-loop.js';
 import { STORE_BYTES_MAX } from '../protocol/limits.js';
 import { CrossShardHint } from './cross-shard-hint.js';
@@ -17,7 +17,7 @@ export type AskKind = 'read' | 'write';
 export type Answer = { readonly result: Uint8Array } | { readonly error: string };
 
 /** The subset of the sharded client that `StoreLink` uses. */
-export type AskedShards = Pick<ShardEndpoint, 'request' | 'giveUp' | 'close'>;
+export type AskedShards = Pick<Client, 'ask' | 'giveUp'>;
 
 export interface StoreLinkOptions {
   readonly shards: AskedShards;
@@ -101,18 +101,8 @@ export class StoreLink {
       this.#makeRoom(sizeBytes);
       done(outcome.ok ? outcome : { error: errorOf(kind, outcome, this.#limit.micros / 1000) });
     };
-    const request = shards.request(
-      shard,
-      kind === 'read' ? 'read' : 'once',
-      bytes,
-      ended,
-      this.#limit,
-    );
+    const request = shards.ask(kind === 'read' ? 'read' : 'once', bytes, ended, shard, this.#limit);
     return () => shards.giveUp(request);
-  }
-
-  close(): void {
-    this.#options.shards.close();
   }
 
   #makeRoom(sizeBytes: number): void {

@@ -10,8 +10,8 @@ import {
   ReplicatedJob,
   type ReplicatedJobInput,
 } from '../../../actors/mapreduce/replicated-job.js';
-import type { Input } from '../../../actors/ports.js';
-import { RsmClient, type RsmClientHost } from '../../../actors/rsm/client.js';
+import type { Client } from '../../../actors/client/client.js';
+import { connectClient } from './sim-client.js';
 import type { RsmOptions } from '../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor, rsmPorts } from '../../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
@@ -73,41 +73,19 @@ export function spawnReplicas(
 class CoordinatorProxy {
   readonly #sim: Simulation;
   readonly #endpoint: Endpoint;
-  readonly #client: RsmClient;
-  #pauses = 0;
+  readonly #client: Client;
 
   constructor(sim: Simulation, name: string, sessionTtlMicros: number) {
     this.#sim = sim;
-    this.#endpoint = sim.endpoint(name, (input) => this.#hear(input));
     const settings = { nodes: REPLICAS, ...CLIENT_PAUSES, sessionTtlMicros };
-    this.#client = new RsmClient(settings, this.#host());
+    const { client, endpoint } = connectClient(sim, name, {
+      settings,
+      requestMicros: REQUEST_MICROS,
+      onMessage: (envelope) => this.#submit(encodeJobCall(envelope)),
+    });
+    this.#client = client;
+    this.#endpoint = endpoint;
     this.#sweep();
-  }
-
-  #host(): RsmClientHost {
-    return {
-      now: () => this.#sim.now,
-      request: (to, kind, correlation, payload) => {
-        const timeoutMicros = REQUEST_MICROS;
-        this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
-      },
-      pause: (delayMicros) => {
-        const pause = ++this.#pauses;
-        this.#sim.after(delayMicros, () => {
-          if (pause === this.#pauses) this.#client.pauseOver();
-        });
-      },
-      wantFlush: () => this.#sim.after(0, () => this.#client.flush()),
-    };
-  }
-
-  #hear(input: Input): void {
-    if (input.type === 'noReply') this.#client.noReply(input.correlation);
-    if (input.type !== 'message') return;
-    const { envelope } = input;
-    if (envelope.rpc === 'reply') {
-      this.#client.answered(envelope.correlation, envelope.from, envelope.payload);
-    } else this.#submit(encodeJobCall(envelope));
   }
 
   #sweep(): void {

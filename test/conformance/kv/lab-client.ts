@@ -2,11 +2,10 @@
  * Adapts the production client for lab scripts. It sends one request at a time and retries until it
  * gets a reply.
  */
-import type { Address, Input } from '../../../actors/ports.js';
-import type { RsmClientHost, RsmClientSettings } from '../../../actors/rsm/client.js';
+import type { Address } from '../../../actors/ports.js';
+import type { Client } from '../../../actors/client/client.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
-import type { Endpoint } from '../../../src/sim/index.js';
-import type { StoreClient } from '../../../src/sim/scenarios/kv/clients.js';
+import { connectClient, type MakeClient } from '../../../src/sim/scenarios/sim-client.js';
 import { awaited, Pending, type Script } from '../script.js';
 import type { SimWorld } from '../sim-world.js';
 
@@ -16,7 +15,7 @@ const REQUEST_MICROS = 2_000 * MILLI;
 /** The labs' clerks wait 100 ms between rounds. */
 const PAUSES = { pauseMicrosMin: 50 * MILLI, pauseMicrosMax: 100 * MILLI };
 
-export type MakeClient = (settings: RsmClientSettings, host: RsmClientHost) => StoreClient;
+export type { MakeClient };
 
 export interface LabClientParts {
   readonly names: readonly Address[];
@@ -34,35 +33,16 @@ export interface Answer {
 export class LabClient {
   readonly name: Address;
   protected readonly world: SimWorld;
-  readonly #endpoint: Endpoint;
-  readonly #client: StoreClient;
-  #pauses = 0;
+  readonly #client: Client;
   /** Requests begun: they may be under way still when the test ends. */
   operations = 0;
 
   constructor(name: Address, { names, world, sessionTtlMicros, makeClient }: LabClientParts) {
     this.name = name;
     this.world = world;
-    const { sim } = world;
-    this.#endpoint = sim.endpoint(name, (input) => this.#hear(input));
-    const nodes = world.random.shuffle(names);
-    this.#client = makeClient(
-      { nodes, ...PAUSES, sessionTtlMicros },
-      {
-        now: () => sim.now,
-        request: (to, kind, correlation, payload) => {
-          const timeoutMicros = REQUEST_MICROS;
-          this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
-        },
-        pause: (delayMicros) => {
-          const pause = ++this.#pauses;
-          sim.after(delayMicros, () => {
-            if (pause === this.#pauses) this.#client.pauseOver();
-          });
-        },
-        wantFlush: () => sim.after(0, () => this.#client.flush()),
-      },
-    );
+    const settings = { nodes: world.random.shuffle(names), ...PAUSES, sessionTtlMicros };
+    const options = { settings, requestMicros: REQUEST_MICROS, makeClient };
+    this.#client = connectClient(world.sim, name, options).client;
   }
 
   *ask(kind: RequestKind, bytes: Uint8Array): Script<Answer> {
@@ -72,12 +52,5 @@ export class LabClient {
     const found = yield* awaited(answer);
     if (found === undefined) throw new Error(`${this.name} was told nothing definite`);
     return found;
-  }
-
-  #hear(input: Input): void {
-    if (input.type === 'noReply') this.#client.noReply(input.correlation);
-    if (input.type !== 'message') return;
-    const { correlation, from, payload } = input.envelope;
-    this.#client.answered(correlation, from, payload);
   }
 }

@@ -3,7 +3,7 @@
  * read back what they wrote.
  */
 import type { Address } from '../../../actors/ports.js';
-import { RsmClient } from '../../../actors/rsm/client.js';
+import { Client } from '../../../actors/client/client.js';
 import type { ChangeResult } from '../../../actors/shards/controller-commands.js';
 import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
 import type { Prng } from '../../../src/random/prng.js';
@@ -134,7 +134,7 @@ export class ShardLab {
     const { world, net, sessionTtlMicros, shardOf } = this.#parts;
     const name = `clerk-${this.#clerks.length + 1}`;
     const makeClient: ConstructorParameters<typeof LabClerk>[1]['makeClient'] = (...args) => {
-      return new SimShardedClient(...args, { sim: world.sim, shardOf });
+      return new SimShardedClient(...args, shardOf);
     };
     const parts = { world, names: controllers.names, sessionTtlMicros, makeClient };
     const clerk = new LabClerk(name, parts, this.histories);
@@ -147,7 +147,7 @@ export class ShardLab {
     const { world, net, sessionTtlMicros } = this.#parts;
     const name = `admin-${this.#clerks.length + 1}`;
     const makeClient: ConstructorParameters<typeof LabClerk>[1]['makeClient'] = (...args) => {
-      return new RsmClient(...args);
+      return new Client(...args);
     };
     const clerk = new ControllerClerk(name, {
       world,

@@ -1,5 +1,4 @@
 /** Injected bugs for the component fuzzers. Each subclasses a component and replaces it. */
-import { RsmClient } from '../../../../actors/rsm/client.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
 import { Rsm } from '../../../../actors/rsm/rsm.js';
 import { GroupMachine } from '../../../../actors/shards/group-machine.js';
@@ -35,15 +34,6 @@ export const FUZZER_BUGS: Readonly<Record<string, Bug>> = {
         this.#isTaking = true;
         super.takeSnapshot();
         this.#isTaking = false;
-      }
-    },
-  },
-  'client-stays': {
-    what: 'a client ignores a new list of replicas if its current target is on it',
-    caughtBy: ['S51'],
-    part: class extends RsmClient {
-      override moveTo(nodes: readonly string[]): void {
-        if (!nodes.includes(this.target)) super.moveTo(nodes);
       }
     },
   },

@@ -6,7 +6,6 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { FUZZER_BUGS } from './bugs.js';
 import { ChartsFuzzer } from './charts.js';
-import { ClientFuzzer } from './client.js';
 import { ControllerFuzzer } from './controller.js';
 import { CopyFuzzer } from './copy.js';
 import { Ground, playRound, type Row, SECOND } from './fuzzer.js';
@@ -19,12 +18,10 @@ import { NODE_FUZZER } from './node.js';
 import { PipelineFuzzer } from './pipeline.js';
 import { RecordsFuzzer } from './records.js';
 import { SessionsFuzzer } from './sessions.js';
-import { ShardedClientFuzzer } from './sharded-client.js';
 import { SingleFuzzer } from './single.js';
 import { SlicesFuzzer } from './slices.js';
 import { SnapshotsFuzzer } from './snapshots.js';
 import { TablesFuzzer } from './tables.js';
-import { TrafficFuzzer } from './traffic.js';
 import { WorkerFuzzer } from './worker.js';
 
 const FUZZERS: readonly Row[] = [
@@ -40,9 +37,6 @@ const FUZZERS: readonly Row[] = [
   ['sessions', 'S15', 120, SessionsFuzzer],
   ['slices', 'S71', 60, SlicesFuzzer],
   ['single', 'S71', 5, SingleFuzzer],
-  ['client', 'S51', 150, ClientFuzzer],
-  ['sharded-client', 'S51', 250, ShardedClientFuzzer],
-  ['traffic', 'S51', 100, TrafficFuzzer],
   ['controller', 'S50', 50, ControllerFuzzer],
   ['group', 'S72', 120, GroupFuzzer],
   ['copy', 'S22', 100, CopyFuzzer],
@@ -61,7 +55,7 @@ export const fuzzersScenario: Scenario = {
   start: (world) => start(world, FUZZERS),
 };
 
-/** `drills/client`: the same rounds that this drill has in that seed of `drills`. */
+/** `drills/group`: the same rounds that this drill has in that seed of `drills`. */
 export const SINGLE_FUZZERS: readonly Scenario[] = FUZZERS.map((row) => {
   return { ...fuzzersScenario, name: `drills/${row[0]}`, start: (world) => start(world, [row]) };
 });

@@ -1,22 +1,5 @@
-/** Requests for the client fuzzers. Each has a number that identifies it on the wire. */
-import { ByteReader } from '../../../../actors/codec/bytes.js';
-import type { Outcome } from '../../../../actors/rsm/requests.js';
+/** Decodes the batches that a client sends. */
 import { decodeQueries, readEntry } from '../../../../actors/rsm/wire.js';
-
-export function numbered(id: number, sizeBytes = 4): Uint8Array {
-  const bytes = new Uint8Array(sizeBytes);
-  for (let at = 0; at < 4; at++) bytes[at] = id >>> (8 * at);
-  return bytes;
-}
-
-export function idOf(bytes: Uint8Array): number {
-  return new ByteReader(bytes).u32();
-}
-
-export function wordsOf(outcome: Outcome): string {
-  if (outcome.ok) return `${idOf(outcome.result)} ${outcome.isRepeated}`;
-  return `${outcome.error} ${outcome.isUnknown}`;
-}
 
 /** A batch as a replica reads it. */
 export interface Unpacked {

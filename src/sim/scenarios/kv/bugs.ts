@@ -4,13 +4,14 @@ import { ByteReader } from '../../../../actors/codec/bytes.js';
 import { encodePutIf, PUT_IF, WRONG_VERSION } from '../../../../actors/kv/commands.js';
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import type { Outgoing } from '../../../../actors/ports.js';
-import { RsmClient } from '../../../../actors/rsm/client.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
+import { Client } from '../../../../actors/client/client.js';
+import { interceptCalls, type MakeClient, makeClient } from '../sim-client.js';
 import { defineRsmActor, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { type Session, Sessions } from '../../../../actors/rsm/sessions.js';
 import { type ClockReading, TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
 import { Waiters } from '../../../../actors/rsm/waiters.js';
-import { encodeCommands, encodeRefused } from '../../../../actors/rsm/wire.js';
+import { answerIn, encodeCommands, encodeRefused, readEntry } from '../../../../actors/rsm/wire.js';
 import { createRaftMachine } from '../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS, type RaftReducers } from '../../../../machines/raft/reducers.js';
 import { RAFT_BUGS } from '../raft/bugs/index.js';
@@ -32,7 +33,7 @@ interface Mutant {
     | 'clocks'
     | 'transfers';
   readonly parts?: Partial<ReplicaParts>;
-  readonly client?: typeof RsmClient;
+  readonly client?: MakeClient;
   readonly reducers?: Partial<RaftReducers>;
 }
 
@@ -198,34 +199,40 @@ class CarelessMachine extends KvMachine {
   }
 }
 
-class RenumberingClient extends RsmClient {
-  #sent = 0;
+/** Gives each command a new sequence number whenever it is sent. */
+const renumberingClient: MakeClient = (settings, host) => {
+  let sent = 0;
+  const renumber = (entry: Uint8Array): Uint8Array => {
+    let session = 0;
+    const commands: [number, Uint8Array][] = [];
+    readEntry(entry, {
+      begin: () => {},
+      open: () => {},
+      batch: (id) => {
+        session = id;
+        return id !== 0;
+      },
+      command: (_, bytes) => commands.push([++sent, bytes.slice()]),
+    });
+    return session === 0 ? entry : encodeCommands({ session, first: 1, commands });
+  };
+  return new Client(settings, interceptCalls(host, ({ kind, encode }) => kind === 'rsmRead' ? {} : { encode: () => renumber(encode()) }));
+};
 
-  protected override encode(...args: Parameters<RsmClient['encode']>): Uint8Array {
-    const [kind, session, requests] = args;
-    if (kind !== 'once' || session === undefined) return super.encode(...args);
-    const commands = requests.map(({ bytes }) => [++this.#sent, bytes] as const);
-    return encodeCommands({ session: session.id, first: 1, commands });
-  }
-}
-
-/** Takes it that what was not answered has not happened. */
-class SureClient extends RsmClient {
-  override giveUp(...[request]: Parameters<RsmClient['giveUp']>): void {
-    if (request.isOver) return;
-    request.isUnknown = false;
-    request.batch = undefined;
+/** Assumes that a request without a reply was not executed. */
+class SureClient extends Client {
+  override giveUp(...[request]: Parameters<Client['giveUp']>): void {
+    request.sendCount = 0;
     super.giveUp(request);
   }
 }
 
-/** Does not listen to who says where the leader is. */
-class DeafClient extends RsmClient {
-  protected override decode(payload: Uint8Array): ReturnType<RsmClient['decode']> {
-    const answer = super.decode(payload);
-    return answer?.status === 'notLeader' ? { ...answer, leader: null } : answer;
-  }
-}
+/** Does not receive the leader hints in replies. */
+const hintlessClient: MakeClient = (settings, host) => {
+  const strip = (payload: Uint8Array): Uint8Array =>
+    answerIn(payload)?.status === 'notLeader' ? encodeRefused('notLeader', null) : payload;
+  return new Client(settings, interceptCalls(host, ({ answered }) => ({ answered: (from, payload) => answered(from, strip(payload)) })));
+};
 
 function ofRaft(name: string): Partial<RaftReducers> {
   return RAFT_BUGS[name]?.reducers ?? {};
@@ -298,7 +305,7 @@ export const KV_BUGS: Readonly<Record<string, Mutant>> = {
   'I3-new-number-each-time': {
     what: 'a client retries a command with a new sequence number',
     caughtBy: ['S15'],
-    client: RenumberingClient,
+    client: renumberingClient,
   },
   'I4-copies-executed': {
     what: 'replicas do not deduplicate commands',
@@ -379,12 +386,12 @@ export const KV_BUGS: Readonly<Record<string, Mutant>> = {
   'I14-unknown-as-failed': {
     what: 'a client reports a command that timed out as not executed',
     caughtBy: ['S14'],
-    client: SureClient,
+    client: (settings, host) => new SureClient(settings, host),
   },
   'leader-hint-ignored': {
     what: 'a client ignores leader hints and tries the nodes in order',
     caughtBy: ['S51'],
-    client: DeafClient,
+    client: hintlessClient,
   },
   'I15-version-not-judged': {
     what: 'replicas do not check the version of a put',
@@ -396,7 +403,6 @@ export const KV_BUGS: Readonly<Record<string, Mutant>> = {
 /** The parts of a run with that bug; the right ones without. */
 export function partsOf(bug: string | undefined) {
   const mutant = bug === undefined ? undefined : KV_BUGS[bug];
-  const Client = mutant?.client ?? RsmClient;
   const reducers = mutant?.reducers;
   return {
     parts: { ...RIGHT_PARTS, ...mutant?.parts },
@@ -404,6 +410,6 @@ export function partsOf(bug: string | undefined) {
       reducers === undefined
         ? rsmActor
         : defineRsmActor(createRaftMachine({ ...RAFT_REDUCERS, ...reducers })),
-    makeClient: (...args: ConstructorParameters<typeof RsmClient>) => new Client(...args),
+    makeClient: mutant?.client ?? makeClient,
   };
 }

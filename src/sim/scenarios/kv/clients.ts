@@ -2,16 +2,13 @@
  * The workload of the simulated store. Clients run concurrent operations, often in bursts, abandon
  * some of them, and report their results to the checker.
  */
-import type { Input } from '../../../../actors/ports.js';
-import {
-  RsmClient,
-  type RsmClientHost,
-  type RsmClientSettings,
-} from '../../../../actors/rsm/client.js';
-import type { Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
+import type { Client } from '../../../../actors/client/client.js';
+import type { Call as NetworkCall, ClientSettings } from '../../../../actors/client/host.js';
+import { answerIn } from '../../../../actors/rsm/wire.js';
+import type { Outcome } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
 import type { HistoryOperation } from '../../history.js';
-import type { Endpoint, Simulation } from '../../simulation.js';
+import type { Simulation } from '../../simulation.js';
 import {
   type Call,
   type ClientChecker,
@@ -19,7 +16,7 @@ import {
   type OperationsPlan,
   type Result,
 } from './operations.js';
-import { checkRoute } from './routes.js';
+import { connectClient, interceptCalls, type MakeClient } from '../sim-client.js';
 
 const MILLI = 1000;
 const NANOS = 1000;
@@ -43,20 +40,11 @@ const CLOSE_MICROS = 4000 * MILLI;
 /** In a burst. */
 const BURST_MAX = 6;
 
-/** The client behind it: of one group, or of a sharded store. */
-export type StoreClient = Pick<
-  RsmClient,
-  'flush' | 'answered' | 'noReply' | 'pauseOver' | 'close'
-> & {
-  ask(kind: RequestKind, bytes: Uint8Array, done: (outcome: Outcome) => void): unknown;
-  giveUp(request: unknown): void;
-};
-
 export interface ClientWorld {
   readonly sim: Simulation;
   readonly oracle: ClientChecker;
-  readonly settings: RsmClientSettings;
-  readonly makeClient: (settings: RsmClientSettings, host: RsmClientHost) => StoreClient;
+  readonly settings: ClientSettings;
+  readonly makeClient: MakeClient;
 }
 
 export class KvSimClient {
@@ -72,14 +60,10 @@ export class KvSimClient {
   readonly #plan: ClientPlan;
   readonly #random: Prng;
   readonly #operations: Operations;
-  readonly #endpoint: Endpoint;
-  readonly #client: StoreClient;
-  /** Whom each request that is out was sent to. */
-  readonly #asked = new Map<number, string>();
+  readonly #client: Client;
   #isOver = false;
   #isClosed = false;
   #open = 0;
-  #pauses = 0;
 
   constructor(name: string, world: ClientWorld, plan: ClientPlan) {
     this.name = name;
@@ -88,8 +72,12 @@ export class KvSimClient {
     const { sim, settings } = world;
     this.#random = sim.stream(`client.${name}`);
     this.#operations = new Operations(name, world, plan, this.#random);
-    this.#endpoint = sim.endpoint(name, (input) => this.#hear(input));
-    this.#client = world.makeClient(settings, this.#host());
+    this.#client = connectClient(sim, name, {
+      settings,
+      requestMicros: plan.requestMicros,
+      flushMicros: () => this.#random.below(3),
+      makeClient: (given, host) => world.makeClient(given, interceptCalls(host, (call) => this.#checkCall(call))),
+    }).client;
     for (let slot = 1; slot <= plan.slots; slot++) this.#think(`${name}.${slot}`, 1);
   }
 
@@ -129,43 +117,24 @@ export class KvSimClient {
     this.#call(this.name, this.#operations[op](key), 0, done);
   }
 
-  #host(): RsmClientHost {
-    const { sim } = this.#world;
-    return {
-      now: () => sim.now,
-      request: (to, kind, correlation, payload) => {
-        if (this.#isClosed) this.#blame(`is closed, and asks ${to}`);
-        this.#asked.set(correlation, to);
-        const timeoutMicros = this.#plan.requestMicros;
-        this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
-      },
-      pause: (delayMicros) => {
-        const pause = ++this.#pauses;
-        sim.after(delayMicros, () => {
-          if (pause === this.#pauses) this.#client.pauseOver();
-        });
-      },
-      wantFlush: () => sim.after(this.#random.below(3), () => this.#client.flush()),
+  /** S51: a closed client sends nothing, and a client follows the leader hint of its target. */
+  #checkCall(call: NetworkCall): Partial<NetworkCall> {
+    if (this.#isClosed) this.#blame(`is closed, and asks ${call.to}`);
+    const isProbe = call.encode().length === 0;
+    const answered = (from: string, payload: Uint8Array): void => {
+      const answer = answerIn(payload);
+      const isFromTarget = !isProbe && from === this.#client.target;
+      const hint = isFromTarget && answer?.status === 'notLeader' ? answer.leader : null;
+      call.answered(from, payload);
+      const { target } = this.#client;
+      if (hint === null || hint === from || target === hint || target.startsWith(`${hint}@`)) return;
+      this.#blame(`was redirected from ${from} to ${hint}, and asks ${target}`);
     };
+    return { answered };
   }
 
-  #hear(input: Input): void {
-    if (input.type === 'noReply') this.#ended(input.correlation);
-    if (input.type === 'message') this.#ended(input.envelope.correlation, input.envelope.payload);
-  }
-
-  #ended(request: number, payload?: Uint8Array): void {
-    const client = this.#client;
-    const from = this.#asked.get(request) as string;
-    this.#asked.delete(request);
-    const tell = () =>
-      payload ? client.answered(request, from, payload) : client.noReply(request);
-    if (this.#isClosed || !(client instanceof RsmClient)) tell();
-    else this.#blame(checkRoute(client, { from, payload }, tell));
-  }
-
-  #blame(wrong: string | undefined): void {
-    if (wrong !== undefined) this.#world.sim.violate('kv.S51', `${this.name} ${wrong}`);
+  #blame(wrong: string): void {
+    this.#world.sim.violate('kv.S51', `${this.name} ${wrong}`);
   }
 
   /** After a burst as long as after so many single operations: the load stays the same. */

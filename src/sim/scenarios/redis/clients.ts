@@ -3,17 +3,14 @@
  * amounts in transactions, increment a counter with numbered and retried commands, set expiring
  * keys, and send miscellaneous commands.
  */
-import type { Input } from '../../../../actors/ports.js';
-import {
-  RsmClient,
-  type RsmClientHost,
-  type RsmClientSettings,
-} from '../../../../actors/rsm/client.js';
+import type { Client } from '../../../../actors/client/client.js';
+import type { ClientSettings } from '../../../../actors/client/host.js';
+import { connectClient } from '../sim-client.js';
 import type { Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Watched } from '../../../redis/store/request.js';
 import type { HistoryOperation } from '../../history.js';
-import type { Endpoint, Simulation } from '../../simulation.js';
+import type { Simulation } from '../../simulation.js';
 import { ANYTHING, fill } from './anything.js';
 import { ACCOUNTS, type ClientCheckers, COUNTER } from './client-checkers.js';
 import { largeValue, type Sequence, watchDeleted } from './sequences.js';
@@ -56,7 +53,7 @@ export interface RedisPlan {
 export interface RedisWorld {
   readonly sim: Simulation;
   readonly witnesses: ClientCheckers;
-  readonly settings: RsmClientSettings;
+  readonly settings: ClientSettings;
 }
 
 /** Undefined: it is not known, or was never executed. */
@@ -73,12 +70,10 @@ export class RedisSimClient {
   readonly #world: RedisWorld;
   readonly #plan: RedisPlan;
   readonly #random: Prng;
-  readonly #endpoint: Endpoint;
-  readonly #client: RsmClient;
+  readonly #client: Client;
   #isOver = false;
   #open = 0;
   #values = 0;
-  #pauses = 0;
   readonly #versions = new Map<string, number>();
   readonly #sequences = new Map<string, number>();
 
@@ -88,8 +83,9 @@ export class RedisSimClient {
     this.#plan = plan;
     const { sim, settings } = world;
     this.#random = sim.stream(`client.${name}`);
-    this.#endpoint = sim.endpoint(name, (input) => this.#hear(input));
-    this.#client = new RsmClient(settings, this.#host());
+    const flushMicros = () => this.#random.below(3);
+    const { requestMicros } = plan;
+    this.#client = connectClient(sim, name, { settings, requestMicros, flushMicros }).client;
     for (let slot = 1; slot <= plan.slots; slot++) this.#think(`${name}.${slot}`);
   }
 
@@ -106,31 +102,6 @@ export class RedisSimClient {
   demand(): void {
     this.#raise(`${this.name}.last`, () => {});
     this.#readBalances(() => {});
-  }
-
-  #host(): RsmClientHost {
-    const { sim } = this.#world;
-    return {
-      now: () => sim.now,
-      request: (to, kind, correlation, payload) => {
-        const timeoutMicros = this.#plan.requestMicros;
-        this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
-      },
-      pause: (delayMicros) => {
-        const pause = ++this.#pauses;
-        sim.after(delayMicros, () => {
-          if (pause === this.#pauses) this.#client.pauseOver();
-        });
-      },
-      wantFlush: () => sim.after(this.#random.below(3), () => this.#client.flush()),
-    };
-  }
-
-  #hear(input: Input): void {
-    if (input.type === 'noReply') this.#client.noReply(input.correlation);
-    if (input.type !== 'message') return;
-    const { correlation, from, payload } = input.envelope;
-    this.#client.answered(correlation, from, payload);
   }
 
   #think(slot: string): void {

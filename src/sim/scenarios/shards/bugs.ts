@@ -13,7 +13,9 @@ import {
 } from '../../../../actors/shards/group-commands.js';
 import { Mover } from '../../../../actors/shards/mover.js';
 import { ShardMove } from '../../../../actors/shards/shard-move.js';
-import { ShardedClient } from '../../../../actors/shards/sharded-client.js';
+import type { ClientHost } from '../../../../actors/client/host.js';
+import { answerIn, encodeResults } from '../../../../actors/rsm/wire.js';
+import { interceptCalls } from '../sim-client.js';
 import type { Shard, ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import { rebalance } from '../../../../machines/shards/rebalance.js';
 import type { ShardEffect, ShardEvent } from '../../../../machines/shards/shard.js';
@@ -181,9 +183,17 @@ class LazyController extends WatchedController {
   }
 }
 
-/** Ignores a redirect and retries the same group. */
-class StubbornClient extends ShardedClient {
-  protected override follow(): void {}
+/** Hides redirects from the client, which then retries the same group. */
+function withoutRedirects(host: ClientHost): ClientHost {
+  const strip = (payload: Uint8Array): Uint8Array => {
+    const answer = answerIn(payload);
+    if (answer?.status !== 'done') return payload;
+    const isRedirect = (result?: Uint8Array) => result && answerIn(result)?.status === 'misrouted';
+    return encodeResults(answer.results.map((it) => (isRedirect(it) ? undefined : it)));
+  };
+  return interceptCalls(host, ({ answered }) => ({
+    answered: (from, payload) => answered(from, strip(payload)),
+  }));
 }
 
 export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
@@ -255,7 +265,7 @@ export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
   'J15-stale-route': {
     what: "a client keeps sending requests to a shard's previous owner",
     caughtBy: ['L8'],
-    parts: { client: StubbornClient },
+    parts: { clientHost: withoutRedirects },
   },
 };
 
@@ -264,7 +274,7 @@ export function partsOf(bug: string | undefined): ShardParts {
     group: WatchedGroup,
     mover: Mover,
     controller: WatchedController,
-    client: ShardedClient,
+    clientHost: (host) => host,
   };
   return { ...right, ...(bug === undefined ? {} : SHARDS_BUGS[bug]?.parts) };
 }

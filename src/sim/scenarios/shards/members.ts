@@ -4,7 +4,7 @@
  */
 import type { Input } from '../../../../actors/ports.js';
 import { encodeAdminRequest } from '../../../../actors/raft/clients.js';
-import type { RsmClient } from '../../../../actors/rsm/client.js';
+import type { Client } from '../../../../actors/client/client.js';
 import { encodeChange } from '../../../../actors/shards/controller-commands.js';
 import { isJoint } from '../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
@@ -35,12 +35,12 @@ export class MembersOperator {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #endpoint: Endpoint;
-  readonly #client: RsmClient;
+  readonly #client: Client;
   readonly #groups: readonly Replicas[];
   #count = 0;
   #isOver = false;
 
-  constructor(sim: Simulation, client: RsmClient, groups: readonly Replicas[]) {
+  constructor(sim: Simulation, client: Client, groups: readonly Replicas[]) {
     this.#sim = sim;
     this.#random = sim.stream('members');
     this.#endpoint = sim.endpoint('members', (input) => this.#hear(input));

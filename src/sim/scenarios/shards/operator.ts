@@ -1,6 +1,6 @@
 /** The operator of the simulated store: groups join and leave, shards are moved by hand. */
-import type { Input } from '../../../../actors/ports.js';
-import { RsmClient } from '../../../../actors/rsm/client.js';
+import type { Client } from '../../../../actors/client/client.js';
+import { connectClient } from '../sim-client.js';
 import {
   decodeChanged,
   decodeFound,
@@ -45,34 +45,9 @@ export function controllerClient(
   name: string,
   sim: Simulation,
   { controllers: nodes, sessionTtlMicros }: Pick<OperatorPlan, 'controllers' | 'sessionTtlMicros'>,
-): RsmClient {
-  let pauses = 0;
-  const endpoint = sim.endpoint(name, (input) => hear(client, input));
-  const client = new RsmClient(
-    { nodes, ...CLIENT_PAUSES, sessionTtlMicros },
-    {
-      now: () => sim.now,
-      request: (to, kind, correlation, payload) => {
-        const timeoutMicros = REQUEST_MICROS;
-        endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
-      },
-      pause: (delayMicros) => {
-        const pause = ++pauses;
-        sim.after(delayMicros, () => {
-          if (pause === pauses) client.pauseOver();
-        });
-      },
-      wantFlush: () => sim.after(0, () => client.flush()),
-    },
-  );
-  return client;
-}
-
-function hear(client: RsmClient, input: Input): void {
-  if (input.type === 'noReply') client.noReply(input.correlation);
-  if (input.type !== 'message') return;
-  const { correlation, from, payload } = input.envelope;
-  client.answered(correlation, from, payload);
+): Client {
+  const settings = { nodes, ...CLIENT_PAUSES, sessionTtlMicros };
+  return connectClient(sim, name, { settings, requestMicros: REQUEST_MICROS }).client;
 }
 
 export class ShardOperator {
@@ -80,7 +55,7 @@ export class ShardOperator {
   readonly #plan: OperatorPlan;
   readonly #random: Prng;
   readonly #whims: Prng;
-  readonly #client: RsmClient;
+  readonly #client: Client;
   #open = 0;
   #isOver = false;
 

@@ -21,7 +21,7 @@ import { GroupMachine, type GroupOptions } from '../../../../actors/shards/group
 import type { Mover, MoverOptions } from '../../../../actors/shards/mover.js';
 import { ShardSlot } from '../../../../actors/shards/shard-slot.js';
 import { timeIn } from '../../../../actors/shards/shard-time.js';
-import type { ShardedClient } from '../../../../actors/shards/sharded-client.js';
+import type { ClientHost } from '../../../../actors/client/host.js';
 import type {
   GroupId,
   Shard,
@@ -55,7 +55,7 @@ export interface ShardParts {
   readonly group: typeof WatchedGroup;
   readonly mover: typeof Mover;
   readonly controller: typeof WatchedController;
-  readonly client: typeof ShardedClient;
+  readonly clientHost: (host: ClientHost) => ClientHost;
 }
 
 export interface Cluster {

@@ -2,7 +2,7 @@
  * An interactive operator and client for a run of the sharded store. They act only on request, and
  * record each outcome in the trace.
  */
-import type { RsmClient } from '../../../../actors/rsm/client.js';
+import type { Client } from '../../../../actors/client/client.js';
 import { decodeChanged, encodeChange } from '../../../../actors/shards/controller-commands.js';
 import type { Change } from '../../../../machines/shards/changes.js';
 import type { GroupSpec, Shard } from '../../../../machines/shards/configuration.js';
@@ -19,7 +19,7 @@ export interface VisitorWorld {
   readonly groups: readonly GroupSpec[];
   readonly shards: number;
   readonly shardOf: (key: string) => Shard;
-  readonly operator: RsmClient;
+  readonly operator: Client;
   /** Called once, when there is something to ask. */
   readonly makeClient: () => KvSimClient;
 }

@@ -87,7 +87,7 @@ export class Operator {
   #moveShard({ client }: Process): void {
     const shards = [this.#random.below(this.#cluster.shards)];
     const change = encodeChange({ type: 'move', shards, gid: this.#random.pick(GIDS) });
-    client.controller.request('once', change, () => {});
+    client.requestWithin('once', change, undefined, () => {});
   }
 
   #send(given: TopologyRequest, process: Process): void {

@@ -2,13 +2,13 @@
 import { ByteWriter } from '../../../../../actors/codec/bytes.js';
 import type { Done, Outcome, RequestKind } from '../../../../../actors/rsm/requests.js';
 import type { Whole } from '../../../../../actors/rsm/state-machine.js';
-import type { ShardRequest } from '../../../../../actors/shards/shard-queue.js';
+import type { Request } from '../../../../../actors/client/request.js';
 import type { ClientSocket } from '../../../../redis/connection/client-socket.js';
 import { Execution } from '../../../../redis/dispatch/execution.js';
 import { type Answer, StoreLink } from '../../../../redis/dispatch/store-link.js';
 import type { ClientServices } from '../../../../redis/server/port-services.js';
 import { IN_PORTIONS, pipelinedBytes, repliesIn } from '../../../../redis/store/pipeline.js';
-import type { CallingEndpoint } from '../../../../rsm/calls.js';
+import type { CallingEndpoint } from '../../../../rsm/rsm-endpoint.js';
 import { WatchedGroup } from '../../shards/replica.js';
 import type { AskedShards, PortParts } from './port-process.js';
 import type { SimThread } from './thread.js';
@@ -21,19 +21,19 @@ interface Mutant {
 }
 
 /** Asks within the time that the port has given. */
-type Ask = (shard: number, kind: RequestKind, bytes: Uint8Array, done: Done) => ShardRequest;
+type Ask = (shard: number, kind: RequestKind, bytes: Uint8Array, done: Done) => Request;
 
 /** The shards, with other ways to ask them. */
 function asking(
   right: AskedShards,
-  wrong: (ask: Ask, ...asked: Parameters<Ask>) => ShardRequest,
+  wrong: (ask: Ask, ...asked: Parameters<Ask>) => Request,
 ): AskedShards {
   return {
-    request: (shard, kind, bytes, done, limit) => {
-      return wrong((...asked) => right.request(...asked, limit), shard, kind, bytes, done);
+    ask: (kind, bytes, done, shard = 0, limit) => {
+      const ask: Ask = (to, ...asked) => right.ask(...asked, to, limit);
+      return wrong(ask, shard, kind, bytes, done);
     },
     giveUp: (given) => right.giveUp(given),
-    close: () => right.close(),
   };
 }
 

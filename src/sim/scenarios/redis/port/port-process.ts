@@ -17,8 +17,7 @@ import { Monitors } from '../../../../redis/pubsub/monitors.js';
 import { Subscriptions } from '../../../../redis/pubsub/subscriptions.js';
 import { Tracking } from '../../../../redis/pubsub/tracking.js';
 import type { ClientServices } from '../../../../redis/server/port-services.js';
-import type { CallingEndpoint } from '../../../../rsm/calls.js';
-import { ShardEndpoint } from '../../../../shards/shard-endpoint.js';
+import { type CallingEndpoint, RsmEndpoint } from '../../../../rsm/rsm-endpoint.js';
 import { WatchedGroup } from '../../shards/replica.js';
 import type { SimThread } from './thread.js';
 
@@ -62,7 +61,7 @@ export const RIGHT_PORT: PortParts = {
 export class PortProcess {
   readonly #thread: SimThread;
   readonly #endpoint: CallingEndpoint;
-  readonly #shards: ShardEndpoint;
+  readonly #shards: RsmEndpoint;
   readonly #services: ClientServices & { space: ClientServices['space'] };
   readonly #execution: Execution<ClientServices>;
   readonly #parts: PortParts;
@@ -81,8 +80,8 @@ export class PortProcess {
     this.#thread = thread;
     this.#parts = parts;
     this.#endpoint = parts.endpoint(endpoint, thread);
-    this.#shards = new ShardEndpoint(this.#endpoint, now, {
-      controllers,
+    this.#shards = new RsmEndpoint(this.#endpoint, now, {
+      nodes: controllers,
       sessionTtlMicros,
       requestTimeoutMs,
       isDead: (node) => this.#dead.has(node),
@@ -90,7 +89,7 @@ export class PortProcess {
       loop: thread,
     });
     const store = new parts.store({
-      shards: parts.shards(this.#shards, thread),
+      shards: parts.shards(this.#shards.client, thread),
       requestMs,
       bytesMax: options.storeBytesMax,
       loop: thread,
@@ -157,7 +156,7 @@ export class PortProcess {
     return {
       'requests to shards': store.openCount,
       'bytes of requests': store.openBytes,
-      'requests on the network': this.#shards.openCount,
+      'requests on the network': this.#endpoint.openCount,
       'bytes that nobody looked at': clients.reduce((sum, { inputBytes }) => sum + inputBytes, 0),
     };
   }

@@ -5,7 +5,7 @@
 import type { Envelope, Input, Micros } from '../../../../../actors/ports.js';
 import { firstCorrelation } from '../../../../../machines/correlation.js';
 import type { Prng } from '../../../../random/prng.js';
-import type { CallingEndpoint } from '../../../../rsm/calls.js';
+import type { CallingEndpoint } from '../../../../rsm/rsm-endpoint.js';
 import { ConclaveError, messageOf } from '../../../../support/errors.js';
 import type { EventLoop, Timer } from '../../../../support/event-loop.js';
 import type { ScheduledEvent } from '../../../kernel.js';

@@ -7,64 +7,60 @@
  * its mailbox.
  */
 import type { Micros } from '../ports.js';
-import type { ShardRequest, TimeLimit } from './shard-queue.js';
-
-export interface DeadlinesHost {
-  now(): Micros;
-  pause(whose: object, delayMicros: Micros, over: () => void): void;
-}
+import type { ClientHost } from './host.js';
+import type { Request, TimeLimit } from './request.js';
 
 export interface OpenRequests {
-  open(): readonly ShardRequest[];
-  giveUp(request: ShardRequest): void;
+  open(): readonly Request[];
+  giveUp(request: Request): void;
 }
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** The longest timer delay. A longer timer could keep the process alive after its last request. */
 const DELAY_MICROS_MAX: Micros = 100_000;
 /** A timer that fires later than this means that the thread was stalled. */
-const STILL_MICROS: Micros = 100_000;
+const STALL_MICROS: Micros = 100_000;
 /** The minimum delay between scans, per open request. It bounds the CPU share of scanning. */
 const MICROS_PER_REQUEST: Micros = 1;
 
 export class Deadlines {
-  readonly #host: DeadlinesHost;
+  readonly #host: ClientHost;
   readonly #requests: OpenRequests;
-  #lookAt: Micros = NEVER;
+  #scanAt: Micros = NEVER;
   /** The last scan followed a stall and gave an expired request extra time. */
   #hasSpared = false;
 
-  constructor(host: DeadlinesHost, requests: OpenRequests) {
+  constructor(host: ClientHost, requests: OpenRequests) {
     this.#host = host;
     this.#requests = requests;
   }
 
   /** Starts the request's timeout. */
-  set(request: ShardRequest, limit: TimeLimit): void {
+  set(request: Request, limit: TimeLimit): void {
     const now = this.#host.now();
     request.askedAt = now;
     request.limit = limit;
-    this.#lookBy(now + Math.min(limit.micros, DELAY_MICROS_MAX), now);
+    this.#scanBy(now + Math.min(limit.micros, DELAY_MICROS_MAX), now);
   }
 
-  #lookBy(at: Micros, now: Micros): void {
-    if (at >= this.#lookAt) return;
-    this.#lookAt = at;
-    this.#host.pause(this, at - now, () => this.#look());
+  #scanBy(at: Micros, now: Micros): void {
+    if (at >= this.#scanAt) return;
+    this.#scanAt = at;
+    this.#host.setTimer(at - now, this.#scan);
   }
 
-  #look(): void {
+  readonly #scan = (): void => {
     const now = this.#host.now();
-    const lateMicros = now - this.#lookAt;
-    this.#lookAt = NEVER;
-    const wasStill = lateMicros > STILL_MICROS;
+    const lateMicros = now - this.#scanAt;
+    this.#scanAt = NEVER;
+    const wasStalled = lateMicros > STALL_MICROS;
     // After a stall, let the thread read its mailbox before any request times out. Do not allow
     // this twice in a row, or requests on an overloaded thread would never time out.
-    const spares = wasStill && !this.#hasSpared;
+    const spares = wasStalled && !this.#hasSpared;
     const open = this.#requests.open();
     let next = NEVER;
     for (const request of open) {
-      if (wasStill) request.askedAt = Math.min(now, request.askedAt + lateMicros);
+      if (wasStalled) request.askedAt = Math.min(now, request.askedAt + lateMicros);
       const deadline = request.askedAt + (request.limit?.micros ?? NEVER);
       if (deadline <= now && !spares) this.#requests.giveUp(request);
       else next = Math.min(next, deadline);
@@ -72,6 +68,6 @@ export class Deadlines {
     this.#hasSpared = next <= now;
     if (next === NEVER) return;
     const delayMicros = Math.min(next - now, DELAY_MICROS_MAX);
-    this.#lookBy(now + Math.max(delayMicros, MICROS_PER_REQUEST * open.length), now);
-  }
+    this.#scanBy(now + Math.max(delayMicros, MICROS_PER_REQUEST * open.length), now);
+  };
 }

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { BatchPolicy } from '../../../actors/shards/batch-policy.js';
+import { BatchPolicy } from '../../../actors/client/batch-policy.js';
 
 const QUICK = 300;
 const SLOW = 10_000;

@@ -1,5 +1,6 @@
 import { test } from 'tap';
-import { RsmClient } from '../../../actors/rsm/client.js';
+import { Client } from '../../../actors/client/client.js';
+import type { Call } from '../../../actors/client/host.js';
 import type { Outcome } from '../../../actors/rsm/requests.js';
 import {
   encodeRefused,
@@ -18,17 +19,31 @@ const SETTINGS = {
 
 /** A client at a table: what it sends lies in `sent` until the test answers. */
 class Table {
-  readonly sent: { to: string; kind: string; request: number; payload: Uint8Array }[] = [];
-  readonly pauses: number[] = [];
+  readonly sent: (Call & { readonly payload: Uint8Array })[] = [];
+  /** The running timers and their delays. */
+  readonly timers = new Map<() => void, number>();
   readonly outcomes: (readonly [string, Outcome])[] = [];
   now = 0;
-  flushesWanted = 0;
-  readonly client = new RsmClient(SETTINGS, {
+  readonly client = new Client(SETTINGS, {
     now: () => this.now,
-    request: (to, kind, request, payload) => this.sent.push({ to, kind, request, payload }),
-    pause: (delayMicros) => this.pauses.push(delayMicros),
-    wantFlush: () => this.flushesWanted++,
+    send: (call) => this.sent.push({ ...call, payload: call.encode() }),
+    setTimer: (delayMicros, fire) => this.timers.set(fire, delayMicros),
+    wantFlush: () => {},
   });
+
+  /** Fires the timer that was started last, and returns its delay. */
+  fireTimer(): number {
+    const [fire, delayMicros] = [...this.timers].at(-1) as [() => void, number];
+    this.timers.delete(fire);
+    fire();
+    this.client.flush();
+    return delayMicros;
+  }
+
+  noReply(): void {
+    this.take().noReply();
+    this.client.flush();
+  }
 
   ask(kind: 'once' | 'plain' | 'read', name: string) {
     const done = (outcome: Outcome) => this.outcomes.push([name, outcome]);
@@ -42,7 +57,8 @@ class Table {
   }
 
   answer(payload: Uint8Array, from = this.sent[0]?.to ?? 'a') {
-    this.client.answered(this.take().request, from, payload);
+    this.take().answered(from, payload);
+    this.client.flush();
   }
 
   /** Opens the session; commands leave at the next flush. */
@@ -90,7 +106,6 @@ test('rsm client: one envelope for all that was asked; answers find who asked', 
     ['x', { ok: true, isRepeated: false }],
     ['y', { ok: true, isRepeated: false }],
   ]);
-  t.equal(table.client.openCount, 1, 'the read is still out');
   t.end();
 });
 
@@ -98,8 +113,7 @@ test('rsm client: a copy has the same session and number, whomever it is sent to
   const table = new Table();
   table.ask('once', 'x');
   table.open();
-  const first = table.take();
-  table.client.noReply(first.request);
+  table.noReply();
   t.equal(table.sent[0]?.to, 'b');
   table.answer(encodeRefused('notLeader', 'c'));
   t.equal(table.sent[0]?.to, 'c', 'it believes whom it asks');
@@ -133,10 +147,10 @@ test('rsm client: all of its list are asked, whatever one of them believes', (t)
     table.client.flush();
     let asked = '';
     while (table.sent.length > 0) {
-      const { to, request } = table.take();
+      const to = table.sent[0]?.to;
       asked += to;
-      if (to === dead) table.client.noReply(request);
-      else table.client.answered(request, to, encodeRefused('notLeader', dead));
+      if (to === dead) table.noReply();
+      else table.answer(encodeRefused('notLeader', dead));
     }
     return asked;
   };
@@ -149,15 +163,16 @@ test('rsm client: when nobody does what is asked it pauses, longer each time', (
   const table = new Table();
   table.ask('read', 'q');
   table.client.flush();
+  const backoffs: number[] = [];
   for (let round = 1; round <= 5; round++) {
     for (let node = 1; node <= 3; node++) {
       t.equal(table.sent.length, 1, `round ${round}, ${node}`);
       table.answer(encodeRefused('notLeader', null));
     }
     t.equal(table.sent.length, 0);
-    table.client.pauseOver();
+    backoffs.push(table.fireTimer());
   }
-  t.same(table.pauses, [100, 200, 400, 800, 1000]);
+  t.same(backoffs, [100, 200, 400, 800, 1000]);
   t.end();
 });
 
@@ -178,7 +193,6 @@ test('rsm client: giving up is an unknown outcome once it was sent, and a defini
     ['sent', { ok: false, error: 'timeout', isUnknown: true }],
     ['lost', { ok: false, error: 'timeout', isUnknown: true }],
   ]);
-  t.equal(table.client.openCount, 0);
   table.answer(ok('too late'));
   t.equal(table.outcomes.length, 3);
   t.end();
@@ -193,9 +207,7 @@ test('rsm client: room that giving up has made is used by those that wait for it
   table.client.flush();
   const numbersSent = () => table.sent.flatMap(({ payload }) => commandsOf(payload)).length;
   t.equal(numbersSent(), window);
-  const before = table.flushesWanted;
-  table.client.giveUp(out[0] as (typeof out)[0]);
-  t.equal(table.flushesWanted, before + 1);
+  for (const request of out) table.client.giveUp(request);
   table.client.flush();
   t.equal(numbersSent(), window + 1);
   t.end();
@@ -249,12 +261,39 @@ test('rsm client: who gives up early still learns that a node is silent', (t) =>
   for (const silent of ['a', 'b', 'c']) {
     const request = table.ask('read', 'x');
     table.client.flush();
-    const { to, request: attempt } = table.take();
-    t.equal(to, silent);
+    t.equal(table.sent[0]?.to, silent);
     table.client.giveUp(request);
-    table.client.noReply(attempt);
+    table.noReply();
   }
-  t.equal(table.pauses.length, 1, 'all have been asked in vain');
+  t.end();
+});
+
+test('rsm client: a new list of replicas replaces the old one, and keeps the leader', (t) => {
+  const table = new Table();
+  table.client.moveTo(['d', 'a']);
+  table.ask('read', 'x');
+  table.client.flush();
+  t.equal(table.sent[0]?.to, 'a');
+  table.noReply();
+  t.equal(table.sent[0]?.to, 'd');
+  t.end();
+});
+
+test('rsm client: probes neither resend to a slow leader nor go out after close', (t) => {
+  const table = new Table();
+  table.ask('plain', 'x');
+  table.client.flush();
+  const write = table.take();
+  table.fireTimer();
+  table.fireTimer();
+  t.match(table.sent, [{ to: 'b' }, { to: 'c' }]);
+  table.answer(encodeRefused('notLeader', 'a'));
+  table.answer(encodeRefused('notLeader', null));
+  t.same(table.sent, []);
+  table.client.close();
+  table.fireTimer();
+  write.noReply();
+  t.same(table.sent, []);
   t.end();
 });
 

@@ -1,22 +1,27 @@
 import { test } from 'tap';
-import { Gathering } from '../../src/shards/gathering.js';
+import { Gathering } from '../../src/rsm/gathering.js';
 import { THREAD_LOOP } from '../../src/support/event-loop.js';
 
 /** After how many rounds of the loop it is sent, when round n brings requests of those sizes. */
 function roundsUntilSent(brought: (round: number) => readonly number[], isMoreNear = true): number {
   let [next, sent] = [[] as (() => void)[], 0];
-  const gathering = new Gathering({
-    loop: { ...THREAD_LOOP, soon: (run) => void next.push(run), gather: (run) => run() },
-    isMoreNear: () => isMoreNear,
-    send: () => sent++,
-  });
+  const unflushed = { requests: 0, bytes: 0 };
+  const flush = (): void => {
+    sent++;
+    Object.assign(unflushed, { requests: 0, bytes: 0 });
+  };
+  const gathering = new Gathering(
+    { unflushed, flush },
+    { ...THREAD_LOOP, soon: (run) => void next.push(run), gather: (run) => run() },
+    () => isMoreNear,
+  );
   const once = (): number => {
     gathering.want();
     let round = 0;
     for (; next.length > 0; round++) {
       for (const bytes of brought(round)) {
-        gathering.asked(bytes);
-        gathering.want();
+        unflushed.requests++;
+        unflushed.bytes += bytes;
       }
       const runs = next;
       next = [];

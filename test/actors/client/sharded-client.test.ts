@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { Replicated } from '../../../actors/rsm/replicated.js';
-import type { Call, Outcome, RequestKind } from '../../../actors/rsm/requests.js';
+import type { Outcome, RequestKind } from '../../../actors/rsm/requests.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import {
@@ -16,7 +16,9 @@ import {
   textOfElsewhere,
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
-import { ShardedClient } from '../../../actors/shards/sharded-client.js';
+import { Client } from '../../../actors/client/client.js';
+import type { Call } from '../../../actors/client/host.js';
+import { STALL_MICROS } from '../../../machines/rsm/client.js';
 import { collect } from '../../garbage.js';
 
 const SHARDS = 4;
@@ -51,11 +53,17 @@ function askedOf(call: Call): Asked {
   return { call, to: call.to, kind: call.kind, payload: call.encode() };
 }
 
+/** The first flush may queue a query to the controller. */
+function flush(client: Client): void {
+  client.flush();
+  client.flush();
+}
+
 /** A client of one group, and all that it sends. */
 class World {
   readonly asked: Asked[] = [];
   readonly outcomes: Outcome[] = [];
-  readonly client: ShardedClient;
+  readonly client: Client;
   readonly #group: Replicated;
   #index = 0;
 
@@ -64,12 +72,12 @@ class World {
     this.#group = new Replicated(new GroupMachine(options), new Sessions(TTL_MICROS));
     const configure = encodeConfigure(CONFIGURATION);
     this.#apply(encodeCommands({ session: 0, first: 0, commands: [[0, configure]] }));
-    const pauses = { pauseMicrosMin: 1, pauseMicrosMax: 1, refreshMicros: 1 };
-    this.client = new ShardedClient(
-      { controllers: ['controller'], sessionTtlMicros: TTL_MICROS, ...pauses },
+    const pauses = { pauseMicrosMin: 1, pauseMicrosMax: 1 };
+    this.client = new Client(
+      { nodes: ['controller'], sessionTtlMicros: TTL_MICROS, ...pauses },
       {
         now: () => 0,
-        pause: () => {},
+        setTimer: () => {},
         wantFlush: () => {},
         send: (call) => this.asked.push(askedOf(call)),
       },
@@ -78,9 +86,9 @@ class World {
 
   ask(kind: RequestKind): void {
     for (let shard = 0; shard < SHARDS; shard++) {
-      this.client.ask(shard, kind, new Uint8Array(1), (outcome) => this.outcomes.push(outcome));
+      this.client.ask(kind, new Uint8Array(1), (outcome) => this.outcomes.push(outcome), shard);
     }
-    this.client.flush();
+    flush(this.client);
   }
 
   /** Answers all that was sent, as the group and the controller would. */
@@ -90,7 +98,7 @@ class World {
 
   answer(asked: Asked): void {
     asked.call.answered(asked.to, this.#answerTo(asked));
-    this.client.flush();
+    flush(this.client);
   }
 
   #answerTo({ to, kind, payload }: Asked): Uint8Array {
@@ -134,11 +142,11 @@ test('shards: a request for several shards that was refused or lost is made agai
   world.answerAll();
   const [refused] = world.asked.splice(0) as [Asked];
   refused.call.answered('a', encodeRefused('notLeader', 'b'));
-  world.client.flush();
+  flush(world.client);
   t.same(world.asked.map(receiverOf), ['b'], 'all of it goes to the leader that was named');
   const [lost] = world.asked.splice(0) as [Asked];
   lost.call.noReply();
-  world.client.flush();
+  flush(world.client);
   t.same(world.asked.map(receiverOf), ['c'], 'and to the next one when that is silent');
   world.answerAll();
   t.same(resultsOf(world.outcomes), [1, 1, 1, 1]);
@@ -152,9 +160,9 @@ test('shards: what comes while a group is at work is gathered; who is alone does
   world.answerAll();
   const ask = (count: number): void => {
     for (let left = count; left > 0; left--) {
-      world.client.ask(0, 'read', new Uint8Array(1), () => {});
+      world.client.ask('read', new Uint8Array(1), () => {}, 0);
     }
-    world.client.flush();
+    flush(world.client);
   };
   const sizes = () => world.asked.map(({ payload }) => queriesIn(payload));
   ask(1);
@@ -177,11 +185,11 @@ test('shards: a client keeps nothing of other shards with the last write of one'
   const world = new World();
   const write = (shard: number): WeakRef<Uint8Array> => {
     const bytes = new Uint8Array(1);
-    world.client.ask(shard, 'once', bytes, () => {});
+    world.client.ask('once', bytes, () => {}, shard);
     return new WeakRef(bytes);
   };
   const settle = (): void => {
-    world.client.flush();
+    flush(world.client);
     while (world.asked.length > 0) world.answerAll();
   };
   const beside = write(0);
@@ -199,8 +207,8 @@ test('shards: what is given up while no session can be opened is not kept', asyn
   world.answerAll();
   const given = Array.from({ length: 100 }, () => {
     const bytes = new Uint8Array(1);
-    const request = world.client.ask(0, 'once', bytes, () => {});
-    world.client.flush();
+    const request = world.client.ask('once', bytes, () => {}, 0);
+    flush(world.client);
     world.client.giveUp(request);
     return new WeakRef(bytes);
   });
@@ -214,9 +222,9 @@ test('shards: to give up all requests of a message looks at each a few times', (
   world.answerAll();
   world.answerAll();
   const requests = Array.from({ length: 2000 }, (_, at) => {
-    return world.client.ask(at % SHARDS, 'read', new Uint8Array(1), () => {});
+    return world.client.ask('read', new Uint8Array(1), () => {}, at % SHARDS);
   });
-  world.client.flush();
+  flush(world.client);
   let looks = 0;
   for (const request of requests) {
     let isOver = false;
@@ -234,29 +242,29 @@ test('shards: to give up all requests of a message looks at each a few times', (
 /** A client of shard 0 in a store of two groups of one replica each. */
 class Wanderer {
   readonly asked: Asked[] = [];
-  readonly client: ShardedClient;
+  readonly client: Client;
   now = 0;
-  readonly #rests: (() => void)[] = [];
+  readonly #timers = new Set<() => void>();
   readonly #configuration;
 
   constructor(owner: number) {
     const groups = [1, 2].map((gid) => ({ gid, servers: [`g${gid}`], weight: 1 }));
     this.#configuration = { number: 1, owners: [owner], groups };
-    const pauses = { pauseMicrosMin: 1, pauseMicrosMax: 1, refreshMicros: 1 };
-    this.client = new ShardedClient(
-      { controllers: ['controller'], sessionTtlMicros: TTL_MICROS, ...pauses },
+    const pauses = { pauseMicrosMin: 1, pauseMicrosMax: 1 };
+    this.client = new Client(
+      { nodes: ['controller'], sessionTtlMicros: TTL_MICROS, ...pauses },
       {
         now: () => this.now,
-        pause: (_whose, _delay, over) => this.#rests.push(over),
+        setTimer: (delayMicros, fire) => delayMicros !== STALL_MICROS && this.#timers.add(fire),
         wantFlush: () => {},
-        send: (call) => this.asked.push(askedOf(call)),
+        send: (call) => call.encode().length > 0 && this.asked.push(askedOf(call)),
       },
     );
   }
 
   ask(): void {
-    this.client.ask(0, 'read', new Uint8Array(1), () => {});
-    this.client.flush();
+    this.client.ask('read', new Uint8Array(1), () => {}, 0);
+    flush(this.client);
   }
 
   get receivers(): readonly string[] {
@@ -269,8 +277,10 @@ class Wanderer {
     const [it] = this.asked.splice(at, 1) as [Asked];
     if (answer === undefined) it.call.noReply();
     else it.call.answered(it.to, answer);
-    for (const over of this.#rests.splice(0)) over();
-    this.client.flush();
+    const timers = [...this.#timers];
+    this.#timers.clear();
+    for (const fire of timers) fire();
+    flush(this.client);
   }
 
   configure(newest = 1): void {

@@ -1,0 +1,288 @@
+/**
+ * A client's connection to one replica group. It runs the `rsm-client` statechart
+ * (`machines/rsm/client.ts`) and performs its effects: it sends the requests of the shards that the
+ * group owns, hands back the requests of failed messages, and probes for a new leader.
+ */
+import type { SnapshotFrom } from 'xstate';
+import {
+  type RsmClientEffect,
+  type RsmClientEvent,
+  rsmClientMachine,
+} from '../../machines/rsm/client.js';
+import type { GroupId } from '../../machines/shards/configuration.js';
+import { createStepper } from '../../machines/step.js';
+import type { Address, Micros } from '../ports.js';
+import { answerIn, type BatchAnswer, qualifiedBySender } from '../rsm/wire.js';
+import { AdaptiveTimeout } from './adaptive-timeout.js';
+import { BatchPolicy } from './batch-policy.js';
+import type { Call, ClientHost, ClientSettings } from './host.js';
+import { encodeMessage, takeMessage } from './message.js';
+import { UNSHARDED } from './request.js';
+import type { Batch, ShardQueue } from './shard-queue.js';
+
+/** The part of the client that its groups use. */
+export interface GroupOwner {
+  readonly settings: ClientSettings;
+  readonly host: ClientHost;
+  /** Schedules the queue for the next flush. */
+  schedule(queue: ShardQueue): void;
+  /** Handles the outcome of a batch. Without an answer, the batch must be retried. */
+  settle(batch: Batch, answer: BatchAnswer | undefined): void;
+  /** Called when every replica of the group has failed. */
+  unreachable(group: Group): void;
+}
+
+/** Queries and commands travel in separate messages, because queries do not wait for a disk. */
+interface Lane {
+  readonly kind: Call['kind'];
+  readonly policy: BatchPolicy;
+  readonly timeout: AdaptiveTimeout;
+  /** The timer callback that ends the policy's wait for more requests. */
+  readonly stopWaiting: () => void;
+}
+
+/** A message in flight. */
+interface Message extends Call {
+  readonly lane: Lane;
+  readonly batches: readonly Batch[];
+  readonly sentAt: Micros;
+  /** The number of the callers' requests in it. */
+  readonly count: number;
+  abandonRequest(): void;
+}
+
+/** Shared by all groups, so that they share its cache of statechart transitions. */
+const STEPPER = createStepper(rsmClientMachine);
+const CALL_TIMEOUT_MICROS: Micros = 2_000_000;
+/** A probe is a read without queries. Only a leader that a majority confirms executes a read. */
+const PROBE = new Uint8Array(0);
+
+export class Group {
+  readonly gid: GroupId;
+  /** The queues that have requests for this group. */
+  readonly queues = new Set<ShardQueue>();
+  readonly #owner: GroupOwner;
+  readonly #reads: Lane;
+  readonly #writes: Lane;
+  #state: SnapshotFrom<typeof rsmClientMachine>;
+  #inFlight: readonly Message[] = [];
+  /** The replicas that have not replied to their last probe yet. */
+  readonly #probed = new Set<Address>();
+  /** A reply has arrived since the progress timer was set. */
+  #hasProgress = false;
+
+  constructor(gid: GroupId, nodes: readonly Address[], owner: GroupOwner) {
+    this.gid = gid;
+    this.#owner = owner;
+    this.#reads = this.#createLane('rsmRead');
+    this.#writes = this.#createLane('rsmSubmit');
+    [this.#state] = STEPPER.initial({ ...owner.settings, nodes });
+  }
+
+  /** The replica that receives the requests, which is the presumed leader. */
+  get target(): Address {
+    return this.#state.context.target;
+  }
+
+  has(node: Address): boolean {
+    return this.#state.context.nodes.includes(node);
+  }
+
+  get batchesInFlight(): readonly Batch[] {
+    return this.#inFlight.flatMap(({ batches }) => batches);
+  }
+
+  dispatch(event: RsmClientEvent): void {
+    const [state, effects] = STEPPER.step(this.#state, event);
+    this.#state = state;
+    for (const effect of effects) this.#perform(effect);
+  }
+
+  /** Hands back the requests in flight, except for those that were sent to `leader`. */
+  recall(leader?: Address): void {
+    for (const message of this.#inFlight) if (message.to !== leader) this.#takeBack(message);
+    this.#scheduleQueues();
+  }
+
+  #perform(effect: RsmClientEffect): void {
+    switch (effect.type) {
+      case 'send':
+        this.#send(this.#reads, effect.to);
+        this.#send(this.#writes, effect.to);
+        break;
+      case 'resend':
+        this.recall(effect.to);
+        break;
+      case 'probe':
+        for (const node of effect.nodes) this.#probe(node);
+        break;
+      case 'unreachable':
+        this.#owner.unreachable(this);
+        break;
+      case 'setTimer':
+        if (effect.timer === 'progress') this.#hasProgress = false;
+        this.#owner.host.setTimer(effect.delayMicros, this.#timers[effect.timer]);
+        break;
+    }
+  }
+
+  readonly #timers = {
+    backoff: (): void => this.dispatch({ type: 'backoffTimer' }),
+    progress: (): void => {
+      const isWaiting = this.#inFlight.length + this.#queued(true) + this.#queued(false) > 0;
+      if (this.#hasProgress) this.dispatch({ type: 'progressed' });
+      else this.dispatch({ type: isWaiting ? 'stalled' : 'drained' });
+    },
+  };
+
+  // ---- sending
+
+  /** Sends the lane's queued requests, if its batch policy allows it. */
+  #send(lane: Lane, to: Address): void {
+    const { host, settings } = this.#owner;
+    const isRead = lane === this.#reads;
+    if (!lane.policy.mayLeave(this.#queued(isRead))) return;
+    const now = host.now();
+    const batches: Batch[] = [];
+    for (const queue of this.queues) {
+      if (isRead) queue.takeReads(batches);
+      else queue.takeWrites(batches, now - settings.sessionTtlMicros / 2);
+    }
+    while (batches.length > 0) {
+      const message = this.#createMessage(lane, to, takeMessage(batches), now);
+      this.#inFlight = [...this.#inFlight, message];
+      lane.policy.sent(message.count);
+      host.send(message);
+    }
+  }
+
+  #createMessage(lane: Lane, to: Address, batches: readonly Batch[], sentAt: Micros): Message {
+    let count = 0;
+    for (const { kind, requests } of batches) if (kind !== 'open') count += requests.length;
+    let waiterCount = 0;
+    const message: Message = {
+      to,
+      kind: lane.kind,
+      timeoutMicros: lane.timeout.micros,
+      lane,
+      batches,
+      sentAt,
+      count,
+      encode: () => encodeMessage(batches),
+      answered: (from, payload) => this.#answered(message, from, payload),
+      noReply: () => {
+        // Report the actual wait, so that a call that failed early does not raise the timeout.
+        lane.timeout.missed(this.#owner.host.now() - sentAt);
+        this.#failed(message, 'noReply', null);
+      },
+      // A message without waiters must not delay later requests.
+      abandonRequest: () => {
+        if (--waiterCount === 0) this.#takeBack(message);
+      },
+    };
+    for (const { requests } of batches) {
+      waiterCount += requests.length;
+      for (const request of requests) {
+        request.message = message;
+        request.sendCount++;
+        request.sentAt = sentAt;
+      }
+    }
+    return message;
+  }
+
+  #probe(to: Address): void {
+    if (this.#probed.has(to)) return;
+    this.#probed.add(to);
+    this.#owner.host.send({
+      to,
+      kind: 'rsmRead',
+      timeoutMicros: this.#reads.timeout.micros,
+      encode: () => PROBE,
+      answered: (_from, payload) => {
+        this.#probed.delete(to);
+        if (answerIn(payload)?.status === 'done') this.dispatch({ type: 'leaderFound', node: to });
+      },
+      noReply: () => this.#probed.delete(to),
+    });
+  }
+
+  // ---- replies and failures
+
+  #answered(message: Message, from: Address, payload: Uint8Array): void {
+    const { lane, batches, count, sentAt, to } = message;
+    const { host } = this.#owner;
+    lane.timeout.answered();
+    const answer = answerIn(payload);
+    if (answer === undefined) return this.#failed(message, 'noReply', null);
+    if (answer.status !== 'done' && answer.status !== 'expired') {
+      const reason = answer.status === 'busy' ? 'busy' : 'refused';
+      return this.#failed(message, reason, qualifiedBySender(from, answer.leader));
+    }
+    if (!this.#remove(message)) return;
+    this.#hasProgress = true;
+    this.dispatch({ type: 'answered', node: to });
+    const queued = this.#queued(lane === this.#reads);
+    const waitMicros = lane.policy.answered(count, queued, host.now() - sentAt);
+    if (waitMicros > 0) host.setTimer(waitMicros, lane.stopWaiting);
+    this.#scheduleQueues();
+    let at = 0;
+    for (const batch of batches) {
+      // The reply of a sharded group has one result per batch, which is that shard's answer.
+      const result = answer.status === 'done' ? answer.results[at++] : undefined;
+      const isNested = batch.queue.shard !== UNSHARDED;
+      this.#owner.settle(batch, isNested ? result && answerIn(result) : answer);
+    }
+  }
+
+  /**
+   * The chart receives the failure even if no request waits for the message any more. Otherwise a
+   * client whose callers all use short timeouts would keep sending to a dead replica.
+   */
+  #failed(message: Message, reason: 'refused' | 'busy' | 'noReply', leader: Address | null): void {
+    this.#takeBack(message);
+    this.dispatch({ type: 'failed', node: message.to, reason, leader });
+  }
+
+  /** Stops waiting for a message and hands back its batches. It may already have been executed. */
+  #takeBack(message: Message): void {
+    if (!this.#remove(message)) return;
+    message.lane.policy.unanswered(message.count);
+    for (const batch of message.batches) this.#owner.settle(batch, undefined);
+    this.#scheduleQueues();
+  }
+
+  /** Removes a message from those in flight. Returns false if it was already removed. */
+  #remove(message: Message): boolean {
+    if (!this.#inFlight.includes(message)) return false;
+    this.#inFlight = this.#inFlight.filter((it) => it !== message);
+    for (const { requests } of message.batches) for (const it of requests) it.message = undefined;
+    return true;
+  }
+
+  // ---- queues
+
+  /** The number of queued queries (or commands). Drops the queues that have nothing to send here. */
+  #queued(isRead: boolean): number {
+    let count = 0;
+    for (const queue of this.queues) {
+      if (queue.gid !== this.gid || queue.isBackingOff || !queue.hasWork) this.queues.delete(queue);
+      else count += queue.countOf(isRead);
+    }
+    return count;
+  }
+
+  #scheduleQueues(): void {
+    for (const queue of this.queues) this.#owner.schedule(queue);
+  }
+
+  #createLane(kind: Call['kind']): Lane {
+    const policy = new BatchPolicy();
+    const { callTimeoutMicros = CALL_TIMEOUT_MICROS } = this.#owner.settings;
+    const stopWaiting = (): void => {
+      policy.waited();
+      this.#scheduleQueues();
+    };
+    return { kind, policy, timeout: new AdaptiveTimeout(callTimeoutMicros), stopWaiting };
+  }
+}

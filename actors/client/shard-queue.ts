@@ -1,0 +1,160 @@
+/**
+ * A client's state for one shard: the queued requests, the session, and the group to send to. An
+ * unsharded group has one such queue, whose route never changes.
+ */
+import { type GroupId, NO_GROUP, type Shard } from '../../machines/shards/configuration.js';
+import type { Micros } from '../ports.js';
+import type { RequestKind } from '../rsm/requests.js';
+import { type CommandResult, decodeSession } from '../rsm/wire.js';
+import { Request, Session } from './request.js';
+
+/** Requests of one shard, kind and session, which the shard executes as one batch. */
+export interface Batch {
+  readonly queue: ShardQueue;
+  readonly kind: Request['kind'];
+  readonly session: Session | undefined;
+  /** In the order of their results. */
+  readonly requests: Request[];
+  /** The total size of the requests, without headers. */
+  sizeBytes: number;
+}
+
+const BATCH_REQUESTS_MAX = 4096;
+export const BATCH_BYTES_MAX = 1024 * 1024;
+const NO_BYTES = new Uint8Array(0);
+
+export class ShardQueue {
+  readonly shard: Shard;
+  /** The group to send to. `Routes` maintains this field and the next two. */
+  gid: GroupId = NO_GROUP;
+  /** The shard's owner is unknown, so the client must ask the controller. */
+  isLost = false;
+  /** Until this time, the shard is expected to arrive at `gid`, so redirects back are ignored. */
+  dueUntil: Micros = 0;
+  /** The queue sends nothing for a while after a `misrouted` reply. */
+  isBackingOff = false;
+  /** The number of consecutive `misrouted` replies. */
+  redirects = 0;
+  /** The queue is on the client's list for the next flush. */
+  isScheduled = false;
+  #session: Session | undefined;
+  #isOpeningSession = false;
+  /** In each list, retries come before the requests that were never sent. */
+  readonly #queued: Record<RequestKind, Request[]> = { once: [], plain: [], read: [] };
+  /** An upper bound on the abandoned requests that are still queued. */
+  #abandonedCount = 0;
+
+  constructor(shard: Shard) {
+    this.shard = shard;
+  }
+
+  get hasWork(): boolean {
+    return this.countOf(true) + this.countOf(false) > 0;
+  }
+
+  /** All queued requests, possibly including some that have ended. */
+  get requests(): readonly Request[] {
+    return Object.values(this.#queued).flat();
+  }
+
+  /** The number of queued queries (or commands). */
+  countOf(isRead: boolean): number {
+    const { once, plain, read } = this.#queued;
+    return isRead ? read.length : once.length + plain.length;
+  }
+
+  add(kind: RequestKind, request: Request): void {
+    this.#queued[kind].push(request);
+  }
+
+  /** Queues the requests of a failed batch again. A session is requested anew if still needed. */
+  requeue({ kind, requests }: Batch): void {
+    if (kind === 'open') {
+      this.#isOpeningSession = false;
+      return;
+    }
+    const queued = this.#queued[kind];
+    const retries = [...queued.filter((it) => it.sendCount > 0), ...requests];
+    const fresh = queued.filter((it) => it.sendCount === 0);
+    this.#queued[kind] = [...retries, ...fresh].filter((it) => !it.isOver);
+  }
+
+  /** Counts an abandoned request. They are purged at half of the queue, which bounds its memory. */
+  abandonRequest(): void {
+    if (2 * ++this.#abandonedCount < this.countOf(true) + this.countOf(false)) return;
+    this.#abandonedCount = 0;
+    for (const kind of ['once', 'plain', 'read'] as const) {
+      this.#queued[kind] = this.#queued[kind].filter((it) => !it.isOver);
+    }
+  }
+
+  /** Moves the queued queries into `batches`. */
+  takeReads(batches: Batch[]): void {
+    this.#take('read', batches);
+  }
+
+  /**
+   * Moves the queued commands into `batches`, and requests a session if one is needed. A session
+   * last used before `usedSince` is replaced, because it could expire before a command arrives.
+   */
+  takeWrites(batches: Batch[], usedSince: Micros): void {
+    if (this.#session !== undefined && this.#session.usedAt < usedSince) this.#session = undefined;
+    this.#take('plain', batches);
+    this.#take('once', batches);
+    if (this.#queued.once.length === 0 || this.#session !== undefined) return;
+    if (!this.#isOpeningSession) batches.push(this.#openSession());
+  }
+
+  /** Ends the requests of a batch. A request without a result has lost its session. */
+  complete({ session, requests }: Batch, results: readonly CommandResult[]): void {
+    this.redirects = 0;
+    let at = 0;
+    for (const request of requests) {
+      const result = results[at++];
+      if (session !== undefined) session.usedAt = Math.max(session.usedAt, request.sentAt);
+      if (result === undefined) request.fail('expired');
+      else request.succeed(result);
+    }
+  }
+
+  /** Ends a batch whose session has expired. An earlier copy may have been executed. */
+  expire({ session, requests }: Batch): void {
+    if (session === this.#session) this.#session = undefined;
+    for (const request of requests) request.fail('expired');
+  }
+
+  #take(kind: RequestKind, batches: Batch[]): void {
+    const queued = this.#queued[kind];
+    if (queued.length === 0) return;
+    let batch: Batch | undefined;
+    let taken = 0;
+    for (; taken < queued.length; taken++) {
+      const request = queued[taken] as Request;
+      if (request.isOver) continue;
+      // A new `once` command waits until there is a session with space in its window.
+      const needsSession = kind === 'once' && request.session === undefined;
+      if (needsSession && this.#session?.add(request) !== true) break;
+      if (batch === undefined || !fits(request, batch)) {
+        batch = { queue: this, kind, session: request.session, requests: [], sizeBytes: 0 };
+        batches.push(batch);
+      }
+      batch.requests.push(request);
+      batch.sizeBytes += request.bytes.length;
+    }
+    if (taken > 0) this.#queued[kind] = queued.slice(taken);
+  }
+
+  #openSession(): Batch {
+    this.#isOpeningSession = true;
+    const request: Request = new Request(this.shard, 'open', NO_BYTES, (outcome) => {
+      this.#isOpeningSession = false;
+      if (outcome.ok) this.#session = new Session(decodeSession(outcome.result), request.sentAt);
+    });
+    return { queue: this, kind: 'open', session: undefined, requests: [request], sizeBytes: 0 };
+  }
+}
+
+function fits({ session, bytes }: Request, batch: Batch): boolean {
+  if (session !== batch.session || batch.requests.length >= BATCH_REQUESTS_MAX) return false;
+  return batch.sizeBytes + bytes.length <= BATCH_BYTES_MAX;
+}
