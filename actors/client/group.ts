@@ -210,16 +210,17 @@ export class Group {
   // ---- replies and failures
 
   #answered(message: Message, from: Address, payload: Uint8Array): void {
-    const { lane, batches, count, sentAt, to } = message;
-    const { host } = this.#owner;
-    lane.timeout.answered();
+    message.lane.timeout.answered();
     const answer = answerIn(payload);
-    if (answer === undefined) return this.#failed(message, 'noReply', null);
-    if (answer.status !== 'done' && answer.status !== 'expired') {
+    if (answer === undefined) this.#failed(message, 'noReply', null);
+    else if (answer.status !== 'done' && answer.status !== 'expired') {
       const reason = answer.status === 'busy' ? 'busy' : 'refused';
-      return this.#failed(message, reason, qualifiedBySender(from, answer.leader));
-    }
-    if (!this.#remove(message)) return;
+      this.#failed(message, reason, qualifiedBySender(from, answer.leader));
+    } else if (this.#remove(message)) this.#executed(message, answer);
+  }
+
+  #executed({ lane, batches, count, sentAt, to }: Message, answer: BatchAnswer): void {
+    const { host } = this.#owner;
     this.#hasProgress = true;
     this.dispatch({ type: 'answered', node: to });
     const queued = this.#queued(lane === this.#reads);

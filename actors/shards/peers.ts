@@ -44,7 +44,9 @@ export class Peers {
     },
     setTimer: (delayMicros, fire) => {
       const timers = this.#timers;
-      const slot = timers.includes(fire) ? timers.indexOf(fire) : [...timers, undefined].indexOf(undefined);
+      const slot = timers.includes(fire)
+        ? timers.indexOf(fire)
+        : [...timers, undefined].indexOf(undefined);
       timers[slot] = fire;
       this.#delays.set(slot, delayMicros);
     },

@@ -3,6 +3,7 @@
  * machine, with simulated CPU, disk and network costs. The scenario's checker verifies every reply.
  */
 import { crc32 } from 'node:zlib';
+import type { Call } from '../../actors/client/host.js';
 import { encodePut } from '../../actors/kv/commands.js';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import type { Input } from '../../actors/ports.js';
@@ -18,11 +19,10 @@ import type { WorkCosts } from '../../src/sim/processor.js';
 import { CLIENT_PAUSES } from '../../src/sim/scenarios/kv/clients.js';
 import { partsOf } from '../../src/sim/scenarios/shards/bugs.js';
 import { ShardsChecker } from '../../src/sim/scenarios/shards/checker.js';
-import type { Call } from '../../actors/client/host.js';
-import { simTimers } from '../../src/sim/scenarios/sim-client.js';
 import { SimShardedClient, shardOf } from '../../src/sim/scenarios/shards/client.js';
 import { controllerClient } from '../../src/sim/scenarios/shards/operator.js';
 import { replicaPorts } from '../../src/sim/scenarios/shards/replica.js';
+import { simTimers } from '../../src/sim/scenarios/sim-client.js';
 
 /** The simulated costs of a machine. */
 export interface MachineCosts extends WorkCosts {

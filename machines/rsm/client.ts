@@ -103,7 +103,11 @@ function tryNext(context: RsmClientContext, event: EventOf<'failed'>): Result {
   // Another failure has already moved the client on.
   if (node !== target) return unchanged(context);
   const failures = context.failures + (isCounted(context, event) ? 1 : 0);
-  const counted = { ...context, failures, overloaded: reason === 'busy' ? node : context.overloaded };
+  const counted = {
+    ...context,
+    failures,
+    overloaded: reason === 'busy' ? node : context.overloaded,
+  };
   if (leader !== null && leader !== node) return [{ ...counted, target: leader }, []];
   const after = nodes.indexOf(turn) + 1;
   const at = nodes[after % nodes.length] === node ? after + 1 : after;
@@ -233,7 +237,8 @@ export const rsmClientMachine = setup({
           },
         },
         backingOff: {
-          description: 'A whole round of attempts failed. Sends no requests until the backoff ends.',
+          description:
+            'A whole round of attempts failed. Sends no requests until the backoff ends.',
           meta: { source: 'Raft §8', timers: { backoff: 'P..max' } },
           entry: ['backOff', 'reportUnreachable'],
           on: {

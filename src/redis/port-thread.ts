@@ -125,7 +125,11 @@ class PortThread implements PortServices {
     const options = { nodes: controllers, sessionTtlMicros, isDead, isMoreNear };
     this.#shards = new RsmEndpoint(endpoint, () => context.now(), options);
     const isWhole = !isCluster;
-    this.store = new StoreLink({ shards: this.#shards.client, requestMs: times.requestMs, isWhole });
+    this.store = new StoreLink({
+      shards: this.#shards.client,
+      requestMs: times.requestMs,
+      isWhole,
+    });
     this.shards = about.shards;
     this.tracking = new Tracking(
       (id) => this.clients.get(id),
@@ -213,7 +217,7 @@ class PortThread implements PortServices {
   }
 
   async configuration(): Promise<ShardConfiguration | undefined> {
-    const { controller } = this.#shards;
+    const controller = this.#shards;
     const outcome = await controller.ask('read', encodeQuery(NEWEST), CONTROLLER_TIMEOUT_MS);
     const found = outcome.ok ? decodeFound(outcome.result) : undefined;
     if (found?.ok === true) {

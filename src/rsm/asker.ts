@@ -43,7 +43,12 @@ export abstract class Asker<P extends Pending = Pending> {
   #hasClosed = false;
 
   /** The callback form of `ask`. `done` is called exactly once. `giveUp` cancels the wait. */
-  abstract requestWithin(kind: RequestKind, bytes: Uint8Array, timeoutMs: number | undefined, done: Done): P;
+  abstract requestWithin(
+    kind: RequestKind,
+    bytes: Uint8Array,
+    timeoutMs: number | undefined,
+    done: Done,
+  ): P;
   abstract giveUp(request: P): void;
 
   /**

@@ -25,7 +25,11 @@ export class Gathering {
   #requestsBefore = 0;
 
   /** `isMoreNear` returns whether other callers are likely to send requests soon. */
-  constructor(client: Pick<Client, 'unflushed' | 'flush'>, loop: EventLoop, isMoreNear: () => boolean) {
+  constructor(
+    client: Pick<Client, 'unflushed' | 'flush'>,
+    loop: EventLoop,
+    isMoreNear: () => boolean,
+  ) {
     this.#client = client;
     this.#loop = loop;
     this.#isMoreNear = isMoreNear;

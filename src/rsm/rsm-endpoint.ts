@@ -107,7 +107,8 @@ class ThreadClientHost implements ClientHost {
 
   constructor(endpoint: CallingEndpoint, now: () => number, options: RsmEndpointOptions) {
     const { nodes, sessionTtlMicros, requestTimeoutMs, loop = THREAD_LOOP } = options;
-    const timeout = requestTimeoutMs === undefined ? {} : { callTimeoutMicros: 1000 * requestTimeoutMs };
+    const timeout =
+      requestTimeoutMs === undefined ? {} : { callTimeoutMicros: 1000 * requestTimeoutMs };
     this.client = new Client({ nodes, sessionTtlMicros, ...BACKOFF, ...timeout }, this);
     this.endpoint = endpoint;
     this.now = now;
@@ -125,7 +126,10 @@ class ThreadClientHost implements ClientHost {
     }
     this.endpoint.call(
       { to, kind, payload: call.encode(), timeoutMs: timeoutMicros / 1000 },
-      { resolve: ({ from, payload }) => call.answered(from, payload), reject: () => call.noReply() },
+      {
+        resolve: ({ from, payload }) => call.answered(from, payload),
+        reject: () => call.noReply(),
+      },
     );
   }
 

@@ -1,7 +1,7 @@
 import { test } from 'tap';
+import { Client } from '../../actors/client/client.js';
 import { ByteWriter } from '../../actors/codec/bytes.js';
 import type { Done, Outcome } from '../../actors/rsm/requests.js';
-import { Client } from '../../actors/client/client.js';
 import { Run } from '../../src/redis/dispatch/run.js';
 import { spreadOverKeys } from '../../src/redis/dispatch/spread.js';
 import { type Answer, type AskedShards, StoreLink } from '../../src/redis/dispatch/store-link.js';

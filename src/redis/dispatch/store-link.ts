@@ -3,10 +3,11 @@
  * failures into error replies that say whether the command may have taken effect. Routing and
  * retries are in `actors/client/client.ts`.
  */
+
+import type { Client } from '../../../actors/client/client.js';
 import type { Micros } from '../../../actors/ports.js';
 import type { Outcome } from '../../../actors/rsm/requests.js';
 import { timeWithDisk } from '../../rsm/disk-time.js';
-import type { Client } from '../../../actors/client/client.js';
 import { type EventLoop, THREAD_LOOP } from '../../support/event-loop.js';
 import { STORE_BYTES_MAX } from '../protocol/limits.js';
 import { CrossShardHint } from './cross-shard-hint.js';

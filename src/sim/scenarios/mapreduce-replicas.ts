@@ -2,6 +2,8 @@
  * The simulated coordinator as three replicas behind a proxy. The replicas run the production
  * `ReplicatedJob`, and crash, pause and get partitioned like any other actor.
  */
+
+import type { Client } from '../../../actors/client/client.js';
 import {
   decodeJobReplies,
   encodeJobCall,
@@ -10,8 +12,6 @@ import {
   ReplicatedJob,
   type ReplicatedJobInput,
 } from '../../../actors/mapreduce/replicated-job.js';
-import type { Client } from '../../../actors/client/client.js';
-import { connectClient } from './sim-client.js';
 import type { RsmOptions } from '../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor, rsmPorts } from '../../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
@@ -20,6 +20,7 @@ import type { World } from '../scenario.js';
 import type { Endpoint, Simulation } from '../simulation.js';
 import { CLIENT_PAUSES } from './kv/clients.js';
 import { drawRaftOptions, EPOCH_MICROS } from './kv/options.js';
+import { connectClient } from './sim-client.js';
 
 const SECOND = 1_000_000;
 const SWEEP_MICROS = SECOND / 10;

@@ -66,6 +66,9 @@ export function simTimers(sim: Simulation): ClientHost['setTimer'] {
 }
 
 /** Returns a host that passes on each call with the changes that `change` returns. */
-export function interceptCalls(host: ClientHost, change: (call: Call) => Partial<Call>): ClientHost {
+export function interceptCalls(
+  host: ClientHost,
+  change: (call: Call) => Partial<Call>,
+): ClientHost {
   return { ...host, send: (call) => host.send({ ...call, ...change(call) }) };
 }

@@ -1,4 +1,6 @@
 import { test } from 'tap';
+import { Client } from '../../../actors/client/client.js';
+import type { Call } from '../../../actors/client/host.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { Outcome, RequestKind } from '../../../actors/rsm/requests.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
@@ -16,8 +18,6 @@ import {
   textOfElsewhere,
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
-import { Client } from '../../../actors/client/client.js';
-import type { Call } from '../../../actors/client/host.js';
 import { STALL_MICROS } from '../../../machines/rsm/client.js';
 import { collect } from '../../garbage.js';
 

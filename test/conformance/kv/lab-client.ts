@@ -2,8 +2,9 @@
  * Adapts the production client for lab scripts. It sends one request at a time and retries until it
  * gets a reply.
  */
-import type { Address } from '../../../actors/ports.js';
+
 import type { Client } from '../../../actors/client/client.js';
+import type { Address } from '../../../actors/ports.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { connectClient, type MakeClient } from '../../../src/sim/scenarios/sim-client.js';
 import { awaited, Pending, type Script } from '../script.js';

@@ -2,8 +2,9 @@
  * The test harness for the sharded store labs. Groups join, leave, stop and start, and clerks must
  * read back what they wrote.
  */
-import type { Address } from '../../../actors/ports.js';
+
 import { Client } from '../../../actors/client/client.js';
+import type { Address } from '../../../actors/ports.js';
 import type { ChangeResult } from '../../../actors/shards/controller-commands.js';
 import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
 import type { Prng } from '../../../src/random/prng.js';

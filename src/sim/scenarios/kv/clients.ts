@@ -3,12 +3,13 @@
  * some of them, and report their results to the checker.
  */
 import type { Client } from '../../../../actors/client/client.js';
-import type { Call as NetworkCall, ClientSettings } from '../../../../actors/client/host.js';
-import { answerIn } from '../../../../actors/rsm/wire.js';
+import type { ClientSettings, Call as NetworkCall } from '../../../../actors/client/host.js';
 import type { Outcome } from '../../../../actors/rsm/requests.js';
+import { answerIn } from '../../../../actors/rsm/wire.js';
 import type { Prng } from '../../../random/prng.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
+import { connectClient, interceptCalls, type MakeClient } from '../sim-client.js';
 import {
   type Call,
   type ClientChecker,
@@ -16,7 +17,6 @@ import {
   type OperationsPlan,
   type Result,
 } from './operations.js';
-import { connectClient, interceptCalls, type MakeClient } from '../sim-client.js';
 
 const MILLI = 1000;
 const NANOS = 1000;
@@ -76,7 +76,11 @@ export class KvSimClient {
       settings,
       requestMicros: plan.requestMicros,
       flushMicros: () => this.#random.below(3),
-      makeClient: (given, host) => world.makeClient(given, interceptCalls(host, (call) => this.#checkCall(call))),
+      makeClient: (given, host) =>
+        world.makeClient(
+          given,
+          interceptCalls(host, (call) => this.#checkCall(call)),
+        ),
     }).client;
     for (let slot = 1; slot <= plan.slots; slot++) this.#think(`${name}.${slot}`, 1);
   }
@@ -127,7 +131,8 @@ export class KvSimClient {
       const hint = isFromTarget && answer?.status === 'notLeader' ? answer.leader : null;
       call.answered(from, payload);
       const { target } = this.#client;
-      if (hint === null || hint === from || target === hint || target.startsWith(`${hint}@`)) return;
+      if (hint === null || hint === from || target === hint || target.startsWith(`${hint}@`))
+        return;
       this.#blame(`was redirected from ${from} to ${hint}, and asks ${target}`);
     };
     return { answered };

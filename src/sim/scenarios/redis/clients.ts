@@ -5,12 +5,12 @@
  */
 import type { Client } from '../../../../actors/client/client.js';
 import type { ClientSettings } from '../../../../actors/client/host.js';
-import { connectClient } from '../sim-client.js';
 import type { Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Watched } from '../../../redis/store/request.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
+import { connectClient } from '../sim-client.js';
 import { ANYTHING, fill } from './anything.js';
 import { ACCOUNTS, type ClientCheckers, COUNTER } from './client-checkers.js';
 import { largeValue, type Sequence, watchDeleted } from './sequences.js';

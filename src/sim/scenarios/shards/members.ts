@@ -2,9 +2,10 @@
  * A simulated operator that replaces group members while shards move. Like the real admin, it
  * changes the group's membership first and then notifies the controller.
  */
+
+import type { Client } from '../../../../actors/client/client.js';
 import type { Input } from '../../../../actors/ports.js';
 import { encodeAdminRequest } from '../../../../actors/raft/clients.js';
-import type { Client } from '../../../../actors/client/client.js';
 import { encodeChange } from '../../../../actors/shards/controller-commands.js';
 import { isJoint } from '../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';

@@ -1,6 +1,5 @@
 /** The operator of the simulated store: groups join and leave, shards are moved by hand. */
 import type { Client } from '../../../../actors/client/client.js';
-import { connectClient } from '../sim-client.js';
 import {
   decodeChanged,
   decodeFound,
@@ -19,6 +18,7 @@ import type { GroupSpec } from '../../../../machines/shards/configuration.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Simulation } from '../../simulation.js';
 import { CLIENT_PAUSES } from '../kv/clients.js';
+import { connectClient } from '../sim-client.js';
 import { isMeant } from './controller-answers.js';
 import { oddChanges } from './odd-changes.js';
 

@@ -27,9 +27,9 @@ import { checkHistories } from '../kv/kv.js';
 import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
+import type { MakeClient } from '../sim-client.js';
 import { partsOf, SHARDS_BUGS } from './bugs.js';
 import { ShardsChecker } from './checker.js';
-import type { MakeClient } from '../sim-client.js';
 import { SimShardedClient, shardOf } from './client.js';
 import { MembersOperator, type Replicas, replicasOf, votersOf } from './members.js';
 import { OldSteps } from './old-steps.js';
@@ -205,7 +205,8 @@ class ShardsRun {
     const { sessionTtlMicros } = this.#plan.rsm;
     const pauses = { pauseMicrosMin: 5 * MILLI, pauseMicrosMax: CLIENT_PAUSES.pauseMicrosMax };
     const settings = { nodes: random.shuffle(this.#controllers), ...pauses, sessionTtlMicros };
-    const makeClient: MakeClient = (given, host) => new SimShardedClient(given, this.#parts.clientHost(host), this.#shardOf);
+    const makeClient: MakeClient = (given, host) =>
+      new SimShardedClient(given, this.#parts.clientHost(host), this.#shardOf);
     const client = new KvSimClient(name, { sim, oracle: this.#oracle, settings, makeClient }, load);
     this.#clients.push(client);
     return client;

@@ -1,8 +1,9 @@
 /** Injected bugs for the Redis front end. Each wraps or replaces a component. */
+
+import type { Request } from '../../../../../actors/client/request.js';
 import { ByteWriter } from '../../../../../actors/codec/bytes.js';
 import type { Done, Outcome, RequestKind } from '../../../../../actors/rsm/requests.js';
 import type { Whole } from '../../../../../actors/rsm/state-machine.js';
-import type { Request } from '../../../../../actors/client/request.js';
 import type { ClientSocket } from '../../../../redis/connection/client-socket.js';
 import { Execution } from '../../../../redis/dispatch/execution.js';
 import { type Answer, StoreLink } from '../../../../redis/dispatch/store-link.js';
