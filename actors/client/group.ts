@@ -263,7 +263,7 @@ export class Group {
 
   // ---- queues
 
-  /** The number of queued queries (or commands). Drops the queues that have nothing to send here. */
+  /** The number of queued queries (or commands). Drops the queues with nothing to send here. */
   #queued(isRead: boolean): number {
     let count = 0;
     for (const queue of this.queues) {

@@ -14,7 +14,8 @@ import { Asker } from './asker.js';
 import { Gathering } from './gathering.js';
 
 /** The part of an endpoint that a client uses. The endpoint tracks the calls in flight. */
-export type CallingEndpoint = Pick<Endpoint, 'call' | 'close' | 'nodeDied' | 'openCount'>;
+export type CallingEndpoint = Pick<Endpoint, 'call' | 'close' | 'nodeDied' | 'openCount'> &
+  Partial<Pick<Endpoint, 'onNotice'>>;
 
 export interface RsmEndpointOptions {
   /** The replicas of an unsharded group, or of a sharded store's controller. */
@@ -64,6 +65,9 @@ export class RsmEndpoint extends ShardAsker {
     const host = new ThreadClientHost(endpoint, now, options);
     super(host.client, UNSHARDED);
     this.#host = host;
+    endpoint.onNotice?.(({ type, node }) => {
+      if (type === 'elected') this.client.leaderElected(node);
+    });
   }
 
   shard(shard: Shard): Asker {
@@ -80,11 +84,6 @@ export class RsmEndpoint extends ShardAsker {
   /** Retries the requests that were sent to a dead node, without waiting for their timeout. */
   nodeDied(node: string): void {
     this.#host.endpoint.nodeDied(node);
-  }
-
-  /** See `Client.leaderElected`. */
-  leaderElected(node: string): void {
-    this.client.leaderElected(node);
   }
 
   /** Fails all pending requests with `closed`. */

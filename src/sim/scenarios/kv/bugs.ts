@@ -1,12 +1,12 @@
 /** Injected bugs for the key/value scenario. Each replaces a component to test the checkers. */
+
+import { Client } from '../../../../actors/client/client.js';
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../../actors/codec/bytes.js';
 import { encodePutIf, PUT_IF, WRONG_VERSION } from '../../../../actors/kv/commands.js';
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import type { Outgoing } from '../../../../actors/ports.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
-import { Client } from '../../../../actors/client/client.js';
-import { interceptCalls, type MakeClient, makeClient } from '../sim-client.js';
 import { defineRsmActor, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { type Session, Sessions } from '../../../../actors/rsm/sessions.js';
 import { type ClockReading, TimeKeeper } from '../../../../actors/rsm/time-keeper.js';
@@ -15,6 +15,7 @@ import { answerIn, encodeCommands, encodeRefused, readEntry } from '../../../../
 import { createRaftMachine } from '../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS, type RaftReducers } from '../../../../machines/raft/reducers.js';
 import { RAFT_BUGS } from '../raft/bugs/index.js';
+import { interceptCalls, type MakeClient, makeClient } from '../sim-client.js';
 import { type ReplicaParts, RIGHT_PARTS, WatchedRsm } from './replica.js';
 
 /** How the answer begins that tells of a lost office. */
@@ -216,7 +217,12 @@ const renumberingClient: MakeClient = (settings, host) => {
     });
     return session === 0 ? entry : encodeCommands({ session, first: 1, commands });
   };
-  return new Client(settings, interceptCalls(host, ({ kind, encode }) => kind === 'rsmRead' ? {} : { encode: () => renumber(encode()) }));
+  return new Client(
+    settings,
+    interceptCalls(host, ({ kind, encode }) =>
+      kind === 'rsmRead' ? {} : { encode: () => renumber(encode()) },
+    ),
+  );
 };
 
 /** Assumes that a request without a reply was not executed. */
@@ -231,7 +237,12 @@ class SureClient extends Client {
 const hintlessClient: MakeClient = (settings, host) => {
   const strip = (payload: Uint8Array): Uint8Array =>
     answerIn(payload)?.status === 'notLeader' ? encodeRefused('notLeader', null) : payload;
-  return new Client(settings, interceptCalls(host, ({ answered }) => ({ answered: (from, payload) => answered(from, strip(payload)) })));
+  return new Client(
+    settings,
+    interceptCalls(host, ({ answered }) => ({
+      answered: (from, payload) => answered(from, strip(payload)),
+    })),
+  );
 };
 
 function ofRaft(name: string): Partial<RaftReducers> {

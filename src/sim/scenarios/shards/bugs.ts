@@ -2,9 +2,12 @@
  * Injected bugs for the sharded store. Each replaces one component with a faulty variant, to show
  * that the checkers catch it.
  */
+
+import type { ClientHost } from '../../../../actors/client/host.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { ApplyContext, ReadContext } from '../../../../actors/rsm/state-machine.js';
+import { answerIn, encodeResults } from '../../../../actors/rsm/wire.js';
 import {
   decodeGroupCommand,
   decodeGroupQuery,
@@ -13,13 +16,11 @@ import {
 } from '../../../../actors/shards/group-commands.js';
 import { Mover } from '../../../../actors/shards/mover.js';
 import { ShardMove } from '../../../../actors/shards/shard-move.js';
-import type { ClientHost } from '../../../../actors/client/host.js';
-import { answerIn, encodeResults } from '../../../../actors/rsm/wire.js';
-import { interceptCalls } from '../sim-client.js';
 import type { Shard, ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import { rebalance } from '../../../../machines/shards/rebalance.js';
 import type { ShardEffect, ShardEvent } from '../../../../machines/shards/shard.js';
 import { joined } from '../fuzzers/probe.js';
+import { interceptCalls } from '../sim-client.js';
 import { type ShardParts, WatchedController, WatchedGroup } from './replica.js';
 
 type GroupArguments = ConstructorParameters<typeof WatchedGroup>;

@@ -3,6 +3,7 @@
  * write to the checkers.
  */
 
+import type { ClientHost } from '../../../../actors/client/host.js';
 import { concatenate, SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import type { Pace, RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
@@ -21,7 +22,6 @@ import { GroupMachine, type GroupOptions } from '../../../../actors/shards/group
 import type { Mover, MoverOptions } from '../../../../actors/shards/mover.js';
 import { ShardSlot } from '../../../../actors/shards/shard-slot.js';
 import { timeIn } from '../../../../actors/shards/shard-time.js';
-import type { ClientHost } from '../../../../actors/client/host.js';
 import type {
   GroupId,
   Shard,
