@@ -9,6 +9,7 @@
 import type { Address } from '../../actors/ports.js';
 import { SLOTS_MAX, slotOf } from '../router/address-id.js';
 import { isServerAddress } from '../router/server-address.js';
+import { PostCounts } from '../router/thread-posts.js';
 
 /** The default of the `namesMax` option. */
 export const NAMES_MAX_DEFAULT = 1024;
@@ -49,6 +50,8 @@ export type ClusterClock =
 export class Directory {
   readonly buffer: SharedArrayBuffer;
   readonly capacity: number;
+  /** The counters at the end of the buffer. Unlike the table, every thread writes them. */
+  readonly posts: PostCounts;
   protected readonly words: Int32Array;
   readonly #clockWord: BigInt64Array;
   #clock: { readonly word: bigint; readonly value: ClusterClock } | undefined;
@@ -66,12 +69,13 @@ export class Directory {
 
   /** The buffer size for `capacity` names. */
   static bytes(capacity: number): number {
-    return 4 * (HEADER_WORDS + capacity * (ROWS + NAME_WORDS));
+    return 4 * (HEADER_WORDS + capacity * (ROWS + NAME_WORDS) + PostCounts.WORDS);
   }
 
   constructor(buffer: SharedArrayBuffer) {
     this.buffer = buffer;
     this.words = new Int32Array(buffer);
+    this.posts = new PostCounts(this.words.subarray(-PostCounts.WORDS));
     this.#clockWord = new BigInt64Array(buffer, 4 * CLOCK, 1);
     this.capacity = this.words[CAPACITY] as number;
     const row = (index: number): Int32Array =>

@@ -159,6 +159,13 @@ export class FramePacker {
     this.#used = end;
   }
 
+  /** Moves the collected frames to a ring. Returns false, and keeps them, if they do not fit. */
+  moveTo(ring: { write(words: Int32Array, count: number): boolean }): boolean {
+    if (!ring.write(this.#words, this.#used >> 2)) return false;
+    this.#used = 0;
+    return true;
+  }
+
   /**
    * Returns the collected frames and empties the packer. A result of up to `COPIED_BYTES_MAX` is
    * valid only until the next call and must not be transferred. A larger result has its own buffer.

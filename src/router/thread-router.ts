@@ -4,21 +4,16 @@
  * receiver inline. The sender decides a message's fate. The receiver's router holds it for its
  * delay, and checks again at delivery that the link is up.
  */
-import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
+import type { MessagePort } from 'node:worker_threads';
 import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
 import { type Directory, NOWHERE } from '../host/directory.js';
 import type { DropReason } from '../trace/record.js';
-import {
-  COPIED_BYTES_MAX,
-  CopiedBuffers,
-  type FrameHeader,
-  FramePacker,
-  unpackFrames,
-} from './frame.js';
+import { type FrameHeader, unpackFrames } from './frame.js';
 import { type Frame, HeldFrames } from './held-frames.js';
 import type { LinkPolicy } from './link-policy.js';
 import { payloadBytes, payloadCopy } from './payload.js';
 import { fullAddresses, splitAddress } from './server-address.js';
+import { ThreadChannels } from './thread-channels.js';
 
 /** A mailbox on this thread. The router calls it between turns. */
 export interface Mailbox {
@@ -52,18 +47,6 @@ export interface ThreadRouterOptions {
   readonly heldMax?: number;
 }
 
-/**
- * A turn that sends more than this to one thread posts several buffers, so that the receiver can
- * start while the rest is still being sent.
- */
-const POST_EARLY_BYTES = 64 * 1024;
-/** The most buffers received at once, so that turns and timers still run during a flood. */
-const BUFFERS_AT_ONCE = 64;
-/**
- * Frames for a thread whose port has not arrived yet are buffered up to this size, then dropped.
- */
-const UNCONNECTED_BYTES_MAX = 16 * 1024 * 1024;
-
 export class ThreadRouter {
   /** Undefined unless the system is being traced. */
   observer: MessageObserver | undefined;
@@ -74,19 +57,12 @@ export class ThreadRouter {
   readonly #directory: Directory;
   readonly #policy: LinkPolicy;
   readonly #mailboxes = new Map<number, Mailbox>();
-  readonly #ports = new Map<number, MessagePort>();
-  readonly #packers = new Map<number, FramePacker>();
-  readonly #copied = new CopiedBuffers();
-  /** Threads are connected in the order of their numbers, which are never reused. */
-  #lastConnected = -1;
-  /** The threads whose packers have received frames since the last flush. */
-  #dirty: number[] = [];
+  readonly #channels: ThreadChannels;
   #local: Frame[] = [];
   readonly #held: HeldFrames;
   /** The arrival time of the frames that are being processed. */
   #now: Micros = 0;
   #unknownCount = 0;
-  #isOpen = false;
   #isReceiving = false;
 
   constructor(options: ThreadRouterOptions) {
@@ -95,6 +71,12 @@ export class ThreadRouter {
     this.#directory = options.directory;
     this.#policy = options.policy;
     this.#held = new HeldFrames(options.heldMax);
+    this.#channels = new ThreadChannels({
+      thread: options.thread,
+      posts: options.directory.posts,
+      onReadable: () => this.#receive(),
+      unpack: (packed) => this.#unpack(packed),
+    });
   }
 
   /**
@@ -102,20 +84,12 @@ export class ThreadRouter {
    * so an actor that is about to boot loses none.
    */
   open(): void {
-    this.#isOpen = true;
-    for (const port of this.#ports.values()) this.#listen(port);
+    this.#channels.open();
   }
 
   /** Adds the port to another thread. The router takes ownership of the port. */
   connect(thread: number, port: MessagePort): void {
-    this.#ports.set(thread, port);
-    this.#lastConnected = thread;
-    if (this.#isOpen) this.#listen(port);
-    port.on('close', () => {
-      this.#ports.delete(thread);
-      this.#packers.delete(thread);
-    });
-    if ((this.#packers.get(thread)?.sizeBytes ?? 0) > 0) this.#post(thread);
+    this.#channels.connect(thread, port);
   }
 
   attach(id: number, mailbox: Mailbox): void {
@@ -128,7 +102,7 @@ export class ThreadRouter {
 
   /** Closes the ports. Messages that were not flushed are lost. */
   close(): void {
-    for (const port of this.#ports.values()) port.close();
+    this.#channels.close();
   }
 
   /** The number of messages dropped because their sender, receiver or kind is unknown. */
@@ -217,11 +191,7 @@ export class ThreadRouter {
 
   /** Sends everything that was queued since the last flush. */
   flush(): void {
-    if (this.#dirty.length > 0) {
-      const threads = this.#dirty;
-      this.#dirty = [];
-      for (const thread of threads) this.#post(thread);
-    }
+    this.#channels.flush();
     if (this.#local.length > 0) this.#options.wake();
   }
 
@@ -270,19 +240,7 @@ export class ThreadRouter {
       this.#local.push({ header, payload: payloadCopy(payload) });
       return;
     }
-    if (!this.#isAlive(thread)) return;
-    let packer = this.#packers.get(thread);
-    if (packer === undefined) {
-      packer = new FramePacker(this.#copied);
-      this.#packers.set(thread, packer);
-    }
-    if (packer.sizeBytes === 0) this.#dirty.push(thread);
-    packer.add(header, payload);
-    if (packer.sizeBytes >= POST_EARLY_BYTES) this.#post(thread);
-  }
-
-  #listen(port: MessagePort): void {
-    port.on('message', (packed: Uint8Array) => this.#receive(packed));
+    if (this.#isAlive(thread)) this.#channels.add(thread, header, payload);
   }
 
   /**
@@ -291,46 +249,21 @@ export class ThreadRouter {
    */
   #isAlive(thread: number): boolean {
     if (thread === NOWHERE) return false;
-    return thread > this.#lastConnected || this.#ports.has(thread) || thread === this.#thread;
+    return thread === this.#thread || this.#channels.mayBeOpen(thread);
   }
 
-  #post(thread: number): void {
-    const packer = this.#packers.get(thread);
-    if (packer === undefined || packer.sizeBytes === 0) return;
-    const port = this.#ports.get(thread);
-    if (port !== undefined) {
-      const packed = packer.take();
-      if (packed.byteLength <= COPIED_BYTES_MAX) port.postMessage(packed);
-      else port.postMessage(packed, [packed.buffer]);
-    } else if (packer.sizeBytes > UNCONNECTED_BYTES_MAX) {
-      packer.take();
-    }
-  }
-
-  /** Drains all ports, so that the next turn sees everything that arrived during the last one. */
-  #receive(first: Uint8Array): void {
+  /** Drains all channels, so that the next turn sees all messages that arrived during the last. */
+  #receive(): void {
     this.#isReceiving = true;
     try {
-      this.#drainPorts(first);
+      this.#release(this.#options.now());
+      this.#channels.drain();
     } finally {
       // Flush even if a handler threw, because earlier sends rely on this flush.
       this.#isReceiving = false;
       this.flush();
     }
     this.#options.arrived();
-  }
-
-  #drainPorts(first: Uint8Array): void {
-    this.#release(this.#options.now());
-    this.#unpack(first);
-    let left = BUFFERS_AT_ONCE;
-    for (const port of this.#ports.values()) {
-      for (; left > 0; left--) {
-        const received = receiveMessageOnPort(port);
-        if (received === undefined) break;
-        this.#unpack(received.message as Uint8Array);
-      }
-    }
   }
 
   #unpack(packed: Uint8Array): void {
