@@ -117,7 +117,7 @@ test('signal: every call that waits is aborted, and warns of an unknown option',
 
 test('options: a call with an unknown option still works, and warns once', async (t) => {
   const extra = (options: object): object => options;
-  const machine = await startReplicated({ stateMachine, replicas: 1, ...extra({ join: ['a'] }) });
+  const machine = await startReplicated({ stateMachine, replicas: 1, ...extra({ groups: 2 }) });
   const server = await startKvServer(extra({ dataDir: 'none' }));
   t.teardown(() => Promise.all([machine.close(), server.close()]));
   const clerk = server.clerk();
@@ -128,7 +128,7 @@ test('options: a call with an unknown option still works, and warns once', async
   server.network.setLink('a', 'b', extra({ loss: 1 }));
   const found = await takeWarnings();
   t.match(found, [
-    /^startReplicated has no option 'join'/,
+    /^startReplicated has no option 'groups'/,
     /^startKvServer has no option 'dataDir'/,
     /^put has no option 'ttlMs' and ignores it; its options are: timeoutMs, signal/,
     /^get has no option 'timeout' .* did you mean 'timeoutMs'/,

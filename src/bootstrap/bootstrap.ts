@@ -40,7 +40,7 @@ export interface BootstrapOptions extends JoinOptions {
   /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */
-  readonly tell: (message: string) => void;
+  readonly warn: (message: string) => void;
 }
 
 /** Long enough to skip one dead IP address of a host name and reach a distant server. */
@@ -49,7 +49,7 @@ const ASK_MS = 4_000;
 const JOIN_MS = 10_000;
 const AGAIN_MS = 250;
 const LOOPBACK = '127.0.0.1';
-const TOLD_AFTER_MS = 750;
+const REPORT_AFTER_MS = 750;
 /** Asks a server for its `Introduction`. */
 const WHO = { type: 'who' };
 
@@ -67,18 +67,18 @@ function isOnOneMachine({ certs, join = [], advertise }: JoinOptions): boolean {
  * Resolves once this server's membership in a cluster is on disk. Rejects with `USAGE`, `INPUT`,
  * `LISTEN` or the errors of `DataDirectory.open`.
  */
-export async function bootstrap(seeker: BootstrapOptions): Promise<Membership> {
-  const places = placesOf(seeker);
-  const data = await DataDirectory.open(seeker.dataDir);
+export async function bootstrap(given: BootstrapOptions): Promise<Membership> {
+  const places = placesOf(given);
+  const data = await DataDirectory.open(given.dataDir);
   try {
-    assertUsable(seeker);
-    const known = readClusterFile(seeker.dataDir);
-    if (known !== undefined) assertSameName(seeker.dataDir, known.name, seeker.name);
+    assertUsable(given);
+    const known = readClusterFile(given.dataDir);
+    if (known !== undefined) assertSameName(given.dataDir, known.name, given.name);
     if (known?.isMember === true) {
-      checkRestart(seeker, known);
+      checkRestart(given, known);
       return known;
     }
-    return await new Search(seeker, places, transportOf(seeker), known).run();
+    return await new Bootstrap(given, places, transportOf(given), known).run();
   } finally {
     data.close();
   }
@@ -132,17 +132,17 @@ export async function assertSameCode(
 }
 
 /** Throws `USAGE` if the options of a member contradict its data directory. */
-function checkRestart(seeker: BootstrapOptions, known: Membership): void {
-  const { dataDir } = seeker;
+function checkRestart(given: BootstrapOptions, known: Membership): void {
+  const { dataDir } = given;
   const { name, firstFlags: first } = known;
   const members = readStoreLayout(dataDir)?.servers ?? known.members;
   // A server that was removed from the cluster is missing from the current members.
   const own = [...members, ...known.members].find((it) => it.name === name);
   if (own === undefined) return;
   const peers = members.filter((it) => it.name !== name).map(({ place }) => place);
-  const flags = addressFlagsOf(seeker);
+  const flags = addressFlagsOf(given);
   const warning = checkAddressFlags(flags, { dataDir, name, place: own.place, peers, first });
-  if (warning !== undefined) seeker.tell(warning);
+  if (warning !== undefined) given.warn(warning);
   else if (first === undefined) writeClusterFile(dataDir, { ...known, firstFlags: flags }, true);
 }
 
@@ -185,30 +185,30 @@ function nameOf({ host, port }: Place): string {
     .slice(-63);
 }
 
-class Search {
-  readonly #seeker: BootstrapOptions;
+class Bootstrap {
+  readonly #given: BootstrapOptions;
   readonly #places: ReadonlyMap<string, Place>;
   readonly #transport: Transport;
   #self: Introduction;
-  #told = '';
+  #reported = '';
   #askedAt = 0;
   /** The latest reason for waiting, and when it first appeared. */
   #waiting = { message: '', since: 0 };
 
   constructor(
-    seeker: BootstrapOptions,
+    given: BootstrapOptions,
     places: ReadonlyMap<string, Place>,
     transport: Transport,
     agreed: Membership | undefined,
   ) {
-    this.#seeker = seeker;
+    this.#given = given;
     this.#places = places;
     this.#transport = transport;
     const own = agreed?.members.find(({ name }) => name === agreed.name);
     // An existing single-server store becomes a cluster of one without waiting for other servers.
     // This does not apply if the stored layout lists servers. Such a layout means that this server
     // crashed while it was joining them.
-    const found = agreed === undefined ? readStoreLayout(seeker.dataDir) : undefined;
+    const found = agreed === undefined ? readStoreLayout(given.dataDir) : undefined;
     const hasStore = found !== undefined && found.servers === undefined;
     this.#self = {
       instance: randomUUID(),
@@ -216,8 +216,8 @@ class Search {
       name: null,
       place: null,
       list: [...places.keys()],
-      wishes: seeker.wishes,
-      ...seeker.workload,
+      wishes: given.wishes,
+      ...given.workload,
       consent: agreed?.cluster ?? null,
       cluster: hasStore ? randomUUID().slice(0, 8) : null,
     };
@@ -225,14 +225,14 @@ class Search {
   }
 
   async run(): Promise<Membership> {
-    const { signal } = this.#seeker;
+    const { signal } = this.#given;
     const answerer: Answerer = async ({ type }) => {
       if (type === 'join') throw new Error('it is still starting');
       return this.#self;
     };
     const listener = await openBootstrapListener(
       this.#transport,
-      listenPlace(this.#seeker),
+      listenPlace(this.#given),
       answerer,
     ).catch((cause: unknown) => {
       const message = `${messageOf(cause)}; choose another with --peer-port`;
@@ -260,7 +260,7 @@ class Search {
     });
     if (own !== undefined && this.#self.place === null) {
       const [place] = own;
-      this.#find(place, this.#seeker.name ?? nameOf(this.#places.get(place) as Place));
+      this.#find(place, this.#given.name ?? nameOf(this.#places.get(place) as Place));
     }
     return replies;
   }
@@ -271,7 +271,7 @@ class Search {
     if (cluster === null) return undefined;
     for (const [place, it] of replies) {
       if ('failure' in it || it.instance === instance || it.cluster === null) continue;
-      const { dataDir } = this.#seeker;
+      const { dataDir } = this.#given;
       const remedy = 'to join another cluster, start this server with an empty data directory';
       throw usage(`${dataDir} already has a store, and so does ${place}: ${remedy}`);
     }
@@ -280,9 +280,9 @@ class Search {
 
   /** This server's identity, even if `--join` does not list it. Throws `USAGE`. */
   #own(): Member {
-    const { peerPort = PEER_PORT, certs, advertise, name: given } = this.#seeker;
+    const { peerPort = PEER_PORT, certs, advertise, name: given } = this.#given;
     if (this.#self.place === null) {
-      const host = isOnOneMachine(this.#seeker) ? LOOPBACK : hostname();
+      const host = isOnOneMachine(this.#given) ? LOOPBACK : hostname();
       const place =
         advertise === undefined ? { host, port: peerPort } : parsePlace(advertise, peerPort);
       if (certs !== undefined) assertNamed(certs, place.host);
@@ -294,7 +294,7 @@ class Search {
 
   /** Records this server's address, name and disk id. Throws the errors of `IdentityFile`. */
   #find(place: string, name: string): void {
-    const disk = new IdentityFile(this.#seeker.dataDir, name).identity.id;
+    const disk = new IdentityFile(this.#given.dataDir, name).identity.id;
     this.#self = { ...this.#self, place, name, disk };
   }
 
@@ -305,7 +305,7 @@ class Search {
     const decision = decide(this.#self, replies, clusterOf);
     switch (decision.type) {
       case 'wait':
-        this.#tell(`waiting for other servers: ${decision.reasons.join('; ')}`);
+        this.#reportWaiting(`waiting for other servers: ${decision.reasons.join('; ')}`);
         return undefined;
       case 'agree':
         this.#write(decision.cluster, decision.founders, false);
@@ -323,7 +323,7 @@ class Search {
    * servers may then have started it first.
    */
   async #join(cluster: string, place: string): Promise<Membership | undefined> {
-    const { dataDir } = this.#seeker;
+    const { dataDir } = this.#given;
     const agreed = readClusterFile(dataDir);
     if (agreed?.cluster === cluster) return this.#write(cluster, agreed.members, true);
     const question = { type: 'join', ...this.#own() };
@@ -334,23 +334,24 @@ class Search {
       writeStoreLayout(dataDir, joined);
       return this.#write(cluster, (joined.servers ?? []) as readonly Member[], true);
     } catch (error) {
-      this.#tell(`cannot join through ${place} yet: ${messageOf(error)}`);
+      this.#reportWaiting(`cannot join through ${place} yet: ${messageOf(error)}`);
       return undefined;
     }
   }
 
   #write(cluster: string, members: readonly Member[], isMember: boolean): Membership {
-    const firstFlags = addressFlagsOf(this.#seeker);
+    const firstFlags = addressFlagsOf(this.#given);
     const membership = { cluster, name: this.#self.name as string, members, firstFlags };
-    writeClusterFile(this.#seeker.dataDir, membership, isMember);
+    writeClusterFile(this.#given.dataDir, membership, isMember);
     return membership;
   }
 
   /** Reports a reason for waiting only if it persists, so that a normal start prints nothing. */
-  #tell(message: string): void {
+  #reportWaiting(message: string): void {
     if (message !== this.#waiting.message) this.#waiting = { message, since: this.#askedAt };
-    if (message === this.#told || performance.now() < this.#waiting.since + TOLD_AFTER_MS) return;
-    this.#told = message;
-    this.#seeker.tell(message);
+    if (message === this.#reported || performance.now() < this.#waiting.since + REPORT_AFTER_MS)
+      return;
+    this.#reported = message;
+    this.#given.warn(message);
   }
 }

@@ -48,7 +48,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     signal,
     workload,
     wishes: sizeOf(options, CLUSTER_SIZE),
-    tell: (message) => {
+    warn: (message) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
       options.onEvent?.({ ...line, fields: undefined });
     },

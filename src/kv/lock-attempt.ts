@@ -19,7 +19,6 @@ import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { interrupted, onAbort } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout } from '../support/timers.js';
-import { AbandonedAttempts } from './abandoned-attempts.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
@@ -187,5 +186,50 @@ export class LockAttempt<Held> implements LockClaim {
     clearTimeout(this.#timer);
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
     answerCaller();
+  }
+}
+
+interface PendingAttempts {
+  count: number;
+  readonly waiters: Set<() => void>;
+}
+
+const OF_CLIENTS = new WeakMap<Asker, AbandonedAttempts>();
+
+/**
+ * Tracks lock attempts whose callers have stopped waiting. Each abandoned attempt still has to
+ * leave the queue or release a late grant. The client's next attempt for the same lock waits for
+ * that cleanup. Otherwise the new attempt could find the lock held by the old one, and retries
+ * would pile up requests while the store has no majority.
+ */
+class AbandonedAttempts {
+  readonly #byName = new Map<string, PendingAttempts>();
+
+  /** The abandoned attempts of all locks that use this client. */
+  static of(client: Asker): AbandonedAttempts {
+    const tries = OF_CLIENTS.get(client) ?? new AbandonedAttempts();
+    OF_CLIENTS.set(client, tries);
+    return tries;
+  }
+
+  /** Tracks an attempt until `cleanedUp` settles. If that fails, the lock expires by its TTL. */
+  add(name: string, cleanedUp: Promise<unknown>): void {
+    const late = this.#byName.get(name) ?? { count: 0, waiters: new Set() };
+    this.#byName.set(name, late);
+    late.count++;
+    const over = (): void => {
+      if (--late.count > 0) return;
+      this.#byName.delete(name);
+      for (const waiter of late.waiters) waiter();
+    };
+    cleanedUp.then(over, over);
+  }
+
+  /** Calls `then` once no attempt is pending, possibly at once. Returns a function that cancels. */
+  whenNone(name: string, then: () => void): () => void {
+    const waiters = this.#byName.get(name)?.waiters;
+    if (waiters === undefined) then();
+    else waiters.add(then);
+    return () => waiters?.delete(then);
   }
 }

@@ -46,7 +46,7 @@ export interface GroupInDoubt {
   /** Whether the group will run with fsync from now on. */
   readonly fsync: boolean;
   /** Receives a message for the operator when data is discarded. */
-  readonly tell: (node: string, message: string) => void;
+  readonly warn: (node: string, message: string) => void;
 }
 
 /** The on-disk state of one replica. */
@@ -66,7 +66,7 @@ interface Contents {
 type UsableReplica = Replica & { readonly contents: Contents };
 
 /** Call this before any node starts. Does nothing unless unsynced writes may have been lost. */
-export function agreeAfterPowerFailure({ dataDir, nodes, fsync, tell }: GroupInDoubt): void {
+export function agreeAfterPowerFailure({ dataDir, nodes, fsync, warn }: GroupInDoubt): void {
   const there = nodes
     .map((node) => ({ node, directory: actorPath(dataDir, node) }))
     .filter(({ directory }) => existsSync(directory));
@@ -75,8 +75,8 @@ export function agreeAfterPowerFailure({ dataDir, nodes, fsync, tell }: GroupInD
   for (const { directory } of there) syncMarkOf(directory).write(false);
   const replicas: Replica[] = [];
   try {
-    for (const it of there) replicas.push(open(it, tell));
-    agree(replicas, tell);
+    for (const it of there) replicas.push(open(it, warn));
+    agree(replicas, warn);
   } finally {
     for (const { log } of replicas) log.close();
   }
@@ -85,13 +85,13 @@ export function agreeAfterPowerFailure({ dataDir, nodes, fsync, tell }: GroupInD
 
 function open(
   { node, directory }: Pick<Replica, 'node' | 'directory'>,
-  tell: GroupInDoubt['tell'],
+  warn: GroupInDoubt['warn'],
 ): Replica {
   let contents: Contents | undefined;
   const { log, cutAt } = repairDiskLog(directory, (records) => {
     contents = read(directory, records);
   });
-  if (cutAt !== undefined) tell(node, `${CUT_LOG} ${cutAt}`);
+  if (cutAt !== undefined) warn(node, `${CUT_LOG} ${cutAt}`);
   return { node, directory, log, contents };
 }
 
@@ -120,7 +120,7 @@ function readThrough(snapshot: StoredSnapshot | undefined): void {
   for (let at = 0; at < source.sizeBytes; at += PIECE_BYTES) source.read(at, PIECE_BYTES);
 }
 
-function agree(replicas: readonly Replica[], tell: GroupInDoubt['tell']): void {
+function agree(replicas: readonly Replica[], warn: GroupInDoubt['warn']): void {
   const best = mostComplete(
     replicas.filter((it): it is UsableReplica => it.contents !== undefined),
   );
@@ -136,7 +136,7 @@ function agree(replicas: readonly Replica[], tell: GroupInDoubt['tell']): void {
   }
   const isEmpty = best === undefined || best.contents.state.log.lastIndex === 0;
   for (const { node, directory } of behind) {
-    if (isEmpty) setAside(node, directory, tell);
+    if (isEmpty) setAside(node, directory, warn);
     else replaceBy(best.directory, directory);
   }
 }
@@ -203,11 +203,11 @@ function copyInto(source: string, directory: string): void {
 }
 
 /** Moves an unusable directory aside for manual recovery. The replica starts empty. */
-function setAside(node: string, directory: string, tell: GroupInDoubt['tell']): void {
+function setAside(node: string, directory: string, warn: GroupInDoubt['warn']): void {
   const aside = `${directory}.lost`;
   removeTree(aside);
   renameFile(directory, aside);
   mkdirSync(directory, PRIVATE_DIRECTORY);
   syncDirectory(dirname(directory));
-  tell(node, `its log is unusable after a power failure; the files were moved to ${aside}`);
+  warn(node, `its log is unusable after a power failure; the files were moved to ${aside}`);
 }

@@ -65,6 +65,13 @@ export interface ReplicaLayout {
   readonly addressOf: (node: string) => string;
 }
 
+export interface Survey {
+  /** The status of each replica that has answered, by its name. */
+  readonly answers: ReadonlyMap<string, Status>;
+  /** The replica that claims to lead in the highest term. */
+  readonly leader: Status | undefined;
+}
+
 /** An action that only the server that runs a replica can carry out. */
 export type ReplicaAction = 'kill' | 'restart' | 'snapshot';
 
@@ -150,7 +157,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       // A group that spans servers always runs with fsync, so it needs no recovery.
       for (const nodes of made.layout.voters) {
         if (dataDir === undefined || !nodes.every(made.layout.isHere)) continue;
-        agreeAfterPowerFailure({ dataDir, nodes, fsync, tell: made.warn });
+        agreeAfterPowerFailure({ dataDir, nodes, fsync, warn: made.warn });
       }
       return made;
     } catch (error) {
@@ -330,18 +337,24 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     return decodeStatus(reply.payload);
   }
 
+  /** Queries each live replica once. Replicas that do not answer are left out. Never rejects. */
+  async survey(nodes: readonly string[]): Promise<Survey> {
+    const alive = nodes.filter((node) => !this.#dead.has(node));
+    const asked = alive.map(async (node) => [node, await this.status(node)] as const);
+    const answers = new Map(
+      (await Promise.allSettled(asked)).flatMap((it) => ('value' in it ? [it.value] : [])),
+    );
+    const leaders = [...answers.values()].filter(({ isLeader }) => isLeader);
+    return { answers, leader: leaders.sort((a, b) => b.currentTerm - a.currentTerm)[0] };
+  }
+
   /** The running member of `nodes` that is leader in the highest term. Rejects with `TIMEOUT`. */
   async leader(nodes = this.layout.nodes, timeoutMs = LEADER_TIMEOUT_MS): Promise<string> {
     const end = performance.now() + timeoutMs;
     do {
-      const alive = nodes.filter((node) => !this.#dead.has(node));
-      const asked = await Promise.allSettled(alive.map((node) => this.status(node)));
-      const leaders = asked.flatMap((it) => {
-        return it.status === 'fulfilled' && it.value.isLeader ? [it.value] : [];
-      });
+      const { leader } = await this.survey(nodes);
       if (this.operator.isClosed) throw new ConclaveError('CLOSED', 'the replicas were stopped');
-      leaders.sort((a, b) => b.currentTerm - a.currentTerm);
-      if (leaders[0] !== undefined) return leaders[0].id;
+      if (leader !== undefined) return leader.id;
       await sleep(AGAIN_MS);
     } while (performance.now() < end);
     throw new ConclaveError('TIMEOUT', `no leader was found within ${timeoutMs} ms`);

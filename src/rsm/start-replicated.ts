@@ -374,7 +374,8 @@ export class ReplicatedMachine {
   /** Snapshots this server's replicas. That needs no leader, because the last server has none. */
   async #snapshotHere(): Promise<void> {
     const replicas = this.#replicas;
-    const upTo = Math.max(0, ...(await this.#statuses()).map(({ commitIndex }) => commitIndex));
+    const { answers } = await replicas.survey(this.nodes);
+    const upTo = Math.max(0, ...[...answers.values()].map(({ commitIndex }) => commitIndex));
     for (const node of this.nodes.filter(replicas.layout.isHere)) {
       if (replicas.isDead(node)) throw new Error(`replicas are not running (${node})`);
       for (let ms = 0; (await replicas.status(node)).commitIndex < upTo; ms += POLL_MS) {
@@ -384,13 +385,6 @@ export class ReplicatedMachine {
       assertSnapshotWorks((await once(replicas.post(node, SELF_CHECK), 'message'))[0]);
       await replicas.snapshot([node]);
     }
-  }
-
-  /** The status of each replica that answers. Only its own server knows whether a replica runs. */
-  async #statuses() {
-    const alive = this.nodes.filter((node) => !this.#replicas.isDead(node));
-    const asked = alive.map(async (node) => ({ node, ...(await this.#replicas.status(node)) }));
-    return (await Promise.allSettled(asked)).flatMap((it) => ('value' in it ? [it.value] : []));
   }
 
   /**
@@ -416,7 +410,9 @@ export class ReplicatedMachine {
   /** Snapshots up to the leader's last entry, to cover every acknowledged operation. */
   async #snapshotWholeLog(): Promise<void> {
     const { lastIndex } = await this.#replicas.status(await this.leader());
-    const nodes = this.#cluster ? (await this.#statuses()).map(({ node }) => node) : this.nodes;
+    // Only its own server knows whether a replica was killed, so ask the replicas of a cluster.
+    const survey = this.#cluster && (await this.#replicas.survey(this.nodes));
+    const nodes = survey === undefined ? this.nodes : [...survey.answers.keys()];
     await this.#replicas.snapshot(nodes, lastIndex);
   }
 

@@ -31,15 +31,13 @@ export interface GroupHealth extends Pick<GroupLayout, 'gid' | 'nodes'> {
 
 export interface AskedStore {
   readonly groups: readonly GroupLayout[];
-  readonly replicas: Pick<Replicas, 'isDead' | 'status'>;
+  readonly replicas: Pick<Replicas, 'survey'>;
 }
 
 /** Queries each live replica once. Never rejects. */
 export function healthOf({ groups, replicas }: AskedStore): Promise<readonly GroupHealth[]> {
   const health = groups.map(async ({ gid, nodes }) => {
-    const alive = nodes.filter((node) => !replicas.isDead(node));
-    const asked = await Promise.allSettled(alive.map((node) => replicas.status(node)));
-    const answers = asked.flatMap((it) => (it.status === 'fulfilled' ? [it.value] : []));
+    const answers = [...(await replicas.survey(nodes)).answers.values()];
     const term = Math.max(...answers.map((it) => it.currentTerm));
     const leader = answers.find((it) => it.isLeader && it.currentTerm === term);
     return { gid, nodes, answers, leader };

@@ -11,7 +11,7 @@ export interface PartitionWatchOptions {
   /** The maximum election timeout. */
   readonly electionMs: number;
   /** Called repeatedly with the reason while the server is cut off, then once with undefined. */
-  readonly tell: (why: string | undefined) => void;
+  readonly report: (why: string | undefined) => void;
 }
 
 export const CHECK_MS = 500;
@@ -24,28 +24,28 @@ export class PartitionWatch {
   readonly #options: PartitionWatchOptions;
   /** The time of the next report. Undefined while the server is not cut off. */
   #dueMs: number | undefined;
-  #isTold = false;
+  #isReported = false;
 
   constructor(options: PartitionWatchOptions) {
     this.#options = options;
   }
 
   /** Call this every `CHECK_MS`. Calls must not overlap. */
-  async look(nowMs: number): Promise<void> {
-    const { isAnyAway, whyUnserved, electionMs, tell } = this.#options;
+  async check(nowMs: number): Promise<void> {
+    const { isAnyAway, whyUnserved, electionMs, report } = this.#options;
     // If all servers are reachable, slow replies mean overload. Sending clients to another server
     // would not help.
     const why = isAnyAway() ? await whyUnserved() : undefined;
     if (why === undefined) {
-      if (this.#isTold) tell(undefined);
-      this.#isTold = false;
+      if (this.#isReported) report(undefined);
+      this.#isReported = false;
       this.#dueMs = undefined;
       return;
     }
     this.#dueMs ??= nowMs + ELECTIONS * electionMs;
     if (nowMs < this.#dueMs) return;
     this.#dueMs = nowMs + AGAIN_MS;
-    this.#isTold = true;
-    tell(why);
+    this.#isReported = true;
+    report(why);
   }
 }

@@ -106,7 +106,7 @@ export class Peers {
       isAnyAway: () => this.#servers.some(({ name }) => !this.isReachable(name)),
       whyUnserved: () => whyUnserved(store),
       electionMs: store.replicas.raft.electionMaxMicros / 1000,
-      tell: (why) => this.onCutOff(why),
+      report: (why) => this.onCutOff(why),
     });
     store.replicas.system.servers.answerer = (question) => this.#answer(question);
   }
@@ -258,7 +258,7 @@ export class Peers {
   }
 
   async #watchPartition(): Promise<void> {
-    await this.#partition.look(performance.now());
+    await this.#partition.check(performance.now());
     if (!this.#isClosed)
       this.#partitionTimer = setTimeout(() => void this.#watchPartition(), CHECK_MS);
   }

@@ -418,17 +418,9 @@ export class ShardAdmin {
   }
 
   async #report(nodes: readonly string[]): Promise<Omit<GroupReport, 'gid' | 'shards'>> {
-    const { replicas } = this.#store;
-    const reports = nodes.map(async (node): Promise<ReplicaStatus> => {
-      if (replicas.isDead(node)) return { node, status: null };
-      return { node, status: await replicas.status(node).catch(() => null) };
-    });
-    const found = await Promise.all(reports);
-    let leader: Status | undefined;
-    for (const { status } of found) {
-      if (status?.isLeader && status.currentTerm > (leader?.currentTerm ?? 0)) leader = status;
-    }
-    return { leader: leader?.id ?? null, replicas: found };
+    const { answers, leader } = await this.#store.replicas.survey(nodes);
+    const replicas = nodes.map((node) => ({ node, status: answers.get(node) ?? null }));
+    return { leader: leader?.id ?? null, replicas };
   }
 
   #group(gid: GroupId): GroupLayout {

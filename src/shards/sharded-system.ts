@@ -101,7 +101,7 @@ export class ShardedSystem {
   readonly #client: ShardEndpoint;
   readonly #clients = new Set<ShardEndpoint>();
   /** The controller addresses last announced to clients and replicas; empty until then. */
-  #toldControllers = '';
+  #announcedControllers = '';
   /** The replicas that have been started and not stopped. Each promise settles when it boots. */
   readonly #running = new Map<string, Promise<void>>();
   readonly #stopping = new Set<Promise<void>>();
@@ -253,8 +253,8 @@ export class ShardedSystem {
   #changed(): void {
     this.fleet?.changed(this.#layout.current);
     const controllers = this.#layout.controllerAddresses;
-    if (controllers.join() === this.#toldControllers) return;
-    this.#toldControllers = controllers.join();
+    if (controllers.join() === this.#announcedControllers) return;
+    this.#announcedControllers = controllers.join();
     for (const client of this.#clients) client.readdress(controllers);
     for (const node of this.groups.flatMap(({ nodes }) => nodes)) this.#readdress(node);
     this.onControllers(controllers);
@@ -262,7 +262,7 @@ export class ShardedSystem {
 
   /** Sends the controller's current addresses to a local replica. */
   #readdress(node: string): void {
-    if (this.#toldControllers === '' || !this.#running.has(node)) return;
+    if (this.#announcedControllers === '' || !this.#running.has(node)) return;
     try {
       this.replicas.post(node, this.#layout.controllerAddresses);
     } catch (error) {

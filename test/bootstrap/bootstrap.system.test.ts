@@ -22,12 +22,12 @@ class Seeker {
 
   constructor(t: Test, dataDir: string, options: JoinOptions) {
     const ending = new AbortController();
-    const tell = (message: string): void => {
+    const warn = (message: string): void => {
       this.told.push(message);
       for (const go of this.#waiting.splice(0)) go();
     };
     const { signal } = ending;
-    this.found = bootstrap({ ...options, dataDir, wishes: WISHES, signal, tell });
+    this.found = bootstrap({ ...options, dataDir, wishes: WISHES, signal, warn });
     const listener = this.found.then((it) => answerAs(it, options)).catch(() => undefined);
     // The test may end while the listener opens.
     t.teardown(async () => {

@@ -224,8 +224,8 @@ test('raft: after a power failure all replicas have what the most complete disk 
     const directories = nodes.map((node) => data.actorDirectory(node));
     for (const [index, disk] of disks.entries()) write(directories[index] as string, disk);
     const told: string[] = [];
-    const tell = (_: string, message: string) => told.push(message);
-    const group = { dataDir: data.path, nodes, fsync: true, tell };
+    const warn = (_: string, message: string) => told.push(message);
+    const group = { dataDir: data.path, nodes, fsync: true, warn };
     agreeAfterPowerFailure(group);
     t.same(directories.map(read), [wanted, wanted, wanted], what);
     t.equal(told.length, lines, `${what}: ${told.join('; ')}`);

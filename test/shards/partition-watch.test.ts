@@ -9,9 +9,9 @@ async function toldWhile(isAway: boolean, isUnserved: (ms: number) => boolean): 
     isAnyAway: () => isAway,
     whyUnserved: async () => (isUnserved(ms) ? 'no leader' : undefined),
     electionMs: 1_200,
-    tell: (why) => told.push(`${ms} ${why ?? 'over'}`),
+    report: (why) => told.push(`${ms} ${why ?? 'over'}`),
   });
-  for (; ms <= 20_000; ms += CHECK_MS) await watch.look(ms);
+  for (; ms <= 20_000; ms += CHECK_MS) await watch.check(ms);
   return told;
 }
 
