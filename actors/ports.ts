@@ -277,3 +277,16 @@ export interface Boot<In> extends Turn {
   /** The records that earlier incarnations wrote, oldest first. Readable once, during `boot`. */
   readonly records: Iterable<Uint8Array>;
 }
+
+/** The reason why a message did not reach its mailbox. */
+export type DropReason =
+  /** Random packet loss. */
+  | 'loss'
+  /** The link was down when the message was sent or was due to be delivered. */
+  | 'cut'
+  /** No running actor has the receiver's name. */
+  | 'gone'
+  /** The mailbox was full. */
+  | 'overflow'
+  /** The message was a reply, and no caller was waiting for it. */
+  | 'stray';

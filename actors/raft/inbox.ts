@@ -3,8 +3,9 @@
  * their order, and successful append replies from the same follower are merged. Proposals follow in
  * one event (more if they are large), and then all reads in one event.
  */
-import type { Draft } from '../../machines/raft/drafts.js';
+
 import type { EventOf, RaftEvent, SnapshotBytes } from '../../machines/raft/messages.js';
+import type { Draft } from '../../machines/raft/state.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { ActorPorts, Envelope, Input, LoggerPort, Turn } from '../ports.js';
 import { type Caller, decodeAdminRequest } from './clients.js';

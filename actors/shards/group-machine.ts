@@ -11,6 +11,7 @@ import {
   type Shard,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
+import type { ShardHolder } from '../../machines/shards/overview.js';
 import {
   ABSENT,
   isSettled,
@@ -26,6 +27,7 @@ import { decodeQueries, encodeRefused, encodeResults } from '../rsm/wire.js';
 import {
   decodeGroupCommand,
   decodeGroupQuery,
+  encodeGroupStatus,
   encodePulled,
   encodeStepResult,
   type GroupCommand,
@@ -40,7 +42,6 @@ import { groupRestoring, writeGroupSnapshot } from './group-snapshot.js';
 import { passTime, replay } from './shard-copy.js';
 import { memoryUseOf, resultsOf, ShardSlot } from './shard-slot.js';
 import { ShardTimes, timeIn, unixMicrosAt } from './shard-time.js';
-import { encodedStatus, type ShownGroup, shownGroup } from './shown-group.js';
 
 /** Creates the state machine of one shard. `shards` is the total number of shards. */
 export type CreateContent = (shard: Shard, shards: number) => StateMachine;
@@ -390,4 +391,36 @@ export class GroupMachine implements StateMachine {
   }
 
   readonly show = (): ShownGroup => shownGroup(this);
+}
+
+// ---- A group's state as reported to observers such as the visualizer.
+
+export interface ShownGroup {
+  readonly type: 'group';
+  readonly gid: GroupId;
+  /** The number of the group's current configuration. */
+  readonly configuration: number;
+  /** The shards that are not `absent`. */
+  readonly shards: readonly ShownShard[];
+}
+
+interface ShownShard extends Omit<ShardHolder, 'gid'> {
+  readonly shard: Shard;
+  /** Operations on this shard since the replica started. */
+  readonly operations: number;
+}
+
+function shownGroup({ gid, slots, configuration }: GroupMachine): ShownGroup {
+  const shards = slots.flatMap(({ state, operations }, shard): ShownShard[] => {
+    const { value, context } = state;
+    return value === 'absent' ? [] : [{ shard, value, context, operations }];
+  });
+  return { type: 'group', gid, configuration: configuration.number, shards };
+}
+
+function encodedStatus({ gid, slots, configuration, isSettled }: GroupMachine): Uint8Array {
+  const shards = slots.flatMap(({ state: { value } }, shard) => {
+    return value === 'absent' ? [] : [[shard, value] as const];
+  });
+  return encodeGroupStatus({ gid, number: configuration.number, isSettled, shards });
 }

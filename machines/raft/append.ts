@@ -1,6 +1,5 @@
 /** The follower's side of log replication: handling AppendEntries (Raft §5.3). */
 
-import { draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { adopt } from './election.js';
 import { replaceLeader } from './failover.js';
@@ -15,7 +14,7 @@ import {
 import { withVoteFloor } from './lost-entries.js';
 import type { AppendResult, EventOf } from './messages.js';
 import { replyTiming, saveHardState, skipRuns, withAppended } from './persistence.js';
-import { joined, type RaftContext, type Result } from './state.js';
+import { draftOf, joined, type RaftContext, type Result } from './state.js';
 import { armElection, postponeIn } from './timing.js';
 
 type Append = EventOf<'appendEntries'>;

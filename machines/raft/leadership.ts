@@ -1,7 +1,6 @@
 /** The leader's lifecycle: becoming leader, handling replies, committing, and stepping down. */
 import { commitTo } from './append.js';
 import { type Configuration, isQuorum, quorumValue } from './configuration.js';
-import { type Draft, draftOfProgress } from './drafts.js';
 import type { RaftEffect, Refusal } from './effects.js';
 import {
   configurationIndex,
@@ -26,6 +25,8 @@ import {
   chain,
   changeContext,
   configurationOf,
+  type Draft,
+  draftOfProgress,
   joined,
   leaderOf,
   nowOf,

@@ -11,9 +11,10 @@
  * received the acknowledgements can detect the loss. After every restart, the follower also votes
  * based on its shortened log until that leader contacts it.
  */
-import type { Draft } from './drafts.js';
+
 import type { RaftEffect } from './effects.js';
 import type { EventOf } from './messages.js';
+import type { Draft } from './state.js';
 import {
   changeContext,
   type LeaderState,

@@ -7,12 +7,13 @@
  * acknowledgement is sent too early (Raft Figure 2). A leader counts its own copy of an entry only
  * after `persisted` (thesis §10.2.1).
  */
-import { draftOf } from './drafts.js';
+
 import type { RaftEffect } from './effects.js';
 import { type Appended, appendTo, bytesOf, type Index, type TermCount } from './log-metadata.js';
 import type { EventOf, Micros } from './messages.js';
 import {
   changeContext,
+  draftOf,
   type PlacedEntries,
   type RaftContext,
   type Result,

@@ -4,7 +4,6 @@
  * the follower needs compacted entries, it gets a snapshot (Raft §5.3, §7; thesis §10.2).
  */
 import { membersOf, type NodeId } from './configuration.js';
-import { draftOfLeader, draftOfProgress } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import { bytesOf, type Index, lastWithin, runsOf, type Term, termAt } from './log-metadata.js';
 import { withLossNotice } from './lost-entries.js';
@@ -13,6 +12,8 @@ import { withAppended } from './persistence.js';
 import {
   changeProgress,
   configurationOf,
+  draftOfLeader,
+  draftOfProgress,
   joined,
   type LeaderState,
   leaderOf,

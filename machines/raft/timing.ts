@@ -12,12 +12,13 @@
  * followers wait longer (`hasLiveLeader`).
  */
 import { votersOf } from './configuration.js';
-import { type Draft, draftOf } from './drafts.js';
 import type { RaftEffect } from './effects.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
 import {
   changeContext,
   configurationOf,
+  type Draft,
+  draftOf,
   drawTimeout,
   nowOf,
   type RaftContext,

@@ -2,6 +2,8 @@
  * The definition of a CLI command: data for the parser and the help text, plus a `run` function.
  * Commands import their implementation inside `run`, so that `--help` starts quickly.
  */
+
+import { ConclaveError } from '../support/errors.js';
 import type { OptionTable, ValuesOf } from './options.js';
 import type { Output } from './output.js';
 
@@ -53,4 +55,8 @@ export function defineCommand<const O extends OptionTable>(
   },
 ): CommandSpec {
   return spec as unknown as CommandSpec;
+}
+
+export function exitCodeOf(error: unknown): ExitCode {
+  return error instanceof ConclaveError && error.code === 'USAGE' ? 2 : 1;
 }

@@ -2,7 +2,6 @@
 
 import { startFailure } from '../host/start-failure.js';
 import { ConclaveError, codeOf, messageOf } from '../support/errors.js';
-import type { ExitCode } from './command.js';
 
 export interface Failure {
   /** A code from `ERROR_CODES`, or an operating system code such as `ENOSPC`. */
@@ -23,10 +22,6 @@ export function describeFailure(error: unknown): Failure {
     code: 'INTERNAL',
     message: `${messageOf(error)} (this is a bug in Conclave; --verbose shows the stack trace)`,
   };
-}
-
-export function exitCodeOf(error: unknown): ExitCode {
-  return error instanceof ConclaveError && error.code === 'USAGE' ? 2 : 1;
 }
 
 /** Returns the stack traces of an error and its causes, for `--verbose`. */

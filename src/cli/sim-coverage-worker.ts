@@ -2,17 +2,9 @@
  * Runs one seed on a worker thread, like `sim-worker.ts`, and also reports coverage: the statechart
  * transitions that the seed took, and the code that ran for the first time on this thread.
  */
-import type { Marks } from '../sim/coverage.js';
-import { CodeCoverage, type RunCode } from './code-coverage.js';
+import { CodeCoverage } from './code-coverage.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
 import { isProduct } from './uncovered-code.js';
-
-export interface SeedCoverage {
-  readonly marks: Marks;
-  /** Code that ran at module load, regardless of the seed. */
-  readonly loaded: RunCode;
-  readonly code: RunCode;
-}
 
 const code = new CodeCoverage(isProduct);
 const { default: runSeed } = await import('./sim-worker.js');

@@ -1,11 +1,12 @@
 /** Runs one seed on a worker thread, so that the main thread can still handle signals. */
 import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
+import type { Marks } from '../sim/coverage.js';
 import { type Histories, type Simulation, simulateVerified, usualNodes } from '../sim/index.js';
 import { messageOf } from '../support/errors.js';
 import { formatTrace, type Trace } from '../trace/trace-file.js';
+import type { RunCode } from './code-coverage.js';
 import { crashedRun, type SeedResult } from './seed-runs.js';
-import type { SeedCoverage } from './sim-coverage-worker.js';
 
 /** The input of one run, as plain data that can be sent between threads. */
 export interface SeedTask {
@@ -83,4 +84,11 @@ function textsOf(histories: Histories): Readonly<Record<string, string>> {
     return [model, operations.map((operation) => `${JSON.stringify(operation)}\n`).join('')];
   });
   return Object.fromEntries(texts) as Readonly<Record<string, string>>;
+}
+
+export interface SeedCoverage {
+  readonly marks: Marks;
+  /** Code that ran at module load, regardless of the seed. */
+  readonly loaded: RunCode;
+  readonly code: RunCode;
 }

@@ -3,7 +3,7 @@
  * a benchmark, uses one to talk to them. Its messages use the same network as the actors' messages.
  */
 
-import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
+import type { Address, DropReason, Envelope, Micros, Outgoing } from '../../actors/ports.js';
 import { firstCorrelation } from '../../machines/correlation.js';
 import { type Pending, PendingRequests } from '../router/pending-requests.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
@@ -11,7 +11,6 @@ import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { queueMicrotask } from '../support/timers.js';
-import type { DropReason } from '../trace/record.js';
 import type { Notice, NoticeBoard } from './notices.js';
 import type { Resident } from './thread-host.js';
 

@@ -5,7 +5,15 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import { Actor, type ActorHost } from '../../actors/actor.js';
-import type { ActorPorts, Address, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
+import type {
+  ActorPorts,
+  Address,
+  DropReason,
+  Envelope,
+  Input,
+  Micros,
+  Outgoing,
+} from '../../actors/ports.js';
 import { stream } from '../random/prng.js';
 import { PendingRequests } from '../router/pending-requests.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
@@ -16,7 +24,6 @@ import { SegmentedLog } from '../storage/segmented-log.js';
 import { TokenSequences } from '../storage/token-sequences.js';
 import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
-import type { DropReason } from '../trace/record.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding } from './binding.js';
 import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';

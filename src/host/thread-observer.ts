@@ -4,12 +4,12 @@
  * Observing therefore never blocks a message, and its cost is bounded.
  */
 
-import type { Address, Micros, Outgoing } from '../../actors/ports.js';
+import type { Address, DropReason, Micros, Outgoing } from '../../actors/ports.js';
 import type { FrameHeader } from '../router/frame.js';
 import type { ThreadRouter } from '../router/thread-router.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
 import { ALL_EVENTS, type EventBatch, EventRing, type Interest } from '../trace/event-ring.js';
-import type { DropReason, Recorder, StateValue, TraceBody } from '../trace/record.js';
+import type { Recorder, StateValue, TraceBody } from '../trace/record.js';
 import type { StateSampler } from './state-sampler.js';
 
 /** The maximum number of events per batch. Further events are only counted (`gap`). */

@@ -24,11 +24,11 @@ import { LeaderPorts } from './cluster/leader-ports.js';
 import { OtherPorts } from './cluster/other-ports.js';
 import { PROBE_MS, Sentinel } from './cluster/sentinel.js';
 import { triggerClientFailover } from './cluster/sentinel-commands.js';
-import { bulk } from './commands/local-command.js';
+import { bulk } from './commands/arguments.js';
 import { Settings } from './commands/settings.js';
 import { SlowLog } from './commands/slow-log.js';
 import { clientBytesMax, clientsToEvict } from './connection/client-memory.js';
-import type { ClientState } from './connection/client-state.js';
+import type { ClientState, Topic } from './connection/client-state.js';
 import type { Connection } from './connection/connection.js';
 import { ErrorCounts } from './connection/error-counts.js';
 import { HiddenGrowth } from './dispatch/hidden-growth.js';
@@ -36,10 +36,11 @@ import { ScriptTexts } from './dispatch/script-texts.js';
 import { StoreLink } from './dispatch/store-link.js';
 import { KeyListener } from './pubsub/key-listener.js';
 import { Monitors } from './pubsub/monitors.js';
-import { Subscriptions, type Topic } from './pubsub/subscriptions.js';
+import { Subscriptions } from './pubsub/subscriptions.js';
 import { Tracking } from './pubsub/tracking.js';
-import type { Administered, PortCounters, PortServices } from './server/port-services.js';
+import type { PortCounters, PortServices } from './server/port-services.js';
 import type {
+  Administered,
   FromPortThread,
   PortOfGroup,
   PortThreadInput,

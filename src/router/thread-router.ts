@@ -5,9 +5,8 @@
  * delay, and checks again at delivery that the link is up.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
+import type { Address, DropReason, Envelope, Micros, Outgoing } from '../../actors/ports.js';
 import { type Directory, NOWHERE } from '../host/directory.js';
-import type { DropReason } from '../trace/record.js';
 import { type FrameHeader, unpackFrames } from './frame.js';
 import { type Frame, HeldFrames } from './held-frames.js';
 import type { LinkPolicy } from './link-policy.js';

@@ -2,7 +2,7 @@
 import type { Address } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
 import type { Crash } from '../storage/simulated-disk.js';
-import type { FaultTools } from './chaos.js';
+import type { FaultTools } from './fault-tools.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;

@@ -15,6 +15,7 @@ import {
   shrinkMailboxes,
 } from './actor-faults.js';
 import { GOOD_DISK } from './disk.js';
+import type { FaultTools } from './fault-tools.js';
 import { clogLinks, cutLinks, degradeLinks } from './network-faults.js';
 import { FAULT_CLASSES, type FaultClass, type FaultTargets } from './scenario.js';
 import type { Simulation } from './simulation.js';
@@ -25,22 +26,6 @@ const SECOND = 1_000_000;
  * period.
  */
 const QUIET_PERIOD = 7;
-
-/** The helpers available to a fault class. */
-export interface FaultTools {
-  readonly sim: Simulation;
-  readonly targets: FaultTargets;
-  /** Groups of actors that share a process. They pause together and crash together. */
-  readonly processes: readonly (readonly Address[])[];
-  /** Calls `inject` repeatedly, at random intervals with the given mean. */
-  repeat(random: Prng, meanMicros: Micros, inject: () => void): void;
-  /** Calls `run` once after the delay, unless fault injection has stopped by then. */
-  later(delayMicros: Micros, run: () => void): void;
-  /** Records a fault in the trace and counts it. */
-  fault(fault: string, actor?: Address): void;
-  /** Restarts a dead actor, or disarms the failpoint of one that is still alive. */
-  revive(name: Address): void;
-}
 
 const BEGIN: Readonly<Record<FaultClass, (tools: FaultTools, random: Prng) => void>> = {
   network: degradeLinks,

@@ -4,7 +4,15 @@
  * syncs as simulator events.
  */
 import { Actor, type ActorHost, type Observation } from '../../actors/actor.js';
-import type { ActorPorts, Address, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
+import type {
+  ActorPorts,
+  Address,
+  DropReason,
+  Envelope,
+  Input,
+  Micros,
+  Outgoing,
+} from '../../actors/ports.js';
 import type { ActorBinding } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
 import { PendingRequests } from '../router/pending-requests.js';
@@ -12,7 +20,7 @@ import type { LogFiles } from '../storage/log-files.js';
 import { TokenSequences } from '../storage/token-sequences.js';
 import { messageOf } from '../support/errors.js';
 import { type ActorRecorder, type ActorRecording, recordActor } from '../trace/actor-recording.js';
-import type { DropReason, StateValue } from '../trace/record.js';
+import type { StateValue } from '../trace/record.js';
 import type { SimClock } from './clock.js';
 import type { SimDisk } from './disk.js';
 import { IncarnationArchive } from './incarnation-archive.js';

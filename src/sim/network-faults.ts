@@ -3,7 +3,7 @@ import type { Address } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
 import { type LinkSettings, PLAIN_LINK } from '../router/link-settings.js';
 import { PRESETS } from '../router/presets.js';
-import type { FaultTools } from './chaos.js';
+import type { FaultTools } from './fault-tools.js';
 import type { Simulation } from './simulation.js';
 
 const MILLI = 1000;

@@ -2,14 +2,14 @@
  * A simulated actor. It holds what survives a restart: the name, the disk and the clock. An
  * incarnation can be killed between two events or, with a failpoint, between two effects of a turn.
  */
-import type { Address, Envelope, Micros } from '../../actors/ports.js';
+import type { Address, DropReason, Envelope, Micros } from '../../actors/ports.js';
 import type { ActorBinding } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
 import type { Crash } from '../storage/simulated-disk.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import type { ActorRecording } from '../trace/actor-recording.js';
-import type { DropReason, ExitReason } from '../trace/record.js';
+import type { ExitReason } from '../trace/record.js';
 import { SimClock } from './clock.js';
 import { type DiskOwner, SimDisk, type SimDiskOptions } from './disk.js';
 import { Incarnation, type IncarnationLimits, type IncarnationOptions } from './incarnation.js';

@@ -1,5 +1,5 @@
 /** A simulated system: actors and endpoints with a simulated network, disks and clocks. */
-import type { Address, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
+import type { Address, DropReason, Envelope, Input, Micros, Outgoing } from '../../actors/ports.js';
 import type { ActorBinding } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
 import { type LinkSettings, PLAIN_LINK } from '../router/link-settings.js';
@@ -8,7 +8,6 @@ import { PendingRequests } from '../router/pending-requests.js';
 import type { Crc32 } from '../storage/crc32.js';
 import type { Crash } from '../storage/simulated-disk.js';
 import { type NamesOf, warnOfUnknownOptions } from '../support/misspelt.js';
-import type { DropReason } from '../trace/record.js';
 import type { SimDisk } from './disk.js';
 import { type Invariant, Kernel, type KernelOptions, type Violation } from './kernel.js';
 import { SimActor, type SimHost, type SpawnOptions } from './sim-actor.js';

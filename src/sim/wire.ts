@@ -4,11 +4,10 @@
  * what happens to its sender, even a crash.
  */
 import { codeOfKind, type MessageKind } from '../../actors/message-kinds.js';
-import type { Address, Envelope, Micros, Outgoing } from '../../actors/ports.js';
+import type { Address, DropReason, Envelope, Micros, Outgoing } from '../../actors/ports.js';
 import { type Fate, LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { type Directory, Network } from '../router/network.js';
-import type { DropReason } from '../trace/record.js';
 import { ByteSlab } from './byte-slab.js';
 import type { Kernel } from './kernel.js';
 

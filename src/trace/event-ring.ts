@@ -7,10 +7,10 @@
  * are kept as objects in a separate list.
  */
 import { codeOfKind, kindOfCode, type MessageKind } from '../../actors/message-kinds.js';
-import type { Address, Micros, Rpc } from '../../actors/ports.js';
+import type { Address, DropReason, Micros, Rpc } from '../../actors/ports.js';
 import { copyPayload } from '../router/payload.js';
 import { fullAddresses } from '../router/server-address.js';
-import type { DropReason, Recorder, StateValue, TraceBody } from './record.js';
+import type { Recorder, StateValue, TraceBody } from './record.js';
 
 /** An event that has no sequence number yet. */
 export type UnplacedEvent = TraceBody & { readonly at: Micros; readonly actor: Address };

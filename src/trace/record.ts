@@ -7,7 +7,7 @@
  * `actor-recording.ts`.
  */
 import type { MessageKind } from '../../actors/message-kinds.js';
-import type { Address, LogLevel, Micros, Rpc } from '../../actors/ports.js';
+import type { Address, DropReason, LogLevel, Micros, Rpc } from '../../actors/ports.js';
 
 export const TRACE_VERSION = 1;
 
@@ -19,19 +19,6 @@ export const TRACE_VERSION = 1;
  * const nested: StateValue = { role: { leader: 'serving' } };
  */
 export type StateValue = string | { readonly [region: string]: StateValue };
-
-/** The reason why a message did not reach its mailbox. */
-export type DropReason =
-  /** Random packet loss. */
-  | 'loss'
-  /** The link was down when the message was sent or was due to be delivered. */
-  | 'cut'
-  /** No running actor has the receiver's name. */
-  | 'gone'
-  /** The mailbox was full. */
-  | 'overflow'
-  /** The message was a reply, and no caller was waiting for it. */
-  | 'stray';
 
 export type ExitReason = 'stopped' | 'killed' | 'failed';
 

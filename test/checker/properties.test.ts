@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { test } from 'tap';
 import { type HistoryShape, linearizableHistory } from '../../bench/histories.js';
 import { Budget } from '../../src/checker/budget.js';
-import { type HistoryPart, partsOf, searchOf } from '../../src/checker/check.js';
+import { type HistoryPart, partsOf, quietOrder, searchOf } from '../../src/checker/check.js';
 import {
   checkLinearizable,
   type Model,
@@ -11,7 +11,6 @@ import {
   type Operation,
   withMissing,
 } from '../../src/checker/public.js';
-import { quietOrder } from '../../src/checker/quiet-search.js';
 import { bruteForce } from './brute-force.js';
 import { acquire, append, get, put, putIf, release, remove } from './operations.js';
 

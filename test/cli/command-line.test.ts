@@ -1,8 +1,8 @@
 import { test } from 'tap';
 import { coloursFor, wantsColour } from '../../src/cli/colours.js';
-import { type CommandSpec, defineCommand } from '../../src/cli/command.js';
+import { type CommandSpec, defineCommand, exitCodeOf } from '../../src/cli/command.js';
 import { COMMANDS } from '../../src/cli/commands.js';
-import { describeFailure, exitCodeOf, stackOf } from '../../src/cli/failures.js';
+import { describeFailure, stackOf } from '../../src/cli/failures.js';
 import { bytes, choiceOfTwo, decimal, integer, oneOf, toggle } from '../../src/cli/options.js';
 import { asksForJson, parseCommandLine } from '../../src/cli/program.js';
 import { progressLine } from '../../src/cli/progress.js';

@@ -1,25 +1,14 @@
 /** Walks a source file and collects the mutations that each rule generates. */
 import ts from 'typescript';
 import { harmlessKind } from './harmless.js';
-import { type Change, type Found, type Mutant, nameChanges } from './mutant.js';
+import type { Place } from './mutant.js';
+import { type Found, type Mutant, nameChanges } from './mutant.js';
 import { isPure } from './purity.js';
 import { changeCharts } from './rules/charts.js';
 import { changeConditions } from './rules/conditions.js';
 import { changeNumbers } from './rules/numbers.js';
 import { changeWrites } from './rules/writes.js';
 import type { Sources } from './sources.js';
-
-/** What a rule is given beside the node that it looks at. */
-export interface Place {
-  readonly checker: ts.TypeChecker;
-  readonly textOf: (node: ts.Node) => string;
-  readonly change: (
-    rule: Change['rule'],
-    node: ts.Node,
-    text: string,
-    form?: Change['form'],
-  ) => void;
-}
 
 export type FindChanges = (node: ts.Node, place: Place) => void;
 

@@ -1,5 +1,6 @@
 /** A mutant: one source change, with its original text, its replacement and its rule. */
 import { createHash } from 'node:crypto';
+import type ts from 'typescript';
 
 export const RULES = {
   condition: 'a condition that always holds, or never',
@@ -89,4 +90,16 @@ export function nameChanges(
     mutants.push({ ...change, id, file, line, before, after });
   }
   return mutants;
+}
+
+/** What a rule is given beside the node that it looks at. */
+export interface Place {
+  readonly checker: ts.TypeChecker;
+  readonly textOf: (node: ts.Node) => string;
+  readonly change: (
+    rule: Change['rule'],
+    node: ts.Node,
+    text: string,
+    form?: Change['form'],
+  ) => void;
 }

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { bulk } from '../../src/redis/commands/local-command.js';
+import { bulk } from '../../src/redis/commands/arguments.js';
 import { HiddenGrowth } from '../../src/redis/dispatch/hidden-growth.js';
 import { VALUE_BYTES_MAX } from '../../src/redis/protocol/limits.js';
 import { commandOf } from '../../src/redis/store/commands.js';

@@ -17,6 +17,7 @@ import { describeFailure } from '../../../machines/mapreduce/job-tasks.js';
 import type { SkippedRecord } from '../../../machines/mapreduce/messages.js';
 import {
   initialTask,
+  NO_PROGRESS,
   stepTask,
   type TaskContext,
   type TaskEffect,
@@ -24,7 +25,6 @@ import {
   type TaskState,
   type Winner,
 } from '../../../machines/mapreduce/task.js';
-import { NO_PROGRESS } from '../../../machines/mapreduce/task-attempts.js';
 import { ConclaveError } from '../../support/errors.js';
 import { clearInterval, performance, setInterval } from '../../support/timers.js';
 import { PiscinaTasks } from '../attempt/piscina-tasks.js';

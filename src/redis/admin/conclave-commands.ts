@@ -2,13 +2,8 @@
 
 import { isShort } from '../../replicas/shortage.js';
 import { unixMs } from '../../support/timers.js';
-import {
-  bulk,
-  type LocalCommand,
-  type LocalCommands,
-  refusal,
-  wordAt,
-} from '../commands/local-command.js';
+import { bulk, refusal, wordAt } from '../commands/arguments.js';
+import type { LocalCommand, LocalCommands } from '../commands/local-command.js';
 import { hostIn, isLoopback } from '../server/addresses.js';
 import { groupReports, type PortServices } from '../server/port-services.js';
 import type { Reply } from '../store/reply.js';

@@ -3,15 +3,8 @@
 import type { Status } from '../../../actors/raft/clients.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { performance, setTimeout } from '../../support/timers.js';
-import {
-  bulk,
-  bySubcommand,
-  type LocalCall,
-  type LocalCommand,
-  type LocalCommands,
-  numberAt,
-  refusal,
-} from '../commands/local-command.js';
+import { bulk, bySubcommand, numberAt, refusal } from '../commands/arguments.js';
+import type { LocalCall, LocalCommand, LocalCommands } from '../commands/local-command.js';
 import { groupReports, type PortServices } from '../server/port-services.js';
 import type { Reply } from '../store/reply.js';
 import { SLOTS, slotOf } from '../store/slots.js';

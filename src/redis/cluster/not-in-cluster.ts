@@ -3,7 +3,7 @@
  * has only database 0.
  */
 
-import { refusal, wordAt } from '../commands/local-command.js';
+import { refusal, wordAt } from '../commands/arguments.js';
 import type { ClientServices } from '../server/port-services.js';
 import { databaseIn } from '../store/call.js';
 import type { CommandSpec } from '../store/commands.js';

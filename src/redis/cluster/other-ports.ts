@@ -8,7 +8,8 @@ import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Endpoint } from '../../host/endpoint.js';
-import type { Subscriptions, Topic } from '../pubsub/subscriptions.js';
+import type { Topic } from '../connection/client-state.js';
+import type { Subscriptions } from '../pubsub/subscriptions.js';
 import type { Publication } from '../store/reply.js';
 import type { PeerStatus } from './sentinel.js';
 

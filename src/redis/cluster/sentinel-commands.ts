@@ -5,15 +5,8 @@
  */
 import { createHash } from 'node:crypto';
 import { unixMs } from '../../support/timers.js';
-import {
-  bulk,
-  bySubcommand,
-  type LocalCall,
-  type LocalCommand,
-  type LocalCommands,
-  refusal,
-  wordAt,
-} from '../commands/local-command.js';
+import { bulk, bySubcommand, refusal, wordAt } from '../commands/arguments.js';
+import type { LocalCall, LocalCommand, LocalCommands } from '../commands/local-command.js';
 import type { Connection } from '../connection/connection.js';
 import type { PortServices } from '../server/port-services.js';
 import type { Reply } from '../store/reply.js';

@@ -3,14 +3,8 @@
 import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { COMMANDS, type CommandSpec, commandOf, hasArity, keysOf } from '../store/commands.js';
 import type { Reply } from '../store/reply.js';
-import {
-  bulk,
-  bySubcommand,
-  type LocalCommand,
-  matches,
-  refusal,
-  wordAt,
-} from './local-command.js';
+import { bulk, bySubcommand, matches, refusal, wordAt } from './arguments.js';
+import type { LocalCommand } from './local-command.js';
 
 function infoOf(spec: CommandSpec): Reply {
   const { name, arity, flags, firstKey, lastKey, step, categories, subcommands } = spec;

@@ -7,14 +7,8 @@ import { wrongArity } from '../store/errors.js';
 import { EVENT_LETTERS, parseEvents, textOfEvents } from '../store/key-events.js';
 import type { ErrorReply, Reply } from '../store/reply.js';
 import { DATABASES } from '../store/request.js';
-import {
-  bulk,
-  bySubcommand,
-  type LocalCommand,
-  matches,
-  refusal,
-  wordAt,
-} from './local-command.js';
+import { bulk, bySubcommand, matches, refusal, wordAt } from './arguments.js';
+import type { LocalCommand } from './local-command.js';
 import { SLOW_LOG_ENTRIES_MAX } from './slow-log.js';
 
 function parameters(services: PortServices): ReadonlyMap<string, string> {

@@ -1,24 +1,16 @@
 /** Connection commands: `PING`, `AUTH`, `HELLO`, `SELECT`, `CLIENT` and others. */
 
-import type { ClientState } from '../connection/client-state.js';
+import type { ClientState, ConnectedClient } from '../connection/client-state.js';
 import { stopAllPushes } from '../connection/command-observers.js';
 import { TRACKING_COMMANDS } from '../pubsub/tracking-commands.js';
-import type { ClientServices, ConnectedClient } from '../server/port-services.js';
+import type { ClientServices } from '../server/port-services.js';
 import { databaseIn } from '../store/call.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../store/errors.js';
 import { parseInteger } from '../store/integers.js';
 import type { Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
-import {
-  bulk,
-  bySubcommand,
-  type LocalCall,
-  numberAt,
-  type PlainCommand,
-  type PlainCommands,
-  refusal,
-  wordAt,
-} from './local-command.js';
+import { bulk, bySubcommand, numberAt, refusal, wordAt } from './arguments.js';
+import type { LocalCall, PlainCommand, PlainCommands } from './local-command.js';
 
 const ping: PlainCommand = ({ argv, client }) => {
   if (argv.length > 2) return refusal("ERR wrong number of arguments for 'ping' command");

@@ -1,10 +1,9 @@
-/** Types and helpers for local commands, which the server answers without the store. */
-import { stringOf } from '../../../actors/codec/byte-strings.js';
+/** The types of local commands, which the server answers without the store. */
 import type { EventLoop } from '../../support/event-loop.js';
 import type { ClientState } from '../connection/client-state.js';
 import type { DeferredReply } from '../connection/deferred-reply.js';
 import type { ClientServices, PortServices } from '../server/port-services.js';
-import type { ErrorReply, Reply } from '../store/reply.js';
+import type { Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
 
 export interface LocalCall<D extends ClientServices = PortServices> {
@@ -29,55 +28,3 @@ export type PortCommands<D extends ClientServices> = ReadonlyMap<
   string,
   (call: LocalCall<D>) => Reply | DeferredReply
 >;
-
-const encoder = new TextEncoder();
-
-/** Encodes text as a bulk string, in UTF-8. */
-export function bulk(text: string): Uint8Array {
-  return encoder.encode(text);
-}
-
-/** Returns an argument as a string with one character per byte, or '' if it is missing. */
-export function wordAt(argv: Argv, at: number): string {
-  const word = argv[at];
-  return word === undefined ? '' : stringOf(word);
-}
-
-export function refusal(words: string): ErrorReply {
-  return { error: words };
-}
-
-/** Parses an argument as an integer of at most 15 digits. Returns undefined if it is not one. */
-export function numberAt(argv: Argv, at: number): number | undefined {
-  const word = wordAt(argv, at);
-  return /^(0|-?[1-9][0-9]{0,14})$/.test(word) ? Number(word) : undefined;
-}
-
-/** Dispatches on the subcommand. Its name and arity were already checked against `COMMANDS`. */
-export function bySubcommand<C extends { readonly argv: Argv }, R>(
-  table: Readonly<Record<string, (call: C) => R>>,
-): (call: C) => R {
-  return (call) => (table[wordAt(call.argv, 1).toLowerCase()] as (call: C) => R)(call);
-}
-
-/** Matches a glob that supports only `*` and `?`, in O(pattern length × name length). */
-export function matches(pattern: string, name: string): boolean {
-  let at = 0;
-  let from = 0;
-  let star = -1;
-  let resume = 0;
-  while (from < name.length) {
-    if (pattern[at] === '*') {
-      star = at++;
-      resume = from;
-    } else if (at < pattern.length && (pattern[at] === '?' || pattern[at] === name[from])) {
-      at++;
-      from++;
-    } else if (star >= 0) {
-      at = star + 1;
-      from = ++resume;
-    } else return false;
-  }
-  while (pattern[at] === '*') at++;
-  return at === pattern.length;
-}

@@ -8,7 +8,7 @@ import { parseInteger } from '../store/integers.js';
 import { KEY_OVERHEAD_BYTES } from '../store/keyspace/keyspace.js';
 import type { ErrorReply, Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
-import { bulk, wordAt } from './local-command.js';
+import { bulk, wordAt } from './arguments.js';
 
 const [EXISTS, STRLEN] = [bulk('EXISTS'), bulk('STRLEN')];
 

@@ -2,7 +2,7 @@
 import { unknownCommand } from '../store/errors.js';
 import type { ErrorReply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
-import { refusal, wordAt } from './local-command.js';
+import { refusal, wordAt } from './arguments.js';
 
 /** A name that ends with a dot is the prefix of a module's commands. */
 const COMMANDS_BY_TYPE = {

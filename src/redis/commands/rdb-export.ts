@@ -13,14 +13,8 @@ import { dumpOfLibraries, lengthBytes } from '../store/keys/dump-format.js';
 import { encodePipeline, type Pipelined, repliesIn } from '../store/pipeline.js';
 import { decodeReply, isError, type Reply } from '../store/reply.js';
 import { DATABASES, encodeCommand, encodeTransaction } from '../store/request.js';
-import {
-  bulk,
-  type LocalCall,
-  type LocalCommand,
-  type LocalCommands,
-  refusal,
-  wordAt,
-} from './local-command.js';
+import { bulk, refusal, wordAt } from './arguments.js';
+import type { LocalCall, LocalCommand, LocalCommands } from './local-command.js';
 
 /** The format of Redis 7.0. */
 const HEADER = bulk('REDIS0010');

@@ -7,12 +7,12 @@ import { SYNTAX_ERROR } from '../store/errors.js';
 import { encodePipeline, repliesIn } from '../store/pipeline.js';
 import { decodeReply } from '../store/reply.js';
 import { encodeStatistics } from '../store/request.js';
+import { bulk, bySubcommand, numberAt, refusal, wordAt } from './arguments.js';
 import { command } from './command-command.js';
 import { config } from './config-command.js';
 import { REDIS_VERSION } from './connection-commands.js';
-import { bulk, type LocalCommand, type LocalCommands, refusal, wordAt } from './local-command.js';
+import type { LocalCommand, LocalCommands } from './local-command.js';
 import { EXPORT_COMMANDS } from './rdb-export.js';
-import { slowlog } from './slow-log.js';
 
 type Fields = readonly (readonly [string, string | number])[];
 type Section = (services: PortServices) => Fields | Promise<Fields>;
@@ -168,6 +168,30 @@ const backgroundSave: LocalCommand = (call) => {
 const lastSave: LocalCommand = (call) => {
   return Math.floor((save(call) === 'OK' ? call.loop.unixMs() : call.services.startedMs) / 1000);
 };
+
+/** The number of entries that `SLOWLOG GET` returns by default. */
+const DEFAULT_COUNT = 10;
+
+const get: LocalCommand = ({ argv, services: { slowLog } }) => {
+  if (argv.length > 3) {
+    const what = `unknown subcommand or wrong number of arguments for '${wordAt(argv, 1)}'`;
+    return refusal(`ERR ${what}. Try SLOWLOG HELP.`);
+  }
+  const count = argv.length === 2 ? DEFAULT_COUNT : numberAt(argv, 2);
+  if (count === undefined || count < -1) {
+    return refusal('ERR count should be greater than or equal to -1');
+  }
+  return slowLog.newest(count === -1 ? slowLog.length : count);
+};
+
+const reset: LocalCommand = ({ services }) => {
+  services.slowLog.reset();
+  return 'OK';
+};
+
+const len: LocalCommand = ({ services }) => services.slowLog.length;
+
+const slowlog: LocalCommand = bySubcommand({ get, len, reset });
 
 export const SERVER_COMMANDS: LocalCommands = {
   command,

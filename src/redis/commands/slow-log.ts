@@ -5,19 +5,16 @@
  */
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import type { ClientState } from '../connection/client-state.js';
-import { withoutPassword } from '../connection/command-observers.js';
 import { commandOf } from '../store/commands.js';
 import type { Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
-import { bySubcommand, type LocalCommand, numberAt, refusal, wordAt } from './local-command.js';
+import { withoutPassword } from './arguments.js';
 
 /** An entry keeps this much of a command, as in Redis: about 5 KB at most. */
 const WORDS_MAX = 32;
 const WORD_BYTES_MAX = 128;
 /** The highest `slowlog-max-len`. */
 export const SLOW_LOG_ENTRIES_MAX = 4096;
-/** The number of entries that `SLOWLOG GET` returns by default. */
-const DEFAULT_COUNT = 10;
 
 interface Entry {
   readonly id: number;
@@ -99,24 +96,3 @@ export class SlowLog {
     if (this.length > this.#lengthMax) this.#entries.splice(0, this.length - this.#lengthMax);
   }
 }
-
-const get: LocalCommand = ({ argv, services: { slowLog } }) => {
-  if (argv.length > 3) {
-    const what = `unknown subcommand or wrong number of arguments for '${wordAt(argv, 1)}'`;
-    return refusal(`ERR ${what}. Try SLOWLOG HELP.`);
-  }
-  const count = argv.length === 2 ? DEFAULT_COUNT : numberAt(argv, 2);
-  if (count === undefined || count < -1) {
-    return refusal('ERR count should be greater than or equal to -1');
-  }
-  return slowLog.newest(count === -1 ? slowLog.length : count);
-};
-
-const reset: LocalCommand = ({ services }) => {
-  services.slowLog.reset();
-  return 'OK';
-};
-
-const len: LocalCommand = ({ services }) => services.slowLog.length;
-
-export const slowlog: LocalCommand = bySubcommand({ get, len, reset });

@@ -1,7 +1,6 @@
 /** Limits the total memory held by clients, and selects the clients to disconnect. */
 
-import type { ConnectedClient } from '../server/port-services.js';
-import type { ClientState } from './client-state.js';
+import type { ClientState, ConnectedClient } from './client-state.js';
 
 interface MemoryHolder extends Pick<ConnectedClient, 'inputBytes' | 'outputBytes'> {
   readonly state: Pick<

@@ -3,8 +3,6 @@
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { THREAD_LOOP } from '../../support/event-loop.js';
 import type { ProtocolVersion } from '../protocol/reply-writer.js';
-import type { Subscribed } from '../pubsub/subscriptions.js';
-import type { Tracked } from '../pubsub/tracking.js';
 import { hostIn } from '../server/addresses.js';
 import type { Argv, Watched } from '../store/request.js';
 
@@ -94,5 +92,78 @@ export class ClientState {
     this.watched = [];
     this.muted = 0;
     this.database = 0;
+  }
+}
+
+/** A connection, as seen by commands and by other connections. */
+export interface ConnectedClient {
+  readonly state: ClientState;
+  /** The size of the input that has not been parsed into a complete command. */
+  readonly inputBytes: number;
+  /** The size of the output that the client has not read. */
+  readonly outputBytes: number;
+  /** True while a command of this client awaits its reply. */
+  readonly isWaiting: boolean;
+  /** Closes the connection without waiting for pending replies. */
+  cut(): void;
+  /** Sends an encoded push message, after all output that was written earlier. */
+  push(bytes: Uint8Array): void;
+}
+
+/** The kind of subscription. Shard channels are a separate namespace. */
+export type Topic = 'channel' | 'pattern' | 'shard';
+
+/** The subscriptions of one client. Names have one character per byte. */
+export class Subscribed {
+  readonly names: Readonly<Record<Topic, Set<string>>> = {
+    channel: new Set(),
+    pattern: new Set(),
+    shard: new Set(),
+  };
+  sizeBytes = 0;
+
+  /** The count reported in a confirmation. As in Redis, shard channels are counted separately. */
+  countOf(topic: Topic): number {
+    const { channel, pattern, shard } = this.names;
+    return topic === 'shard' ? shard.size : channel.size + pattern.size;
+  }
+
+  get isEmpty(): boolean {
+    return this.countOf('shard') + this.countOf('channel') === 0;
+  }
+}
+
+export interface TrackingOptions {
+  /** The ID of the client that receives the invalidations instead, or 0 for no redirect. */
+  readonly redirect: number;
+  /** `BCAST`: invalidate every key that matches `prefixes`, whether or not the client read it. */
+  readonly isBroadcast: boolean;
+  readonly prefixes: readonly string[];
+  /**
+   * Which reads are tracked. `optin` tracks only reads that follow `CLIENT CACHING yes`. `optout`
+   * tracks all reads except those that follow `CLIENT CACHING no`.
+   */
+  readonly mode: 'all' | 'optin' | 'optout';
+  readonly isNoLoop: boolean;
+}
+
+/** The tracking state of one client. */
+export class Tracked {
+  options: TrackingOptions;
+  /** The `CLIENT CACHING` setting for the next command. */
+  caching: boolean | undefined;
+  readonly keys = new Set<string>();
+  /** Keys to invalidate after the pending replies, which may still hold their old values. */
+  readonly late = new Set<string>();
+
+  constructor(options: TrackingOptions) {
+    this.options = options;
+  }
+
+  /** True if the keys of the current command should be tracked. */
+  get isKeeping(): boolean {
+    const { isBroadcast, mode } = this.options;
+    if (isBroadcast) return false;
+    return mode === 'all' || (mode === 'optin' ? this.caching === true : this.caching !== false);
   }
 }

@@ -1,10 +1,10 @@
 /** Reports commands to the features that observe them: monitors and client tracking. */
 
-import { bulk, wordAt } from '../commands/local-command.js';
-import type { ClientServices, ConnectedClient } from '../server/port-services.js';
+import { withoutPassword } from '../commands/arguments.js';
+import type { ClientServices } from '../server/port-services.js';
 import { type CommandSpec, commandOf, keysOf } from '../store/commands.js';
 import type { Argv } from '../store/request.js';
-import type { ClientState } from './client-state.js';
+import type { ClientState, ConnectedClient } from './client-state.js';
 
 /** Called before a command is executed or queued for `EXEC`. */
 export function noteCommand(
@@ -55,15 +55,6 @@ export function noteUntrackedReads(
     if (spec?.kind === 'read') services.tracking.readUntracked(own, keysOf(argv, spec));
   }
   tracked.caching = undefined;
-}
-
-const HIDDEN = bulk('(redacted)');
-
-export function withoutPassword({ name }: CommandSpec, argv: Argv): Argv {
-  if (name !== 'auth' && name !== 'hello') return argv;
-  const from =
-    name === 'auth' ? 1 : argv.findIndex((_, at) => /^auth$/i.test(wordAt(argv, at))) + 1;
-  return from === 0 ? argv : argv.map((word, at) => (at < from ? word : HIDDEN));
 }
 
 /** Ends the client's subscriptions, tracking and monitoring. */

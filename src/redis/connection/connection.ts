@@ -20,10 +20,10 @@ import {
 } from '../protocol/limits.js';
 import { ReplyWriter } from '../protocol/reply-writer.js';
 import { type Arguments, Refusal, RequestParser } from '../protocol/request-parser.js';
-import type { ClientServices, ConnectedClient } from '../server/port-services.js';
+import type { ClientServices } from '../server/port-services.js';
 import { commandOf } from '../store/commands.js';
 import type { ClientSocket } from './client-socket.js';
-import type { ClientState } from './client-state.js';
+import type { ClientState, ConnectedClient } from './client-state.js';
 import { stopAllPushes } from './command-observers.js';
 import { DeferredReply, NOT_EXECUTED, OrderedReply } from './deferred-reply.js';
 import { Pushes } from './pushes.js';

@@ -6,14 +6,9 @@
 
 import { type EventLoop, THREAD_LOOP } from '../../support/event-loop.js';
 import { refusalInCluster, refusalWithoutCluster } from '../cluster/not-in-cluster.js';
+import { numberAt, refusal, wordAt } from '../commands/arguments.js';
 import { helpOf, isHelp } from '../commands/help.js';
-import {
-  type LocalCall,
-  numberAt,
-  type PortCommands,
-  refusal,
-  wordAt,
-} from '../commands/local-command.js';
+import type { LocalCall, PortCommands } from '../commands/local-command.js';
 import { isMemoryUsage, usageReads, usageReply } from '../commands/memory-usage.js';
 import { unknownWithHint } from '../commands/missing-types.js';
 import type { ClientState, Collected } from '../connection/client-state.js';

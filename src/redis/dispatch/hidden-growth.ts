@@ -7,7 +7,7 @@
 
 import { stringOf } from '../../../actors/codec/byte-strings.js';
 import type { MemorySpace } from '../../replicas/shortage.js';
-import { numberAt } from '../commands/local-command.js';
+import { numberAt } from '../commands/arguments.js';
 import { VALUE_BYTES_MAX } from '../protocol/limits.js';
 import { type CommandSpec, commandOf, SESSION_WORDS } from '../store/commands.js';
 import { claimedLengthOf } from '../store/keys/dump-format.js';

@@ -4,7 +4,7 @@
  * starts again.
  */
 import type { ByteWriter } from '../../../actors/codec/bytes.js';
-import { bulk, refusal } from '../commands/local-command.js';
+import { bulk, refusal } from '../commands/arguments.js';
 import { repliesIn } from '../store/pipeline.js';
 import {
   beginBulkReply,

@@ -4,7 +4,7 @@
  * what input is accepted are therefore made here, where they affect new entries only.
  */
 
-import { wordAt } from '../commands/local-command.js';
+import { wordAt } from '../commands/arguments.js';
 import { commandOf, SESSION_WORDS } from '../store/commands.js';
 import { withOwnVersion } from '../store/keys/dump-format.js';
 import type { Argv } from '../store/request.js';

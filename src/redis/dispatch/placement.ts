@@ -4,7 +4,7 @@
  */
 
 import { addressFor, type PortAddress } from '../cluster/announced.js';
-import { refusal } from '../commands/local-command.js';
+import { refusal } from '../commands/arguments.js';
 import type { ClientState } from '../connection/client-state.js';
 import type { ClientServices } from '../server/port-services.js';
 import { commandOf, keysOf } from '../store/commands.js';

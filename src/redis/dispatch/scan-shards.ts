@@ -3,7 +3,7 @@
  * within it: `shard cursor × number of shards + shard`.
  */
 import { stringOf } from '../../../actors/codec/byte-strings.js';
-import { bulk, wordAt } from '../commands/local-command.js';
+import { bulk, wordAt } from '../commands/arguments.js';
 import { DeferredReply } from '../connection/deferred-reply.js';
 import { encodePipeline, repliesIn } from '../store/pipeline.js';
 import { decodeReply, heldReply, type Reply } from '../store/reply.js';

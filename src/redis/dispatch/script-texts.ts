@@ -5,7 +5,7 @@
  */
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import { sha1 } from '../../../actors/codec/sha1.js';
-import { refusal, wordAt } from '../commands/local-command.js';
+import { refusal, wordAt } from '../commands/arguments.js';
 import { commandOf, SESSION_WORDS } from '../store/commands.js';
 import { isError, type Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';

@@ -1,6 +1,6 @@
 /** Sends a single command to the store, outside a `Run`. The client must be otherwise idle. */
 
-import { refusal } from '../commands/local-command.js';
+import { refusal } from '../commands/arguments.js';
 import { encodePipeline, ON_ALL_SHARDS, type Pipelined, repliesIn } from '../store/pipeline.js';
 import { decodeReply, type Reply } from '../store/reply.js';
 import type { AskKind, StoreLink } from './store-link.js';

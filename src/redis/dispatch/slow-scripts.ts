@@ -8,7 +8,7 @@
  */
 
 import type { EventLoop } from '../../support/event-loop.js';
-import { bulk, refusal, wordAt } from '../commands/local-command.js';
+import { bulk, refusal, wordAt } from '../commands/arguments.js';
 import type { Settings } from '../commands/settings.js';
 import { DeferredReply } from '../connection/deferred-reply.js';
 import { TOO_MANY_STEPS } from '../lua/lua.js';

@@ -3,7 +3,7 @@
  * independently, so the command is not atomic.
  */
 
-import { bulk } from '../commands/local-command.js';
+import { bulk } from '../commands/arguments.js';
 import { type CommandSpec, commandOf, SESSION_WORDS } from '../store/commands.js';
 import { tooLong } from '../store/execute.js';
 import type { Reply } from '../store/reply.js';

@@ -5,7 +5,7 @@
  */
 
 import type { EventLoop } from '../../support/event-loop.js';
-import { refusal } from '../commands/local-command.js';
+import { refusal } from '../commands/arguments.js';
 import type { ClientState } from '../connection/client-state.js';
 import { DeferredReply } from '../connection/deferred-reply.js';
 import { LONG_WORD_BYTES, PART_BYTES } from '../protocol/limits.js';

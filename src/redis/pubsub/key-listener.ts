@@ -8,7 +8,7 @@ import type { Address, Envelope } from '../../../actors/ports.js';
 import type { ShardConfiguration } from '../../../machines/shards/configuration.js';
 import type { Endpoint } from '../../host/endpoint.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../../support/event-loop.js';
-import { bulk } from '../commands/local-command.js';
+import { bulk } from '../commands/arguments.js';
 import type { Settings } from '../commands/settings.js';
 import {
   batchNumberOf,

@@ -1,7 +1,6 @@
 /** Streams every command that this server receives to the monitoring clients. */
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
-import type { ClientState } from '../connection/client-state.js';
-import type { ConnectedClient } from '../server/port-services.js';
+import type { ClientState, ConnectedClient } from '../connection/client-state.js';
 import type { Argv } from '../store/request.js';
 
 const ESCAPED: Readonly<Record<string, string>> = {

@@ -1,18 +1,17 @@
 /** The pub/sub commands. */
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import type { SubscriberCounts } from '../cluster/other-ports.js';
-import {
-  bulk,
-  bySubcommand,
-  type LocalCall,
-  type LocalCommand,
-  type LocalCommands,
-  type PlainCommand,
+import { bulk, bySubcommand } from '../commands/arguments.js';
+import type {
+  LocalCall,
+  LocalCommand,
+  LocalCommands,
+  PlainCommand,
 } from '../commands/local-command.js';
-import type { ClientServices, ConnectedClient } from '../server/port-services.js';
+import type { ConnectedClient, Topic } from '../connection/client-state.js';
+import type { ClientServices } from '../server/port-services.js';
 import { matches } from '../store/glob.js';
 import type { Reply } from '../store/reply.js';
-import type { Topic } from './subscriptions.js';
 
 /** Returns undefined if the client disconnected while its transaction was executing. */
 function subscriberOf({

@@ -3,38 +3,16 @@
  * messages are not stored, so a disconnected subscriber misses them.
  */
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
+import type { ConnectedClient, Topic } from '../connection/client-state.js';
+import { Subscribed } from '../connection/client-state.js';
 import { type ProtocolVersion, ReplyWriter } from '../protocol/reply-writer.js';
-import type { ConnectedClient } from '../server/port-services.js';
 import { matches } from '../store/glob.js';
 import type { Publication, Reply } from '../store/reply.js';
-
-/** The kind of subscription. Shard channels are a separate namespace. */
-export type Topic = 'channel' | 'pattern' | 'shard';
 
 export type Subscriber = Pick<ConnectedClient, 'state' | 'push'>;
 
 /** The approximate overhead of one subscription. */
 const SUBSCRIPTION_BYTES = 200;
-
-/** The subscriptions of one client. Names have one character per byte. */
-export class Subscribed {
-  readonly names: Readonly<Record<Topic, Set<string>>> = {
-    channel: new Set(),
-    pattern: new Set(),
-    shard: new Set(),
-  };
-  sizeBytes = 0;
-
-  /** The count reported in a confirmation. As in Redis, shard channels are counted separately. */
-  countOf(topic: Topic): number {
-    const { channel, pattern, shard } = this.names;
-    return topic === 'shard' ? shard.size : channel.size + pattern.size;
-  }
-
-  get isEmpty(): boolean {
-    return this.countOf('shard') + this.countOf('channel') === 0;
-  }
-}
 
 const KINDS = { channel: 'message', pattern: 'pmessage', shard: 'smessage' } as const;
 

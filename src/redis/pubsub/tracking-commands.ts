@@ -1,18 +1,11 @@
 /** The `CLIENT` subcommands for client-side caching: `TRACKING`, `CACHING` and related ones. */
 
-import {
-  bulk,
-  type LocalCall,
-  numberAt,
-  type PlainCommand,
-  type PlainCommands,
-  refusal,
-  wordAt,
-} from '../commands/local-command.js';
+import { bulk, numberAt, refusal, wordAt } from '../commands/arguments.js';
+import type { LocalCall, PlainCommand, PlainCommands } from '../commands/local-command.js';
+import type { TrackingOptions } from '../connection/client-state.js';
 import type { ClientServices } from '../server/port-services.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../store/errors.js';
 import type { ErrorReply, Reply } from '../store/reply.js';
-import type { TrackingOptions } from './tracking.js';
 
 type Call = LocalCall<ClientServices>;
 

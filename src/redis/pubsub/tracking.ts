@@ -4,45 +4,11 @@
  * missed, for example after a leader change, clients are told to flush their caches.
  */
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
+import type { ConnectedClient, TrackingOptions } from '../connection/client-state.js';
+import { Tracked } from '../connection/client-state.js';
 import { ReplyWriter } from '../protocol/reply-writer.js';
-import type { ConnectedClient } from '../server/port-services.js';
 import { KEY_BYTES_MAX } from '../store/errors.js';
 import type { Reply } from '../store/reply.js';
-
-export interface TrackingOptions {
-  /** The ID of the client that receives the invalidations instead, or 0 for no redirect. */
-  readonly redirect: number;
-  /** `BCAST`: invalidate every key that matches `prefixes`, whether or not the client read it. */
-  readonly isBroadcast: boolean;
-  readonly prefixes: readonly string[];
-  /**
-   * Which reads are tracked. `optin` tracks only reads that follow `CLIENT CACHING yes`. `optout`
-   * tracks all reads except those that follow `CLIENT CACHING no`.
-   */
-  readonly mode: 'all' | 'optin' | 'optout';
-  readonly isNoLoop: boolean;
-}
-
-/** The tracking state of one client. */
-export class Tracked {
-  options: TrackingOptions;
-  /** The `CLIENT CACHING` setting for the next command. */
-  caching: boolean | undefined;
-  readonly keys = new Set<string>();
-  /** Keys to invalidate after the pending replies, which may still hold their old values. */
-  readonly late = new Set<string>();
-
-  constructor(options: TrackingOptions) {
-    this.options = options;
-  }
-
-  /** True if the keys of the current command should be tracked. */
-  get isKeeping(): boolean {
-    const { isBroadcast, mode } = this.options;
-    if (isBroadcast) return false;
-    return mode === 'all' || (mode === 'optin' ? this.caching === true : this.caching !== false);
-  }
-}
 
 type Client = Pick<ConnectedClient, 'state' | 'push' | 'isWaiting'>;
 

@@ -12,16 +12,16 @@ import type { SubscriberCounts } from '../cluster/other-ports.js';
 import type { Sentinel } from '../cluster/sentinel.js';
 import type { Settings } from '../commands/settings.js';
 import type { SlowLog } from '../commands/slow-log.js';
-import type { ClientState } from '../connection/client-state.js';
+import type { ClientState, ConnectedClient, Topic } from '../connection/client-state.js';
 import type { ErrorCounts } from '../connection/error-counts.js';
 import type { HiddenGrowth } from '../dispatch/hidden-growth.js';
 import type { ScriptTexts } from '../dispatch/script-texts.js';
 import type { StoreLink } from '../dispatch/store-link.js';
 import type { Monitors } from '../pubsub/monitors.js';
-import type { Subscriptions, Topic } from '../pubsub/subscriptions.js';
+import type { Subscriptions } from '../pubsub/subscriptions.js';
 import type { Tracking } from '../pubsub/tracking.js';
 import type { Publication } from '../store/reply.js';
-import type { PortFacts, PortThreadInput } from './port-thread-protocol.js';
+import type { Administered, PortFacts, PortThreadInput } from './port-thread-protocol.js';
 
 /** Totals since the server started, or since `CONFIG RESETSTAT`. */
 export interface PortCounters {
@@ -32,21 +32,6 @@ export interface PortCounters {
   outputBytes: number;
   /** Clients that the server disconnected because of a timeout or a limit. */
   cutConnections: number;
-}
-
-/** A connection, as seen by commands and by other connections. */
-export interface ConnectedClient {
-  readonly state: ClientState;
-  /** The size of the input that has not been parsed into a complete command. */
-  readonly inputBytes: number;
-  /** The size of the output that the client has not read. */
-  readonly outputBytes: number;
-  /** True while a command of this client awaits its reply. */
-  readonly isWaiting: boolean;
-  /** Closes the connection without waiting for pending replies. */
-  cut(): void;
-  /** Sends an encoded push message, after all output that was written earlier. */
-  push(bytes: Uint8Array): void;
 }
 
 /** The services that connections and key commands need. The simulator provides them too. */
@@ -109,9 +94,6 @@ export interface PortServices extends ClientServices {
   /** Runs an admin command on the main thread. Never rejects. */
   administer(words: readonly string[]): Promise<Administered>;
 }
-
-/** The outcome of an admin command: its output, or the text of an error reply. */
-export type Administered = { readonly text: string } | { readonly error: string };
 
 /** The status that each replica of a group reports, and the leader with the highest term. */
 export interface GroupReport {

@@ -12,8 +12,8 @@ import type { DiskSpace, MemorySpace } from '../../replicas/shortage.js';
 import { ConclaveError, messageOf } from '../../support/errors.js';
 import { setImmediate, setTimeout } from '../../support/timers.js';
 import { listenError } from './listening.js';
-import type { Administered } from './port-services.js';
 import type {
+  Administered,
   FromPortThread,
   PortOfGroup,
   PortThreadInput,

@@ -7,7 +7,6 @@ import type { GroupId } from '../../../machines/shards/configuration.js';
 import type { DiskSpace, MemorySpace } from '../../replicas/shortage.js';
 import type { AdminToken } from '../admin/admin-token.js';
 import type { Announced } from '../cluster/announced.js';
-import type { Administered } from './port-services.js';
 
 /** The timeouts of the Redis server, in milliseconds. See `DEFAULT_TIMES` for the defaults. */
 export interface PortTimes {
@@ -115,3 +114,6 @@ export type FromPortThread =
   | { readonly type: 'administer'; readonly id: number; readonly words: readonly string[] }
   /** Every accepted request has been answered, or the drain has timed out. */
   | { readonly type: 'drained' };
+
+/** The outcome of an admin command: its output, or the text of an error reply. */
+export type Administered = { readonly text: string } | { readonly error: string };

@@ -3,8 +3,8 @@
  * arrival time at the send. In a trace, it is known only from the deliver or drop event.
  */
 import type { MessageKind } from '../../../actors/message-kinds.js';
-import type { Address, Micros, Rpc } from '../../../actors/ports.js';
-import type { DropReason, TraceEvent } from '../../trace/record.js';
+import type { Address, DropReason, Micros, Rpc } from '../../../actors/ports.js';
+import type { TraceEvent } from '../../trace/record.js';
 import { countWhile } from './search.js';
 
 export interface Flight {

@@ -1,7 +1,7 @@
 /** Reconstructs the shard placement of a store on threads from its replicas' `state` events. */
 import type { Address } from '../../../actors/ports.js';
 import type { ShownController } from '../../../actors/shards/controller-machine.js';
-import type { ShownGroup } from '../../../actors/shards/shown-group.js';
+import type { ShownGroup } from '../../../actors/shards/group-machine.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
 

@@ -1,8 +1,11 @@
 import { test } from 'tap';
 import type { MrWorkerEffect } from '../../../machines/mapreduce/effects.js';
 import type { JobSpec, MapAttempt } from '../../../machines/mapreduce/job-spec.js';
-import { type MrWorkerEvent, mrWorkerMachine } from '../../../machines/mapreduce/mr-worker.js';
-import { TRIES_MAX } from '../../../machines/mapreduce/mr-worker-calls.js';
+import {
+  type MrWorkerEvent,
+  mrWorkerMachine,
+  TRIES_MAX,
+} from '../../../machines/mapreduce/mr-worker.js';
 import { createStepper } from '../../../machines/step.js';
 
 const TIMINGS = { beatMicros: 1_000, parkMicros: 5_000, callTimeoutMicros: 2_000 };

@@ -1,6 +1,6 @@
 /** Statechart mutations: remove a guard, a transition action or an entry action. */
 import ts from 'typescript';
-import type { Place } from '../find.js';
+import type { Place } from '../mutant.js';
 
 const DROPPED = /^(guard|actions|entry|exit|always|reenter)$/;
 

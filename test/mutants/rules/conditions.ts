@@ -1,6 +1,6 @@
 /** Condition mutations: always true, always false, or with an operand removed. */
 import ts from 'typescript';
-import type { Place } from '../find.js';
+import type { Place } from '../mutant.js';
 
 const { SyntaxKind } = ts;
 

@@ -1,6 +1,6 @@
 /** Numeric mutations: boundaries, off-by-one errors, and one value swapped for a similar one. */
 import ts from 'typescript';
-import type { Place } from '../find.js';
+import type { Place } from '../mutant.js';
 
 const { SyntaxKind } = ts;
 

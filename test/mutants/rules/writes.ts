@@ -1,6 +1,6 @@
 /** Omission mutations: skip a field update, drop an effect, or reply too early. */
 import ts from 'typescript';
-import type { Place } from '../find.js';
+import type { Place } from '../mutant.js';
 
 const { SyntaxKind } = ts;
 

@@ -15,30 +15,13 @@ import type { Prng } from '../../../random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import type { RaftChecker } from './checker.js';
 import { canSpare } from './losses.js';
+import type { LoadPlan } from './plan.js';
 import { hashBytes } from './state-hash.js';
 
 const MILLI = 1000;
 const TIMEOUT_MICROS = 500 * MILLI;
 const ADMIN_MICROS = 1500 * MILLI;
 const BULK = { count: 140, bytes: 20_000, last: [...Array(12).fill(300_000), 1_100_000, 100] };
-
-export interface LoadPlan {
-  /** Mean time between two operations of a client; 0: there are no clients. */
-  readonly paceMicros: number;
-  readonly readsPercent: number;
-  readonly transfers: boolean;
-  readonly membership: boolean;
-  /** Commands have up to this many bytes. */
-  readonly commandBytes: number;
-  /** Now and then up to so many proposals come at once; by default none do. */
-  readonly burstMax?: number;
-  /** Each client proposes many large commands, then a few huge ones at once, and no more. */
-  readonly hasBulk?: boolean;
-  /** Mean time between two requests of the operator. */
-  readonly adminMicros?: number;
-  /** The operator asks for what cannot be, too, and for what nobody changes. */
-  readonly asksNonsense?: boolean;
-}
 
 interface World {
   readonly sim: Simulation;

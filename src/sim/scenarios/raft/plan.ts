@@ -5,7 +5,6 @@
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../machines/raft/state.js';
 import type { Prng } from '../../../random/prng.js';
 import type { FaultClass } from '../../scenario.js';
-import type { LoadPlan } from './clients.js';
 import type { FaultScriptName } from './fault-scripts.js';
 import type { ServicePlan } from './service.js';
 import {
@@ -121,4 +120,22 @@ function drawLoad(random: Prng): LoadPlan {
     membership: random.chance(1, 2),
     commandBytes: random.pick([0, 50, 2000] as const),
   };
+}
+
+export interface LoadPlan {
+  /** Mean time between two operations of a client; 0: there are no clients. */
+  readonly paceMicros: number;
+  readonly readsPercent: number;
+  readonly transfers: boolean;
+  readonly membership: boolean;
+  /** Commands have up to this many bytes. */
+  readonly commandBytes: number;
+  /** Now and then up to so many proposals come at once; by default none do. */
+  readonly burstMax?: number;
+  /** Each client proposes many large commands, then a few huge ones at once, and no more. */
+  readonly hasBulk?: boolean;
+  /** Mean time between two requests of the operator. */
+  readonly adminMicros?: number;
+  /** The operator asks for what cannot be, too, and for what nobody changes. */
+  readonly asksNonsense?: boolean;
 }
