@@ -15,9 +15,9 @@ import type { RaftEvent, RaftMessage } from '../../../../machines/raft/messages.
 import { leaseEnd } from '../../../../machines/raft/reads.js';
 import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';
 import type { Simulation } from '../../simulation.js';
-import type { RaftChecker, Watched } from './checker.js';
 import { FAULT_SCRIPT_STATES } from './fault-scripts.js';
 import type { Step } from './targeted-faults.js';
+import type { Watched, WatchedCluster } from './watched.js';
 
 /** All of them; the batch summary names those that it did not reach. */
 export const RARE_STATES = [
@@ -81,7 +81,7 @@ const TERMS_KEPT = 64;
 
 export class RareStates {
   readonly #sim: Simulation;
-  readonly #oracle: RaftChecker;
+  readonly #oracle: WatchedCluster;
   /** Terms in which somebody asked for votes, since the last leader. */
   readonly #contested = new Set<number>();
   /** Votes on their way: who gave them, in which life. */
@@ -90,7 +90,7 @@ export class RareStates {
   readonly #told = new Map<number, number[]>();
   #hadLearners = false;
 
-  constructor(sim: Simulation, oracle: RaftChecker) {
+  constructor(sim: Simulation, oracle: WatchedCluster) {
     this.#sim = sim;
     this.#oracle = oracle;
   }

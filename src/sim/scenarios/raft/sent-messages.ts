@@ -10,8 +10,8 @@ import { isQuorum, simpleConfiguration } from '../../../../machines/raft/configu
 import { effectiveConfiguration, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { RaftMessage } from '../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
-import type { RaftChecker, Watched } from './checker.js';
 import { Transfers } from './transfers.js';
+import type { Watched, WatchedCluster } from './watched.js';
 
 type MessageOf<T extends RaftMessage['type']> = Extract<RaftMessage, { type: T }>;
 
@@ -25,7 +25,7 @@ interface AskedRead {
 type TermTime = readonly [term: number, at: number];
 
 export class SentMessages {
-  readonly #oracle: RaftChecker;
+  readonly #oracle: WatchedCluster;
   /** By node and term: for whom. */
   readonly #votes = new Map<string, Map<number, string>>();
   readonly #terms = new Map<string, TermTime[]>();
@@ -33,7 +33,7 @@ export class SentMessages {
   readonly #transfers = new Transfers();
   count = 0;
 
-  constructor(oracle: RaftChecker) {
+  constructor(oracle: WatchedCluster) {
     this.#oracle = oracle;
   }
 

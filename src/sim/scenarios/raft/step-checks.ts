@@ -2,10 +2,10 @@
 import { checkDelta, checkState, type RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import { holdsLease } from '../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
-import type { RaftChecker } from './checker.js';
 import type { DurableView } from './durable-view.js';
 import { lastTermOf } from './steps/step.js';
 import type { Step } from './targeted-faults.js';
+import type { WatchedCluster } from './watched.js';
 
 /** What is wrong, with the invariant's number, or undefined. */
 export function checkStep({ before, after }: Step, view: DurableView): string | undefined {
@@ -40,9 +40,9 @@ function checkBoot(
  * lease can only begin in a step, so that is when to look.
  */
 export class Leases {
-  readonly #oracle: RaftChecker;
+  readonly #oracle: WatchedCluster;
 
-  constructor(oracle: RaftChecker) {
+  constructor(oracle: WatchedCluster) {
     this.#oracle = oracle;
   }
 

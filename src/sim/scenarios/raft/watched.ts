@@ -1,5 +1,8 @@
 /** The Raft checker's data about each node and about the committed entries. */
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
+import type { RaftMessage } from '../../../../machines/raft/messages.js';
+import type { RaftContext } from '../../../../machines/raft/state.js';
+import type { Simulation } from '../../simulation.js';
 import type { DurableView } from './durable-view.js';
 import type { StepChecker } from './steps/checker.js';
 
@@ -31,4 +34,20 @@ export interface Watched {
   };
   applied: number;
   state: number;
+}
+
+/** The cluster checker (`RaftChecker`), as its component checks use it. */
+export interface WatchedCluster {
+  readonly sim: Simulation;
+  readonly nodes: ReadonlyMap<string, Watched>;
+  readonly committed: number;
+  readonly rare: { sent(node: Watched, message: RaftMessage): void };
+  of(name: string): Watched;
+  snapshotOf(name: string): RaftSnapshot | undefined;
+  contextOf(name: string): RaftContext | undefined;
+  ledgerAt(index: number): LedgerEntry | undefined;
+  isMember(name: string): boolean;
+  leaderOf(term: number): string | undefined;
+  noteLeader(term: number, name: string): void;
+  fail(invariant: string, detail: string): void;
 }

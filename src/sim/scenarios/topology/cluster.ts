@@ -6,10 +6,10 @@ import { ControllerMachine } from '../../../../actors/shards/controller-machine.
 import type { Mover, MoverOptions } from '../../../../actors/shards/mover.js';
 import type { RaftOptions } from '../../../../machines/raft/state.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
+import type { StoreLayout } from '../../../../machines/topology/layout.js';
 import type { Prng } from '../../../random/prng.js';
 import type { Simulation } from '../../simulation.js';
 import type { TopologyBug } from './bugs.js';
-import type { SimServer } from './server.js';
 
 /** A replica, as the checkers know it. The record outlives the replica's files. */
 export interface ReplicaRecord {
@@ -28,7 +28,13 @@ export interface ReplicaRecord {
   mover: Mover | undefined;
 }
 
-export interface Cluster {
+/** A server, as the checkers know it. */
+interface ServerRecord {
+  readonly name: string;
+  readonly layout: StoreLayout | undefined;
+}
+
+export interface Cluster<Server = ServerRecord> {
   readonly sim: Simulation;
   readonly random: Prng;
   readonly shards: number;
@@ -36,7 +42,7 @@ export interface Cluster {
   readonly rsm: RsmOptions;
   readonly mover: Omit<MoverOptions, 'controllers'>;
   readonly bug: TopologyBug | undefined;
-  readonly servers: Map<string, SimServer>;
+  readonly servers: Map<string, Server>;
   readonly replicas: Map<Address, ReplicaRecord>;
   /** The actors and the network names that faults may hit. They change as replicas come and go. */
   readonly actors: Address[];

@@ -9,7 +9,7 @@ import type { TopologyRequest } from '../../../../machines/topology/requests.js'
 import type { Prng } from '../../../random/prng.js';
 import { PendingRequest } from '../../../shards/pending-request.js';
 import type { Cluster } from './cluster.js';
-import type { Process } from './server.js';
+import type { Process, SimServer } from './server.js';
 
 const MILLI = 1000;
 const GIDS = [1, 2, 3];
@@ -18,7 +18,7 @@ const REPLICAS_MAX = 4;
 const REPLICAS_EVER_MAX = 60;
 
 export class Operator {
-  readonly #cluster: Cluster;
+  readonly #cluster: Cluster<SimServer>;
   readonly #random: Prng;
   /** The requests of both operators, oldest first. */
   readonly #history: TopologyRequest[];
@@ -27,7 +27,7 @@ export class Operator {
   readonly #waiting = new Map<TopologyRequest, Process>();
   #isStopped = false;
 
-  constructor(name: string, cluster: Cluster, history: TopologyRequest[]) {
+  constructor(name: string, cluster: Cluster<SimServer>, history: TopologyRequest[]) {
     this.#cluster = cluster;
     this.#random = cluster.sim.stream(`operator.${name}`);
     this.#history = history;

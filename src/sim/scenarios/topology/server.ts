@@ -47,11 +47,11 @@ const mainThread = defineActor(setup({}).createMachine({ id: 'main-thread' }), {
 
 /** An event loop that runs only while its actor does. */
 class MainLoop extends SimThread {
-  readonly #cluster: Cluster;
+  readonly #cluster: Cluster<SimServer>;
   readonly #actor: SimActor;
   readonly #incarnation: number;
 
-  constructor(cluster: Cluster, actor: SimActor) {
+  constructor(cluster: Cluster<SimServer>, actor: SimActor) {
     super(cluster.sim, { random: cluster.random, roundMicros: 100 });
     this.#cluster = cluster;
     this.#actor = actor;
@@ -86,11 +86,11 @@ export class SimServer {
   readonly names: Address[];
   /** The copy on its disk. Undefined: its data directory is empty. */
   layout: StoreLayout | undefined;
-  readonly #cluster: Cluster;
+  readonly #cluster: Cluster<SimServer>;
   #process: Process | undefined;
   #disks = 1;
 
-  constructor(name: string, cluster: Cluster) {
+  constructor(name: string, cluster: Cluster<SimServer>) {
     this.name = name;
     this.#cluster = cluster;
     this.main = cluster.sim.spawn(`main@${name}`, { definition: mainThread });

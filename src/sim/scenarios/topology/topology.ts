@@ -43,7 +43,7 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
 ];
 
 export class TopologyRun {
-  readonly #cluster: Cluster;
+  readonly #cluster: Cluster<SimServer>;
   readonly #workload: Workload;
   readonly #operators: readonly Operator[];
   #isHealed = false;
@@ -207,7 +207,7 @@ export class TopologyRun {
   }
 }
 
-function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster {
+function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster<SimServer> {
   const random = sim.stream('topology');
   const electionMinMicros = random.pick([300, 600] as const) * MILLI;
   return {
@@ -235,7 +235,10 @@ function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster {
 }
 
 /** The layout that the first servers agree on when they bootstrap a cluster. */
-function firstLayout({ shards, random }: Cluster, founders: readonly SimServer[]): StoreLayout {
+function firstLayout(
+  { shards, random }: Cluster<SimServer>,
+  founders: readonly SimServer[],
+): StoreLayout {
   const names = founders.map(({ name }) => name);
   const groupOf = (gid: number) => newGroup(gid, serversForGroup(names, { gid, replicas: 3 }));
   const groups = random.chance(1, 2) ? [groupOf(1)] : [groupOf(1), groupOf(2)];
