@@ -1,6 +1,6 @@
 /**
  * The definition of a CLI command: data for the parser and the help text, plus a `run` function.
- * Commands import their implementation inside `run`, so that `--help` starts quickly.
+ * The data is in `commands/`, and `commands.ts` joins it with the implementation.
  */
 
 import { ConclaveError } from '../support/errors.js';
@@ -30,7 +30,8 @@ export interface OperandSpec {
   readonly isVariadic: boolean;
 }
 
-export interface CommandSpec {
+/** The data from which the parser and the help text of a command are built. */
+export interface CommandHelp {
   readonly name: string;
   /** A one-line description of the command, without a full stop. */
   readonly summary: string;
@@ -44,12 +45,15 @@ export interface CommandSpec {
   readonly notes: readonly string[];
   /** Example command lines, without the leading `conclave`, each with a description. */
   readonly examples: readonly { readonly line: string; readonly does: string }[];
+}
+
+export interface CommandSpec extends CommandHelp {
   run(invocation: Invocation<never>): Promise<ExitCode>;
 }
 
 /** Defines a command, inferring the type of `values` in `run` from the option table. */
 export function defineCommand<const O extends OptionTable>(
-  spec: Omit<CommandSpec, 'options' | 'run'> & {
+  spec: Omit<CommandHelp, 'options'> & {
     readonly options: O;
     run(invocation: Invocation<ValuesOf<O>>): Promise<ExitCode>;
   },

@@ -3,13 +3,12 @@
 import { replayTrace, type TraceReplay } from '../sim/index.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { readTrace, type Trace } from '../trace/trace-file.js';
-import type { ExitCode } from './command.js';
+import type { ExitCode, Invocation } from './command.js';
 import { readInputText } from './input-text.js';
-import type { Output } from './output.js';
 import { plural } from './quantities.js';
 
-export function runReplay(file: string, output: Output): ExitCode {
-  const trace = load(file);
+export function runReplay({ operands, output }: Invocation<unknown>): ExitCode {
+  const trace = load(operands[0] as string);
   const replayed = replayTrace(trace);
   const { scenario, seed, traceHash, violations } = replayed.result;
   const [violation] = violations;

@@ -27,7 +27,12 @@ const RANDOM_SEED_MAX = 2 ** 32;
 /** A run of at least this many seeds is expected to reach every rare state. */
 const SEEDS_TO_REACH_ALL = 1000;
 
-export async function runSim(invocation: SimInvocation): Promise<ExitCode> {
+export async function runSim(given: SimInvocation): Promise<ExitCode> {
+  const { zoo, bug } = given.values;
+  if (zoo !== undefined && bug !== undefined) {
+    throw new ConclaveError('USAGE', '--zoo is an alias of --bug; pass only one of them');
+  }
+  const invocation = { ...given, values: { ...given.values, zoo: zoo ?? bug } };
   const { values, output, signal } = invocation;
   if (values.list) return list(output);
   const scenario = scenarioFor(values);

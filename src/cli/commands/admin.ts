@@ -1,6 +1,6 @@
 /** `conclave admin`: inspects or changes a running store. */
 import { ADMIN_VERBS } from '../../redis/admin/admin-request.js';
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import { integer, text, type ValuesOf } from '../options.js';
 
 const options = {
@@ -29,7 +29,7 @@ const verbs = ADMIN_VERBS.map(({ verb, operands, text }) => {
   return `${`  ${verb} ${operands}`.padEnd(VERB_COLUMNS)}${description}`;
 });
 
-export const admin = defineCommand({
+export const admin = {
   name: 'admin',
   summary: 'inspect or change the groups, replicas, shards and servers of a running store',
   usage: '[options] <verb> [words…]',
@@ -50,8 +50,4 @@ export const admin = defineCommand({
     { line: 'admin join 3', does: 'add group 3 and rebalance the shards' },
     { line: 'admin move 4,5 1', does: 'move shards 4 and 5 to group 1' },
   ],
-  run: async (invocation) => {
-    const { runAdmin } = await import('../admin-run.js');
-    return runAdmin(invocation);
-  },
-});
+} satisfies CommandHelp;

@@ -1,5 +1,5 @@
 /** `conclave cert`: creates the TLS certificates that servers use to authenticate each other. */
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import { integer, text, type ValuesOf } from '../options.js';
 
 const options = {
@@ -18,7 +18,7 @@ const options = {
 
 export type CertInvocation = Invocation<ValuesOf<typeof options>>;
 
-export const cert = defineCommand({
+export const cert = {
   name: 'cert',
   summary: 'create the TLS certificates that servers use to authenticate each other',
   usage: '[options] ca | server <host…>',
@@ -47,8 +47,4 @@ export const cert = defineCommand({
     { line: 'cert ca', does: 'create certs/ca.crt and certs/ca.key' },
     { line: 'cert server a.example 10.0.0.7', does: 'create the folder certs/a.example' },
   ],
-  run: async (invocation) => {
-    const { runCert } = await import('../cert-run.js');
-    return runCert(invocation);
-  },
-});
+} satisfies CommandHelp;

@@ -1,5 +1,5 @@
 /** `conclave charts`: exports the statecharts as diagrams or documents. */
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import { oneOf, text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
@@ -18,7 +18,7 @@ const options = {
 
 export type ChartsInvocation = Invocation<ValuesOf<typeof options>>;
 
-export const charts = defineCommand({
+export const charts = {
   name: 'charts',
   summary: 'draw the statecharts from the XState machines that the system runs',
   usage: '[name…] [options]',
@@ -39,8 +39,4 @@ export const charts = defineCommand({
     { line: 'charts raft --format mermaid', does: 'print one chart as Mermaid text' },
     { line: 'charts --list', does: 'list the charts' },
   ],
-  run: async (invocation) => {
-    const { runCharts } = await import('../draw-charts.js');
-    return runCharts(invocation);
-  },
-});
+} satisfies CommandHelp;

@@ -1,5 +1,5 @@
 /** `conclave check`: checks a history for linearizability. */
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import { integer, oneOf, text, type ValuesOf } from '../options.js';
 
 const options = {
@@ -35,7 +35,7 @@ const options = {
 export type CheckValues = ValuesOf<typeof options>;
 export type CheckInvocation = Invocation<CheckValues>;
 
-export const check = defineCommand({
+export const check = {
   name: 'check',
   summary: 'check whether a history of operations is linearizable',
   usage: '<history> [options]',
@@ -71,8 +71,4 @@ export const check = defineCommand({
     { line: 'check history.jsonl', does: 'check a history of a key/value store' },
     { line: 'check --model lock history.jsonl --html history.html', does: 'also write a timeline' },
   ],
-  run: async (invocation) => {
-    const { runCheck } = await import('../check-run.js');
-    return runCheck(invocation);
-  },
-});
+} satisfies CommandHelp;

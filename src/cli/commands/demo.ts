@@ -1,10 +1,10 @@
 /** `conclave demo`: runs every part of the system once on real input. `npm start` runs this. */
-import { defineCommand } from '../command.js';
+import type { CommandHelp } from '../command.js';
 import { integer, toggle } from '../options.js';
 
 const PORT_MAX = 65_535;
 
-export const demo = defineCommand({
+export const demo = {
   name: 'demo',
   summary: 'run Raft, the sharded store and MapReduce under faults, and check the results',
   usage: '[options]',
@@ -43,8 +43,4 @@ export const demo = defineCommand({
     { line: 'demo --json', does: 'print the results as one JSON document' },
     { line: 'demo --keep', does: 'keep the store running, to try it with redis-cli' },
   ],
-  run: async (invocation) => {
-    const { runDemo } = await import('../demo/run-demo.js');
-    return runDemo(invocation);
-  },
-});
+} satisfies CommandHelp;

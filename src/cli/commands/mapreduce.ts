@@ -1,6 +1,5 @@
 /** `conclave mapreduce`: runs a MapReduce job over files. */
-import { ConclaveError } from '../../support/errors.js';
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import {
   bytes,
   choiceOfTwo,
@@ -119,7 +118,7 @@ const options = {
 
 export type MapReduceInvocation = Invocation<ValuesOf<typeof options>>;
 
-export const mapreduce = defineCommand({
+export const mapreduce = {
   name: 'mapreduce',
   summary: 'run a MapReduce job over files on worker threads',
   first: "reduce receives strings: after emit(word, 1) it gets '1', not 1.",
@@ -161,20 +160,4 @@ export const mapreduce = defineCommand({
       does: 'count words with filters',
     },
   ],
-  run: async (invocation) => {
-    const { operands, values } = invocation;
-    if (values.task !== undefined) {
-      const { runMapReduceTask } = await import('../mapreduce-task.js');
-      return runMapReduceTask(invocation);
-    }
-    if (operands.length === 0) {
-      const wrong = "missing required argument 'app'; usage: conclave mapreduce <app> <input…>";
-      const help = "'conclave mapreduce --help' shows every option";
-      throw new ConclaveError('USAGE', `${wrong} [options]\n${help}`);
-    }
-    const { isFilter, runFilter } = await import('../mapreduce-filter.js');
-    if (isFilter(operands)) return runFilter(invocation);
-    const { runMapReduce } = await import('../mapreduce-job.js');
-    return runMapReduce(invocation);
-  },
-});
+} satisfies CommandHelp;

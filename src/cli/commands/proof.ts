@@ -1,5 +1,5 @@
 /** `conclave proof`: writes a report on what the simulator has and has not tested. */
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import { text, toggle, type ValuesOf } from '../options.js';
 import { seedJobs, seedRange } from './sim.js';
 
@@ -25,7 +25,7 @@ const options = {
 export type ProofValues = ValuesOf<typeof options>;
 export type ProofInvocation = Invocation<ProofValues>;
 
-export const proof = defineCommand({
+export const proof = {
   name: 'proof',
   summary: 'run the simulator and write a report of results and coverage',
   usage: '[file…] [options]',
@@ -52,8 +52,4 @@ export const proof = defineCommand({
     { line: 'proof --seeds 1..20000 --jobs 2 --out proof.md', does: 'write a full report' },
     { line: 'proof seeds.json bugs.json --quick', does: 'reuse earlier results' },
   ],
-  run: async (invocation) => {
-    const { runProof } = await import('../proof/run-proof.js');
-    return runProof(invocation);
-  },
-});
+} satisfies CommandHelp;

@@ -1,7 +1,7 @@
 /** `conclave replay`: reruns a recorded simulator trace. */
-import { defineCommand } from '../command.js';
+import type { CommandHelp } from '../command.js';
 
-export const replay = defineCommand({
+export const replay = {
   name: 'replay',
   summary: 'rerun a recorded simulator trace and compare the events',
   usage: '<file>',
@@ -20,8 +20,4 @@ export const replay = defineCommand({
       'version of Conclave recorded the trace.',
   ],
   examples: [{ line: 'replay run.jsonl', does: 'check that a run still reproduces' }],
-  run: async ({ operands, output }) => {
-    const { runReplay } = await import('../replay-run.js');
-    return runReplay(operands[0] as string, output);
-  },
-});
+} satisfies CommandHelp;

@@ -1,8 +1,8 @@
 /** `conclave serve`: runs the replicated store as a Redis-compatible server. */
-import { defineCommand } from '../command.js';
+import type { CommandHelp } from '../command.js';
 import { serveOptions as options } from '../serve-options.js';
 
-export const serve = defineCommand({
+export const serve = {
   name: 'serve',
   summary: 'run the sharded, replicated store as a Redis-compatible server',
   usage: '[options]',
@@ -26,8 +26,4 @@ export const serve = defineCommand({
     { line: 'serve --cluster --port 7000', does: 'Redis Cluster mode, on ports 7000 and 7001' },
     { line: 'serve --host 0.0.0.0 --password-file secret.txt', does: 'accept remote clients' },
   ],
-  run: async (invocation) => {
-    const { runServer } = await import('../serve-run.js');
-    return runServer(invocation);
-  },
-});
+} satisfies CommandHelp;

@@ -1,6 +1,5 @@
 /** `conclave sim`: the deterministic simulator. */
-import { ConclaveError } from '../../support/errors.js';
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import {
   decimal,
   integer,
@@ -111,7 +110,7 @@ const options = {
 export type SimValues = ValuesOf<typeof options>;
 export type SimInvocation = Invocation<SimValues>;
 
-export const sim = defineCommand({
+export const sim = {
   name: 'sim',
   summary: 'run the system in the deterministic simulator, with faults',
   usage: '[options]',
@@ -135,12 +134,4 @@ export const sim = defineCommand({
     { line: 'sim --coverage --seeds 1..200', does: 'find code that no scenario reaches' },
     { line: 'sim --list', does: 'list the scenarios' },
   ],
-  run: async (invocation) => {
-    const { runSim } = await import('../sim-run.js');
-    const { zoo, bug } = invocation.values;
-    if (zoo !== undefined && bug !== undefined) {
-      throw new ConclaveError('USAGE', '--zoo is an alias of --bug; pass only one of them');
-    }
-    return runSim({ ...invocation, values: { ...invocation.values, zoo: zoo ?? bug } });
-  },
-});
+} satisfies CommandHelp;

@@ -1,5 +1,5 @@
 /** `conclave viz`: serves or exports the visualizer. */
-import { defineCommand, type Invocation } from '../command.js';
+import type { CommandHelp, Invocation } from '../command.js';
 import { choiceOfTwo, integer, text, type ValuesOf } from '../options.js';
 
 const options = {
@@ -44,7 +44,7 @@ const options = {
 
 export type VizInvocation = Invocation<ValuesOf<typeof options>>;
 
-export const viz = defineCommand({
+export const viz = {
   name: 'viz',
   summary: 'open the visualizer: step through the messages, logs and statecharts of a cluster',
   usage: '[options]',
@@ -62,8 +62,4 @@ export const viz = defineCommand({
     { line: 'viz --export raft.html', does: 'save the visualizer as one file' },
     { line: 'viz --replay run.jsonl', does: 'show a trace written by sim --trace' },
   ],
-  run: async (invocation) => {
-    const { runViz } = await import('../viz/run-viz.js');
-    return runViz(invocation);
-  },
-});
+} satisfies CommandHelp;
