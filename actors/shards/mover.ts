@@ -128,7 +128,8 @@ export class Mover implements LeaderWork {
     this.#now = now;
     const { configuration, isSettled } = this.#machine;
     const current = configuration.number;
-    if (this.mayFollow(isSettled)) this.#send({ type: 'groupSettled', now, current });
+    // The group handles one configuration at a time (J4).
+    if (isSettled) this.#send({ type: 'groupSettled', now, current });
     else this.#send({ type: 'shardsMoving' });
     this.#report();
     this.#measure();
@@ -149,7 +150,7 @@ export class Mover implements LeaderWork {
     for (const effect of effects) {
       if (effect.type === 'query') this.#query(effect.current);
       else if (effect.type === 'propose') this.#propose([encodeConfigure(effect.next)]);
-      else if (effect.type === 'advanceMoves') this.advanceMoves();
+      else if (effect.type === 'advanceMoves') this.#advanceMoves();
       else this.#forgetMoves();
     }
   }
@@ -219,7 +220,7 @@ export class Mover implements LeaderWork {
     });
   }
 
-  protected advanceMoves(): void {
+  #advanceMoves(): void {
     const { slots, configuration } = this.#machine;
     /** The number of moves in progress, by source group. */
     const busy = new Map<GroupId, number>();
@@ -250,7 +251,7 @@ export class Mover implements LeaderWork {
     const slot = this.#machine.slots[shard] as GroupMachine['slots'][number];
     const { retryMicros, windowChunks } = this.#options;
     const limits = { retryMicros, windowChunks };
-    const move = this.makeMove({ shard, number }, slot, limits, {
+    const move = new ShardMove({ shard, number }, slot, limits, {
       now: () => this.#now,
       ask: (...args) => this.#ask(slot.state.context.peer, ...args),
       propose: (command) => this.#propose(command),
@@ -259,17 +260,6 @@ export class Mover implements LeaderWork {
     });
     this.#moves.set(shard, move);
     return move;
-  }
-
-  // ---- methods that the simulator overrides to inject bugs
-
-  /** Whether the group may adopt the next configuration. It handles one at a time (J4). */
-  protected mayFollow(isSettled: boolean): boolean {
-    return isSettled;
-  }
-
-  protected makeMove(...args: ConstructorParameters<typeof ShardMove>): ShardMove {
-    return new ShardMove(...args);
   }
 
   #propose(command: readonly Uint8Array[]): void {

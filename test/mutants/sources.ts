@@ -8,9 +8,7 @@ const CHANGED = ['machines/**/*.ts', 'actors/{raft,rsm,shards}/**/*.ts'];
  * Tables of names and reasons, what draws or tells a state, and the invariants themselves, which
  * judge and change nothing.
  */
-const LEFT_ALONE = [
-  '**/{index,charts,chart,ignored,invariants,overview,job-status,shown-group}.ts',
-];
+const LEFT_ALONE = ['**/{index,charts,chart,ignored,invariants,overview,job-status}.ts'];
 
 export interface Sources {
   readonly checker: ts.TypeChecker;

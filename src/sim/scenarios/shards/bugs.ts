@@ -7,19 +7,18 @@ import type { ClientHost } from '../../../../actors/client/host.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { ApplyContext, ReadContext } from '../../../../actors/rsm/state-machine.js';
-import { answerIn, encodeResults } from '../../../../actors/rsm/wire.js';
+import { answerIn, encodeCommand, encodeResults } from '../../../../actors/rsm/wire.js';
 import {
   decodeGroupCommand,
   decodeGroupQuery,
-  encodeDelete,
   encodeStepResult,
 } from '../../../../actors/shards/group-commands.js';
-import { Mover } from '../../../../actors/shards/mover.js';
-import { ShardMove } from '../../../../actors/shards/shard-move.js';
+import type { GroupMachine } from '../../../../actors/shards/group-machine.js';
+import { Mover, type MoverOptions } from '../../../../actors/shards/mover.js';
+import type { ShardSlot } from '../../../../actors/shards/shard-slot.js';
 import type { Shard, ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import { rebalance } from '../../../../machines/shards/rebalance.js';
 import type { ShardEffect, ShardEvent } from '../../../../machines/shards/shard.js';
-import { joined } from '../fuzzers/probe.js';
 import { interceptCalls } from '../sim-client.js';
 import { type ShardParts, WatchedController, WatchedGroup } from './replica.js';
 
@@ -93,10 +92,17 @@ class ImpatientGroup extends WatchedGroup {
   }
 }
 
+/** Follows the next configuration without waiting for the outgoing shards to leave. */
 class ImpatientMover extends Mover {
-  protected override mayFollow(): boolean {
-    this.advanceMoves();
-    return true;
+  constructor(machine: GroupMachine, options: MoverOptions) {
+    const get = (_: unknown, name: string | symbol): unknown => {
+      if (name === 'isSettled') {
+        return !machine.slots.some(({ state }) => /^(pull|install|claim)ing$/.test(state.value));
+      }
+      const member: unknown = Reflect.get(machine, name);
+      return typeof member === 'function' ? member.bind(machine) : member;
+    };
+    super(new Proxy<GroupMachine>(machine, { get }), options);
   }
 }
 
@@ -145,16 +151,26 @@ class PromisingGroup extends WatchedGroup {
 
 /** Lets the source delete the shard when the install is proposed, before it is committed. */
 class BoldMover extends Mover {
-  protected override makeMove(
-    ...[of, slot, limits, host]: ConstructorParameters<typeof ShardMove>
-  ): ShardMove {
-    const propose = (parts: readonly Uint8Array[]): void => {
-      host.propose(parts);
-      const command = decodeGroupCommand(joined(parts));
-      if (command.type !== 'chunk' || command.chunk.kind !== 'entriesEnd') return;
-      host.ask('plain', encodeDelete(of), () => {});
-    };
-    return new ShardMove(of, slot, limits, { ...host, propose });
+  readonly #machine: GroupMachine;
+
+  constructor(machine: GroupMachine, options: MoverOptions) {
+    super(machine, options);
+    this.#machine = machine;
+  }
+
+  override drive(...args: Parameters<Mover['drive']>): readonly Uint8Array[] {
+    const entries = [...super.drive(...args)];
+    for (const entry of entries) {
+      const command = decodeGroupCommand(entry.subarray(encodeCommand([]).length));
+      if (command.type !== 'chunk' || command.chunk.kind !== 'entriesEnd') continue;
+      // For one turn, the mover sees the shard as committed.
+      const slot = this.#machine.slots[command.shard] as ShardSlot;
+      const { state } = slot;
+      slot.state = { ...state, value: 'claiming' };
+      entries.push(...super.drive(...args));
+      slot.state = state;
+    }
+    return entries;
   }
 }
 

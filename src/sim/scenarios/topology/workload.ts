@@ -5,6 +5,7 @@
 import { decodeGot, encodeAppend, encodeGet } from '../../../../actors/kv/commands.js';
 import type { Asker } from '../../../rsm/asker.js';
 import type { Cluster } from './cluster.js';
+import type { SimServer } from './server.js';
 
 const MILLI = 1000;
 const THINK_MICROS = 100 * MILLI;
@@ -24,11 +25,11 @@ interface Key {
 }
 
 export class Workload {
-  readonly #cluster: Cluster;
+  readonly #cluster: Cluster<SimServer>;
   readonly #keys: readonly Key[];
   #isHealed = false;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster<SimServer>) {
     this.#cluster = cluster;
     this.#keys = Array.from({ length: cluster.shards }, () => {
       return { appends: 0, acknowledged: [], longest: [], isVerified: false };
