@@ -170,7 +170,7 @@ export const mrWorkerMachine = setup({
   states: {
     configuring: {
       description: 'Requests the configuration of the job (WorkerConfig).',
-      meta: { source: 'docs/inside/mapreduce.md' },
+      meta: { source: 'docs/inside/mapreduce.md', collapsed: true },
       initial: 'calling',
       on: {
         configReceived: {
@@ -201,7 +201,7 @@ export const mrWorkerMachine = setup({
     },
     asking: {
       description: 'Reports the previous attempt and requests the next task (NextTask).',
-      meta: { source: 'MapReduce §3.1 steps 3-7' },
+      meta: { source: 'MapReduce §3.1 steps 3-7', collapsed: true },
       initial: 'calling',
       entry: 'askNext',
       on: {

@@ -88,7 +88,7 @@ export const replicaMachine = setup({
       description: 'Runs and catches up. The group is asked to make it a voter.',
       meta,
       on: {
-        membersCommitted: { target: 'voting', description: 'group commits its vote' },
+        membersCommitted: { target: 'voting', description: 'becomes a voter' },
         removeRequested: { target: 'removing', description: 'addition is cancelled' },
       },
     },
@@ -97,13 +97,13 @@ export const replicaMachine = setup({
       meta,
       on: {
         removeRequested: { target: 'removing', description: 'admin remove-replica' },
-        replaced: { target: 'retired', description: 'group commits its replacement' },
+        replaced: { target: 'retired', description: 'is replaced' },
       },
     },
     removing: {
       description: 'Keeps running, because it may still be a voter. The group is asked to drop it.',
       meta,
-      on: { membersCommitted: { target: 'retired', description: 'group commits its removal' } },
+      on: { membersCommitted: { target: 'retired', description: 'removal commits' } },
     },
     retired: {
       description: 'Can never be a member again. Its server moves its files to retired/.',

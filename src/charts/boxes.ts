@@ -4,6 +4,7 @@
  */
 import { behaviourLines, internalLines, transitionLabel, wrap } from './labels.js';
 import type { StateModel, TransitionModel } from './model.js';
+import { columnsOf } from './text-width.js';
 
 /** A character's width as a fraction of the font size, slightly above that of common fonts. */
 const ADVANCE = 0.612;
@@ -16,7 +17,6 @@ const PADDING = 10;
 /** The height of the divider between a state's description and its actions. */
 const RULE_HEIGHT = 9;
 export const STATE_COLUMNS = 44;
-const INDENT = '  ';
 
 /** The text in a state's box, and the size in pixels that it needs. */
 export interface Box {
@@ -35,8 +35,7 @@ export interface Label {
 
 export function boxOf(state: StateModel, columns = STATE_COLUMNS): Box {
   const description = wrap(state.description, columns);
-  const said = [...behaviourLines(state), ...internalLines(state)];
-  const lines = said.flatMap((line) => wrapHanging(line, columns));
+  const lines = [...behaviourLines(state), ...internalLines(state)];
   const tags = state.tags.length === 0 ? '' : `  #${state.tags.join(' #')}`;
   const title = `${state.key}${tags}`;
   const width = Math.max(
@@ -54,9 +53,9 @@ export function boxOf(state: StateModel, columns = STATE_COLUMNS): Box {
   };
 }
 
-/** Builds an edge's label. All transitions between two states share one edge. */
-export function labelOf(transitions: readonly TransitionModel[], columns: number): Label {
-  const lines = transitions.flatMap((it) => wrapHanging(transitionLabel(it), columns));
+/** Builds an edge's label. The transitions between two states share an edge, one per line. */
+export function labelOf(transitions: readonly TransitionModel[]): Label {
+  const lines = transitions.map(transitionLabel);
   return {
     lines,
     width: Math.ceil(textWidth(lines, TEXT_SIZE)) + 8,
@@ -84,12 +83,6 @@ export function baselines({ description, lines }: Box): {
 
 export const BOX_PADDING = PADDING;
 
-function wrapHanging(line: string, columns: number): string[] {
-  const [first = '', ...rest] = wrap(line, columns);
-  if (rest.length === 0) return [first];
-  return [first, ...wrap(rest.join(' '), columns - INDENT.length).map((it) => INDENT + it)];
-}
-
 function textWidth(lines: readonly string[], size: number): number {
-  return Math.max(0, ...lines.map((line) => line.length)) * size * ADVANCE;
+  return Math.max(0, ...lines.map(columnsOf)) * size * ADVANCE;
 }

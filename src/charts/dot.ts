@@ -1,6 +1,7 @@
 /** Exports a chart for Graphviz. Atomic states are nodes, and states with children are clusters. */
-import { behaviourLines, internalLines, transitionLabel, wrap } from './labels.js';
-import { type ChartModel, type StateModel, statesOf } from './model.js';
+import { behaviourLines, describedLines, internalLines, wrap } from './labels.js';
+import { type ChartModel, type StateModel, statesOf, targetsOf } from './model.js';
+import { exportNotes } from './notes.js';
 
 const COLUMNS = 48;
 
@@ -13,6 +14,8 @@ const COLUMNS = 48;
 export function toDot({ name, root }: ChartModel): string {
   const lines = [
     `digraph ${quote(name)} {`,
+    ...exportNotes({ name, root }, 'dot').map((note) => `  // ${note.replaceAll(/\s/g, ' ')}`),
+    `  label=${label(textOf(root))}; labelloc=t; labeljust=l;`,
     '  compound=true;',
     '  fontname="Helvetica";',
     '  node [shape=box, style=rounded, fontname="Helvetica"];',
@@ -80,15 +83,15 @@ function textOf(state: StateModel): string {
 function arrowsOf(root: StateModel): Arrow[] {
   const all = new Map(statesOf(root).map((state) => [state.path, state]));
   const arrows = [...all.values()].flatMap(({ path, transitions }) =>
-    transitions.flatMap((transition): Arrow[] => {
-      const { target } = transition;
-      if (target === undefined) return [];
-      const ends = {
-        tail: holds(all, path, target) ? { node: anyOf(path) } : endOf(all, path),
-        head: holds(all, target, path) ? { node: beginOf(target) } : endOf(all, target),
-      };
-      return [{ ...ends, label: transitionLabel(transition) }];
-    }),
+    transitions.flatMap((transition) =>
+      targetsOf(transition).map((target): Arrow => {
+        const ends = {
+          tail: holds(all, path, target) ? { node: anyOf(path) } : endOf(all, path),
+          head: holds(all, target, path) ? { node: beginOf(target) } : endOf(all, target),
+        };
+        return { ...ends, label: describedLines(transition).join('\n') };
+      }),
+    ),
   );
   const heads = new Set(arrows.map(({ head }) => head.node));
   const beginnings = [...all.values()].flatMap(({ path, initial, states }) => {

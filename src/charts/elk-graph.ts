@@ -6,14 +6,13 @@ import elkjs, { type ElkExtendedEdge, type ElkNode } from 'elkjs/lib/elk.bundled
 import { type Box, boxOf, type Label, labelOf } from './boxes.js';
 import type { Point, Size } from './geometry.js';
 import type { ChartLayout, PlacedEdge } from './layout.js';
-import { type StateModel, statesOf, type TransitionModel } from './model.js';
+import { type StateModel, statesOf, type TransitionModel, targetsOf } from './model.js';
+import { isInside } from './paths.js';
 
 /** A set of layout options. No set suits every chart, so `layout.ts` tries several. */
 export interface Variant {
   readonly direction: 'DOWN' | 'RIGHT';
   readonly cycleBreaking: 'DEPTH_FIRST' | 'GREEDY' | 'INTERACTIVE';
-  readonly labelColumns: number;
-  readonly stateColumns: number;
 }
 
 export const ANY_STATE: Size = { width: 70, height: 20 };
@@ -57,14 +56,10 @@ class GraphBuilder {
   readonly edges = new Map<string, Edge>();
   readonly boxes = new Map<string, Box>();
   readonly #options: Readonly<Record<string, string>>;
-  readonly #labelColumns: number;
-  readonly #stateColumns: number;
   readonly #all: readonly StateModel[];
 
   constructor(root: StateModel, variant: Variant) {
-    const { direction, cycleBreaking, labelColumns, stateColumns } = variant;
-    this.#labelColumns = labelColumns;
-    this.#stateColumns = stateColumns;
+    const { direction, cycleBreaking } = variant;
     this.#options = {
       ...ELK_OPTIONS,
       'elk.direction': direction,
@@ -77,13 +72,13 @@ class GraphBuilder {
   }
 
   #node(state: StateModel): ElkNode {
-    const box = boxOf(state, this.#stateColumns);
+    const box = boxOf(state);
     this.boxes.set(state.path, box);
     const id = idOf(state.path);
     if (state.states.length === 0) return { id, width: box.width, height: box.height };
     const children = state.states.map((child) => this.#node(child));
-    if (state.initial !== undefined) children.unshift({ id: `${id}#`, ...DOT });
-    if (leadsInside(state)) children.push({ id: `${id}*`, ...ANY_STATE });
+    if (state.initial !== undefined) children.unshift({ id: `dot:${state.path}`, ...DOT });
+    if (leadsInside(state)) children.push({ id: `any:${state.path}`, ...ANY_STATE });
     return {
       id,
       children,
@@ -106,8 +101,8 @@ class GraphBuilder {
     if (path === '' || states.length === 0) return false;
     const isWithin = (other: string) => other === path || isInside(other, path);
     const across = this.#all.flatMap((from) =>
-      from.transitions.flatMap(({ target }) => {
-        if (target === undefined || isWithin(from.path) === isWithin(target)) return [];
+      from.transitions.flatMap(targetsOf).flatMap((target) => {
+        if (isWithin(from.path) === isWithin(target)) return [];
         return [{ leaves: isWithin(from.path), target }];
       }),
     );
@@ -118,14 +113,14 @@ class GraphBuilder {
     for (const state of statesOf(root)) {
       const { path, initial, transitions } = state;
       if (initial !== undefined) {
-        const to = path === '' ? initial : `${path}.${initial}`;
-        this.edges.set(`${path}#`, { from: undefined, to, transitions: [], label: undefined });
+        const to = (state.states.find(({ key }) => key === initial) as StateModel).path;
+        this.edges.set(`start:${path}`, { from: undefined, to, transitions: [], label: undefined });
       }
-      const targets = new Set(transitions.flatMap(({ target }) => target ?? []));
+      const targets = new Set(transitions.flatMap(targetsOf));
       for (const to of targets) {
-        const same = transitions.filter(({ target }) => target === to);
-        const label = labelOf(same, this.#labelColumns);
-        this.edges.set(`${path}>${to}`, { from: path, to, transitions: same, label });
+        const same = transitions.filter((it) => targetsOf(it).includes(to));
+        const label = labelOf(same);
+        this.edges.set(JSON.stringify([path, to]), { from: path, to, transitions: same, label });
       }
     }
     return [...this.edges].map(([id, { from, to, label }]) => ({
@@ -166,9 +161,9 @@ class Reader {
       edges: edges.map((edge) => this.#edge(edge)),
       dots: states
         .filter(({ initial }) => initial !== undefined)
-        .map(({ path }) => this.#at(`${idOf(path)}#`))
+        .map(({ path }) => this.#at(`dot:${path}`))
         .map(({ x, y }) => ({ x: x + DOT.width / 2, y: y + DOT.height / 2 })),
-      anyStates: states.filter(leadsInside).map(({ path }) => this.#at(`${idOf(path)}*`)),
+      anyStates: states.filter(leadsInside).map(({ path }) => this.#at(`any:${path}`)),
     };
   }
 
@@ -201,16 +196,12 @@ class Reader {
 
 /** Returns the node where an edge starts. An edge to a descendant starts at an "any state" node. */
 function sourceOf(edge: string, from: string | undefined, to: string): string {
-  if (from === undefined) return `${idOf(edge.slice(0, -1))}#`;
-  return isInside(to, from) ? `${idOf(from)}*` : idOf(from);
+  if (from === undefined) return `dot:${edge.slice('start:'.length)}`;
+  return isInside(to, from) ? `any:${from}` : idOf(from);
 }
 
 function leadsInside({ path, transitions }: StateModel): boolean {
-  return transitions.some(({ target }) => target !== undefined && isInside(target, path));
-}
-
-function isInside(path: string, ancestor: string): boolean {
-  return path !== ancestor && (ancestor === '' || path.startsWith(`${ancestor}.`));
+  return transitions.flatMap(targetsOf).some((target) => isInside(target, path));
 }
 
 function idOf(path: string): string {

@@ -4,6 +4,7 @@
  * so an interpreter could loop forever.
  */
 import { type StateModel, statesOf, type TransitionModel } from './model.js';
+import { isInside } from './paths.js';
 
 /** Returns the eventless, unguarded transitions that are part of a cycle or have no target. */
 export function endlessTransitions(root: StateModel): ReadonlySet<TransitionModel> {
@@ -34,9 +35,8 @@ function leadsBack(start: TransitionModel, all: ReadonlyMap<string, StateModel>)
  * Returns the states active after entering `target`: its ancestors, itself and its initial states.
  */
 function activeAfter(target: string, all: ReadonlyMap<string, StateModel>): StateModel[] {
-  const keys = target.split('.');
-  const around = keys.map((_, length) => all.get(keys.slice(0, length).join('.')));
-  return [...around, ...begun(all.get(target))].filter((state) => state !== undefined);
+  const around = [...all.values()].filter(({ path }) => isInside(target, path));
+  return [...around, ...begun(all.get(target))];
 }
 
 function begun(state: StateModel | undefined): StateModel[] {

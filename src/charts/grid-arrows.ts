@@ -29,7 +29,7 @@ import {
   phraseOf,
   type Start,
 } from './overview-boxes.js';
-import { isWithin } from './paths.js';
+import { isInside, isWithin } from './paths.js';
 
 /** The cost of anything that hides text. A drawing with such a defect is rejected. */
 export const DEFECT = 10_000;
@@ -101,6 +101,8 @@ class Router {
   readonly #arrow: OverviewArrow;
   readonly #scene: Scene;
   readonly #area: Rect;
+  /** The innermost frame around both ends, which the arrow should not leave. */
+  readonly #frame: Rect | undefined;
   readonly #phrases: readonly Phrase[];
   readonly #lines: readonly Line[];
 
@@ -108,6 +110,9 @@ class Router {
     this.#arrow = arrow;
     this.#scene = scene;
     this.#area = inflated(boundsOf(scene.states), 8);
+    this.#frame = scene.states.findLast(({ path }) => {
+      return isInside(arrow.from, path) && isInside(arrow.to, path);
+    });
     const phrases = LABEL_WIDTHS.map((width) => phraseOf(arrow.phrase, width));
     this.#phrases = [...new Map(phrases.map((it) => [it.width, it])).values()];
     const [from, to] = [arrow.from, arrow.to].map((path) => {
@@ -163,7 +168,7 @@ class Router {
           const box = { x: x - width / 2, y: y - height / 2, width, height };
           if (ends.some((end) => contains(inflated(box, side === 0 ? 15 : 4), end))) continue;
           if (!this.#isFree(box) || (side !== 0 && passesThrough(points, box))) continue;
-          const style = 50 * Math.abs(t - 0.5) + 5 * lines.length * lines.length + 6 * side * side;
+          const style = 50 * Math.abs(t - 0.5) + 5 * lines.length * lines.length + 16 * side * side;
           labels.push({ ...box, lines, cost: style + this.#outsideCost(box) });
         }
       }
@@ -182,7 +187,11 @@ class Router {
   /** Anything outside the area of the states makes the drawing larger. Width is scarcer. */
   #outsideCost(box: Rect): number {
     const { width, height } = boundsOf([this.#area, box]);
-    return COST.outside * (width - this.#area.width + (height - this.#area.height) / 3);
+    const isOut = this.#frame !== undefined && !encloses(this.#frame, inflated(box, 4));
+    return (
+      (isOut ? COST.foreignFrame : 0) +
+      COST.outside * (width - this.#area.width + (height - this.#area.height) / 3)
+    );
   }
 }
 

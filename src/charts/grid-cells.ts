@@ -22,27 +22,45 @@ import { isWithin } from './paths.js';
 /** The column and row of each state that is not a frame, in the order of the nodes. */
 export type Cells = readonly Point[];
 
+export interface Assignment {
+  readonly cells: Cells;
+  /** The length of the arrows in cells, plus penalties. */
+  readonly cost: number;
+}
+
 const RESTARTS = 4;
 const STEPS_PER_STATE = 130;
-const COST = { crossing: 3, throughState: 4, brokenFrame: 40, backwards: 0.2, lateStart: 0.7 };
+const COST = {
+  crossing: 3,
+  throughState: 4,
+  brokenFrame: 40,
+  backwards: 0.2,
+  lateStart: 0.7,
+  nextState: 1.6,
+};
 
 /** Returns promising assignments for several grid sizes, best first. */
-export function searchCells(nodes: readonly Node[], arrows: readonly OverviewArrow[]): Cells[] {
+export function searchCells(
+  nodes: readonly Node[],
+  arrows: readonly OverviewArrow[],
+  isPortrait: boolean,
+): Assignment[] {
   const graph = new Graph(nodes, arrows);
   const random = seededRandom();
-  const found = new Map<string, { cells: Cells; cost: number }>();
-  for (const grid of gridsFor(graph.leavesCount)) {
+  const found = new Map<string, Assignment>();
+  for (const grid of gridsFor(graph.leavesCount, isPortrait)) {
     for (let restart = 0; restart < RESTARTS; restart++) {
       const cells = compacted(anneal(graph, grid, random));
       if (graph.frameCost(graph.rectsOf(cells)) >= COST.brokenFrame) continue;
       found.set(JSON.stringify(cells), { cells, cost: graph.costOf(cells) });
     }
   }
-  return [...found.values()].sort((a, b) => a.cost - b.cost).map(({ cells }) => cells);
+  return [...found.values()].sort((a, b) => a.cost - b.cost);
 }
 
 /** Returns the columns and rows of the grids to try. */
-function gridsFor(count: number): Point[] {
+function gridsFor(count: number, isPortrait: boolean): Point[] {
+  if (isPortrait) return [0, 1, 2].map((more) => ({ x: 2, y: Math.ceil(count / 2) + more }));
   const grids = [2, 3, 4, 5].flatMap((x) => [1, 2, 3, 4].map((y) => ({ x, y })));
   const fitting = grids.filter(({ x, y }) => x * y >= count && y <= x);
   return fitting.sort((a, b) => a.x * a.y - b.x * b.y).slice(0, 4);
@@ -142,7 +160,9 @@ class Graph {
       const [first, second] = [rects[a] as Rect, rects[b] as Rect];
       const [from, to] = [centreOf(first), centreOf(second)];
       const line = [from, to];
-      cost += distance(from, to) + (to.x < from.x ? COST.backwards : 0);
+      // States are usually declared in the order of the normal path, which should be short.
+      const weight = b === a + 1 ? COST.nextState : 1;
+      cost += weight * distance(from, to) + (to.x < from.x ? COST.backwards : 0);
       for (let at = 0; at < this.leavesCount; at++) {
         const cell = cells[at] as Point;
         if (contains(first, cell) || contains(second, cell)) continue;

@@ -18,9 +18,11 @@ import { isInside } from './paths.js';
 /** The search is too slow for larger overviews, and rarely finds a drawing without defects. */
 const STATES_MAX = 16;
 const ARROWS_MAX = 32;
-const ASSIGNMENTS_MAX = 10;
+const ASSIGNMENTS_MAX = 12;
+/** Converts the cost of an assignment to the unit of the routing cost. */
+const CELL_COST = 25;
 /** The smallest and largest useful gaps between columns and between rows. */
-const GAP = { xMin: 84, xMax: 250, yMin: 62, yMax: 130 };
+const GAP = { xMin: 96, xMax: 250, yMin: 62, yMax: 130 };
 /** If text is hidden, the gaps grow by these factors. */
 const SPREADS = [1, 1.35, 1.8];
 
@@ -32,13 +34,16 @@ export function layoutOnGrid(
 ): Drawing | undefined {
   const leaves = nodes.filter(({ isFrame }) => !isFrame);
   if (leaves.length > STATES_MAX || arrows.length > ARROWS_MAX) return undefined;
-  const assignments = searchCells(nodes, arrows).slice(0, ASSIGNMENTS_MAX);
+  const assignments = searchCells(nodes, arrows, pane.height > pane.width).slice(
+    0,
+    ASSIGNMENTS_MAX,
+  );
   const word = Math.max(0, ...arrows.map(({ phrase }) => phraseOf(phrase, 0).width));
   // Leave space for the loops that stick out above and below the states.
   const loops = Math.min(2, arrows.filter(({ from, to }) => from === to).length);
   let best: { drawing: Drawing; cost: number } | undefined;
   for (const spread of SPREADS) {
-    for (const cells of assignments) {
+    for (const { cells, cost: cellsCost } of assignments) {
       const tight = boundsOf(placeNodes(nodes, cells, { x: 0, y: 0 }));
       const last = boundsOf(cells);
       const x = (pane.width - 30 - tight.width) / Math.max(1, last.width);
@@ -49,7 +54,7 @@ export function layoutOnGrid(
       };
       const drawn = draw(nodes, arrows, placeNodes(nodes, cells, gap));
       if (drawn.cost >= DEFECT) continue;
-      const cost = drawn.cost + sizeCost(extentOf(drawn.drawing), pane);
+      const cost = drawn.cost + CELL_COST * cellsCost + sizeCost(extentOf(drawn.drawing), pane);
       if (cost < (best?.cost ?? Infinity)) best = { drawing: drawn.drawing, cost };
     }
     if (best !== undefined) break;
@@ -68,7 +73,7 @@ export function extentOf({ states, arrows, starts }: Drawing): Rect {
 
 function sizeCost({ width, height }: Size, pane: Size): number {
   const excess = Math.max(1, width / pane.width, height / pane.height) - 1;
-  return 1500 * excess + (height > width ? 500 : 0);
+  return 1500 * excess + (height > width && pane.width > pane.height ? 500 : 0);
 }
 
 function draw(

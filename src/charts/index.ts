@@ -1,9 +1,11 @@
 /**
- * `conclave/charts` exports Conclave's statecharts as SVG, Mermaid, DOT, SCXML and JSON. Every
- * format is generated from the XState machines that actually run.
+ * `conclave/charts` draws XState 5 machines as SVG or HTML, and exports them as Mermaid, DOT, SCXML
+ * and JSON. Conclave's own statecharts are drawn from the machines that actually run.
  */
 export { toDot } from './dot.js';
+export { type DrawOptions, drawMachine } from './draw.js';
 export { chartModel } from './extract.js';
+export { toGallery } from './gallery.js';
 export { toConfig, toJson } from './json.js';
 export { type ChartLayout, layoutChart } from './layout.js';
 export { toMermaid } from './mermaid.js';
@@ -13,9 +15,10 @@ export {
   statesOf,
   type TransitionModel,
 } from './model.js';
+export { exportNotes } from './notes.js';
 export { layoutOutline } from './outline.js';
 export { type Overview, overviewOf } from './overview.js';
-export { layoutOverview } from './overview-layout.js';
+export { layoutOverview, type OverviewLayout } from './overview-layout.js';
 export { overviewSvg } from './overview-svg.js';
 export { scxmlIds, toScxml } from './scxml.js';
 export { toSvg } from './svg.js';

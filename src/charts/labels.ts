@@ -17,6 +17,12 @@ export function transitionLabel(transition: TransitionModel): string {
   return actions.length === 0 ? cause : `${cause} / ${callsText(callsOf(actions, calls))}`;
 }
 
+/** Returns a transition's description, if it has one, followed by its label. */
+export function describedLines(transition: TransitionModel): string[] {
+  const { description } = transition;
+  return [...(description === undefined ? [] : [description]), transitionLabel(transition)];
+}
+
 /** Formats the event and the guard of a transition: `event [guard]`. */
 export function causeText(transition: TransitionModel): string {
   const { guard } = transition;

@@ -1,8 +1,15 @@
-/** Lays out a chart. It tries several layout variants and picks the one that best fits a page. */
-import { type Box, boxOf, type Label, STATE_COLUMNS } from './boxes.js';
+/** Lays out the full view of a chart. It tries several variants and picks the most compact. */
+import { type Box, boxOf, type Label } from './boxes.js';
 import { type Placed, placeState, type Variant } from './elk-graph.js';
 import type { Point, Size } from './geometry.js';
-import { type ChartModel, type StateModel, statesOf, type TransitionModel } from './model.js';
+import {
+  type ChartModel,
+  type StateModel,
+  statesOf,
+  type TransitionModel,
+  targetsOf,
+} from './model.js';
+import { isInside } from './paths.js';
 
 export interface PlacedState extends Point, Size {
   readonly state: StateModel;
@@ -46,29 +53,12 @@ const LATE_FIRST_COST = 900;
 const GAP = 20;
 const MARGIN = 14;
 
-const VARIANTS: readonly Variant[] = [
-  ...(['DEPTH_FIRST', 'GREEDY', 'INTERACTIVE'] as const).flatMap((cycleBreaking) =>
-    [30, 22, 16].flatMap((labelColumns) =>
-      [STATE_COLUMNS, 30].map((stateColumns): Variant => {
-        return { direction: 'DOWN', cycleBreaking, labelColumns, stateColumns };
-      }),
-    ),
-  ),
-  ...(['DEPTH_FIRST', 'GREEDY'] as const).map((cycleBreaking): Variant => {
-    return { direction: 'RIGHT', cycleBreaking, labelColumns: 22, stateColumns: STATE_COLUMNS };
-  }),
-];
-
-/** Fallback variants with narrower text, for charts that are otherwise too wide. */
-const NARROW_VARIANTS: readonly Variant[] = (['DEPTH_FIRST', 'GREEDY'] as const).flatMap(
-  (cycleBreaking) =>
-    [22, 16, 13].map((labelColumns): Variant => {
-      return { direction: 'DOWN', cycleBreaking, labelColumns, stateColumns: 24 };
-    }),
+const VARIANTS: readonly Variant[] = (['DOWN', 'RIGHT'] as const).flatMap((direction) =>
+  (['DEPTH_FIRST', 'GREEDY'] as const).map((cycleBreaking) => ({ direction, cycleBreaking })),
 );
 
 /**
- * Computes the layout of a chart, which `toSvg` can then draw.
+ * Computes the layout of a chart's full view, which `toSvg` can then draw.
  *
  * @example
  * const layout = await layoutChart(model);
@@ -82,14 +72,7 @@ export async function layoutChart({ name, root }: ChartModel): Promise<ChartLayo
 }
 
 async function placeBest(root: StateModel): Promise<Placed> {
-  const usual = await placeCheapest(root, VARIANTS);
-  if (usual.width <= PAGE_WIDTH) return usual;
-  const narrow = await placeCheapest(root, NARROW_VARIANTS);
-  return costOf(narrow) < costOf(usual) ? narrow : usual;
-}
-
-async function placeCheapest(root: StateModel, variants: readonly Variant[]): Promise<Placed> {
-  const all = await Promise.all(variants.map((variant) => placeState(root, variant)));
+  const all = await Promise.all(VARIANTS.map((variant) => placeState(root, variant)));
   return all.reduce((best, it) => (costOf(it) < costOf(best) ? it : best));
 }
 
@@ -124,7 +107,7 @@ function hasIndependentRegions({ type, states, transitions }: StateModel): boole
   if (type !== 'parallel' || transitions.some(({ target }) => target !== undefined)) return false;
   return states.every((region) =>
     statesOf(region).every((state) =>
-      state.transitions.every(({ target }) => target?.startsWith(`${region.path}.`) ?? true),
+      state.transitions.flatMap(targetsOf).every((target) => isInside(target, region.path)),
     ),
   );
 }

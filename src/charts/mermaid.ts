@@ -1,7 +1,9 @@
 /** Exports a chart as a Mermaid `stateDiagram-v2`, which GitHub renders inline in Markdown. */
-import { behaviourLines, internalLines, transitionLabel } from './labels.js';
-import { type ChartModel, type StateModel, statesOf } from './model.js';
+import { behaviourLines, describedLines, internalLines } from './labels.js';
+import { type ChartModel, type StateModel, statesOf, targetsOf } from './model.js';
 import { distinctNames } from './names.js';
+import { exportNotes } from './notes.js';
+import { isInside } from './paths.js';
 
 /**
  * Returns the chart as Mermaid source, ending with a newline.
@@ -34,6 +36,8 @@ class Diagram {
   text(): string {
     // The front matter is YAML, and a JSON string is a valid YAML string.
     this.#lines.push('---', `title: ${JSON.stringify(this.#title)}`, '---', 'stateDiagram-v2');
+    const notes = exportNotes({ name: this.#title, root: this.#root }, 'mermaid');
+    for (const note of notes) this.#lines.push(`  %% ${escaped(note)}`);
     if (isState(this.#root)) this.#state(this.#root, 1);
     else this.#body(this.#root, 1);
     // Emit the arrows after all states. Mermaid cannot draw an arrow that is declared inside a
@@ -44,11 +48,11 @@ class Diagram {
 
   #body({ type, path, initial, states, transitions }: StateModel, depth: number): void {
     const indent = '  '.repeat(depth);
-    if (transitions.some(({ target }) => target !== undefined && isInside(target, path))) {
+    if (transitions.flatMap(targetsOf).some((target) => isInside(target, path))) {
       this.#lines.push(`${indent}state "any state" as ${this.#idOf(path)}any`);
     }
     if (initial !== undefined) {
-      const first = path === '' ? initial : `${path}.${initial}`;
+      const first = this.#firstIn(path);
       this.#lines.push(`${indent}[*] --> ${this.#idOf(first)}`);
     }
     for (const [at, child] of states.entries()) {
@@ -75,13 +79,12 @@ class Diagram {
   }
 
   #arrows(state: StateModel): void {
-    for (const transition of state.transitions) {
-      const { target } = transition;
-      if (target === undefined) continue;
+    const ways = state.transitions.flatMap((it) => targetsOf(it).map((to) => [it, to] as const));
+    for (const [transition, target] of ways) {
       // Mermaid cannot draw an arrow between a state and its own descendant.
       const any = isInside(target, state.path) ? 'any' : '';
       const to = isInside(state.path, target) ? this.#firstIn(target) : target;
-      const label = escaped(transitionLabel(transition));
+      const label = describedLines(transition).map(escaped).join('<br>');
       this.#lines.push(`  ${this.#idOf(state.path)}${any} --> ${this.#idOf(to)} : ${label}`);
     }
   }
@@ -97,16 +100,13 @@ class Diagram {
   }
 }
 
-/** True if the root must be drawn as a state, because it has regions or arrows of its own. */
+/** True if the root must be drawn as a state: it has regions or behaviour of its own. */
 function isState(root: StateModel): boolean {
-  if (root.type === 'parallel') return true;
+  if (root.type !== 'compound') return true;
+  if (behaviourLines(root).length + internalLines(root).length > 0) return true;
   return statesOf(root).some(({ path, transitions }) =>
     transitions.some(({ target }) => target === '' || (path === '' && target !== undefined)),
   );
-}
-
-function isInside(path: string, state: string): boolean {
-  return path !== state && (state === '' || path.startsWith(`${state}.`));
 }
 
 /**

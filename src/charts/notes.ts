@@ -23,20 +23,17 @@ export type ExportFormat = 'config' | 'json' | 'scxml' | 'mermaid' | 'dot';
  * for (const note of exportNotes(model, 'scxml')) console.warn(note);
  */
 export function exportNotes({ root }: ChartModel, format: ExportFormat): string[] {
-  const states = statesOf(root);
-  const note = (text: string, has: (state: StateModel) => boolean): string[] => {
-    const where = states.filter(has).map(({ path, key }) => path || key);
-    return where.length === 0 ? [] : [`${text} (in ${where.join(', ')}).`];
-  };
-  const anyTransition = (has: (it: TransitionModel, state: StateModel) => boolean) => {
-    return (state: StateModel): boolean => state.transitions.some((it) => has(it, state));
-  };
+  const note = noteFor(root);
   if (format === 'mermaid' || format === 'dot') {
     const name = format === 'dot' ? 'DOT' : 'Mermaid';
     return [
       ...note(
         `${name} has no history states, so a labelled state stands for each`,
         ({ type }) => type === 'history',
+      ),
+      ...note(
+        `${name} cannot show that a transition re-enters its state`,
+        anyTransition(({ reenter }) => reenter),
       ),
       ...note(
         `${name} has no arrow with several targets, so each target has its own arrow`,
@@ -65,9 +62,14 @@ export function exportNotes({ root }: ChartModel, format: ExportFormat): string[
     );
     return [...code, ...composed];
   }
+  return [...code, ...scxmlNotes(root)];
+}
+
+function scxmlNotes(root: StateModel): string[] {
+  const note = noteFor(root);
   const endless = endlessTransitions(root);
+  const events = statesOf(root).flatMap((it) => it.transitions.map(({ event = '' }) => event));
   return [
-    ...code,
     ...note(
       'SCXML cannot run XState actors, so each <invoke> only names its actor',
       ({ invocations }) => invocations !== undefined,
@@ -77,6 +79,10 @@ export function exportNotes({ root }: ChartModel, format: ExportFormat): string[
       anyTransition(({ trigger: it }) => {
         return it?.type === 'after' && typeof it.delay === 'string' && it.millis === undefined;
       }),
+    ),
+    ...note(
+      'An SCXML event name also matches longer names, as "a" matches "a.b"',
+      anyTransition(({ event }) => events.some((it) => it.startsWith(`${event}.`))),
     ),
     ...note(
       'SCXML event names have no spaces, so underscores replace them',
@@ -97,6 +103,22 @@ export function exportNotes({ root }: ChartModel, format: ExportFormat): string[
       anyTransition((it) => endless.has(it)),
     ),
   ];
+}
+
+type StateTest = (state: StateModel) => boolean;
+
+/** Returns a function that makes a note if any state passes a test. The note names those states. */
+function noteFor(root: StateModel): (text: string, has: StateTest) => string[] {
+  return (text, has) => {
+    const where = statesOf(root)
+      .filter(has)
+      .map(({ path, key }) => path || key);
+    return where.length === 0 ? [] : [`${text} (in ${where.join(', ')}).`];
+  };
+}
+
+function anyTransition(has: (it: TransitionModel, state: StateModel) => boolean): StateTest {
+  return (state) => state.transitions.some((it) => has(it, state));
 }
 
 /** Returns the named guards in a condition. */

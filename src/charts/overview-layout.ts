@@ -12,7 +12,12 @@ import {
   phraseOf,
 } from './overview-boxes.js';
 
-/** An overview with positions in pixels, as plain data. */
+/**
+ * An overview with positions in pixels, as plain data.
+ *
+ * @example
+ * const layout: OverviewLayout = await layoutOverview(overviewOf(model));
+ */
 export interface OverviewLayout extends Drawing, Size {
   readonly overview: Overview;
   /** The position of the top left corner. */
@@ -24,9 +29,11 @@ export interface OverviewLayout extends Drawing, Size {
 export interface OverviewLayoutOptions {
   /** Reserves space in each state for seven badges. */
   readonly badges?: boolean;
+  /** The size in pixels that the layout aims for. The default is 640 by 380. */
+  readonly pane?: Size;
 }
 
-/** The size that the layout aims for. It is that of the visualizer's chart pane. */
+/** The size of the visualizer's chart pane. */
 const PANE: Size = { width: 640, height: 380 };
 const MARGIN = 10;
 const CHIP_HEIGHT = 22;
@@ -41,7 +48,7 @@ const CHIP_GAP = 10;
  */
 export async function layoutOverview(
   overview: Overview,
-  { badges = false }: OverviewLayoutOptions = {},
+  { badges = false, pane: outer = PANE }: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
   const { drawn, chips } = partsOf(overview);
   const nodes = drawn.map((state) => {
@@ -49,7 +56,7 @@ export async function layoutOverview(
     return nodeOf(state, isFrame, badges);
   });
   const chipsHeight = chips.length === 0 ? 0 : CHIP_HEIGHT + CHIP_GAP;
-  const pane = { width: PANE.width - 2 * MARGIN, height: PANE.height - 2 * MARGIN - chipsHeight };
+  const pane = { width: outer.width - 2 * MARGIN, height: outer.height - 2 * MARGIN - chipsHeight };
   const { arrows } = overview;
   const drawing = layoutOnGrid(nodes, arrows, pane) ?? (await layoutInLayers(nodes, arrows));
   const extent = extentOf(drawing);

@@ -2,7 +2,7 @@
  * Renders an overview as SVG. States carry `data-state` and arrows carry `data-arrow`, so that the
  * gallery and the visualizer can highlight them and show their details.
  */
-import { between, distance, n, type Point, type Rect } from './geometry.js';
+import { n, type Point, type Rect } from './geometry.js';
 import type { OverviewArrow, OverviewState } from './overview.js';
 import {
   BOLD,
@@ -16,6 +16,7 @@ import {
 } from './overview-boxes.js';
 import type { OverviewLayout } from './overview-layout.js';
 import { DARK_STYLE, look } from './styles.js';
+import { buttonAttributes, drawTip, pair } from './svg-parts.js';
 import { SANS_FONTS, sansWidth } from './text-width.js';
 import { escapeXml } from './xml.js';
 
@@ -26,8 +27,6 @@ export interface SvgOptions {
    */
   readonly embedded?: boolean;
 }
-
-const TIP = { length: 9, halfWidth: 4 };
 
 /**
  * Draws the layout of an overview as an SVG document, ending with a newline.
@@ -42,9 +41,7 @@ export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOpt
   const sentence = ({ from, to, phrase }: OverviewArrow): string => {
     return `${keyOf(from)} to ${keyOf(to)}: ${phrase}`;
   };
-  const button = (label: string): string => {
-    return embedded ? ` tabindex="0" role="button" aria-label="${escapeXml(label)}"` : '';
-  };
+  const button = (label: string): string => (embedded ? buttonAttributes(label) : '');
   const title = `The statechart ${escapeXml(overview.name)}`;
   const role = embedded
     ? `role="group" aria-label="${title}"`
@@ -159,15 +156,6 @@ function drawArrow(placed: PlacedArrow, arrow: OverviewArrow, attributes: string
   ].join('');
 }
 
-/** Draws an arrowhead. A marker would not take the colour of a highlighted arrow. */
-function drawTip(from: Point, to: Point): string {
-  const base = between(to, from, TIP.length / distance(from, to));
-  const share = TIP.halfWidth / TIP.length;
-  const [dx, dy] = [(to.y - base.y) * share, (base.x - to.x) * share];
-  const corners = [1, -1].map((side) => pair({ x: base.x + side * dx, y: base.y + side * dy }));
-  return `<path class="tip"${look('tip')} d="M${pair(to)}L${corners.join('L')}z"/>`;
-}
-
 /** Keeps text at its measured width, even if the viewer substitutes a wider font. */
 function fitted(text: string, size: number = PHRASE_SIZE): string {
   if (!/^[ -~]{4,}$/.test(text)) return '';
@@ -176,8 +164,4 @@ function fitted(text: string, size: number = PHRASE_SIZE): string {
 
 function box({ x, y, width, height }: Rect): string {
   return ` x="${n(x)}" y="${n(y)}" width="${n(width)}" height="${n(height)}"`;
-}
-
-function pair({ x, y }: Point): string {
-  return `${n(x)} ${n(y)}`;
 }

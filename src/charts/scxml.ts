@@ -3,12 +3,24 @@
  *
  * Each guard becomes a call to a stub function in the data model, which returns false until the
  * user implements it. Each action becomes a `<log>` element with the action's name. An interpreter
- * can therefore run the chart without looping forever. Descriptions and timers use a separate XML
- * namespace, which other tools can ignore.
+ * can therefore run the chart without looping forever. An `after` transition becomes a delayed
+ * `<send>`. Descriptions, tags and timers use a separate XML namespace, which other tools ignore.
  */
 import { endlessTransitions } from './eventless.js';
-import { type ChartModel, type StateModel, statesOf, type TransitionModel } from './model.js';
+import {
+  type Call,
+  type ChartModel,
+  type Condition,
+  callsOf,
+  conditionOf,
+  type StateModel,
+  statesOf,
+  type TransitionModel,
+  targetsOf,
+} from './model.js';
 import { distinctNames } from './names.js';
+import { exportNotes, guardsIn } from './notes.js';
+import { isInside } from './paths.js';
 import { escapeXml } from './xml.js';
 
 const NAMESPACE = 'https://conclave.invalid/scxml';
@@ -44,9 +56,12 @@ function idsOf({ name, root }: ChartModel): ReadonlyMap<string, string> {
   return new Map(paths.map((path, at) => [path, names[at] as string]));
 }
 
-/** True if the root needs its own element: `<scxml>` cannot be parallel or have transitions. */
+/** True if the root needs its own element: `<scxml>` has no regions or behaviour. */
 function isState(root: StateModel): boolean {
-  if (root.type === 'parallel' || root.transitions.length > 0) return true;
+  const { type, transitions, entry, exit, invocations = [], initialCalls = [], states } = root;
+  const behaviour = [transitions, entry, exit, invocations, initialCalls];
+  if (type !== 'compound' || behaviour.some(({ length }) => length > 0)) return true;
+  if (states.some((it) => it.type === 'history')) return true;
   return statesOf(root).some(({ transitions }) => transitions.some(({ target }) => target === ''));
 }
 
@@ -70,7 +85,7 @@ class Document {
     this.#model = model;
     this.#ids = idsOf(model);
     const guards = statesOf(model.root).flatMap(({ transitions }) =>
-      transitions.flatMap(({ guard }) => guard ?? []),
+      transitions.flatMap((it) => guardsIn(conditionOf(it)).map(({ name }) => name)),
     );
     const distinct = [...new Set(guards)];
     const names = distinctNames(distinct, functionName);
@@ -84,21 +99,33 @@ class Document {
     const begins = isWrapped ? '' : this.#initial(root);
     this.#lines.push(
       '<?xml version="1.0" encoding="UTF-8"?>',
+      ...exportNotes(this.#model, 'scxml').map((note) => {
+        return `<!-- ${escapeXml(note).replaceAll(/-(?=-)/g, '- ')} -->`;
+      }),
       `<scxml xmlns="http://www.w3.org/2005/07/scxml" xmlns:conclave="${NAMESPACE}" version="1.0"`,
       `  datamodel="ecmascript" name="${escapeXml(name)}"${begins}>`,
     );
     this.#dataModel();
-    for (const state of isWrapped ? [root] : root.states) this.#state(state, '  ');
+    for (const state of isWrapped ? [root] : root.states) this.#state(state, '  ', root);
     this.#lines.push('</scxml>');
     return `${this.#lines.join('\n')}\n`;
   }
 
   #dataModel(): void {
-    if (this.#guards.size === 0) return;
-    const functions = [...this.#guards.values()].map(
-      (name) => `    <data id="${name}" expr="function () { return false; }"/>`,
+    const { root } = this.#model;
+    const delays = statesOf(root).flatMap(({ transitions }) =>
+      transitions.flatMap(({ trigger: it }) => {
+        const isComputed = it?.type === 'after' && (it.millis ?? it.delay) === String(it.delay);
+        return isComputed ? [delayVariable(it.delay)] : [];
+      }),
     );
-    this.#lines.push('  <datamodel>', ...functions, '  </datamodel>');
+    const context = root.context?.params;
+    const data = [
+      ...[...this.#guards.values()].map((id) => [id, 'function () { return false; }']),
+      ...[...new Set(delays)].map((id) => [id, "'1s'"]),
+      ...(context === undefined ? [] : [['context', JSON.stringify(context)]]),
+    ].map(([id, expr = '']) => `    <data id="${id}" expr="${escapeXml(expr)}"/>`);
+    if (data.length > 0) this.#lines.push('  <datamodel>', ...data, '  </datamodel>');
   }
 
   #initial({ initial, states }: StateModel): string {
@@ -106,57 +133,163 @@ class Document {
     return first === undefined ? '' : ` initial="${this.#ids.get(first.path)}"`;
   }
 
-  #state(state: StateModel, indent: string): void {
+  #state(state: StateModel, indent: string, parent: StateModel): void {
+    const { path, history, initialCalls, tags } = state;
     const tag = TAGS[state.type];
     const inner = `${indent}  `;
-    this.#lines.push(`${indent}<${tag} id="${this.#ids.get(state.path)}"${this.#initial(state)}>`);
-    if (state.description !== '') {
-      const { description, source } = state;
-      const from = source === '' ? '' : ` source="${escapeXml(source)}"`;
-      const text = escapeXml(description);
-      this.#lines.push(`${inner}<conclave:about${from}>${text}</conclave:about>`);
+    const attributes = [
+      ` id="${this.#ids.get(path)}"`,
+      initialCalls === undefined ? this.#initial(state) : '',
+      attribute('type', history && (history.isDeep ? 'deep' : 'shallow')),
+      attribute('conclave:tags', tags.length === 0 ? undefined : tags.join(' ')),
+    ];
+    this.#lines.push(`${indent}<${tag}${attributes.join('')}>`);
+    this.#about(state, inner);
+    if (history !== undefined) {
+      const first = parent.states.filter(({ key, type }) => {
+        return type !== 'history' && key === (parent.initial ?? key);
+      });
+      const targets = history.targets.length > 0 ? history.targets : first.map((it) => it.path);
+      this.#lines.push(`${inner}<transition${this.#targets(targets)}/>`);
     }
-    for (const [timer, delay] of Object.entries(state.timers)) {
-      const [name, time] = [escapeXml(timer), escapeXml(delay)];
-      this.#lines.push(`${inner}<conclave:timer name="${name}" delay="${time}"/>`);
-    }
-    this.#actions('onentry', state.entry, inner);
-    this.#actions('onexit', state.exit, inner);
-    for (const transition of state.transitions) this.#transition(state, transition, inner);
-    for (const child of state.states) this.#state(child, inner);
+    this.#behaviour(state, inner);
+    // SCXML takes the first match in document order, and XState takes the most specific one.
+    const ordered = state.transitions.toSorted((a, b) => generality(a) - generality(b));
+    for (const transition of ordered) this.#transition(state, transition, inner);
+    for (const child of state.states) this.#state(child, inner, state);
     this.#lines.push(`${indent}</${tag}>`);
   }
 
+  #about({ description, source, timers }: StateModel, indent: string): void {
+    if (description !== '') {
+      const from = attribute('source', source || undefined);
+      const text = escapeXml(description);
+      this.#lines.push(`${indent}<conclave:about${from}>${text}</conclave:about>`);
+    }
+    for (const [timer, delay] of Object.entries(timers)) {
+      const attributes = attribute('name', timer) + attribute('delay', delay);
+      this.#lines.push(`${indent}<conclave:timer${attributes}/>`);
+    }
+  }
+
+  /** Writes a state's entry and exit actions, its delayed events, its actors and its output. */
+  #behaviour(state: StateModel, indent: string): void {
+    const delays = new Map<string, string>();
+    for (const transition of state.transitions) {
+      const { trigger } = transition;
+      if (trigger?.type !== 'after') continue;
+      const delay = trigger.millis ?? trigger.delay;
+      const time =
+        typeof delay === 'number' ? `delay="${delay}ms"` : `delayexpr="${delayVariable(delay)}"`;
+      delays.set(this.#event(state, transition) as string, time);
+    }
+    const sends = [...delays].map(([id, time]) => `<send id="${id}" event="${id}" ${time}/>`);
+    const cancels = [...delays.keys()].map((id) => `<cancel sendid="${id}"/>`);
+    const { entry, entryCalls, exit, exitCalls, initialCalls, invocations = [], output } = state;
+    this.#element('onentry', [...callsOf(entry, entryCalls).map(log), ...sends], indent);
+    this.#element('onexit', [...callsOf(exit, exitCalls).map(log), ...cancels], indent);
+    if (initialCalls !== undefined) {
+      const target = this.#initial(state).replace('initial', 'target');
+      const transition = `<transition${target}>${initialCalls.map(log).join('')}</transition>`;
+      this.#element('initial', [transition], indent);
+    }
+    for (const [at, { name, params }] of invocations.entries()) {
+      const open = `invoke id="${this.#invokeId(state, at)}"${attribute('src', name)}`;
+      if (params === undefined) this.#lines.push(`${indent}<${open}/>`);
+      else this.#element(open, [`<param name="input"${expression(params)}/>`], indent);
+    }
+    if (state.type === 'final' && output?.params !== undefined) {
+      this.#element('donedata', [`<content${expression(output.params)}/>`], indent);
+    }
+  }
+
   #transition(state: StateModel, transition: TransitionModel, indent: string): void {
-    const { event, target, reenter, actions } = transition;
+    const { reenter, actions, calls, description } = transition;
+    const targets = targetsOf(transition);
     // By default SCXML exits the source state, but XState does so only with `reenter`.
-    const isInside = target !== undefined && isWithin(target, state.path) && !reenter;
-    const condition = this.#condition(transition);
+    const isInternal = !reenter && targets.some((it) => isInside(it, state.path));
     const attributes = [
-      event === undefined ? '' : ` event="${escapeXml(event.replaceAll(/\s/g, '_'))}"`,
-      condition === undefined ? '' : ` cond="${condition}"`,
-      target === undefined ? '' : ` target="${this.#ids.get(target)}"`,
-      isInside ? ' type="internal"' : '',
+      attribute('event', this.#event(state, transition)),
+      attribute('cond', this.#condition(transition)),
+      this.#targets(targets),
+      isInternal ? ' type="internal"' : '',
+      attribute('conclave:description', description),
     ].join('');
     if (actions.length === 0) this.#lines.push(`${indent}<transition${attributes}/>`);
-    else this.#actions(`transition${attributes}`, actions, indent);
+    else this.#element(`transition${attributes}`, callsOf(actions, calls).map(log), indent);
+  }
+
+  #event(state: StateModel, { event, trigger }: TransitionModel): string | undefined {
+    if (trigger === undefined) return event?.replaceAll(/\s/g, '_');
+    const id = this.#ids.get(state.path);
+    if (trigger.type === 'stateDone') return `done.state.${id}`;
+    if (trigger.type !== 'after') {
+      return `${trigger.type}.invoke.${this.#invokeId(state, trigger.invocation)}`;
+    }
+    // The delay comes last, because an SCXML event name also matches names that extend it.
+    return toIdentifier(`after.${id}_${trigger.delay}`);
+  }
+
+  #invokeId({ path, invocations }: StateModel, at: number): string {
+    return toIdentifier(`${this.#ids.get(path)}_${invocations?.[at]?.id ?? `actor${at}`}`);
+  }
+
+  #targets(paths: readonly string[]): string {
+    return attribute('target', paths.map((path) => this.#ids.get(path)).join(' ') || undefined);
   }
 
   #condition(transition: TransitionModel): string | undefined {
-    const { guard } = transition;
-    if (guard !== undefined) return `${this.#guards.get(guard)}()`;
+    const condition = conditionOf(transition);
+    if (condition !== undefined) return this.#expression(condition);
     return this.#endless.has(transition) ? 'false' : undefined;
   }
 
-  #actions(element: string, names: readonly string[], indent: string): void {
-    if (names.length === 0) return;
-    const logs = names.map((name) => `${indent}  <log label="${escapeXml(name)}"/>`);
-    this.#lines.push(`${indent}<${element}>`, ...logs, `${indent}</${element.split(' ')[0]}>`);
+  #expression(condition: Condition): string {
+    if (condition.type === 'call') {
+      return `${this.#guards.get(condition.name)}(${JSON.stringify(condition.params) ?? ''})`;
+    }
+    if (condition.type === 'in') {
+      return condition.paths.map((path) => `In('${this.#ids.get(path)}')`).join(' && ');
+    }
+    const operands = condition.operands.map((it) => {
+      return it.type === 'call' || it.type === 'not'
+        ? this.#expression(it)
+        : `(${this.#expression(it)})`;
+    });
+    if (condition.type === 'not') return `!${operands[0]}`;
+    return (
+      operands.join(condition.type === 'and' ? ' && ' : ' || ') || `${condition.type === 'and'}`
+    );
+  }
+
+  /** Writes an element, unless it has no children. */
+  #element(open: string, children: readonly string[], indent: string): void {
+    if (children.length === 0) return;
+    const inner = children.map((child) => `${indent}  ${child}`);
+    this.#lines.push(`${indent}<${open}>`, ...inner, `${indent}</${open.split(' ')[0]}>`);
   }
 }
 
-function isWithin(path: string, ancestor: string): boolean {
-  return ancestor === '' || path.startsWith(`${ancestor}.`);
+/** Returns an attribute with a leading space, or '' if it has no value. */
+function attribute(name: string, value: string | undefined): string {
+  return value === undefined ? '' : ` ${name}="${escapeXml(value)}"`;
+}
+
+function expression(data: unknown): string {
+  return attribute('expr', JSON.stringify(data));
+}
+
+function log({ name, params }: Call): string {
+  return `<log${attribute('label', name)}${expression(params)}/>`;
+}
+
+/** Sorts exact events before wildcards, and longer names before the names that they extend. */
+function generality({ event = '' }: TransitionModel): number {
+  return (event.endsWith('*') ? 1000 : 0) - event.split('.').length;
+}
+
+function delayVariable(delay: number | string): string {
+  return functionName(`delay_${delay}`);
 }
 
 /** Converts a path to a valid XML id. In particular, it must not contain whitespace. */
@@ -171,7 +304,7 @@ const RESERVED = new Set(
     'await break case catch class const continue debugger default delete do else enum export ' +
     'extends false finally for function if implements import in instanceof interface let new ' +
     'null package private protected public return static super switch this throw true try ' +
-    'typeof var void while with yield eval arguments In'
+    'typeof var void while with yield eval arguments In context'
   ).split(' '),
 );
 

@@ -1,13 +1,14 @@
 /**
- * Renders a chart as a standalone SVG with selectable text and light and dark themes. Elements
+ * Renders the full view of a chart as SVG with selectable text and light and dark themes. Elements
  * carry their state's path (`data-state`) or their edge's ends (`data-from`, `data-to`), so that
- * the visualizer can highlight them.
+ * a web page can highlight them.
  */
 import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
 import { n, type Point, roundedPath, type Size } from './geometry.js';
 import type { ChartLayout, PlacedEdge, PlacedState } from './layout.js';
 import type { StateModel } from './model.js';
 import { DARK_STYLE, look } from './styles.js';
+import { buttonAttributes, drawTip } from './svg-parts.js';
 import { escapeXml } from './xml.js';
 
 const RADIUS = 8;
@@ -19,22 +20,38 @@ const RADIUS = 8;
  * writeFileSync('raft.svg', toSvg(await layoutChart(model)));
  */
 export function toSvg(layout: ChartLayout): string {
+  return draw(layout, false);
+}
+
+/** Draws a layout for use inside an HTML page. See `SvgOptions.embedded`. */
+export function toEmbeddedSvg(layout: ChartLayout): string {
+  return draw(layout, true);
+}
+
+function draw(layout: ChartLayout, isEmbedded: boolean): string {
   const { name, width, height } = layout;
-  const lines = [
-    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}"`,
-    `  height="${height}" role="img" aria-labelledby="title desc" class="chart"`,
-    `  font-family="${FONTS}" font-size="${TEXT_SIZE}" xml:space="preserve">`,
-    `<title id="title">The statechart ${escapeXml(name)}</title>`,
+  const title = `The statechart ${escapeXml(name)}`;
+  const role = isEmbedded
+    ? `role="group" aria-label="${title}"`
+    : 'role="img" aria-labelledby="title desc"';
+  const head = [
+    `<title id="title">${title}</title>`,
     `<desc id="desc">${escapeXml(describe(layout))}</desc>`,
     DARK_STYLE,
-    MARKER,
+  ];
+  const button = (label: string): string => (isEmbedded ? buttonAttributes(label) : '');
+  const lines = [
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}"`,
+    `  height="${height}" ${role} class="chart"`,
+    `  font-family="${FONTS}" font-size="${TEXT_SIZE}" xml:space="preserve">`,
+    ...(isEmbedded ? [] : head),
     `<rect class="page"${look('page')} width="${width}" height="${height}" rx="${RADIUS}"/>`,
-    ...layout.states.map(drawState),
+    ...layout.states.map((it) => drawState(it, button(it.state.key))),
     ...layout.edges.map(drawEdge),
     ...layout.states.map(drawWords),
     ...layout.anyStates.map(drawAnyState),
     ...layout.dots.map(drawDot),
-    ...layout.edges.map(drawLabel),
+    ...layout.edges.map((it) => drawLabel(it, button(`${it.from || name} to ${it.to || name}`))),
     '</svg>',
   ];
   return `${lines.filter((line) => line !== '').join('\n')}\n`;
@@ -47,7 +64,7 @@ function describe({ states }: ChartLayout): string {
     .join(' ');
 }
 
-function drawState({ state, x, y, width, height }: PlacedState): string {
+function drawState({ state, x, y, width, height }: PlacedState, attributes: string): string {
   const kind = kindOf(state);
   const inner =
     kind === 'final'
@@ -55,16 +72,16 @@ function drawState({ state, x, y, width, height }: PlacedState): string {
         ` height="${n(height - 6)}" rx="6"/>`
       : '';
   return (
-    `<g class="state ${kind}" data-state="${escapeXml(state.path)}"` +
+    `<g class="state ${kind}" data-state="${escapeXml(state.path)}"${attributes}` +
     ` transform="translate(${n(x)} ${n(y)})">` +
     `<rect${look(kind)} width="${n(width)}" height="${n(height)}" rx="${RADIUS}"/>${inner}</g>`
   );
 }
 
-function kindOf(state: StateModel): 'root' | 'group' | 'atomic' | 'final' {
+function kindOf(state: StateModel): 'root' | 'group' | 'atomic' | 'final' | 'history' {
   if (state.path === '') return 'root';
   if (state.states.length > 0) return 'group';
-  return state.type === 'final' ? 'final' : 'atomic';
+  return state.type === 'final' || state.type === 'history' ? state.type : 'atomic';
 }
 
 /** Draws a state's text. A parent's text gets a background, so that edges pass behind it. */
@@ -108,12 +125,12 @@ function textAt(kind: 'title' | 'about' | 'does', y: number, text: string): stri
 function drawEdge({ from, to, points }: PlacedEdge): string {
   const source = from === undefined ? '' : ` data-from="${escapeXml(from)}"`;
   return (
-    `<path class="edge"${look('edge')}${source} data-to="${escapeXml(to)}" marker-end="url(#tip)"` +
-    ` d="${roundedPath(points)}"/>`
+    `<path class="edge"${look('edge')}${source} data-to="${escapeXml(to)}"` +
+    ` d="${roundedPath(points)}"/>${drawTip(points.at(-2) as Point, points.at(-1) as Point)}`
   );
 }
 
-function drawLabel({ label, from, to }: PlacedEdge): string {
+function drawLabel({ label, from, to }: PlacedEdge, attributes: string): string {
   if (label === undefined) return '';
   const { x, y, width, height, lines } = label;
   const texts = lines.map((line, i) => {
@@ -121,7 +138,8 @@ function drawLabel({ label, from, to }: PlacedEdge): string {
     return `<text${look('labelText')} x="${n(x + 4)}" y="${n(baseline)}">${escapeXml(line)}</text>`;
   });
   return [
-    `<g class="label" data-from="${escapeXml(from ?? '')}" data-to="${escapeXml(to)}">`,
+    `<g class="label" data-from="${escapeXml(from ?? '')}" data-to="${escapeXml(to)}"`,
+    `${attributes}>`,
     `<rect${look('label')} x="${n(x)}" y="${n(y)}" width="${width}" height="${height}" rx="3"/>`,
     ...texts,
     '</g>',
@@ -131,8 +149,3 @@ function drawLabel({ label, from, to }: PlacedEdge): string {
 /** These must be monospaced, because `boxes.ts` measures text by character count. */
 const FONTS =
   "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace";
-
-const MARKER =
-  '<defs><marker id="tip" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="10.4"' +
-  ' markerHeight="10.4" markerUnits="userSpaceOnUse" orient="auto">' +
-  `<path class="tip"${look('tip')} d="M0 0L8 4L0 8z"/></marker></defs>`;

@@ -37,8 +37,20 @@ export function columnsOf(text: string): number {
   return [...text].reduce((sum, it) => sum + (WIDE.test(it) ? 2 : 1), 0);
 }
 
-/** Wraps text at whitespace. A line is wider than `width` only if a single word is. */
+/** Wraps text into lines of similar length. A line exceeds `width` only if a single word does. */
 export function wrapSans(text: string, size: number, width: number): string[] {
+  let lines = fillLines(text, size, width);
+  while (lines.length > 1) {
+    const widest = Math.max(...lines.map((line) => sansWidth(line, size)));
+    const narrower = fillLines(text, size, widest - 1);
+    if (narrower.length > lines.length || narrower.join('\n') === lines.join('\n')) break;
+    if (narrower.some((line) => sansWidth(line, size) >= widest)) break;
+    lines = narrower;
+  }
+  return lines;
+}
+
+function fillLines(text: string, size: number, width: number): string[] {
   const lines: string[] = [];
   for (const word of text.trim().split(/\s+/)) {
     const longer = `${lines.at(-1)} ${word}`;

@@ -1,19 +1,12 @@
 /** Runs `conclave charts`: renders the requested statecharts. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import type { Chart } from '../../machines/chart.js';
+import { dirname, join, resolve } from 'node:path';
 import { CHARTS } from '../../machines/charts.js';
-import {
-  chartModel,
-  layoutChart,
-  toDot,
-  toJson,
-  toMermaid,
-  toScxml,
-  toSvg,
-} from '../charts/index.js';
+import { chartModel, drawMachine, exportNotes, toGallery } from '../charts/index.js';
+import { distinctNames } from '../charts/names.js';
 import { makeDirectories } from '../storage/make-directories.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
+import { chartsNamed, isBuiltIn, type NamedMachine } from './chart-sources.js';
 import type { ExitCode } from './command.js';
 import type { ChartsInvocation } from './commands/charts.js';
 import { hanging } from './hanging.js';
@@ -23,6 +16,7 @@ type Format = ChartsInvocation['values']['format'];
 
 const EXTENSIONS: Readonly<Record<Format, string>> = {
   svg: 'svg',
+  html: 'html',
   mermaid: 'mmd',
   scxml: 'scxml',
   json: 'json',
@@ -30,6 +24,8 @@ const EXTENSIONS: Readonly<Record<Format, string>> = {
 };
 
 const DEFAULT_DIRECTORY = 'charts';
+const GALLERY_FILE = 'index.html';
+const FILE_NAME_LENGTH_MAX = 60;
 
 export async function runCharts({
   operands,
@@ -37,22 +33,41 @@ export async function runCharts({
   output,
   signal,
 }: ChartsInvocation): Promise<ExitCode> {
-  if (values.list) return list(output);
-  const { format, out } = values;
-  const charts = operands.length === 0 ? CHARTS : [...new Set(operands)].map(chartOf);
+  const { format, view, out } = values;
+  if (view !== undefined && format !== 'svg') {
+    const message = `--view applies only to svg, because ${format} has all details; remove --view`;
+    throw new ConclaveError('USAGE', message);
+  }
+  const charts = operands.length === 0 ? CHARTS : await chartsNamed(operands);
+  if (values.list) return list(charts, output);
+  const draw = ({ name, machine }: NamedMachine): Promise<string> => {
+    if (format !== 'svg' && format !== 'html' && !isBuiltIn(machine)) {
+      const notes = exportNotes(chartModel({ name, machine }), format);
+      for (const note of notes) output.warn(`${name}: ${note}`);
+    }
+    return drawMachine(machine, { name, format, ...(view && { view }) });
+  };
   const [only] = charts;
-  if (out === undefined && operands.length > 0 && charts.length === 1 && only !== undefined) {
-    const text = await drawChart(only, format);
+  if (out === undefined && charts.length === 1 && only !== undefined && only.name === operands[0]) {
+    const text = await draw(only);
     output.report({ name: only.name, format, text });
     if (!output.settings.json) output.write(text);
     return 0;
   }
   const directory = out ?? DEFAULT_DIRECTORY;
+  if (format === 'html') {
+    const file = resolve(directory, GALLERY_FILE);
+    writeDrawing(file, await toGallery(charts.map((chart) => chartModel(chart))), format);
+    output.print(file);
+    output.report({ format, files: charts.map(({ name }) => ({ name, file })) });
+    return 0;
+  }
+  const stems = fileStems(charts.map(({ name }) => name));
   const files: { readonly name: string; readonly file: string }[] = [];
-  for (const chart of charts) {
+  for (const [at, chart] of charts.entries()) {
     signal.throwIfAborted();
-    const file = join(directory, `${chart.name}.${EXTENSIONS[format]}`);
-    writeDrawing(file, await drawChart(chart, format), format);
+    const file = join(directory, `${stems[at]}.${EXTENSIONS[format]}`);
+    writeDrawing(file, await draw(chart), format);
     files.push({ name: chart.name, file });
     output.print(file);
   }
@@ -60,28 +75,15 @@ export async function runCharts({
   return 0;
 }
 
-/** Renders one chart in one format. The text ends with a newline. */
-export async function drawChart(chart: Chart, format: Format): Promise<string> {
-  const model = chartModel(chart);
-  switch (format) {
-    case 'svg':
-      return toSvg(await layoutChart(model));
-    case 'mermaid':
-      return toMermaid(model);
-    case 'scxml':
-      return toScxml(model);
-    case 'json':
-      return toJson(model);
-    case 'dot':
-      return toDot(model);
-  }
-}
-
-function chartOf(name: string): Chart {
-  const chart = CHARTS.find((it) => it.name === name);
-  if (chart !== undefined) return chart;
-  const names = CHARTS.map((it) => it.name).join(', ');
-  throw new ConclaveError('USAGE', `there is no chart '${name}'; the charts are ${names}`);
+/** Converts names to file names that are distinct even on a file system that ignores case. */
+function fileStems(names: readonly string[]): readonly string[] {
+  const safe = names.map((name) => {
+    const letters = [...name.replaceAll(/[^\p{L}\p{M}\p{N}_-]+/gu, '_')];
+    return letters.slice(0, FILE_NAME_LENGTH_MAX).join('') || 'machine';
+  });
+  const folded = safe.map((name) => name.toLowerCase());
+  const distinct = distinctNames(folded, (name) => name);
+  return safe.map((name, at) => name + distinct[at]?.slice(folded[at]?.length));
 }
 
 /**
@@ -90,9 +92,10 @@ function chartOf(name: string): Chart {
  */
 const MARKS: Readonly<Record<Format, RegExp>> = {
   svg: /<title id="title">The statechart /,
+  html: /<meta name="generator" content="conclave charts">/,
   mermaid: /^stateDiagram-v2$/m,
   scxml: /<scxml /,
-  json: /"initial": /,
+  json: /"initial": |"type": "parallel"/,
   dot: /^digraph /,
 };
 
@@ -115,8 +118,8 @@ export function writeDrawing(file: string, text: string, format: Format): void {
   }
 }
 
-function list(output: Output): ExitCode {
-  const rows = CHARTS.map(({ name, machine }) => ({
+function list(charts: readonly NamedMachine[], output: Output): ExitCode {
+  const rows = charts.map(({ name, machine }) => ({
     name,
     description: machine.root.description ?? '',
   }));

@@ -98,6 +98,11 @@ export class UserModule {
     return callable(found, undefined);
   }
 
+  /** Returns the name and value of every export, outermost first. A value may occur twice. */
+  entries(): [string, unknown][] {
+    return this.#layers.flatMap((layer) => Object.entries(layer));
+  }
+
   /** If the default export is a class or a factory, calls it and adds the result as a layer. */
   async made(): Promise<UserModule> {
     const make = this.whole(() => false) as (() => unknown) | undefined;

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import type { Chart } from '../../machines/chart.js';
 import { CHARTS } from '../../machines/charts.js';
-import { drawChart, writeDrawing } from '../../src/cli/draw-charts.js';
+import { drawMachine } from '../../src/charts/index.js';
+import { writeDrawing } from '../../src/cli/draw-charts.js';
 import { conclave } from './child.js';
 
 test('charts: a list, one on standard output, all as files', async (t) => {
@@ -25,7 +26,7 @@ test('charts: a list, one on standard output, all as files', async (t) => {
     names,
   );
   t.match(one.stdout, /^<svg .*<\/svg>\n$/s);
-  t.match(one.stdout, '>attemptAssigned / assign</text>', 'labels are text');
+  t.match(one.stdout, '>idle</text>', 'labels are text');
   for (const text of [one.stdout, 'anew']) writeDrawing(join(cwd, 'task.svg'), text, 'svg');
   t.equal(readFileSync(join(cwd, 'task.svg'), 'utf8'), 'anew');
   t.same(readdirSync(join(cwd, 'charts')).sort(), names.map((name) => `${name}.mmd`).sort());
@@ -40,7 +41,7 @@ test('charts: drawings are drawn anew, and files that are none are left alone', 
   const chart = CHARTS.find(({ name }) => name === 'task') as Chart;
   for (const format of ['mermaid', 'scxml', 'json', 'dot'] as const) {
     const file = join(cwd, 'drawn', format);
-    writeDrawing(file, await drawChart(chart, format), format);
+    writeDrawing(file, await drawMachine(chart.machine, { format }), format);
     writeDrawing(file, 'anew', format);
     t.equal(readFileSync(file, 'utf8'), 'anew', format);
   }

@@ -5,9 +5,15 @@ import { oneOf, text, toggle, type ValuesOf } from '../options.js';
 const options = {
   list: toggle('--list', 'list the charts'),
   format: oneOf('--format <format>', {
-    text: 'svg, mermaid, scxml, json (for XState createMachine and Stately) or dot',
-    words: ['svg', 'mermaid', 'scxml', 'json', 'dot'],
+    text: 'svg, html (one gallery), mermaid, scxml, json (for XState and Stately) or dot',
+    words: ['svg', 'html', 'mermaid', 'scxml', 'json', 'dot'],
     initial: 'svg',
+  }),
+  view: oneOf('--view <view>', {
+    text: 'for svg: overview, expanded (no collapsed states) or full (guards and actions)',
+    words: ['overview', 'expanded', 'full'],
+    initial: undefined,
+    shown: 'overview',
   }),
   out: text('--out <dir>', {
     text: 'output directory; without it, a single named chart goes to standard output',
@@ -20,12 +26,12 @@ export type ChartsInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const charts = {
   name: 'charts',
-  summary: 'draw the statecharts from the XState machines that the system runs',
+  summary: "draw the system's statecharts, or your own XState machines",
   usage: '[name…] [options]',
   operands: [
     {
       name: 'name',
-      text: 'the charts to draw (default: all)',
+      text: 'built-in charts, or modules that export machines (default: all built-in charts)',
       isRequired: false,
       isVariadic: true,
     },
@@ -33,9 +39,12 @@ export const charts = {
   options,
   notes: [
     'Files are named after their charts: raft.svg, raft.mmd, raft.scxml, raft.json, raft.dot.',
+    'The gallery is index.html. The machines of a module are always written to files.',
   ],
   examples: [
     { line: 'charts', does: 'draw every chart into ./charts' },
+    { line: 'charts --format html', does: 'write one page with all charts' },
+    { line: 'charts ./order.js', does: 'draw the XState 5 machines that a module exports' },
     { line: 'charts raft --format mermaid', does: 'print one chart as Mermaid text' },
     { line: 'charts --list', does: 'list the charts' },
   ],

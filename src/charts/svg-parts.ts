@@ -1,0 +1,24 @@
+/** SVG fragments that the overview and the full view share. */
+import { between, distance, n, type Point } from './geometry.js';
+import { look } from './styles.js';
+import { escapeXml } from './xml.js';
+
+const TIP = { length: 9, halfWidth: 4 };
+
+/** Draws an arrowhead. A marker would not take the colour of a highlighted arrow. */
+export function drawTip(from: Point, to: Point): string {
+  const base = between(to, from, TIP.length / distance(from, to));
+  const share = TIP.halfWidth / TIP.length;
+  const [dx, dy] = [(to.y - base.y) * share, (base.x - to.x) * share];
+  const corners = [1, -1].map((side) => pair({ x: base.x + side * dx, y: base.y + side * dy }));
+  return `<path class="tip"${look('tip')} d="M${pair(to)}L${corners.join('L')}z"/>`;
+}
+
+/** Returns the attributes that let the keyboard select an element, with a leading space. */
+export function buttonAttributes(label: string): string {
+  return ` tabindex="0" role="button" aria-label="${escapeXml(label)}"`;
+}
+
+export function pair({ x, y }: Point): string {
+  return `${n(x)} ${n(y)}`;
+}
