@@ -270,6 +270,7 @@ export const mrWorkerMachine = setup({
         attemptContinued: { guard: 'isCurrentAttempt', actions: 'noteAnswer' },
         attemptCancelled: {
           description: 'coordinator cancels attempt',
+          meta: { secondary: true },
           guard: 'isCurrentAttempt',
           target: 'asking',
           actions: 'abort',

@@ -486,7 +486,12 @@ export const taskMachine = setup({
           },
           { actions: 'passDeadline' },
         ],
-        inputChanged: { description: 'reduce input changes', target: 'idle', actions: 'reset' },
+        inputChanged: {
+          description: 'reduce input changes',
+          meta: { secondary: true },
+          target: 'idle',
+          actions: 'reset',
+        },
       },
     },
     done: {
@@ -503,7 +508,12 @@ export const taskMachine = setup({
           },
           { description: 'map output lost', target: 'idle', actions: 'loseOutput' },
         ],
-        inputChanged: { description: 'reduce input changes', target: 'idle', actions: 'reset' },
+        inputChanged: {
+          description: 'reduce input changes',
+          meta: { secondary: true },
+          target: 'idle',
+          actions: 'reset',
+        },
       },
     },
     failed: {

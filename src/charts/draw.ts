@@ -42,7 +42,7 @@ const VIEWS: Readonly<Record<string, Drawer>> = {
  *
  * @example
  * const machine = createMachine({ initial: 'a', states: { a: { after: { 2000: 'b' } }, b: {} } });
- * writeFileSync('machine.svg', await drawMachine(machine));
+ * console.log(await drawMachine(machine, { format: 'mermaid' }));
  */
 export async function drawMachine(
   machine: AnyStateMachine,

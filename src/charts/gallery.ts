@@ -11,7 +11,7 @@ import { toEmbeddedSvg } from './svg.js';
 import { escapeXml } from './xml.js';
 
 /** The size that the layout for phones aims for. */
-const PHONE = { width: 370, height: 760 };
+const PHONE = { width: 370, height: 620 };
 /** A drawing scrolls instead of shrinking below this scale, which keeps its text at 11 pixels. */
 const SCALE_MIN = 0.92;
 const SCALE_MAX = 1.15;
@@ -88,7 +88,7 @@ ${canExpand ? 'A state marked [+] has more states inside.' : ''}</p></aside></di
 
 async function overviewView(overview: Overview): Promise<string> {
   const wide = await layoutOverview(overview);
-  const upright = wide.width > PHONE.width ? await layoutOverview(overview, { pane: PHONE }) : wide;
+  const upright = wide.width > PHONE.width ? await layoutOverview(overview, { size: PHONE }) : wide;
   const layouts = upright.width < wide.width ? { wide, narrow: upright } : { only: wide };
   const drawings = Object.entries(layouts).map(([kind, layout]) => {
     const [min, max] = [SCALE_MIN, SCALE_MAX].map((scale) => Math.ceil(scale * layout.width));

@@ -21,6 +21,7 @@ import {
   pointOn,
   type Rect,
 } from './geometry.js';
+import { seededRandom } from './grid-cells.js';
 import type { OverviewArrow } from './overview.js';
 import {
   type Phrase,
@@ -34,7 +35,9 @@ import { isInside, isWithin } from './paths.js';
 /** The cost of anything that hides text. A drawing with such a defect is rejected. */
 export const DEFECT = 10_000;
 const COST = { crossing: 90, nearLine: 25, nearLabel: 60, foreignFrame: 80, outside: 1.2 };
-const ROUNDS = 3;
+const ROUNDS = 2;
+/** The largest random cost that a rerouted arrow adds to each of its curves. */
+const NOISE = 70;
 /** An odd number, so that symmetric curves do not cross exactly at the end of a segment. */
 const SEGMENTS = 9;
 /** How far the middle of a curve is from the straight line, in pixels. */
@@ -47,6 +50,8 @@ export interface Scene {
   readonly states: readonly PlacedNode[];
   /** The names of frames and the dots of initial states, which nothing may cover. */
   readonly reserved: readonly Rect[];
+  /** The area that arrows and labels should stay in. */
+  readonly area: Rect;
 }
 
 interface Line {
@@ -69,27 +74,63 @@ interface Route {
   readonly cost: number;
 }
 
-/** Routes all arrows. The cost is at least `DEFECT` if any text is hidden. */
+/**
+ * Routes all arrows. The cost is at least `DEFECT` if any text is hidden. Each of the `retries`
+ * reroutes a few neighbouring arrows together, which finds improvements that no single arrow can.
+ */
 export function routeArrows(
   arrows: readonly OverviewArrow[],
   scene: Scene,
+  retries: number,
 ): { readonly arrows: PlacedArrow[]; readonly cost: number } {
   const routers = arrows.map((arrow) => new Router(arrow, scene));
-  const routes: (Route | undefined)[] = [];
-  const othersOf = (at: number): Route[] => routes.filter((it, i) => it && i !== at) as Route[];
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const [at, router] of routers.entries()) routes[at] = router.choose(othersOf(at));
+  const reroute = (routes: Routes, indexes: readonly number[], noise?: () => number): void => {
+    for (const at of indexes) routes[at] = routers[at]?.choose(othersOf(routes, at), noise);
+  };
+  const all = [...arrows.keys()];
+  let routes: Routes = [];
+  for (let round = 0; round < ROUNDS; round++) reroute(routes, all);
+  let cost = totalCost(routes);
+  const random = seededRandom();
+  for (let retry = 0; retry < retries && arrows.length > 0; retry++) {
+    const { from, to } = arrows[retry % arrows.length] as OverviewArrow;
+    const group = arrows.flatMap((it, at) => {
+      const shared = [it.from, it.to].filter((end) => end === from || end === to).length;
+      const rank = random();
+      return rank < (shared * shared) / 4 ? [{ at, rank }] : [];
+    });
+    const order = group.sort((a, b) => a.rank - b.rank).map(({ at }) => at);
+    const trial = routes.map((route, at) => (order.includes(at) ? undefined : route));
+    reroute(trial, order, () => NOISE * random());
+    reroute(trial, order);
+    const trialCost = totalCost(trial);
+    if (trialCost < cost) [routes, cost] = [trial, trialCost];
   }
-  if (routes.includes(undefined)) return { arrows: [], cost: Infinity };
-  let cost = 0;
+  if (cost === Infinity) return { arrows: [], cost };
   const placed = (routes as Route[]).map(({ line, label }, at): PlacedArrow => {
-    cost += lineCost(line, othersOf(at)) + labelCost(label, othersOf(at));
     const [start, ...rest] = line.curve.map(({ x, y }) => `${n(x)} ${n(y)}`);
     const { cost: _, ...box } = label;
     const { id } = arrows[at] as OverviewArrow;
     return { id, path: `M${start}C${rest.join(' ')}`, points: line.points, label: box };
   });
   return { arrows: placed, cost };
+}
+
+/** The route of each arrow, or undefined if the arrow has none. */
+type Routes = (Route | undefined)[];
+
+function othersOf(routes: Routes, at: number): Route[] {
+  return routes.filter((route, index): route is Route => route !== undefined && index !== at);
+}
+
+function totalCost(routes: Routes): number {
+  let cost = 0;
+  for (const [at, route] of routes.entries()) {
+    if (route === undefined) return Infinity;
+    const others = othersOf(routes, at);
+    cost += lineCost(route.line, others) + labelCost(route.label, others);
+  }
+  return cost;
 }
 
 /** Returns the arrow that marks a state as initial. It points at the top left corner. */
@@ -100,7 +141,6 @@ export function startOf({ x, y }: Rect): Start {
 class Router {
   readonly #arrow: OverviewArrow;
   readonly #scene: Scene;
-  readonly #area: Rect;
   /** The innermost frame around both ends, which the arrow should not leave. */
   readonly #frame: Rect | undefined;
   readonly #phrases: readonly Phrase[];
@@ -109,7 +149,6 @@ class Router {
   constructor(arrow: OverviewArrow, scene: Scene) {
     this.#arrow = arrow;
     this.#scene = scene;
-    this.#area = inflated(boundsOf(scene.states), 8);
     this.#frame = scene.states.findLast(({ path }) => {
       return isInside(arrow.from, path) && isInside(arrow.to, path);
     });
@@ -123,11 +162,11 @@ class Router {
     this.#lines = lines.filter(({ cost }) => cost < DEFECT).sort((a, b) => a.cost - b.cost);
   }
 
-  choose(others: readonly Route[]): Route | undefined {
+  choose(others: readonly Route[], noise?: () => number): Route | undefined {
     let best: Route | undefined;
     for (const line of this.#lines) {
       if (line.cost >= (best?.cost ?? Infinity)) break;
-      const base = lineCost(line, others);
+      const base = lineCost(line, others) + (noise?.() ?? 0);
       if (base >= (best?.cost ?? Infinity)) continue;
       line.labels ??= this.#labelsOf(line);
       for (const label of line.labels) {
@@ -157,18 +196,22 @@ class Router {
   #labelsOf({ curve, points }: Line): Label[] {
     const labels: Label[] = [];
     const ends = [curve[0], curve[3]];
-    for (const t of [0.5, 0.38, 0.62, 0.26, 0.74]) {
+    const isLoop = this.#arrow.from === this.#arrow.to;
+    for (const t of isLoop ? [0.5] : [0.5, 0.38, 0.62, 0.26, 0.74]) {
       const middle = pointOn(curve, t);
       const normal = normalOf(pointOn(curve, t - 0.02), pointOn(curve, t + 0.02));
       for (const phrase of this.#phrases) {
         const { width, height, lines } = phrase;
         const reach = (Math.abs(normal.x) * width + Math.abs(normal.y) * height) / 2 + 2;
-        for (const side of [0, 1, -1]) {
+        // A label next to a diagonal line touches it with one corner, and seems to have no line.
+        const apart = 14 + 1.2 * width * Math.abs(normal.x * normal.y);
+        for (const side of isLoop ? [1, -1] : [0, 1, -1]) {
           const { x, y } = moved(middle, normal, side * reach);
           const box = { x: x - width / 2, y: y - height / 2, width, height };
           if (ends.some((end) => contains(inflated(box, side === 0 ? 15 : 4), end))) continue;
           if (!this.#isFree(box) || (side !== 0 && passesThrough(points, box))) continue;
-          const style = 50 * Math.abs(t - 0.5) + 5 * lines.length * lines.length + 16 * side * side;
+          const style =
+            50 * Math.abs(t - 0.5) + 5 * lines.length * lines.length + apart * side * side;
           labels.push({ ...box, lines, cost: style + this.#outsideCost(box) });
         }
       }
@@ -184,13 +227,13 @@ class Router {
     });
   }
 
-  /** Anything outside the area of the states makes the drawing larger. Width is scarcer. */
+  /** The cost of leaving the frame or the area. Width is scarcer than height. */
   #outsideCost(box: Rect): number {
-    const { width, height } = boundsOf([this.#area, box]);
+    const { width, height } = boundsOf([this.#scene.area, box]);
     const isOut = this.#frame !== undefined && !encloses(this.#frame, inflated(box, 4));
     return (
       (isOut ? COST.foreignFrame : 0) +
-      COST.outside * (width - this.#area.width + (height - this.#area.height) / 3)
+      COST.outside * (width - this.#scene.area.width + (height - this.#scene.area.height) / 3)
     );
   }
 }

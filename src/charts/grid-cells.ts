@@ -179,7 +179,7 @@ class Graph {
 }
 
 /** The Park-Miller generator. */
-function seededRandom(): () => number {
+export function seededRandom(): () => number {
   let state = 20_140_619;
   return () => {
     state = (state * 48_271) % 2_147_483_647;

@@ -4,7 +4,7 @@
  */
 import { boundsOf, inflated, type Point, type Rect, type Size } from './geometry.js';
 import { DEFECT, routeArrows, startOf } from './grid-arrows.js';
-import { type Cells, searchCells } from './grid-cells.js';
+import { type Assignment, type Cells, searchCells } from './grid-cells.js';
 import type { OverviewArrow } from './overview.js';
 import {
   type Drawing,
@@ -21,8 +21,11 @@ const ARROWS_MAX = 32;
 const ASSIGNMENTS_MAX = 12;
 /** Converts the cost of an assignment to the unit of the routing cost. */
 const CELL_COST = 25;
+/** The best few drawings get this many rerouting attempts for each arrow. */
+const FINALISTS = 3;
+const RETRIES_PER_ARROW = 4;
 /** The smallest and largest useful gaps between columns and between rows. */
-const GAP = { xMin: 96, xMax: 250, yMin: 62, yMax: 130 };
+const GAP = { xMin: 96, xMax: 270, yMin: 62, yMax: 150 };
 /** If text is hidden, the gaps grow by these factors. */
 const SPREADS = [1, 1.35, 1.8];
 
@@ -41,9 +44,8 @@ export function layoutOnGrid(
   const word = Math.max(0, ...arrows.map(({ phrase }) => phraseOf(phrase, 0).width));
   // Leave space for the loops that stick out above and below the states.
   const loops = Math.min(2, arrows.filter(({ from, to }) => from === to).length);
-  let best: { drawing: Drawing; cost: number } | undefined;
   for (const spread of SPREADS) {
-    for (const { cells, cost: cellsCost } of assignments) {
+    const attempt = ({ cells, cost }: Assignment, retries: number) => {
       const tight = boundsOf(placeNodes(nodes, cells, { x: 0, y: 0 }));
       const last = boundsOf(cells);
       const x = (pane.width - 30 - tight.width) / Math.max(1, last.width);
@@ -52,14 +54,20 @@ export function layoutOnGrid(
         x: Math.round(spread * Math.max(GAP.xMin, word + 12, Math.min(x, GAP.xMax))),
         y: Math.round(spread * Math.max(GAP.yMin, Math.min(y, GAP.yMax))),
       };
-      const drawn = draw(nodes, arrows, placeNodes(nodes, cells, gap));
-      if (drawn.cost >= DEFECT) continue;
-      const cost = drawn.cost + CELL_COST * cellsCost + sizeCost(extentOf(drawn.drawing), pane);
-      if (cost < (best?.cost ?? Infinity)) best = { drawing: drawn.drawing, cost };
-    }
-    if (best !== undefined) break;
+      const drawn = draw(nodes, arrows, placeNodes(nodes, cells, gap), { pane, retries });
+      const total = drawn.cost + CELL_COST * cost + sizeCost(extentOf(drawn.drawing), pane);
+      return { cells, cost, total, drawing: drawn.cost < DEFECT ? drawn.drawing : undefined };
+    };
+    const finalists = assignments
+      .map((it) => attempt(it, 0))
+      .sort((a, b) => a.total - b.total)
+      .slice(0, FINALISTS)
+      .map((it) => attempt(it, RETRIES_PER_ARROW * arrows.length))
+      .sort((a, b) => a.total - b.total);
+    const best = finalists.find(({ drawing }) => drawing !== undefined);
+    if (best !== undefined) return best.drawing;
   }
-  return best?.drawing;
+  return undefined;
 }
 
 /** Returns the rectangle around everything in a drawing. */
@@ -80,6 +88,7 @@ function draw(
   nodes: readonly Node[],
   arrows: readonly OverviewArrow[],
   states: readonly PlacedNode[],
+  { pane, retries }: { readonly pane: Size; readonly retries: number },
 ): { readonly drawing: Drawing; readonly cost: number } {
   const starts = states.filter((_, at) => nodes[at]?.state.isInitial).map(startOf);
   const headings = nodes.flatMap(({ isFrame, width, height }, at) => {
@@ -87,7 +96,17 @@ function draw(
     return isFrame ? [{ x: x + 4, y: y + 4, width: width - 8, height: height - 6 }] : [];
   });
   const dots = starts.map(({ from, to }) => inflated(boundsOf([from, to]), 5));
-  const routed = routeArrows(arrows, { states, reserved: [...headings, ...dots] });
+  const bounds = boundsOf(states);
+  const [x, y] = [pane.width - bounds.width, pane.height - bounds.height].map((spare) => {
+    return Math.max(8, spare / 2);
+  }) as [number, number];
+  const area = {
+    x: bounds.x - x,
+    y: bounds.y - y,
+    width: bounds.width + 2 * x,
+    height: bounds.height + 2 * y,
+  };
+  const routed = routeArrows(arrows, { states, reserved: [...headings, ...dots], area }, retries);
   return { drawing: { states, arrows: routed.arrows, starts }, cost: routed.cost };
 }
 

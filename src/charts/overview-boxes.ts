@@ -57,13 +57,18 @@ export function headingOf({ key, isCollapsed }: OverviewState): string {
   return isCollapsed ? `${key} [+]` : key;
 }
 
-export function nodeOf(state: OverviewState, isFrame: boolean, hasBadges: boolean): Node {
+export function nodeOf(state: OverviewState, isFrame: boolean, badges: Size | undefined): Node {
   const notes = state.notes.map((note) => sansWidth(note, PHRASE_SIZE));
   const text = Math.max(sansWidth(headingOf(state), NAME_SIZE) * BOLD, ...notes);
   const notesHeight = notes.length * PHRASE_HEIGHT;
   if (isFrame) return { state, isFrame, width: Math.ceil(text) + 20, height: 26 + notesHeight };
-  const width = Math.ceil(Math.max(text + 22, hasBadges ? BADGES.width + 10 : 96));
-  return { state, isFrame, width, height: (hasBadges ? 48 : 42) + notesHeight };
+  const width = Math.ceil(Math.max(text + 22, badges === undefined ? 96 : badges.width + 10));
+  return {
+    state,
+    isFrame,
+    width,
+    height: (badges === undefined ? 42 : badges.height + 32) + notesHeight,
+  };
 }
 
 /** Measures a phrase that is wrapped to a width. */

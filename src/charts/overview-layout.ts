@@ -27,13 +27,13 @@ export interface OverviewLayout extends Drawing, Size {
 }
 
 export interface OverviewLayoutOptions {
-  /** Reserves space in each state for seven badges. */
-  readonly badges?: boolean;
-  /** The size in pixels that the layout aims for. The default is 640 by 380. */
-  readonly pane?: Size;
+  /** Reserves space in each state for badges: this size, or enough for seven if true. */
+  readonly badges?: boolean | Size;
+  /** The size that the drawing should fit. Default: 640×380. */
+  readonly size?: Size;
 }
 
-/** The size of the visualizer's chart pane. */
+/** The size that the layout aims for. It is that of the visualizer's chart pane. */
 const PANE: Size = { width: 640, height: 380 };
 const MARGIN = 10;
 const CHIP_HEIGHT = 22;
@@ -48,15 +48,16 @@ const CHIP_GAP = 10;
  */
 export async function layoutOverview(
   overview: Overview,
-  { badges = false, pane: outer = PANE }: OverviewLayoutOptions = {},
+  { badges = false, size = PANE }: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
   const { drawn, chips } = partsOf(overview);
+  const space = badges === true ? BADGES : badges || undefined;
   const nodes = drawn.map((state) => {
     const isFrame = drawn.some(({ parent }) => parent === state.path && parent !== '');
-    return nodeOf(state, isFrame, badges);
+    return nodeOf(state, isFrame, space);
   });
   const chipsHeight = chips.length === 0 ? 0 : CHIP_HEIGHT + CHIP_GAP;
-  const pane = { width: outer.width - 2 * MARGIN, height: outer.height - 2 * MARGIN - chipsHeight };
+  const pane = { width: size.width - 2 * MARGIN, height: size.height - 2 * MARGIN - chipsHeight };
   const { arrows } = overview;
   const drawing = layoutOnGrid(nodes, arrows, pane) ?? (await layoutInLayers(nodes, arrows));
   const extent = extentOf(drawing);
@@ -65,7 +66,7 @@ export async function layoutOverview(
   return {
     overview,
     ...drawing,
-    states: badges ? drawing.states.map(withBadges) : drawing.states,
+    states: drawing.states.map((node) => withBadges(node, space)),
     chips: placedChips,
     origin: { x: Math.floor(all.x) - MARGIN, y: Math.floor(all.y) - MARGIN },
     width: Math.ceil(all.width) + 2 * MARGIN,
@@ -107,8 +108,8 @@ function placeChips(chips: readonly OverviewState[], above: Rect): PlacedNode[] 
   });
 }
 
-function withBadges(node: PlacedNode): PlacedNode {
-  if (node.isFrame) return node;
-  const x = node.x + (node.width - BADGES.width) / 2;
-  return { ...node, badges: { x, y: node.y + node.height - BADGES.height - 6, ...BADGES } };
+function withBadges(node: PlacedNode, space: Size | undefined): PlacedNode {
+  if (node.isFrame || space === undefined) return node;
+  const x = node.x + (node.width - space.width) / 2;
+  return { ...node, badges: { x, y: node.y + node.height - space.height - 6, ...space } };
 }

@@ -39,6 +39,8 @@ function draw(layout: ChartLayout, isEmbedded: boolean): string {
     `<desc id="desc">${escapeXml(describe(layout))}</desc>`,
     DARK_STYLE,
   ];
+  // The root is invisible, unless an arrow ends at it.
+  const isFramed = layout.edges.some(({ to }) => to === '');
   const button = (label: string): string => (isEmbedded ? buttonAttributes(label) : '');
   const lines = [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}"`,
@@ -46,7 +48,7 @@ function draw(layout: ChartLayout, isEmbedded: boolean): string {
     `  font-family="${FONTS}" font-size="${TEXT_SIZE}" xml:space="preserve">`,
     ...(isEmbedded ? [] : head),
     `<rect class="page"${look('page')} width="${width}" height="${height}" rx="${RADIUS}"/>`,
-    ...layout.states.map((it) => drawState(it, button(it.state.key))),
+    ...layout.states.map((it) => drawState(it, isFramed, button(it.state.key))),
     ...layout.edges.map(drawEdge),
     ...layout.states.map(drawWords),
     ...layout.anyStates.map(drawAnyState),
@@ -64,8 +66,12 @@ function describe({ states }: ChartLayout): string {
     .join(' ');
 }
 
-function drawState({ state, x, y, width, height }: PlacedState, attributes: string): string {
-  const kind = kindOf(state);
+function drawState(
+  { state, x, y, width, height }: PlacedState,
+  isFramed: boolean,
+  attributes: string,
+): string {
+  const kind = isFramed && state.path === '' ? 'group' : kindOf(state);
   const inner =
     kind === 'final'
       ? `<rect class="inner"${look('inner')} x="3" y="3" width="${n(width - 6)}"` +

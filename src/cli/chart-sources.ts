@@ -47,10 +47,11 @@ async function machinesIn(file: string): Promise<NamedMachine[]> {
   if (!existsSync(path)) throw refuse(`there is no file ${path}; check the path`);
   if (statSync(path).isDirectory()) throw refuse('it is a directory; name a JavaScript module');
   const module = await UserModule.load(pathToFileURL(path).href).catch((error: unknown) => {
-    const advice = `check that 'node ${file}' runs`;
-    throw refuse(`the module failed to load: ${messageOf(error)}; ${advice}`, error);
+    throw refuse(`the module failed to load: ${messageOf(error)}`, error);
   });
-  const values = module.entries().flatMap(([key, value]) => {
+  // A named export gives a machine a better name than the default export does.
+  const entries = module.entries().sort(([a], [b]) => Number(isDefault(a)) - Number(isDefault(b)));
+  const values = entries.flatMap(([key, value]) => {
     return candidatesIn(value).map((candidate) => ({ key, candidate }));
   });
   const old = values.find(({ candidate }) => isXState4Machine(candidate));
@@ -59,7 +60,7 @@ async function machinesIn(file: string): Promise<NamedMachine[]> {
   }
   const machines = values.flatMap(({ key, candidate: machine }) => {
     if (!isMachine(machine)) return [];
-    const exported = key === 'default' || key === 'module.exports' ? parse(path).name : key;
+    const exported = isDefault(key) ? parse(path).name : key;
     return [{ name: machine.id === ANONYMOUS_ID ? exported : machine.id, machine }];
   });
   if (machines.length > 0) return machines;
@@ -70,9 +71,15 @@ async function machinesIn(file: string): Promise<NamedMachine[]> {
   );
 }
 
+function isDefault(key: string): boolean {
+  return key === 'default' || key === 'module.exports';
+}
+
 /** An export can be a machine, an actor or actor definition with a machine, or a list of these. */
 function candidatesIn(value: unknown): unknown[] {
   return (Array.isArray(value) ? value : [value]).map((it) => {
-    return isMachine(it) || isXState4Machine(it) ? it : (it?.machine ?? it?.logic);
+    if (isMachine(it) || isXState4Machine(it)) return it;
+    // The fields of a default export count as exports, and a machine's `root` is not an actor.
+    return it?.machine?.root === it ? undefined : (it?.machine ?? it?.logic);
   });
 }

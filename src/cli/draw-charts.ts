@@ -25,6 +25,8 @@ const EXTENSIONS: Readonly<Record<Format, string>> = {
 
 const DEFAULT_DIRECTORY = 'charts';
 const GALLERY_FILE = 'index.html';
+/** The gallery starts with these charts. */
+const MAIN_CHARTS = ['raft', 'task', 'shard'];
 const FILE_NAME_LENGTH_MAX = 60;
 
 export async function runCharts({
@@ -57,7 +59,10 @@ export async function runCharts({
   const directory = out ?? DEFAULT_DIRECTORY;
   if (format === 'html') {
     const file = resolve(directory, GALLERY_FILE);
-    writeDrawing(file, await toGallery(charts.map((chart) => chartModel(chart))), format);
+    const rank = ({ name }: NamedMachine): number => MAIN_CHARTS.indexOf(name) + 1 || Infinity;
+    const ordered = charts.toSorted((a, b) => rank(a) - rank(b) || 0);
+    output.note('Drawing the gallery. Open this file in a browser:');
+    writeDrawing(file, await toGallery(ordered.map((chart) => chartModel(chart))), format);
     output.print(file);
     output.report({ format, files: charts.map(({ name }) => ({ name, file })) });
     return 0;

@@ -2,17 +2,26 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'tap';
 import { type Element, xml2js } from 'xml-js';
 import { CHARTS } from '../../machines/charts.js';
+import { encloses, inflated, passesThrough } from '../../src/charts/geometry.js';
 import {
   type ChartLayout,
   chartModel,
+  drawMachine,
   layoutChart,
+  layoutOverview,
+  type OverviewLayout,
+  overviewOf,
+  overviewSvg,
   statesOf,
   toSvg,
 } from '../../src/charts/index.js';
+import { transitionLabel } from '../../src/charts/labels.js';
+import { targetsOf } from '../../src/charts/model.js';
+import { SAMPLES } from './sample-machines.js';
 
 const DOCS = new URL('../../../docs/charts/', import.meta.url);
-/** A page of text is about that wide, and shows a drawing a little smaller. */
-const WIDTH_MAX = 1150;
+/** The visualizer's pane. Text of 12 pixels may shrink to 11. */
+const PANE = { width: (640 * 12) / 11, height: (380 * 12) / 11 };
 
 interface Rectangle {
   readonly x: number;
@@ -21,11 +30,15 @@ interface Rectangle {
   readonly height: number;
 }
 
-for (const chart of CHARTS) {
-  test(`charts: ${chart.name} is drawn without overlaps, as wide as a page, and so in the documentation`, async (t) => {
-    const model = chartModel(chart);
+for (const model of [...CHARTS, ...SAMPLES].map((it) => chartModel(it))) {
+  test(`charts: the overview of ${model.name} hides no text`, async (t) => {
+    const layout = await layoutOverview(overviewOf(model, { expand: true }));
+    t.same(hiddenIn(layout), []);
+    t.same(uncoloured(overviewSvg(layout)), []);
+  });
+
+  test(`charts: the full view of ${model.name} has one transition per line, and no overlaps`, async (t) => {
     const layout = await layoutChart(model);
-    t.ok(layout.width <= WIDTH_MAX, `${layout.width} pixels wide`);
     t.same(
       layout.states.map(({ state }) => state.path).sort(),
       statesOf(model.root)
@@ -34,16 +47,49 @@ for (const chart of CHARTS) {
       'every state has its place',
     );
     t.same(overlaps(layout), []);
-    t.same(crossed(layout), []);
-    const drawn = layout.edges.flatMap(({ transitions }) => transitions);
+    if (CHARTS.some(({ name }) => name === model.name)) t.same(crossed(layout), []);
+    const drawn = layout.edges.flatMap(({ label }) => label?.lines ?? []);
     const leaving = statesOf(model.root).flatMap(({ transitions }) =>
-      transitions.filter(({ target }) => target !== undefined),
+      transitions.flatMap((it) => targetsOf(it).map(() => transitionLabel(it))),
     );
-    t.equal(drawn.length, leaving.length, 'every transition is on an edge');
+    t.same(drawn.sort(), leaving.sort(), 'every transition is one line on an edge');
     t.ok(layout.edges.every(({ points }) => points.length >= 2));
     t.same(uncoloured(toSvg(layout)), []);
-    const picture = readFileSync(new URL(`${chart.name}.svg`, DOCS), 'utf8');
-    t.ok(picture === toSvg(layout), "docs/charts is stale: run 'npm run charts' and look at it");
+  });
+}
+
+for (const { name, machine } of CHARTS) {
+  test(`charts: the documentation shows the current overview of ${name}`, async (t) => {
+    const picture = readFileSync(new URL(`${name}.svg`, DOCS), 'utf8');
+    const advice = "docs/charts is stale: run 'npm run charts:docs' and look at it";
+    t.ok(picture === (await drawMachine(machine, { name })), advice);
+  });
+}
+
+test('charts: the three main overviews fit the pane with space for badges', async (t) => {
+  for (const chart of CHARTS.filter(({ name }) => ['raft', 'task', 'shard'].includes(name))) {
+    const layout = await layoutOverview(overviewOf(chartModel(chart)), { badges: true });
+    const { width, height, states } = layout;
+    const size = `${chart.name} is ${width} by ${height}`;
+    t.ok(width > height && width <= PANE.width && height <= PANE.height, size);
+    t.same(hiddenIn(layout), []);
+    t.ok(states.every((it) => it.isFrame || (it.badges && encloses(it, it.badges))));
+  }
+});
+
+/** Lists the states and labels that are covered, crossed by an arrow or outside the picture. */
+function hiddenIn({ states, chips, arrows, origin, width, height }: OverviewLayout): string[] {
+  const boxes = [
+    ...[...states, ...chips].filter((it) => !it.isFrame).map((box) => ({ id: box.path, box })),
+    ...arrows.map(({ id, label }) => ({ id, box: label })),
+  ];
+  return boxes.flatMap(({ id, box }, at) => {
+    const covering = boxes.slice(at + 1).filter((it) => overlap(box, it.box));
+    const crossing = arrows.filter(
+      (it) => it.id !== id && passesThrough(it.points, inflated(box, -2)),
+    );
+    const outside = encloses({ ...origin, width, height }, box) ? [] : [{ id: 'the border' }];
+    return [...covering, ...crossing, ...outside].map((it) => `${id} and ${it.id}`);
   });
 }
 

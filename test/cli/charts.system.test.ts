@@ -1,6 +1,7 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
 import type { Chart } from '../../machines/chart.js';
 import { CHARTS } from '../../machines/charts.js';
@@ -68,4 +69,58 @@ test('charts: what is not there is wrong usage, with the names', async (t) => {
   t.equal(code, 2);
   const names = CHARTS.map(({ name }) => name).join(', ');
   t.match(stderr, `there is no chart 'raf'; the charts are ${names}`);
+});
+
+const ORDER = `import { and, createMachine, not } from 'xstate';
+const on = { SHIP: { guard: and(['isPaid', not('isBlocked')]), target: 'b' } };
+export const order = createMachine({ initial: 'a', states: { a: { on, after: { 2000: 'b' } }, b: {} } });
+export const other = createMachine({ id: '../Order' });
+export const third = createMachine({ id: 'Order' });
+export default order;
+setInterval(() => {}, 1000);
+`;
+
+test('charts: draws the machines of a module that has its own copy of XState', async (t) => {
+  const cwd = t.testdir({
+    'order.mjs': ORDER,
+    'common.cjs':
+      "module.exports = require('xstate').createMachine({ initial: 'a', states: { a: {} } });",
+  });
+  const xstate = fileURLToPath(new URL('../../../node_modules/xstate-newest', import.meta.url));
+  cpSync(xstate, join(cwd, 'node_modules/xstate'), { recursive: true });
+  const [svg, json] = await Promise.all([
+    conclave(['charts', './order.mjs', 'common.cjs', '--view', 'full'], { cwd }),
+    conclave(['charts', 'order.mjs', '--format', 'json', '--out', 'json'], { cwd }),
+  ]);
+  t.equal(svg.code, 0, svg.stderr);
+  const names = ['Order_2.svg', '_Order.svg', 'common.svg', 'order.svg'];
+  t.same(readdirSync(join(cwd, 'charts')).sort(), names);
+  const drawing = readFileSync(join(cwd, 'charts/order.svg'), 'utf8');
+  t.match(drawing, '>SHIP [isPaid and not isBlocked]<');
+  t.match(drawing, '>after 2s<');
+  t.match(json.stderr, 'warning: order: JSON cannot hold and()');
+});
+
+test('charts: explains why a module cannot be drawn', async (t) => {
+  const old = import.meta.resolve('xstate-4');
+  const cwd = t.testdir({
+    'empty.mjs': 'export const answer = 42;',
+    'throws.mjs': "throw new Error('no database');",
+    'old.mjs': `import x from '${old}'; export const old = x.createMachine({ predictableActionArguments: true });`,
+    // Node.js cannot strip the types of a decorator, so no version runs this file.
+    'typed.ts': '@sealed export class Order { id: string }',
+  });
+  const messages = {
+    'missing.js': /there is no file .*missing\.js/,
+    'empty.mjs': /exports no XState machine \(it exports answer\)/,
+    'throws.mjs': /failed to load: no database/,
+    'old.mjs': /'old' is an XState 4 machine; migrate/,
+    'typed.ts': /compile it to JavaScript first/,
+  };
+  for (const [file, message] of Object.entries(messages)) {
+    const { code, stderr } = await conclave(['charts', file], { cwd });
+    t.not(code, 0, file);
+    t.match(stderr, message);
+  }
+  t.notOk(readdirSync(cwd).includes('charts'));
 });
