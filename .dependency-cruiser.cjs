@@ -63,10 +63,11 @@ module.exports = {
     },
     {
       name: 'pure-code-imports-pure-code',
-      comment: 'What it imports runs in the page too. src/support/errors.ts is plain classes.',
+      comment:
+        'Its imports must run in the browser too. src/support/errors.ts has only plain classes, and the visualizer draws with src/charts.',
       severity: 'error',
       from: { path: PURE, pathNot: NOT_PURE },
-      to: { path: '^src/', pathNot: `${PURE}|${PORT}|^src/(support/errors|host/binding)` },
+      to: { path: '^src/', pathNot: `${PURE}|${PORT}|^src/(support/errors|host/binding|charts/)` },
     },
     {
       name: 'the-port-runs-in-the-simulator',

@@ -7,7 +7,14 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import { CHARTS } from '../dist/machines/charts.js';
-import { layoutOutline, toSvg } from '../dist/src/charts/index.js';
+import { chartModel } from '../dist/src/charts/extract.js';
+import { layoutChart } from '../dist/src/charts/layout.js';
+import { overviewOf } from '../dist/src/charts/overview.js';
+import { layoutOverview } from '../dist/src/charts/overview-layout.js';
+import { overviewSvg } from '../dist/src/charts/overview-svg.js';
+import { toSvg } from '../dist/src/charts/svg.js';
+import { escapeXml } from '../dist/src/charts/xml.js';
+import { badgeAreaOf } from '../dist/src/viz/page/badge-layout.js';
 
 const ROOT = new URL('../', import.meta.url);
 const PAGE = new URL('src/viz/page/', ROOT);
@@ -53,6 +60,7 @@ async function charts() {
       hash.update(readFileSync(new URL(folder + name, ROOT)));
     }
   }
+  hash.update(`${badgeAreaOf}${drawCharts}`);
   const drawn = new URL(`${hash.digest('hex')}.html`, DRAWINGS);
   if (existsSync(drawn)) return readFileSync(drawn, 'utf8');
   const text = await drawCharts();
@@ -62,17 +70,20 @@ async function charts() {
   return text;
 }
 
+/** Returns a template per chart, with its model, its overview and its full view. */
 async function drawCharts() {
   const templates = [];
-  for (const chart of CHARTS) {
-    const regions = await layoutOutline(chart);
-    const drawings = regions.map((region) =>
-      toSvg(region)
-        .replace(/<style>.*<\/style>/s, '')
-        .replace(/<title.*<\/desc>/s, '')
-        .replace('aria-labelledby="title desc"', `aria-label="${region.name}"`),
+  for (const { machine } of CHARTS) {
+    const model = chartModel(machine);
+    const layout = await layoutOverview(overviewOf(model), { badges: badgeAreaOf(machine.id) });
+    const full = toSvg(await layoutChart(model))
+      .replace(/<style>.*<\/style>/s, '')
+      .replace(/<title.*<\/desc>/s, '')
+      .replace('aria-labelledby="title desc"', `aria-label="${model.name}"`);
+    const data = `data-chart="${machine.id}" data-model="${escapeXml(JSON.stringify(model))}"`;
+    templates.push(
+      `<template ${data}>${overviewSvg(layout, { embedded: true })}${full}</template>`,
     );
-    templates.push(`<template data-chart="${chart.machine.id}">${drawings.join('')}</template>`);
   }
   return templates.join('\n');
 }

@@ -3,7 +3,7 @@
  * visualizer draws its Gantt chart from this log.
  */
 import type { JobContext } from '../../machines/mapreduce/job-state.js';
-import type { LiveAttempt, TaskState } from '../../machines/mapreduce/task.js';
+import type { LiveAttempt, TaskState, TaskValue } from '../../machines/mapreduce/task.js';
 import type { Address, Micros } from '../ports.js';
 
 export interface Attempt {
@@ -24,8 +24,11 @@ export interface ShownJob {
   readonly type: 'job';
   /** The most recent attempts, ordered by start time. */
   readonly attempts: readonly Attempt[];
+  /** The state of each task, by kind and index. Absent in traces of older releases. */
+  readonly tasks?: Readonly<Record<Attempt['kind'], readonly TaskValue[]>>;
 }
 
+/** The maximum number of attempts, and of tasks of each kind, that `show` reports. */
 const SHOWN_MAX = 400;
 
 export class AttemptLog {
@@ -41,7 +44,12 @@ export class AttemptLog {
   }
 
   show(): ShownJob {
-    return { type: 'job', attempts: this.all.slice(-SHOWN_MAX) };
+    const valuesOf = (kind: Attempt['kind']): TaskValue[] => {
+      const tasks = this.#tasks.filter(({ context }) => context.kind === kind);
+      return tasks.slice(0, SHOWN_MAX).map(({ value }) => value);
+    };
+    const tasks = { map: valuesOf('map'), reduce: valuesOf('reduce') };
+    return { type: 'job', attempts: this.all.slice(-SHOWN_MAX), tasks };
   }
 
   /** Call after each step of the coordinator's machine. */

@@ -40,6 +40,7 @@ export type {
   StoreOptions,
   UserStateMachine,
 } from '../kv/index.js';
+export { type VisualizeOptions, type Visualizer, visualize } from '../live/visualize.js';
 export type {
   JobControl,
   JobEvent,

@@ -187,6 +187,11 @@ export class ActorSystem {
     return name + (this.#servers?.address ?? '');
   }
 
+  /** The names of the actors that have been spawned and not stopped, including killed ones. */
+  get actors(): readonly Address[] {
+    return [...this.#cells.keys()];
+  }
+
   /** Microseconds since this system started. */
   now(): Micros {
     return this.#clock.now();

@@ -5,7 +5,9 @@
  * time spent on sampling.
  */
 
+import type { AnyStateMachine } from 'xstate';
 import type { Address, Micros } from '../../actors/ports.js';
+import { chartModel } from '../charts/extract.js';
 import { performance } from '../support/timers.js';
 import { plainCopy } from '../trace/plain-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
@@ -19,6 +21,8 @@ const COST_FACTOR = 50;
 const PAUSE_MICROS = 250_000;
 /** The maximum number of transitions per batch that trigger an immediate sample. */
 const MOVES_MAX = 8;
+/** A sample omits its chart if it would be longer. Lines of a trace file have 65,536 characters. */
+const SAMPLE_CHARS_MAX = 64_000;
 
 export interface SampledActor {
   readonly name: Address;
@@ -29,10 +33,12 @@ export interface SampledActor {
   readonly shown: () => unknown;
 }
 
+type Sample = Extract<TraceBody, { type: 'state' }>;
+
 interface Snapshot {
   readonly value: StateValue;
   readonly context: unknown;
-  readonly machine: { readonly id: string };
+  readonly machine: AnyStateMachine;
 }
 
 export class StateSampler {
@@ -42,6 +48,8 @@ export class StateSampler {
   #readyAt: Micros = 0;
   #sampledAt: Micros = Number.NEGATIVE_INFINITY;
   #moves = 0;
+  /** Whether the observer has received the actor's chart. */
+  #hasSentChart = false;
 
   constructor(actor: SampledActor) {
     this.#actor = actor;
@@ -59,6 +67,7 @@ export class StateSampler {
   /** Forces the next sample even if nothing has changed, for a new observer. */
   forget(): void {
     this.#sampled = undefined;
+    this.#hasSentChart = false;
     this.#readyAt = 0;
     this.#sampledAt = Number.NEGATIVE_INFINITY;
   }
@@ -87,11 +96,11 @@ export class StateSampler {
     if (state === this.#sampled || now < this.#readyAt) return undefined;
     this.#sampled = state;
     this.#sampledAt = now;
-    const startedMs = performance.now();
     const { value, context, machine } = state as Snapshot;
+    const startedMs = performance.now();
     const { incarnation } = this.#actor;
     const shown = plainCopy(this.#actor.shown());
-    const body: TraceBody = {
+    const body: Sample = {
       type: 'state',
       incarnation,
       machine: machine.id,
@@ -100,6 +109,19 @@ export class StateSampler {
       ...(shown !== undefined && { shown }),
     };
     this.#readyAt = now + Math.round((performance.now() - startedMs) * 1000 * COST_FACTOR);
-    return body;
+    if (this.#hasSentChart) return body;
+    this.#hasSentChart = true;
+    return withChart(body, machine);
+  }
+}
+
+/** Adds the machine's chart to the sample, so that the visualizer can draw any machine. */
+function withChart(sample: Sample, machine: AnyStateMachine): Sample {
+  try {
+    const charted = { ...sample, chart: JSON.stringify(chartModel(machine)) };
+    return JSON.stringify(charted).length <= SAMPLE_CHARS_MAX ? charted : sample;
+  } catch {
+    // Observing an actor must not crash it, even if its machine cannot be drawn.
+    return sample;
   }
 }

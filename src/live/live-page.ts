@@ -70,13 +70,17 @@ const RETRY_MS = 500;
 const CLOSE_MS_MAX = 1_000;
 
 /** Rejects with `LISTEN` if the visualizer could not listen on this port right now. */
-export async function assertPortFree(port: number): Promise<void> {
+export async function assertPortFree(port: number, advice?: string): Promise<void> {
   try {
     for (const server of await listenAt(LOOPBACK, port, createServer)) {
       await new Promise((resolve) => server.close(resolve));
     }
   } catch (error) {
-    throw listenError(port, { code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) });
+    throw listenError(
+      port,
+      { code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) },
+      advice,
+    );
   }
 }
 
@@ -351,10 +355,11 @@ const WHY: Readonly<Record<string, string>> = {
 function listenError(
   place: number | string,
   { code, message }: Pick<Extract<FromLive, { type: 'refused' }>, 'code' | 'message'>,
+  advice?: string,
 ): ConclaveError {
   const why = WHY[code] ?? message;
   const what = typeof place === 'number' ? 'port' : 'socket';
-  const how = `choose another with --http-${what}, or turn it off with --no-http`;
+  const how = advice ?? `choose another with --http-${what}, or turn it off with --no-http`;
   return new ConclaveError(
     'LISTEN',
     `the visualizer's ${what} ${place} cannot be opened: ${why}; ${how}`,

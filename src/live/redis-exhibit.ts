@@ -1,6 +1,5 @@
 /** Describes a Redis server to the live visualizer: its actors and its command port. */
 import type { RedisServer } from '../redis/server/serve-redis.js';
-import { countText } from '../viz/model/words.js';
 import { AllServers } from './all-servers.js';
 import type { Shown } from './live-page.js';
 
@@ -11,6 +10,6 @@ export function exhibitOf(server: RedisServer, password: string | undefined): Sh
   const { fleet } = server.store;
   const servers = fleet && new AllServers(system, fleet);
   const from = fleet === undefined ? `port ${port}` : `from ${system.servers.address.slice(1)}`;
-  const title = `live · ${countText(server.groups.length, 'group')} · ${from}`;
+  const title = `live · ${from}`;
   return { title, system, servers, lives: server, commands: { host: own, port, password, shards } };
 }

@@ -46,6 +46,12 @@ export class Roster {
     }
     if (event.type === 'exit') events.clear();
     if (event.type === 'resume') events.delete('pause');
-    else events.set(event.type, event);
+    else events.set(event.type, withChart(event, events.get('state')));
   }
+}
+
+/** Only an actor's first sample has its chart, so the chart is copied to the later samples. */
+function withChart(event: TraceEvent, before: TraceEvent | undefined): TraceEvent {
+  if (event.type !== 'state' || before?.type !== 'state') return event;
+  return before.chart === undefined ? event : { chart: before.chart, ...event };
 }

@@ -80,6 +80,11 @@ export type TraceBody =
       readonly value: StateValue;
       readonly context: unknown;
       readonly shown?: unknown;
+      /**
+       * The machine's `ChartModel` as JSON text, so that a viewer can draw a machine that it does
+       * not know. Only the first sample of each incarnation and observer has it.
+       */
+      readonly chart?: string;
       /** For an actor on another server, how far its clock is ahead of the trace's clock. */
       readonly clockAheadMicros?: Micros;
     }

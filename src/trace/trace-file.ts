@@ -40,6 +40,7 @@ const OPTIONAL = new Set([
   'fault.detail',
   'log.fields',
   'send.payload',
+  'state.chart',
   'state.clockAheadMicros',
   'state.shown',
 ]);
@@ -81,6 +82,7 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
     value: isStateValue,
     context: isAnything,
     shown: isAnything,
+    chart: isString,
     clockAheadMicros: Number.isSafeInteger,
   },
   server: {

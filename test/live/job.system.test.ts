@@ -32,6 +32,9 @@ test(
       .waitFor();
     await page.locator('.gantt-summary', { hasText: /\d+ map, 4 reduce/ }).waitFor();
     t.equal(await chart.locator('.attempt.reduce.won').count(), 4, 'only the job of now');
+    await page.locator('.badge[data-in="done"]').first().waitFor();
+    await chart.locator('.attempt.won[data-task="reduce 2"]').dispatchEvent('pointerdown');
+    await page.locator('.badge.chosen[data-in="done"][data-name="reduce 2"]').waitFor();
     await page.close();
     stop();
     t.equal((await demo).code, 0);

@@ -26,7 +26,8 @@ async function until(page: Page, expression: string): Promise<void> {
 test('live page: see a leader, kill it, see the next one', inChromium, async (t) => {
   const { server, browser, page } = await watched(t, '--groups', '1');
   await page.locator('.log-cells .entry.committed').first().waitFor();
-  await page.locator('g.state.active').first().waitFor({ state: 'attached' });
+  await page.locator('.chart-caption', { hasText: 'Raft in group 1' }).waitFor();
+  await page.locator('.badge[data-in="role.leader"][data-name^="g1"]').first().waitFor();
 
   // On a busy machine others may take over at any time: what is looked for stays true.
   const leader = await page.locator('.node.leader[data-actor^="g1"]').getAttribute('data-actor');
@@ -73,6 +74,7 @@ test('live page: groups join and leave, shards move, members change', inChromium
   await page.locator('#status', { hasText: 'CONCLAVE.ADMIN join 2: OK' }).waitFor(TOLD);
   await chipsOf(2).nth(1).waitFor();
   t.equal(await chipsOf(1).count(), 2, 'each has half of them');
+  await page.locator('.run-title', { hasText: '2 groups' }).waitFor();
 
   await chipsOf(1).first().click();
   await press('move to group 2');

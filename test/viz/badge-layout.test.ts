@@ -1,20 +1,46 @@
 import { test } from 'tap';
-import { badgesShown, GAP, widthOf } from '../../src/viz/page/badge-layout.js';
+import { BADGE_HEIGHT, badgeAreaOf, layoutBadges } from '../../src/viz/page/badge-layout.js';
+import { layoutChips } from '../../src/viz/page/chip-layout.js';
+import { type Area, areTouching } from '../../src/viz/page/cluster-layout.js';
 
-const NAMES = [
-  'c1',
-  'c2',
-  'c3',
-  ...['g1', 'g2', 'g3'].flatMap((it) => [1, 2, 3].map((n) => `${it}n${n}`)),
-];
+function areApartWithin(boxes: readonly Area[], width: number, height: number): boolean {
+  return boxes.every((box, at) => {
+    const isInside = box.x >= 0 && box.x + box.width <= width && box.y + box.height <= height;
+    return isInside && !boxes.slice(at + 1).some((other) => areTouching(box, other));
+  });
+}
 
-test('chart: twelve actors in one state do not lie on each other, and the chosen one is there', (t) => {
-  t.same(badgesShown(NAMES.slice(0, 4), ''), NAMES.slice(0, 4), 'few are all there');
-  for (const chosen of ['', ...NAMES]) {
-    const shown = badgesShown(NAMES, chosen);
-    const width = shown.reduce((sum, name) => sum + widthOf(name) + GAP, 0);
-    t.ok(width < 110 && shown.length >= 3, `${shown.length} have room`);
-    if (chosen !== '') t.ok(shown.includes(chosen));
+test('badges: every instance is shown or counted, and the selected one is shown', (t) => {
+  const area = badgeAreaOf('raft');
+  for (const count of [1, 5, 7, 9, 40]) {
+    const all = Array.from({ length: count }, (_, at) => {
+      return { label: `n${at + 1}`, isSelected: at === count - 1 };
+    });
+    const placed = layoutBadges(all, area);
+    const shown = placed.flatMap(({ of }) => of ?? []);
+    const counted = Number(placed.find(({ of }) => of === undefined)?.text ?? 0);
+    const boxes = placed.map((it) => ({ ...it, height: BADGE_HEIGHT }));
+    t.ok(areApartWithin(boxes, area.width, area.height), `${count} badges do not overlap`);
+    t.equal(shown.length + counted, count);
+    t.ok(shown.some(({ isSelected }) => isSelected));
+    if (count <= 9) t.equal(counted, 0, `${count} nodes each have a badge`);
+  }
+  t.end();
+});
+
+test('shard chips: each is wide enough for its number, and 16 fit into a group', (t) => {
+  for (const width of [90, 135, 220, 400]) {
+    for (const count of [0, 3, 8, 16, 64]) {
+      const { places, more } = layoutChips(count, 2, width);
+      const name = `${count} shards in ${width} px`;
+      t.ok(areApartWithin(places, width, 33), name);
+      t.ok(
+        places.every((it) => it.width >= 14),
+        name,
+      );
+      t.equal(more === undefined, places.length === count, name);
+      if (width >= 135 && count <= 16) t.equal(places.length, count, name);
+    }
   }
   t.end();
 });

@@ -33,9 +33,9 @@ test('page: views and actions of the playground, from a disk', inChromium, async
   await page.keyboard.press('e');
   const leader = await leaderOn(page);
   await page.locator('#status.shown', { hasText: `${leader} becomes leader of term 1` }).waitFor();
-  await page.locator('.chart-caption', { hasText: `${leader}: serving` }).waitFor();
-  t.ok(await page.locator('g.state.active[data-state="role.leader.serving"]').count(), 'it is lit');
-  await page.locator('.edge.taken[data-to="role.leader"]').waitFor({ state: 'attached' });
+  await page.locator('.chart-caption', { hasText: `${leader}: candidate → leader` }).waitFor();
+  t.ok(await page.locator('g.state.active[data-state="role.leader"]').count(), 'it is lit');
+  await page.locator('.arrow.taken[data-to="role.leader"]').waitFor({ state: 'attached' });
 
   await page.getByRole('button', { name: 'compare' }).click();
   await page.locator('.chart-one').nth(1).waitFor();
@@ -224,7 +224,7 @@ test('page: a group joins, and shards move to it', inChromium, async (t) => {
   t.ok(await page.locator('.moves path').count(), 'an arrow shows where it goes');
   await page.locator('.shard[data-gid="3"]').first().focus();
   await page.keyboard.press('Enter');
-  await page.locator('.chart-caption', { hasText: /shard \d in each group/ }).waitFor();
+  await page.locator('.chart-caption', { hasText: /Shard \d in each group/ }).waitFor();
   await page.locator('.logs-pane h2', { hasText: 'Logs of group 3' }).waitFor();
   await page.keyboard.press('c');
   await page.evaluate('conclave.player.advance(2_000_000); conclave.changed()');

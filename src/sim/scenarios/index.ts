@@ -5,7 +5,7 @@ import { exactlyOnce } from './exactly-once.js';
 import { fuzzersScenario, SINGLE_FUZZERS } from './fuzzers/fuzzers.js';
 import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
-import { mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
+import { mapReduceLab, mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
 import { pipelineScenario } from './pipeline.js';
 import { raftFailover } from './raft/failover.js';
 import { raftLab } from './raft/lab.js';
@@ -34,6 +34,7 @@ export const LABS: readonly Scenario[] = [
   raftLab,
   kvLab,
   shardsLab,
+  mapReduceLab,
   replicatedMapReduceScenario,
   raftOnSlowDisks,
   kvOnSlowDisks,

@@ -59,6 +59,17 @@ export function drawJob(random: Prng): SimJob {
   return { twist, inputs, plan, reduces: random.uniform(1, 5) };
 }
 
+/** Returns a word count without bad records. Each map task reads one input. */
+export function plainJob(random: Prng, maps: number, reduces: number): SimJob {
+  const inputs = Array.from({ length: maps }, () => drawText(random, false));
+  const plan = inputs.map(({ length }, index): MapTask => {
+    const file = `in-${index}`;
+    const splits = [{ input: index, file, path: file, start: 0, end: length }];
+    return { kind: 'map', index, splits, bytes: length };
+  });
+  return { twist: 'none', inputs, plan, reduces };
+}
+
 function drawText(random: Prng, hasBad: boolean): string {
   const lines: string[] = [];
   const count = random.uniform(1, 20);

@@ -24,7 +24,7 @@ import type { Prng } from '../../random/prng.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
 import type { Endpoint } from '../simulation.js';
 import { injectedBugs } from './injected-bugs.js';
-import { drawJob, type SimJob } from './mapreduce-app.js';
+import { drawJob, plainJob, type SimJob } from './mapreduce-app.js';
 import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
 import { SimFiles } from './mapreduce-files.js';
 import { startOutages } from './mapreduce-outages.js';
@@ -32,6 +32,7 @@ import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { checkCoordinatorStep, workerObserver } from './mapreduce-steps/observers.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
 import { checkJob } from './mapreduce-verdict.js';
+import { WATCHABLE } from './watchable.js';
 
 const COORDINATOR = 'coordinator';
 const CLIENT = 'client';
@@ -45,14 +46,26 @@ export const mapReduceScenario: Scenario = {
   description: 'A MapReduce job with failing workers, network, attempts and map output.',
   defaultNodes: 5,
   ...injectedBugs(MAPREDUCE_BUGS),
-  start: (world) => new MapReduceRun(world, false).run(),
+  start: (world) => new MapReduceRun(world, 'single').run(),
 };
 
 export const replicatedMapReduceScenario: Scenario = {
   ...mapReduceScenario,
   name: 'mapreduce-replicated',
   description: 'The MapReduce job with a coordinator of three replicas that also fail.',
-  start: (world) => new MapReduceRun(world, true).run(),
+  start: (world) => new MapReduceRun(world, 'replicated').run(),
+};
+
+/** The job of `mapreduce-lab`. Its tasks last seconds, so that a user can interrupt one. */
+const LAB = { maps: 8, reduces: 2, meanMicros: 3 * SECOND, timeoutMicros: 4 * SECOND } as const;
+
+export const mapReduceLab: Scenario = {
+  ...mapReduceScenario,
+  name: 'mapreduce-lab',
+  description: 'A MapReduce job without faults, slow enough to kill or stall a worker by hand.',
+  defaultNodes: 4,
+  network: WATCHABLE,
+  start: (world) => new MapReduceRun(world, 'lab').run(),
 };
 
 /** What a tally entry shows when it is above zero. */
@@ -96,13 +109,16 @@ class MapReduceRun {
   #lost: ReadonlySet<string> = new Set();
   /** Names of the coordinator's replicas; none when it is alone. */
   readonly #replicas: readonly string[];
+  /** In the lab, the scenario itself causes no failures and adds no workers. */
+  readonly #isLab: boolean;
 
-  constructor(world: World, isReplicated: boolean) {
+  constructor(world: World, variant: 'single' | 'replicated' | 'lab') {
     this.#world = world;
-    this.#replicas = isReplicated ? REPLICAS : [];
+    this.#replicas = variant === 'replicated' ? REPLICAS : [];
+    this.#isLab = variant === 'lab';
     this.#random = world.random;
     const { random } = world;
-    this.#job = drawJob(random);
+    this.#job = this.#isLab ? plainJob(random, LAB.maps, LAB.reduces) : drawJob(random);
     this.#spec = this.#drawSpec();
     this.#tasks = {
       job: this.#job,
@@ -118,6 +134,10 @@ class MapReduceRun {
       reportsEarly: world.hasBug('reports-before-rename'),
       unreported: new Map(),
       sometimes: (what) => world.sim.sometimes(what),
+      ...(this.#isLab && {
+        troubles: { failPpm: 0, hangPpm: 0, slowPpm: 0 },
+        meanMicros: LAB.meanMicros,
+      }),
     };
     this.#client = world.sim.endpoint(CLIENT, (input) => this.#hear(input));
   }
@@ -137,19 +157,13 @@ class MapReduceRun {
       sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
     }
     const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
-    const endOutages = startOutages(this.#world, COORDINATOR, workers);
+    const endOutages = this.#isLab ? undefined : startOutages(this.#world, COORDINATOR, workers);
     for (const name of workers) this.#spawnWorker(name);
     sim.invariant('mapreduce.early-exit', () => this.#checkExits());
-    this.#drawWhim();
-    this.#poll();
-    this.#loseOutput();
-    // A stream of its own: whether deaths are told changes nothing else that the seed decides.
-    const deaths = sim.stream('mapreduce.deaths');
-    if (deaths.chance(2, 3)) this.#watchWorkers(deaths.uniform(1, SECOND));
-    sim.after(this.#random.uniform(SECOND, 20 * SECOND), () => {
-      this.#spawnWorker('mr-worker-late');
-      sim.sometimes('mapreduce: worker joined late');
-    });
+    if (this.#isLab) {
+      this.#poll();
+      this.#watchWorkers(POLL_MICROS);
+    } else this.#startWithRandomEvents();
     return {
       faults: {
         actors: [...workers, ...this.#replicas],
@@ -162,7 +176,7 @@ class MapReduceRun {
         }),
       },
       heal: (lost) => {
-        endOutages();
+        endOutages?.();
         this.#heal(lost);
       },
       livenessMicros: 900 * SECOND,
@@ -171,6 +185,21 @@ class MapReduceRun {
       check: () => this.#check(),
       counters: () => ({ 'mapreduce.attempts': this.#last?.context.tally.attempts ?? 0 }),
     };
+  }
+
+  /** Starts the client, and schedules cancellation, lost output and a late worker at random. */
+  #startWithRandomEvents(): void {
+    const { sim } = this.#world;
+    this.#drawWhim();
+    this.#poll();
+    this.#loseOutput();
+    // A stream of its own: whether deaths are told changes nothing else that the seed decides.
+    const deaths = sim.stream('mapreduce.deaths');
+    if (deaths.chance(2, 3)) this.#watchWorkers(deaths.uniform(1, SECOND));
+    sim.after(this.#random.uniform(SECOND, 20 * SECOND), () => {
+      this.#spawnWorker('mr-worker-late');
+      sim.sometimes('mapreduce: worker joined late');
+    });
   }
 
   #drawWhim(): void {
@@ -195,7 +224,9 @@ class MapReduceRun {
       splittable: true,
       skipBadRecords: twist === 'badRecords',
       maxAttempts: twist === 'poison' ? this.#random.uniform(1, 10) : MAX_ATTEMPTS,
-      taskTimeoutMicros: this.#random.uniform(SECOND, 10 * SECOND),
+      taskTimeoutMicros: this.#isLab
+        ? LAB.timeoutMicros
+        : this.#random.uniform(SECOND, 10 * SECOND),
       memoryBytes: 1 << 20,
       directory: 'job',
     };

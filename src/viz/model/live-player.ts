@@ -10,6 +10,7 @@ import { OperationLog } from '../live/operation-log.js';
 import { REAL_LINKS } from '../live/protocol.js';
 import { type Flight, isLostAtOnce } from './flights.js';
 import { type ActionType, Playback } from './playback.js';
+import { countText } from './words.js';
 
 /** Maximum number of events kept. Beyond it, the older half is dropped. */
 const EVENTS_MAX = 200_000;
@@ -105,8 +106,11 @@ export class LivePlayer extends Playback {
     return this.#options.line;
   }
 
+  /** For a sharded store, the title includes the number of groups at the moment shown. */
   override get title(): string {
-    return this.#options.title;
+    const { title } = this.#options;
+    const members = this.recording.shardsAt(this.position)?.groups.filter((it) => it.isMember);
+    return members === undefined ? title : `${title} · ${countText(members.length, 'group')}`;
   }
 
   override get header(): TraceHeader {

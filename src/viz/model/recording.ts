@@ -11,6 +11,7 @@ import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import type { Simulation } from '../../sim/index.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../trace/record.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
+import type { ChartSource } from './chart-source.js';
 import { violationText } from './describe.js';
 import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
@@ -18,6 +19,7 @@ import { Flights } from './flights.js';
 import { groupPrefix } from './groups.js';
 import { Links, type LinkView } from './links.js';
 import { Marks } from './marks.js';
+import { Moves } from './moves.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
@@ -34,6 +36,9 @@ export class Recording implements Recorder {
   readonly marks = new Marks();
   readonly entries = new Entries();
   readonly servers = new Servers();
+  readonly moves = new Moves();
+  /** The charts that actors on threads have reported. */
+  readonly #charts = new Map<Address, ChartSource>();
   readonly #links = new Links();
   readonly #shards = new Track<ShardsOverview>();
   readonly #tracks = new Map<Address, Track<ActorState>>();
@@ -121,12 +126,17 @@ export class Recording implements Recorder {
 
   /** Records the shard placement, effective from the current position. */
   noteShards(shards: ShardsOverview): void {
-    if (!this.isMuted && this.#shards.last !== shards) this.#shards.set(this.length, shards);
+    if (!this.isMuted && this.#shards.last !== shards) this.#setShards(this.length, shards);
   }
 
   /** Returns the shard placement at the position, or undefined in a run without shards. */
   shardsAt(position: number): ShardsOverview | undefined {
     return this.#shards.at(position);
+  }
+
+  /** Returns the chart that the actor has reported. Actors with equal charts share the object. */
+  chartOf(actor: Address): ChartSource | undefined {
+    return this.#charts.get(actor);
   }
 
   stateOf(actor: Address, position: number): ActorState {
@@ -176,6 +186,7 @@ export class Recording implements Recorder {
     this.servers.drop(count);
     this.#links.drop(count);
     this.#shards.drop(count);
+    this.moves.drop(count);
     for (const track of this.#tracks.values()) track.drop(count);
   }
 
@@ -187,6 +198,7 @@ export class Recording implements Recorder {
     this.marks.truncate(length);
     this.#links.truncate(length);
     this.#shards.truncate(length);
+    this.moves.truncate(length);
     for (const track of this.#tracks.values()) track.truncate(length);
     this.#committed.clear();
     for (const actor of this.actors) {
@@ -241,6 +253,7 @@ export class Recording implements Recorder {
         this.#stepped(event, position);
         break;
       case 'state':
+        if (event.chart !== undefined) this.#noteChart(actor, event.machine, event.chart);
         for (const sample of this.#samples.take(event)) this.#sampled(sample, position);
         break;
       case 'violation':
@@ -274,6 +287,7 @@ export class Recording implements Recorder {
 
   #exited(actor: Address, hasStopped: boolean, position: number): void {
     this.#samples.forget(actor);
+    this.moves.noteExit(actor, position);
     const before = this.#tracks.get(actor)?.last;
     const last = before?.snapshot as { shown?: { type: string } } | undefined;
     // Keep a job's snapshot, so that its attempts stay visible after it has finished.
@@ -290,6 +304,8 @@ export class Recording implements Recorder {
     }
     const snapshot = this.#sim.state(actor) as { readonly value: StateValue };
     const clock = this.#sim.actor(actor).clock.now();
+    this.moves.noteStep(actor, position, event);
+    this.moves.noteSnapshot(actor, position, snapshot);
     if (event.event === 'propose') this.#proposed(actor, snapshot);
     this.#set(actor, position, {
       value: to,
@@ -312,6 +328,7 @@ export class Recording implements Recorder {
     const state = this.#tracks.get(actor)?.last;
     // Ignore a late event from an incarnation that has already exited.
     if (state !== undefined && state.status === 'down' && from !== null) return;
+    this.moves.noteStep(actor, position, event);
     const last = { event: event.event, from, at };
     this.#set(actor, position, from === null ? { value: to, last, status: 'up' } : { last });
   }
@@ -326,12 +343,13 @@ export class Recording implements Recorder {
     }
     this.#addName(actor);
     const snapshot = { value, context, machine: { id: machine }, shown };
+    this.moves.noteSnapshot(actor, position, snapshot);
     const status = before.status === 'down' ? 'up' : before.status;
     const lifecycle = { status, hasStopped: false, incarnation };
     this.#set(actor, position, { ...lifecycle, value, snapshot, clockAheadMicros });
     this.#markElectionOrCommit(event, position, before.value, snapshot);
     const shards = this.#threadShards.note(actor, shown, roleOf(value) === 'leader');
-    if (shards !== undefined) this.#shards.set(position, shards);
+    if (shards !== undefined) this.#setShards(position, shards);
   }
 
   /** Adds a mark if the transition elected a leader or committed entries. */
@@ -383,6 +401,16 @@ export class Recording implements Recorder {
       if (this.#sim === undefined) this.#sortTracks();
     }
     track.set(position, { ...(track.last ?? NOT_STARTED), ...change });
+  }
+
+  #noteChart(actor: Address, id: string, text: string): void {
+    const known = [...this.#charts.values()].find((it) => it.text === text);
+    this.#charts.set(actor, known ?? { id, text });
+  }
+
+  #setShards(position: number, overview: ShardsOverview): void {
+    this.#shards.set(position, overview);
+    this.moves.noteShards(position, overview);
   }
 }
 

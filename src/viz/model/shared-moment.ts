@@ -9,6 +9,7 @@ export type Chosen =
   | { readonly type: 'actor'; readonly actor: string; readonly index?: number }
   | { readonly type: 'link'; readonly from: string; readonly to: string }
   | { readonly type: 'shard'; readonly shard: number }
+  | { readonly type: 'task'; readonly task: string }
   | { readonly type: 'message'; readonly message: number };
 
 export interface SharedMoment {
@@ -58,6 +59,8 @@ function chosenText(chosen: Exclude<Chosen, { type: 'none' }>): string {
       return `${chosen.from}..${chosen.to}`;
     case 'shard':
       return `shard.${chosen.shard}`;
+    case 'task':
+      return `task.${chosen.task.replace(' ', '-')}`;
     case 'message':
       return `message.${chosen.message}`;
   }
@@ -68,6 +71,9 @@ function chosenFrom(text: string): Chosen {
     /^([\w-]{1,64})(?:(\.\.?)([\w-]{1,64}))?$/.exec(text) ?? [];
   if (name === '') return { type: 'none' };
   if (dots === '..') return { type: 'link', from: name, to: rest };
+  if (name === 'task' && /^(map|reduce)-\d+$/.test(rest)) {
+    return { type: 'task', task: rest.replace('-', ' ') };
+  }
   const number = wholeIn(rest);
   if (number === undefined) return { type: 'actor', actor: name };
   if (name === 'shard') return { type: 'shard', shard: number };

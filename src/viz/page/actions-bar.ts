@@ -5,15 +5,18 @@ import { groupTitle } from '../model/groups.js';
 import { LivePlayer } from '../model/live-player.js';
 import { configurationAround } from '../model/membership.js';
 import { keptLogOf, raftNodeOf } from '../model/raft-node.js';
-import { actionButton } from './action-button.js';
+import { isWorker } from '../model/tasks.js';
+import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { h } from './dom.js';
-import { focusedGroup } from './focus.js';
+import { focusedGroup, isAboutJob } from './focus.js';
+import { isJobRunning, jobActions } from './job-actions.js';
 import { linkActions, lossOfAll } from './link-actions.js';
 import {
   ask,
   gidOf,
   groupActions,
+  moveButton,
   replicaActions,
   shardActions,
   shardsOf,
@@ -110,6 +113,8 @@ function keyOf(app: App): string {
     recording.actors.length,
     player.refusalOf('kill'),
     hasRaftNodes(app),
+    isAboutJob(app),
+    isJobRunning(app),
     JSON.stringify([groups, shards?.map(({ owner }) => owner)]),
   ].join();
 }
@@ -167,11 +172,16 @@ function actorActions(app: App, actor: string): HTMLElement[] {
 
 function systemActions(app: App): (HTMLElement | string)[] {
   const shards = shardsOf(app);
-  const isStore = shards !== undefined && canAsk(app);
+  // The toolbar has no space for the buttons of both a running job and the store.
+  const isJob = isAboutJob(app) && isJobRunning(app);
+  const isStore = shards !== undefined && canAsk(app) && !isJob;
+  const canMove = isStore && shards.groups.length > 1;
   return [
     h('span', { class: 'hint' }, `Click a node${isStore ? ', a shard' : ''} or a link, or`),
-    ...(isStore ? groupActions(app, shards) : []),
+    ...(isAboutJob(app) ? jobActions(app) : []),
+    ...(canMove ? [moveButton(app)] : []),
     ...(hasRaftNodes(app) ? [killLeader(app)] : []),
+    ...(isStore ? groupActions(app, shards) : []),
     ...(shards === undefined ? [actionButton('split in two', undefined, () => split(app))] : []),
     lossOfAll(app),
     ...(canPropose(app) ? [actionButton('propose', 'C', () => propose(app))] : []),
@@ -195,11 +205,13 @@ function runJob(app: App): void {
 function killLeader(app: App): HTMLElement {
   const { prefix, names } = focusedGroup(app);
   const whose = prefix === '' ? '' : ` of ${groupTitle(prefix)}`;
-  return actionButton(`kill the leader${whose}`, undefined, () => {
+  const kill = (): void => {
     const leader = leaderOf(app, names);
-    if (leader === undefined) app.notify('There is no leader.');
+    if (leader === undefined) app.notify('There is no leader. Wait for an election to finish.');
     else app.act({ type: 'kill', actor: leader });
-  });
+  };
+  const label = `kill the leader${whose}`;
+  return prefix === '' ? mainButton(label, kill) : actionButton(label, undefined, kill);
 }
 
 function hasRaftNodes({ player }: App): boolean {
@@ -259,13 +271,14 @@ export function toggleIsolation(app: App, actor: string): void {
   app.act({ type, from: '*', to: actor });
 }
 
-/** Restores all links, resumes paused actors, and restarts killed Raft nodes from their disks. */
+/** Restores all links, resumes paused actors, and restarts killed workers and Raft nodes. */
 export function healAll(app: App): void {
   const { recording, position } = app.player;
   const wrong = recording.actors.flatMap((actor): SimAction[] => {
     const state = recording.stateOf(actor, position);
     if (state.status === 'paused') return [{ type: 'resume', actor }];
-    const isKilled = state.status === 'down' && !state.hasStopped && keptLogOf(state) !== undefined;
+    const canRestart = keptLogOf(state) !== undefined || (isWorker(actor) && isJobRunning(app));
+    const isKilled = state.status === 'down' && !state.hasStopped && canRestart;
     return isKilled ? [{ type: 'restart', actor }] : [];
   });
   app.act({ type: 'heal' });

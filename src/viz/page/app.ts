@@ -19,6 +19,8 @@ export type Selection =
   | { readonly type: 'actor'; readonly actor: string; readonly index?: number }
   | { readonly type: 'link'; readonly from: string; readonly to: string }
   | { readonly type: 'shard'; readonly shard: number }
+  /** `task` is a MapReduce task, such as `map 3`. */
+  | { readonly type: 'task'; readonly task: string }
   | { readonly type: 'message'; readonly flight: Flight };
 
 export interface View {

@@ -1,31 +1,86 @@
-/** Works out how many actor badges fit into a state of a chart. Sizes are in SVG units. */
-import { shortName } from '../model/groups.js';
+/** Arranges the badges inside one state of a chart. Sizes are in SVG units. */
 
-/** The width that the chart layout reserves for badges in each state. */
-const BADGES_WIDTH = 136;
-export const GAP = 3;
-/** The width of an overflow label such as `+12`. */
-const MORE = 29;
+export const BADGE_HEIGHT = 16;
+const GAP = 2;
 
-/** Returns the names that fit, always including the selected one. The rest appear as a count. */
-export function badgesShown(names: readonly string[], chosen: string): readonly string[] {
-  const widthOfAll = (some: readonly string[]) =>
-    some.reduce((sum, name) => sum + widthOf(name) + GAP, -GAP);
-  if (widthOfAll(names) <= BADGES_WIDTH) return names;
-  const own = names.filter((name) => name === chosen);
-  const shown = new Set(own);
-  for (const name of names) {
-    if (widthOfAll([...shown, name]) + GAP + MORE > BADGES_WIDTH) break;
-    shown.add(name);
+export interface Size {
+  readonly width: number;
+  readonly height: number;
+}
+
+export interface Labelled {
+  readonly label: string;
+  readonly isSelected: boolean;
+}
+
+export interface PlacedBadge<T> {
+  /** Undefined for the badge that counts the instances which did not fit. */
+  readonly of: T | undefined;
+  readonly text: string;
+  readonly x: number;
+  readonly y: number;
+  readonly width: number;
+}
+
+/** Returns the space that each state of the chart reserves for badges. */
+export function badgeAreaOf(chart: string): Size {
+  if (chart === 'task') return { width: 130, height: 34 };
+  return chart === 'shard' ? { width: 76, height: 16 } : { width: 112, height: 34 };
+}
+
+/**
+ * Places the badges in centred rows. If they do not fit, the labels are shortened to their numbers.
+ * If they still do not fit, the last badge counts the rest. A selected badge is always shown.
+ */
+export function layoutBadges<T extends Labelled>(all: readonly T[], area: Size): PlacedBadge<T>[] {
+  const whole = rowsOf(
+    all.map((of) => ({ of, text: of.label })),
+    area,
+  );
+  if (whole !== undefined) return whole;
+  const numbers = all.map((of) => ({ of, text: /\d+$/.exec(of.label)?.[0] ?? of.label }));
+  const isDistinct = new Set(numbers.map(({ text }) => text)).size === all.length;
+  const short = isDistinct ? rowsOf(numbers, area) : undefined;
+  if (short !== undefined) return short;
+  const ranked = all.toSorted((a, b) => Number(b.isSelected) - Number(a.isSelected));
+  let best: PlacedBadge<T>[] = [];
+  for (let count = 0; count < all.length; count++) {
+    const kept = ranked.slice(0, count);
+    const shown = all.filter((it) => kept.includes(it)).map((of) => ({ of, text: of.label }));
+    const placed = rowsOf<T>([...shown, { of: undefined, text: `+${all.length - count}` }], area);
+    if (placed === undefined) break;
+    best = placed;
   }
-  return names.filter((name) => shown.has(name));
+  return best;
 }
 
-export function badgeText(name: string): string {
-  return shortName(name).slice(0, 6);
+/** Returns undefined if the badges need more rows than the area has. */
+function rowsOf<T>(
+  badges: readonly Pick<PlacedBadge<T>, 'of' | 'text'>[],
+  area: Size,
+): PlacedBadge<T>[] | undefined {
+  const rows: PlacedBadge<T>[][] = [];
+  let x = Number.POSITIVE_INFINITY;
+  for (const badge of badges) {
+    const width = Math.min(area.width, widthOf(badge.text));
+    if (x + width > area.width) {
+      rows.push([]);
+      x = 0;
+    }
+    const y = (rows.length - 1) * (BADGE_HEIGHT + GAP);
+    if (y + BADGE_HEIGHT > area.height) return undefined;
+    rows.at(-1)?.push({ ...badge, x, y, width });
+    x += width + GAP;
+  }
+  return rows.flatMap((row) => {
+    const last = row.at(-1) as PlacedBadge<T>;
+    const indent = (area.width - last.x - last.width) / 2;
+    return row.map((badge) => ({ ...badge, x: badge.x + indent }));
+  });
 }
 
-/** Returns the width of a badge in SVG units. */
-export function widthOf(name: string): number {
-  return 11 + 6 * badgeText(name).length;
+/** Estimates the width of a badge with text of 12 units. */
+function widthOf(text: string): number {
+  const wide = text.match(/[mwMW]/g)?.length ?? 0;
+  return Math.max(14, 6 + 7.6 * text.length + 3 * wide);
 }

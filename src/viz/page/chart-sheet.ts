@@ -1,218 +1,246 @@
 /**
- * Shows one statechart as `conclave charts` draws it. It highlights an actor's active states and
- * latest transition, and shows a badge for every actor that runs the same chart.
+ * Shows one statechart. The overview has a badge for every instance of the chart and highlights the
+ * arrow that was taken last. The full view shows every event, guard and action.
  */
-
-import type { ShardsOverview } from '../../../machines/shards/overview.js';
-import { statePaths, stateText } from '../model/describe.js';
-import { isRaftValue, raftNodeOf } from '../model/raft-node.js';
-import type { ActorState } from '../model/recording.js';
-import { takenOf } from '../model/taken-edges.js';
+import type { Overview, OverviewArrow } from '../../charts/overview.js';
+import { activePaths } from '../../charts/taken.js';
+import { messageOf } from '../../support/errors.js';
+import { Attempts } from '../model/attempts.js';
+import { type Scene, type Subject, sceneOf } from '../model/chart-scene.js';
+import type { ChartSource } from '../model/chart-source.js';
+import { lastTaken } from '../model/last-taken.js';
+import { isCoordinator } from '../model/tasks.js';
 import type { App } from './app.js';
 import { placeBadges } from './badges.js';
-import { button, h, setText } from './dom.js';
+import { DetailsCard, detailsOfArrows, detailsOfState } from './chart-details.js';
+import { type Detail, type Drawing, drawingOf } from './chart-drawings.js';
+import { button, h, set, setText } from './dom.js';
 
-/** The actor or shard whose chart is shown. */
-export type Subject =
-  | { readonly type: 'actor'; readonly actor: string }
-  | { readonly type: 'shard'; readonly shard: number };
+/** A drawing is scaled to fit the pane, within these limits. A larger drawing scrolls. */
+const SCALE = { overviewMin: 0.5, openedMin: 0.8, max: 1.35 } as const;
+const ZOOM = { step: 1.3, min: 0.15, max: 3 } as const;
+const PHONE = matchMedia('(max-width: 620px)');
+const NO_CHART = 'This trace has no statechart for the actor. Record the trace again to add it.';
 
 export class ChartSheet {
   readonly element: HTMLElement;
-  readonly #caption = h('span', { class: 'words', 'aria-live': 'off' });
+  readonly #app: App;
+  readonly #title = h('b');
+  readonly #last = h('span', { class: 'last' });
+  readonly #down = h('span', { class: 'down' });
   readonly #sheet = h('div', {
     class: 'chart-sheet',
     tabindex: 0,
     role: 'region',
-    'aria-label': 'Statechart (scrollable)',
+    'aria-label': 'Statechart',
   });
-  #chart = '';
+  readonly #card = new DetailsCard();
+  readonly #attempts = new Attempts();
+  readonly #full = button('full view', () => this.#load(this.#detail === 'full' ? [] : 'full'), {
+    title: 'Show every event, guard and action',
+  });
+  /** Switches between the task chart and the selected worker's or coordinator's own chart. */
+  readonly #own = button('', () => {
+    this.#showsOwnChart = !this.#showsOwnChart;
+    this.#app.changed();
+  });
+  #showsOwnChart = false;
+  #subject: Subject | undefined;
+  #chart: ChartSource | undefined;
+  #detail: Detail = [];
+  #drawing: Drawing | undefined;
+  /** Counts the requests for a drawing, so that the result of an outdated one is ignored. */
+  #requests = 0;
   #drawn = '';
-  /** The last scroll position set by code. Automatic scrolling stops if the user moves away. */
-  #scrolledTo = 0;
-  /**
-   * The state that was last scrolled into view. It is not scrolled to again, because scrolling
-   * forces a browser layout.
-   */
-  #revealed = '';
-
-  /** The zoom factor. Undefined fits the chart to the width of the pane. */
+  /** The scale that the user has chosen. Undefined fits the drawing to the pane. */
   #zoom: number | undefined;
 
-  /** `own` is an extra button to show next to the caption. */
-  constructor(own: HTMLElement) {
-    const zoom = (label: string, words: string, run: () => void) =>
-      button(label, run, { 'aria-label': words, title: words });
-    const head = h(
-      'p',
-      { class: 'chart-caption' },
-      this.#caption,
-      h(
-        'span',
-        { class: 'tools' },
-        zoom('−', 'Zoom the chart out', () => this.#scale((this.#zoom ?? this.#fitting()) / 1.3)),
-        zoom('+', 'Zoom the chart in', () => this.#scale((this.#zoom ?? this.#fitting()) * 1.3)),
-        zoom('fit', 'Fit the whole chart', () => {
-          this.#sheet.scrollTo(0, 0);
-          this.#scale(this.#whole());
-        }),
-        own,
-      ),
+  /** `extra` is an additional button to show next to the caption. */
+  constructor(app: App, extra: HTMLElement) {
+    this.#app = app;
+    const zoom = (label: string, words: string, factor: number) =>
+      button(label, () => this.#zoomBy(factor), { 'aria-label': words, title: words });
+    const tools = h(
+      'span',
+      { class: 'tools' },
+      this.#full,
+      zoom('−', 'Zoom the chart out', 1 / ZOOM.step),
+      zoom('+', 'Zoom the chart in', ZOOM.step),
+      extra,
     );
-    this.element = h('div', { class: 'chart-one' }, head, this.#sheet);
+    const words = h('span', { class: 'words' }, this.#title, this.#down, this.#last);
+    this.element = h(
+      'div',
+      { class: 'chart-one' },
+      h('p', { class: 'chart-caption' }, words, this.#own, tools),
+      h('div', { class: 'chart-body' }, this.#sheet, this.#card.element),
+    );
+    this.#sheet.addEventListener('click', ({ target }) => this.#inspect(target as Element));
+    this.#sheet.addEventListener('keydown', ({ key, target }) => {
+      if (key === 'Enter') this.#inspect(target as Element);
+    });
+    this.element.addEventListener('keydown', ({ key }) => {
+      if (key === 'Escape') this.#card.hide();
+    });
+    PHONE.addEventListener('change', () => this.#load(this.#detail));
+    new ResizeObserver(() => this.#fit()).observe(this.#sheet, { box: 'border-box' });
   }
 
   reset(): void {
     this.#drawn = '';
+    this.#showsOwnChart = false;
+    this.#card.hide();
   }
 
-  draw(app: App, subject: Subject): void {
-    const { recording, position } = app.player;
-    const shards = recording.shardsAt(position);
-    if (subject.type === 'shard') {
-      if (shards !== undefined) this.#drawShard(shards, subject.shard);
+  draw(subject: Subject): void {
+    const scene = this.#sceneOf(subject);
+    const { chart, title, instances, changes } = scene;
+    if (chart !== this.#chart || this.#requests === 0) {
+      this.#chart = chart;
+      this.#load(this.#detail === 'full' ? 'full' : []);
+    }
+    const key = JSON.stringify([title, instances, changes[0]]);
+    if (key === this.#drawn) return;
+    this.#drawn = key;
+    setText(this.#title, title);
+    const down = instances.filter(({ value }) => value === null).map(({ label }) => label);
+    setText(this.#down, down.length === 0 ? '' : `down: ${down.join(', ')}`);
+    setText(this.#last, this.#drawing === undefined ? '' : highlight(this.#drawing, scene));
+    if (chart === undefined) {
+      const isRunning = instances.some(({ value }) => value !== null);
+      this.#say(isRunning ? NO_CHART : '');
+    }
+  }
+
+  #sceneOf(wanted: Subject): Scene {
+    const { recording, position } = this.#app.player;
+    const actor = wanted.type === 'task' ? wanted.actor : undefined;
+    this.#own.hidden = actor === undefined;
+    const owner = isCoordinator(actor ?? '') ? 'job' : 'worker';
+    setText(this.#own, `${this.#showsOwnChart ? 'task' : owner} chart`);
+    const isOwn = actor !== undefined && this.#showsOwnChart;
+    this.#subject = isOwn ? { type: 'actor', actor, isSelected: true } : wanted;
+    const coordinator = recording.actors.find(isCoordinator) ?? '';
+    const attempts = actor === undefined ? [] : this.#attempts.at(recording, coordinator, position);
+    const latest = attempts.findLast(({ worker }) => worker === actor);
+    return sceneOf(
+      { recording, position },
+      this.#subject,
+      latest === undefined ? [] : [latest.task],
+    );
+  }
+
+  /** Replaces the drawing. Laying out a chart in the browser can take a moment. */
+  #load(detail: Detail): void {
+    const request = ++this.#requests;
+    this.#detail = detail;
+    this.#drawing = undefined;
+    this.#drawn = '';
+    this.#zoom = undefined;
+    this.#card.hide();
+    set(this.#full, 'aria-pressed', String(detail === 'full'));
+    if (this.#chart === undefined) return;
+    this.#say('Drawing the chart …');
+    drawingOf(this.#chart, detail, PHONE.matches).then(
+      (drawing) => {
+        if (request !== this.#requests) return;
+        this.#drawing = drawing;
+        this.#drawn = '';
+        this.#sheet.replaceChildren(drawing.svg);
+        this.#fit();
+        this.#app.changed();
+      },
+      (error: unknown) => {
+        if (request === this.#requests) this.#say(`The chart cannot be drawn: ${messageOf(error)}`);
+      },
+    );
+  }
+
+  #say(text: string): void {
+    this.#sheet.replaceChildren(h('p', { class: 'empty' }, text));
+  }
+
+  #fit(): void {
+    const svg = this.#drawing?.svg;
+    if (svg === undefined) return;
+    const { width, height } = svg.viewBox.baseVal;
+    const frame = this.#sheet.getBoundingClientRect();
+    const across = (frame.width - 2) / width;
+    const whole = Math.min(across, (frame.height - 2) / height, SCALE.max);
+    const fitting =
+      this.#detail === 'full'
+        ? Math.max(SCALE.openedMin, Math.min(1, across - 0.03))
+        : Math.max(this.#detail.length === 0 ? SCALE.overviewMin : SCALE.openedMin, whole);
+    const scale = this.#zoom ?? fitting;
+    svg.style.width = `${width * scale}px`;
+    svg.style.height = `${height * scale}px`;
+  }
+
+  #zoomBy(factor: number): void {
+    const svg = this.#drawing?.svg;
+    if (svg === undefined) return;
+    const scale = svg.getBoundingClientRect().width / svg.viewBox.baseVal.width;
+    this.#zoom = Math.min(ZOOM.max, Math.max(ZOOM.min, scale * factor));
+    this.#fit();
+  }
+
+  /** Selects a clicked badge, or shows the details of a clicked arrow or state. */
+  #inspect(target: Element): void {
+    this.#card.hide();
+    const overview = this.#drawing?.overview;
+    const element = target.closest<SVGElement>('.badge, [data-from], [data-state]');
+    if (overview === undefined || element === null) return;
+    const { name, state } = element.dataset;
+    if (name !== undefined) {
+      if (this.#subject?.type === 'task') this.#app.select({ type: 'task', task: name });
+      if (this.#subject?.type === 'actor') this.#app.select({ type: 'actor', actor: name });
       return;
     }
-    const { actor } = subject;
-    const state = recording.stateOf(actor, position);
-    const chart = chartOf(actor, state);
-    if (chart !== undefined && chart !== this.#chart) this.#put(chart);
-    if (chart === undefined && state.status !== 'down') this.#put('');
-    const others = recording.actors
-      .map((name) => ({ name, state: recording.stateOf(name, position) }))
-      .filter((it) => chartOf(it.name, it.state) === this.#chart && it.state.value !== null);
-    const key = JSON.stringify([
-      actor,
-      state.last,
-      state.value,
-      state.status,
-      others.map((it) => [it.name, it.state.value, raftNodeOf(it.state.snapshot)?.term]),
-    ]);
-    if (key === this.#drawn) return;
-    this.#drawn = key;
-    setText(this.#caption, captionOf(actor, state));
-    this.#light(state);
-    this.#reveal(`${chart} ${JSON.stringify(state.value)}`);
-    const badges = others.map(({ name, state }) => {
-      return { name, value: state.value, term: raftNodeOf(state.snapshot)?.term ?? 0 };
-    });
-    placeBadges(this.#sheet, badges, actor);
+    const arrows = overview.arrows.filter((arrow) => isDrawnBy(arrow, element));
+    const details =
+      state === undefined ? detailsOfArrows(overview, arrows) : detailsOfState(overview, state);
+    if (details !== undefined) this.#card.show(details, element, this.#toggleOf(overview, state));
   }
 
-  /** Each group has its own state for a shard. All of them are shown in one chart. */
-  #drawShard({ groups, shards }: ShardsOverview, shard: number): void {
-    if (this.#chart !== 'shard') this.#put('shard');
-    const holders = shards[shard]?.holders ?? [];
-    const all = groups.map(({ gid }) => {
-      return {
-        name: `g${gid}`,
-        term: gid,
-        value: holders.find((it) => it.gid === gid)?.value ?? 'absent',
-      };
-    });
-    const key = JSON.stringify([shard, all]);
-    if (key === this.#drawn) return;
-    this.#drawn = key;
-    const words = all.map(({ name, value }) => `${name} ${value}`).join(', ');
-    setText(this.#caption, `shard ${shard} in each group: ${words}`);
-    const lit = new Set<string>(
-      all.map(({ value }) => value).filter((value) => value !== 'absent'),
+  /** Returns the button that opens a collapsed state or collapses an opened one. */
+  #toggleOf({ states }: Overview, path: string | undefined): HTMLElement | undefined {
+    const opened = this.#detail;
+    if (opened === 'full' || path === undefined) return undefined;
+    const parent = opened.findLast((it) => path === it || path.startsWith(`${it}.`));
+    if (states.find((it) => it.path === path)?.isCollapsed === true) {
+      return button('open', () => this.#load([...opened, path]), { class: 'primary' });
+    }
+    if (parent === undefined) return undefined;
+    const label = `collapse ${states.find((it) => it.path === parent)?.key ?? ''}`;
+    return button(label, () => this.#load(opened.filter((it) => it !== parent)));
+  }
+}
+
+/** An edge of the full view has no id, and starts at the state that declares the transition. */
+function isDrawnBy(arrow: OverviewArrow, { dataset }: SVGElement): boolean {
+  const { arrow: id, from, to } = dataset;
+  if (id !== undefined) return arrow.id === id;
+  return arrow.to === to && arrow.transitions.some(({ source }) => source === from);
+}
+
+/** Marks the active states and the last arrow taken. Returns a description of that transition. */
+function highlight({ svg, overview }: Drawing, { instances, changes }: Scene): string {
+  const selected = instances.filter(({ isSelected }) => isSelected);
+  const active = new Set(
+    (selected.length > 0 ? selected : instances).flatMap(({ value }) => {
+      return value === null ? [] : [...activePaths(value)];
+    }),
+  );
+  for (const state of svg.querySelectorAll<SVGElement>('g.state')) {
+    state.classList.toggle('active', active.has(state.dataset['state'] ?? ''));
+  }
+  placeBadges(svg, instances);
+  const { arrows, text } = lastTaken(overview, changes);
+  for (const element of svg.querySelectorAll<SVGElement>('[data-from]')) {
+    element.classList.toggle(
+      'taken',
+      arrows.some((arrow) => isDrawnBy(arrow, element)),
     );
-    for (const group of this.#sheet.querySelectorAll<SVGGElement>('g.state')) {
-      group.classList.toggle('active', lit.has(group.dataset['state'] ?? ''));
-    }
-    placeBadges(this.#sheet, all, '');
   }
-
-  get #drawings(): readonly SVGSVGElement[] {
-    return [...this.#sheet.querySelectorAll<SVGSVGElement>(':scope > svg')];
-  }
-
-  /** Returns the zoom factor at which the chart currently fits the width of the pane. */
-  #fitting(): number {
-    const [first] = this.#drawings;
-    return first === undefined ? 1 : first.clientWidth / first.viewBox.baseVal.width;
-  }
-
-  /** Returns the zoom factor at which the largest region is fully visible. */
-  #whole(): number {
-    const sizes = this.#drawings.map(({ viewBox }) => viewBox.baseVal);
-    const { clientWidth, clientHeight } = this.#sheet;
-    const width = Math.max(1, ...sizes.map((it) => it.width));
-    const height = Math.max(1, ...sizes.map((it) => it.height));
-    return Math.min((clientWidth - 24) / width, (clientHeight - 14) / height);
-  }
-
-  #scale(zoom: number): void {
-    this.#zoom = Math.min(3, Math.max(0.15, zoom));
-    for (const drawing of this.#drawings) {
-      const { width, height } = drawing.viewBox.baseVal;
-      drawing.style.maxWidth = 'none';
-      drawing.style.width = `${width * this.#zoom}px`;
-      drawing.style.height = `${height * this.#zoom}px`;
-    }
-    this.#revealed = '';
-    this.#scrolledTo = this.#sheet.scrollTop;
-    this.#drawn = '';
-  }
-
-  #put(chart: string): void {
-    this.#chart = chart;
-    this.#drawn = '';
-    const template = document.querySelector<HTMLTemplateElement>(`template[data-chart="${chart}"]`);
-    this.#sheet.replaceChildren(...(template === null ? [] : [template.content.cloneNode(true)]));
-    this.#sheet.scrollTop = 0;
-    this.#scrolledTo = 0;
-    this.#revealed = '';
-    if (this.#zoom !== undefined) this.#scale(this.#zoom);
-  }
-
-  /** Scrolls the first active state into view. */
-  #reveal(place: string): void {
-    if (place === this.#revealed) return;
-    this.#revealed = place;
-    const sheet = this.#sheet;
-    if (Math.abs(sheet.scrollTop - this.#scrolledTo) > 2) return;
-    const state = sheet.querySelector('g.state.atomic.active')?.getBoundingClientRect();
-    const frame = sheet.getBoundingClientRect();
-    if (state === undefined || (state.top >= frame.top && state.bottom <= frame.bottom)) return;
-    sheet.scrollTop += state.top - frame.top - (frame.height - state.height) / 2;
-    this.#scrolledTo = sheet.scrollTop;
-  }
-
-  #light({ value, last }: ActorState): void {
-    const active = new Set(statePaths(value));
-    for (const group of this.#sheet.querySelectorAll<SVGGElement>('g.state')) {
-      group.classList.toggle('active', active.has(group.dataset['state'] ?? '-'));
-    }
-    const edges = [...this.#sheet.querySelectorAll<SVGElement>('.label')].map((label) => {
-      const { from = '', to = '' } = label.dataset;
-      const lines = [...label.querySelectorAll('text')].map((line) => line.textContent);
-      return { from, to, words: lines.join(' ') };
-    });
-    const taken = last === undefined ? [] : takenOf(edges, { ...last, to: value });
-    for (const edge of this.#sheet.querySelectorAll<SVGElement>('.edge, .label')) {
-      const { from, to } = edge.dataset;
-      edge.classList.toggle(
-        'taken',
-        taken.some((it) => it.from === from && it.to === to),
-      );
-    }
-  }
-}
-
-function chartOf(actor: string, { snapshot, value }: ActorState): string | undefined {
-  const id = (snapshot as { machine?: { id: string } } | undefined)?.machine?.id;
-  if (id !== undefined) return id;
-  if (isRaftValue(value)) return 'raft';
-  if (actor.startsWith('mr-worker')) return 'mr-worker';
-  return /^(mr-)?coordinator$/.test(actor) ? 'job' : undefined;
-}
-
-function captionOf(actor: string, { status, value, last }: ActorState): string {
-  if (status === 'down') return `${actor} is down`;
-  const now = value === null ? '' : stateText(value);
-  if (last === undefined) return `${actor}: ${now}`;
-  const before = last.from === null ? now : stateText(last.from);
-  return `${actor}: ${now}${before === now ? '' : `, was ${before}`}; last event ${last.event}`;
+  return text;
 }

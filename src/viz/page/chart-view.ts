@@ -1,7 +1,8 @@
 /** Shows the statechart of the selection next to the charts that the user has pinned. */
-import { raftNodeOf } from '../model/raft-node.js';
+import type { Subject } from '../model/chart-scene.js';
 import type { App, View } from './app.js';
-import { ChartSheet, type Subject } from './chart-sheet.js';
+import { ChartSheet } from './chart-sheet.js';
+import { subjectOf } from './chart-subject.js';
 import { button, h } from './dom.js';
 
 /** The pane has no space for more pinned charts. */
@@ -21,7 +22,7 @@ export class ChartView implements View {
     const keep = button('compare', () => this.#pin(app), {
       title: 'Pin this chart, then select another actor or shard',
     });
-    this.#sheet = new ChartSheet(keep);
+    this.#sheet = new ChartSheet(app, keep);
     this.#element.append(this.#sheet.element);
     parent.append(this.#element);
   }
@@ -34,8 +35,8 @@ export class ChartView implements View {
 
   drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
-    this.#sheet.draw(app, subjectOf(app));
-    for (const { sheet, subject } of this.#pinned) sheet.draw(app, subject);
+    this.#sheet.draw(subjectOf(app));
+    for (const { sheet, subject } of this.#pinned) sheet.draw(subject);
   }
 
   #pin(app: App): void {
@@ -51,26 +52,9 @@ export class ChartView implements View {
       },
       { 'aria-label': 'Close this chart' },
     );
-    const pinned = { sheet: new ChartSheet(close), subject: subjectOf(app) };
+    const pinned = { sheet: new ChartSheet(app, close), subject: subjectOf(app) };
     this.#pinned.push(pinned);
     this.#element.append(pinned.sheet.element);
     app.changed();
   }
-}
-
-function subjectOf(app: App): Subject {
-  const { selection, player } = app;
-  const hasShards = player.recording.shardsAt(player.position) !== undefined;
-  if (selection.type === 'shard' && hasShards) return selection;
-  return { type: 'actor', actor: chosenActor(app) };
-}
-
-/** Returns the selected actor, or else a leader, or else the first actor. */
-export function chosenActor({ selection, player }: App): string {
-  const { recording, position } = player;
-  if (selection.type === 'actor') return selection.actor;
-  const leader = recording.actors.find((name) => {
-    return raftNodeOf(recording.stateOf(name, position).snapshot)?.role === 'leader';
-  });
-  return leader ?? recording.actors[0] ?? '';
 }

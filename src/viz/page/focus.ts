@@ -1,5 +1,7 @@
 /** Chooses the group for views that show only one: the group of the current selection. */
-import { groupPrefix, groupsOf } from '../model/groups.js';
+import { chartOfActor } from '../model/chart-source.js';
+import { groupPrefix, groupsOf, isJobActor, isReplicaOfStore } from '../model/groups.js';
+import { isCoordinator } from '../model/tasks.js';
 import type { App } from './app.js';
 
 /** Returns the group's prefix and names. With a single group, returns all actors. */
@@ -14,6 +16,19 @@ export function focusedGroup(app: App): {
   const stores = [...groups.keys()].filter((prefix) => /^g\d+n$/.test(prefix));
   const prefix = groups.has(chosen) ? chosen : (stores[0] ?? '');
   return { prefix, names: groups.get(prefix) ?? actors };
+}
+
+/** True if a part of a MapReduce job is selected, or a job runs and no replica is selected. */
+export function isAboutJob({ player, selection }: App): boolean {
+  const { recording, position } = player;
+  const coordinator = recording.actors.find(isCoordinator);
+  if (coordinator === undefined || selection.type === 'shard') return false;
+  // A user's own actor may have the same name as a job's coordinator.
+  if (chartOfActor(player, coordinator)?.id !== 'job') return false;
+  if (selection.type === 'task') return true;
+  if (selection.type === 'actor') return isJobActor(selection.actor);
+  const hasLogs = recording.actors.some(isReplicaOfStore);
+  return !hasLogs || recording.stateOf(coordinator, position).status === 'up';
 }
 
 function chosenPrefix({ selection, player }: App): string {

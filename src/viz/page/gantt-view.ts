@@ -2,18 +2,18 @@
 import type { Attempt } from '../../../actors/mapreduce/attempt-log.js';
 import type { Micros } from '../../../actors/ports.js';
 import { Attempts } from '../model/attempts.js';
-import { isReplicaOfStore, shortName } from '../model/groups.js';
+import { shortName } from '../model/groups.js';
+import { isCoordinator, isWorker, shortTaskName } from '../model/tasks.js';
 import { countText, durationText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { h, s, set } from './dom.js';
+import { isAboutJob } from './focus.js';
+import { ticksUpTo } from './time-axis.js';
 
-/** Matches the coordinator's name in the simulator and on threads. */
-const COORDINATOR = /^(mr-)?coordinator$/;
-const WORKER = /^mr-worker/;
 const NAMES = 44;
 const ROW = 26;
 const AXIS = 22;
-const TICKS = 6;
+const TICKS = 8;
 /** The right margin, which leaves space for half of the last axis label. */
 const MARGIN = 24;
 const SPAN_MIN = 1_000_000;
@@ -26,7 +26,12 @@ export class GanttView implements View {
   readonly #summary = h('p', { class: 'gantt-summary' });
   #drawn = '';
 
-  constructor(parent: HTMLElement) {
+  constructor(app: App, parent: HTMLElement) {
+    // The bars are redrawn while the button is down, so a `click` event would be lost.
+    this.#drawing.addEventListener('pointerdown', ({ target }) => {
+      const task = (target as Element).closest<SVGElement>('.attempt')?.dataset['task'];
+      if (task !== undefined) app.select({ type: 'task', task });
+    });
     this.#pane = parent;
     this.#box = h('div', { class: 'gantt-box' }, this.#drawing, this.#summary);
     parent.append(this.#box);
@@ -38,15 +43,16 @@ export class GanttView implements View {
 
   drawThrottled(app: App): void {
     const { recording, position, time } = app.player;
-    const coordinator = recording.actors.find((name) => COORDINATOR.test(name));
+    const coordinator = recording.actors.find(isCoordinator);
     // The Gantt chart shares its pane with the logs. It is shown while the job is running or
     // selected.
-    const isJob = coordinator !== undefined && isAboutJob(app, coordinator);
+    const isJob = coordinator !== undefined && isAboutJob(app);
     this.#box.hidden = !isJob;
     this.#pane.classList.toggle('tasks', isJob);
     if (!isJob) return;
     const attempts = this.#attempts.at(recording, coordinator, position);
-    const workers = recording.actors.filter((name) => WORKER.test(name));
+    const workers = recording.actors.filter(isWorker);
+    const selected = app.selection.type === 'task' ? app.selection.task : '';
     const width = Math.max(300, this.#box.clientWidth - 16);
     const span = spanOf(attempts, time);
     const scale = (width - NAMES - MARGIN) / Math.max(1, span.to - span.from);
@@ -56,7 +62,7 @@ export class GanttView implements View {
         const place = `x="${NAMES - 8}" y="${row * ROW + 17}"`;
         return `<text class="subject" ${place}>${shortName(name)}</text>`;
       }),
-      ...attempts.map((it) => bar(it, workers.indexOf(it.worker) * ROW, span, scale)),
+      ...attempts.map((it) => bar(it, workers.indexOf(it.worker) * ROW, span, scale, selected)),
     ];
     const text = parts.join('');
     if (text === this.#drawn) return;
@@ -68,13 +74,6 @@ export class GanttView implements View {
     set(this.#drawing, 'aria-label', `Attempts by worker: ${words}`);
     this.#summary.textContent = words;
   }
-}
-
-function isAboutJob({ player, selection }: App, coordinator: string): boolean {
-  const { recording, position } = player;
-  if (selection.type === 'actor') return /^(mr-|coordinator)/.test(selection.actor);
-  const hasLogs = recording.actors.some((name) => isReplicaOfStore(name));
-  return !hasLogs || recording.stateOf(coordinator, position).status === 'up';
 }
 
 interface Span {
@@ -91,28 +90,37 @@ function spanOf(attempts: readonly Attempt[], time: Micros): Span {
   return { from, to: Math.max(from + SPAN_MIN, ...ends), now: time };
 }
 
+/** Draws the time axis, which counts from the start of the job's first attempt. */
 function axis({ from, to }: Span, scale: number, height: number): string[] {
-  return Array.from({ length: TICKS + 1 }, (_, at) => {
-    const when = ((to - from) * at) / TICKS;
+  const ticks = ticksUpTo(to - from, TICKS);
+  return ticks.map((when) => {
     const x = (NAMES + when * scale).toFixed(1);
-    const words = timeText(from + when, to - from > 20_000_000 ? 0 : 1);
+    const words = timeText(when, (ticks[1] ?? 0) < 1_000_000 ? 1 : 0);
     const label = `<text x="${x}" y="${height + 15}">${words}</text>`;
     return `<path class="tick" d="M${x} 0V${height}"/>${label}`;
   });
 }
 
-function bar(attempt: Attempt, y: number, { from, now }: Span, scale: number): string {
+function bar(
+  attempt: Attempt,
+  y: number,
+  { from, now }: Span,
+  scale: number,
+  selected: string,
+): string {
   const { kind, end, isBackup, startedAt, task, number } = attempt;
   const endedAt = attempt.endedAt ?? now;
   const x = NAMES + (startedAt - from) * scale;
   const width = Math.max(2, (endedAt - startedAt) * scale);
-  const mood = `${kind} ${end ?? 'live'}${isBackup ? ' backup' : ''}`;
-  const label = `${isBackup ? '↻ ' : ''}${kind === 'map' ? 'm' : 'r'}${task.split(' ')[1]}`;
+  const marks = `${isBackup ? ' backup' : ''}${task === selected ? ' selected' : ''}`;
+  const mood = `${kind} ${end ?? 'live'}${marks}`;
+  const label = `${isBackup ? '↻ ' : ''}${shortTaskName(task)}`;
   const middle = (x + width / 2).toFixed(1);
   const text = width > 24 ? `<text x="${middle}" y="${y + 17}">${label}</text>` : '';
   const words = `${task}, attempt ${number}${isBackup ? ' (backup)' : ''}: ${end ?? 'running'}`;
   return (
-    `<g class="attempt ${mood}"><title>${words}, ${durationText(endedAt - startedAt)}</title>` +
+    `<g class="attempt ${mood}" data-task="${task}">` +
+    `<title>${words}, ${durationText(endedAt - startedAt)}</title>` +
     `<rect x="${x.toFixed(1)}" y="${y + 3}" width="${width.toFixed(1)}"` +
     ` height="${ROW - 6}" rx="4"/>${text}</g>`
   );

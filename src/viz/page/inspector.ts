@@ -5,7 +5,7 @@ import { textOf } from '../model/message-text.js';
 import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
-import { chosenActor } from './chart-view.js';
+import { chosenActor } from './chart-subject.js';
 import { button, h } from './dom.js';
 
 const STATUS = { up: 'up', paused: 'paused', down: 'down' } as const;

@@ -6,15 +6,21 @@ import type {
 } from '../../../machines/shards/overview.js';
 import { groupTitle } from '../model/groups.js';
 import type { App } from './app.js';
-import type { ClusterLayout, Island } from './cluster-layout.js';
+import { type ChipPlace, layoutChips } from './chip-layout.js';
+import { type ClusterLayout, ISLAND, type Island } from './cluster-layout.js';
 import { s, set, setText } from './dom.js';
-
-const CHIP = { width: 27, height: 20, gap: 4, bottom: 31, readable: 13 };
 
 /** The width that the enlarge button covers in the pane's corner. */
 const CORNER = 40;
 /** An island narrower than this shows only the configuration number. */
 const ISLAND_FOR_WORDS = 190;
+
+interface Frame {
+  readonly frame: SVGGElement;
+  readonly note: SVGTextElement;
+  /** Counts the shards that have no chip. */
+  readonly more: SVGTextElement;
+}
 
 interface Chip {
   readonly element: SVGGElement;
@@ -27,7 +33,7 @@ export class Islands {
   /** The group titles, in a separate layer above the messages. */
   readonly titles = s('g', { class: 'islands titles' });
   readonly #moves = s('g', { class: 'moves', 'aria-hidden': 'true' });
-  readonly #frames = new Map<string, { frame: SVGGElement; note: SVGTextElement }>();
+  readonly #frames = new Map<string, Frame>();
   readonly #chips = new Map<string, Chip>();
   #islands: readonly Island[] = [];
   #drawn: ShardsOverview | undefined;
@@ -40,6 +46,7 @@ export class Islands {
     this.#drawn = undefined;
     this.element.replaceChildren();
     this.titles.replaceChildren();
+    this.#moves.replaceChildren();
     for (const island of islands) {
       const { x, y, width, height, prefix } = island;
       // The controller has no shards, so its island shows the configuration status there.
@@ -49,8 +56,9 @@ export class Islands {
           : s('text', { x: Math.min(x + width - 12, room - CORNER), y: y + 19, class: 'note' });
       const frame = s('g', { class: 'island' }, s('rect', { x, y, width, height, rx: 12 }));
       const title = s('text', { x: x + 12, y: y + 19, class: 'title' }, groupTitle(prefix));
-      this.titles.append(title, note);
-      this.#frames.set(prefix, { frame, note });
+      const more = s('text', { class: 'note centred' });
+      this.titles.append(title, note, more);
+      this.#frames.set(prefix, { frame, note, more });
       this.element.append(frame);
     }
     this.element.append(this.#moves);
@@ -96,7 +104,7 @@ export class Islands {
   }
 
   #drawFrame({ prefix }: Island, group: GroupOverview, { newest }: ShardsOverview): void {
-    const { frame, note } = this.#frames.get(prefix) as { frame: Element; note: Element };
+    const { frame, note } = this.#frames.get(prefix) as Frame;
     const isBehind = group.configuration < newest;
     set(frame, 'class', `island ${group.isMember ? 'member' : 'outside'}`);
     const words = isBehind ? `configuration ${group.configuration} of ${newest}` : '';
@@ -105,7 +113,7 @@ export class Islands {
 
   #drawChips(
     app: App,
-    { x, y, width, height }: Island,
+    { x, y, width, height, prefix }: Island,
     { gid }: GroupOverview,
     { shards }: ShardsOverview,
   ): string[] {
@@ -113,20 +121,31 @@ export class Islands {
       const holder = holders.find((it) => it.gid === gid);
       return holder === undefined ? [] : [{ shard, holder }];
     });
-    const step = Math.min(CHIP.width + CHIP.gap, (width - 20) / Math.max(1, here.length));
-    // With many shards the chips are too narrow for numbers. The Shards tab still lists them.
-    const wide = Math.min(CHIP.width, step - 2);
-    const start = x + width / 2 - (here.length * step) / 2 + CHIP.gap / 2;
-    return here.map(({ shard, holder }, at) => {
+    const { places, more } = layoutChips(here.length, String(shards.length - 1).length, width);
+    const top = y + height - ISLAND.foot + 1;
+    const label = (this.#frames.get(prefix) as Frame).more;
+    setText(label, more === undefined ? '' : `+${here.length - places.length}`);
+    if (more !== undefined) {
+      set(label, 'x', x + more.x + more.width / 2);
+      set(label, 'y', top + more.y + 11);
+    }
+    // If some shards get no chip, keep the selected and the moving ones. The Shards tab lists all.
+    const rank = ({ shard, holder }: (typeof here)[number]): number =>
+      shard === this.#selected ? 0 : holder.value === 'serving' ? 2 : 1;
+    const kept = here.toSorted((a, b) => rank(a) - rank(b)).slice(0, places.length);
+    kept.sort((a, b) => a.shard - b.shard);
+    return kept.map(({ shard, holder }, at) => {
       const key = `${gid}.${shard}`;
       const chip = this.#chips.get(key) ?? this.#newChip(app, gid, shard);
-      const place = `translate(${(start + at * step).toFixed(1)} ${y + height - CHIP.bottom})`;
-      set(chip.element, 'transform', place);
+      const place = places[at] as ChipPlace;
+      const corner = `${(x + place.x).toFixed(1)} ${(top + place.y).toFixed(1)}`;
+      set(chip.element, 'transform', `translate(${corner})`);
       const [rect, text] = chip.element.children as unknown as [Element, Element];
-      set(rect, 'width', wide.toFixed(1));
-      set(text, 'x', (wide / 2).toFixed(1));
-      set(text, 'display', wide < CHIP.readable ? 'none' : 'inline');
-      set(chip.element, 'font-size', wide < 18 ? 10 : 11.5);
+      set(rect, 'width', place.width.toFixed(1));
+      set(rect, 'height', place.height);
+      set(text, 'x', (place.width / 2).toFixed(1));
+      set(text, 'y', place.height / 2 + 4);
+      set(chip.element, 'font-size', place.width < 18 ? 9.5 : 11.5);
       set(
         chip.element,
         'class',
@@ -154,8 +173,8 @@ export class Islands {
           if (event.key === 'Enter') choose(event);
         },
       },
-      s('rect', { width: CHIP.width, height: CHIP.height, rx: 5 }),
-      s('text', { x: CHIP.width / 2, y: 14.5 }, String(shard)),
+      s('rect', { rx: 4 }),
+      s('text', {}, String(shard)),
     );
     const chip = { element, shard, gid };
     this.#chips.set(`${gid}.${shard}`, chip);
@@ -177,18 +196,19 @@ function moveOf(
   const [from, to] = [elementOf(taker?.context.peer ?? 0), elementOf(taker?.gid ?? 0)];
   if (from === undefined || to === undefined) return undefined;
   const [a, b] = [placeOf(from), placeOf(to)];
-  if (a.y + CHIP.height < b.y) {
-    const [start, half] = [a.y + CHIP.height, (b.y - a.y) / 2];
+  if (a.y + 2 * a.height < b.y) {
+    const [start, half] = [a.y + a.height, (b.y - a.y) / 2];
     return `M${a.x} ${start}C${a.x} ${start + half} ${b.x} ${b.y - half} ${b.x} ${b.y}`;
   }
   const top = Math.min(a.y, b.y) - Math.max(24, Math.abs(a.x - b.x) / 8);
   return `M${a.x} ${a.y}C${a.x} ${top} ${b.x} ${top} ${b.x} ${b.y}`;
 }
 
-/** Returns the midpoint of a chip's top edge. */
-function placeOf(element: SVGGElement): { x: number; y: number } {
+/** Returns the midpoint of a chip's top edge, and the chip's height. */
+function placeOf(element: SVGGElement): { x: number; y: number; height: number } {
   const [, x = 0, y = 0] = (
     /\(([\d.]+) ([\d.]+)\)/.exec(element.getAttribute('transform') ?? '') ?? []
   ).map(Number);
-  return { x: x + CHIP.width / 2, y };
+  const { width, height } = element.firstElementChild as SVGRectElement;
+  return { x: x + width.baseVal.value / 2, y, height: height.baseVal.value };
 }

@@ -25,6 +25,7 @@ import { StatsView } from './stats-view.js';
 import { StoryView } from './story-view.js';
 import { installTabs } from './tabs.js';
 import { installTheme } from './theme.js';
+import { TopicsView } from './topics-view.js';
 import { Transport } from './transport.js';
 import { BrokenView } from './violation-view.js';
 import { WhyView } from './why-view.js';
@@ -73,6 +74,7 @@ function start(): void {
   const stories = new StoryView(app, byId('story'), byId('stories'));
   app.add(
     stories,
+    new TopicsView(app, byId('topics')),
     new SetupView(app, byId('run')),
     new BrokenView(byId('broken')),
     new ClusterView(app, byId('cluster')),
@@ -80,7 +82,7 @@ function start(): void {
     new ActionsBar(byId('cluster')),
     new CommandLine(app, byId('cluster')),
     new LogsView(app, byId('logs')),
-    new GanttView(byId('logs')),
+    new GanttView(app, byId('logs')),
     new ChartView(app, byId('panel-chart')),
     new Inspector(byId('panel-state')),
     new EventsView(app, byId('panel-events')),

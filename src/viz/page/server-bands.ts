@@ -2,8 +2,7 @@
 import type { App } from './app.js';
 import type { ClusterLayout } from './cluster-layout.js';
 import { s, set } from './dom.js';
-
-const LETTER_WIDTH = 7.5;
+import { LETTER_WIDTH } from './server-layout.js';
 
 export class ServerBands {
   readonly element = s('g');
@@ -39,6 +38,8 @@ export class ServerBands {
 /** Shortens a server name, keeping a host's first label or the end of an IP address. */
 function fitted(server: string, letters: number): string {
   const label = server.replace(/^([a-z][^.]*)\..*/i, '$1');
-  const fitting = [`server ${server}`, server, label].find(({ length }) => length <= letters);
+  const fitting = [server.length <= 2 ? `server ${server}` : server, server, label].find(
+    ({ length }) => length <= letters,
+  );
   return fitting ?? `…${label.slice(1 - letters)}`;
 }

@@ -21,7 +21,9 @@ import {
 } from './cluster-layout.js';
 
 /** The width at the left of a band for the server's name and its Redis front end. */
-const HEAD = { min: 78, max: 150, share: 0.17 } as const;
+const HEAD = { min: 78, padding: 10, shareMax: 0.36 } as const;
+/** The average width of a character in a server's name. */
+export const LETTER_WIDTH = 7.5;
 const BAND = { heightMax: 130, gap: 4 } as const;
 const PORT = { x: 38, radius: 10 } as const;
 const SWAY_MAX = 45;
@@ -38,7 +40,9 @@ export function layoutServers(
   room: Size,
 ): ClusterLayout {
   const groups = groupsOf(actors);
-  const left = GAP + Math.min(HEAD.max, Math.max(HEAD.min, HEAD.share * room.width));
+  const longest = Math.max(...servers.names.map(({ length }) => length));
+  const wanted = Math.max(HEAD.min, Math.ceil(longest * LETTER_WIDTH) + HEAD.padding);
+  const left = GAP + Math.min(wanted, HEAD.shareMax * room.width);
   const column = (room.width - left - GAP) / groups.size;
   const frame = ISLAND.head + BAND.gap + ISLAND.foot;
   const row = Math.min(BAND.heightMax, (room.height - GAP - frame) / servers.names.length);

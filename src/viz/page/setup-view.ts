@@ -52,6 +52,10 @@ export class SetupView implements View {
     this.#share.hidden = app.simulated === undefined;
   }
 
+  drawThrottled(app: App): void {
+    setText(this.#title, app.player.title);
+  }
+
   #open(app: App): void {
     this.#fill(app, app.simulated?.setup ?? DEFAULT_SETUP);
     this.#dialog.showModal();

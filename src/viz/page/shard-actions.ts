@@ -1,7 +1,8 @@
 /** Toolbar actions for a sharded store: join and leave groups, move shards, read and write keys. */
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
-import { actionButton } from './action-button.js';
+import { actionButton, mainButton } from './action-button.js';
 import type { App } from './app.js';
+import { subjectOf } from './chart-subject.js';
 import { h } from './dom.js';
 
 export function shardsOf({ player }: App): ShardsOverview | undefined {
@@ -21,6 +22,24 @@ export function groupActions(app: App, { groups, newest }: ShardsOverview): HTML
       ask(app, { type: isMember ? 'leave' : 'join', gids: [gid] });
     }),
   );
+}
+
+/** Creates the button that selects a shard and moves it to the next group. */
+export function moveButton(app: App): HTMLElement {
+  return mainButton('move a shard', () => {
+    const { groups = [], shards = [] } = shardsOf(app) ?? {};
+    const subject = subjectOf(app);
+    const shard = subject.type === 'shard' ? subject.shard : 0;
+    const owner = shards[shard]?.owner ?? 0;
+    const others = groups.filter(({ gid, isMember }) => isMember && gid !== owner);
+    const target = others.find(({ gid }) => gid > owner) ?? others[0];
+    if (target === undefined) {
+      app.notify('A shard can move only between two groups. Let another group join first.');
+      return;
+    }
+    app.select({ type: 'shard', shard });
+    ask(app, { type: 'move', shards: [shard], gid: target.gid });
+  });
 }
 
 /** Returns the group id of a live store's replica. Undefined in a simulation. */
@@ -46,7 +65,7 @@ export function shardActions(app: App, shard: number): HTMLElement[] {
   return [
     h('b', { class: 'subject' }, `shard ${shard}`),
     ...others.map(({ gid }) =>
-      actionButton(`move to group ${gid}`, undefined, () => {
+      mainButton(`move to group ${gid}`, () => {
         ask(app, { type: 'move', shards: [shard], gid });
       }),
     ),

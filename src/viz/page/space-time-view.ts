@@ -172,7 +172,7 @@ export class SpaceTimeView implements View {
     context.font = `600 ${size}px system-ui, sans-serif`;
     const isSelected = app.selection.type === 'actor' && app.selection.actor === name;
     context.fillStyle = colours.get(isSelected ? '--accent' : '--ink') ?? '';
-    context.fillText(shortName(name), GUTTER - 10, y + 4);
+    context.fillText(shortName(name), GUTTER - 10, y + 4, GUTTER - 14);
     const [left, right] = [this.#axis.left, Math.min(this.#axis.right, app.player.endTime)];
     if (!recording.actors.includes(name)) {
       line(

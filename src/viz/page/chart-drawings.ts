@@ -1,0 +1,52 @@
+/**
+ * Provides the drawings of statecharts. The build lays out the built-in charts (`build/page.mjs`).
+ * The browser lays out a user's charts, and any chart in which the user opens a collapsed state,
+ * and the overviews for a phone.
+ */
+import type { ChartModel } from '../../charts/model.js';
+import { type Overview, overviewOf } from '../../charts/overview.js';
+import { overviewSvg } from '../../charts/overview-svg.js';
+import { toSvg } from '../../charts/svg.js';
+import type { ChartSource } from '../model/chart-source.js';
+import { badgeAreaOf } from './badge-layout.js';
+
+/** The full view, or the overview with these collapsed states opened. */
+export type Detail = 'full' | readonly string[];
+
+export interface Drawing {
+  readonly svg: SVGSVGElement;
+  /** The states and arrows. For the full view, all states are open. */
+  readonly overview: Overview;
+}
+
+/** The size that an overview aims for on a phone. */
+const PORTRAIT = { width: 370, height: 500 } as const;
+
+/** Rejects if the chart is malformed, which is possible in a trace file. */
+export async function drawingOf(
+  source: ChartSource,
+  detail: Detail,
+  isPortrait: boolean,
+): Promise<Drawing> {
+  const templates = [...document.querySelectorAll<HTMLTemplateElement>('template[data-chart]')];
+  const built = templates.find(({ dataset }) => {
+    return dataset['chart'] === source.id && (source.text ?? dataset['model']) === dataset['model'];
+  });
+  const model = JSON.parse(source.text ?? built?.dataset['model'] ?? '') as ChartModel;
+  const isFull = detail === 'full';
+  const overview = overviewOf(model, { expand: isFull || detail });
+  const ready = built?.content.children[isFull ? 1 : detail.length === 0 && !isPortrait ? 0 : -1];
+  if (ready !== undefined) return { svg: ready.cloneNode(true) as SVGSVGElement, overview };
+  // These modules load ELK, which would delay the start of the visualizer.
+  const { layoutChart } = await import('../../charts/layout.js');
+  const { layoutOverview } = await import('../../charts/overview-layout.js');
+  const options = { badges: badgeAreaOf(source.id), ...(isPortrait && { size: PORTRAIT }) };
+  const text = isFull
+    ? toSvg(await layoutChart(model))
+    : overviewSvg(await layoutOverview(overview, options), { embedded: true });
+  const holder = document.createElement('template');
+  holder.innerHTML = text;
+  const svg = holder.content.firstElementChild as SVGSVGElement;
+  for (const unused of svg.querySelectorAll(':scope > :is(style, title, desc)')) unused.remove();
+  return { svg, overview };
+}

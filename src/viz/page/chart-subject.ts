@@ -1,0 +1,53 @@
+/** Decides whose statechart the chart pane shows. */
+import type { Subject } from '../model/chart-scene.js';
+import { isJobActor } from '../model/groups.js';
+import { copyName } from '../model/moves.js';
+import { raftNodeOf } from '../model/raft-node.js';
+import type { App } from './app.js';
+import { focusedGroup, isAboutJob } from './focus.js';
+
+/**
+ * Returns the subject for the selection. Without a selection, a MapReduce job shows its tasks, a
+ * simulated sharded store shows a shard, and any other system shows the leader of a data group.
+ */
+export function subjectOf(app: App): Subject {
+  const { selection, player } = app;
+  const hasShards = player.recording.shardsAt(player.position) !== undefined;
+  if (selection.type === 'shard' && hasShards) return selection;
+  if (selection.type === 'task') return selection;
+  if (isAboutJob(app)) {
+    const isOwn = selection.type === 'actor' && isJobActor(selection.actor);
+    return { type: 'task', ...(isOwn && { actor: selection.actor }) };
+  }
+  if (selection.type === 'actor')
+    return { type: 'actor', actor: selection.actor, isSelected: true };
+  if (hasShards && app.simulated !== undefined) return { type: 'shard', shard: lastMoved(app) };
+  return { type: 'actor', actor: chosenActor(app), isSelected: false };
+}
+
+/** Returns the selected actor, or else the focused group's leader, or else its first actor. */
+export function chosenActor(app: App): string {
+  const { selection, player } = app;
+  const { recording, position } = player;
+  if (selection.type === 'actor') return selection.actor;
+  const { names } = focusedGroup(app);
+  const leader = names.find((name) => {
+    return raftNodeOf(recording.stateOf(name, position).snapshot)?.role === 'leader';
+  });
+  return leader ?? names[0] ?? '';
+}
+
+/** Returns the shard whose migration started last, or shard 0 if none has migrated. */
+function lastMoved({ player: { recording, position } }: App): number {
+  const { groups = [], shards = [] } = recording.shardsAt(position) ?? {};
+  let latest = { shard: 0, position: -1 };
+  for (const { shard } of shards) {
+    for (const { gid } of groups) {
+      for (const [at, { to }] of recording.moves.before(copyName(shard, gid), position)) {
+        if (at <= latest.position) break;
+        if (to === 'offered') latest = { shard, position: at };
+      }
+    }
+  }
+  return latest.shard;
+}

@@ -1,0 +1,57 @@
+/** Toolbar actions for a MapReduce job: kill or stall a worker that is running a task. */
+import { Attempts } from '../model/attempts.js';
+import { shortName } from '../model/groups.js';
+import { isCoordinator, isWorker } from '../model/tasks.js';
+import { mainButton } from './action-button.js';
+import type { App } from './app.js';
+
+export function jobActions(app: App): HTMLElement[] {
+  const { simulated } = app;
+  if (isJobRunning(app)) {
+    return [
+      mainButton('kill a worker', () => interrupt(app, 'kill')),
+      mainButton('stall a worker', () => interrupt(app, 'pause')),
+    ];
+  }
+  if (simulated === undefined) return [];
+  const again = (): void => {
+    app.open(simulated.setup);
+    app.play(true);
+  };
+  return [mainButton('run the job again', again)];
+}
+
+/** False once the coordinator has ended the job, or if there is no job. */
+export function isJobRunning({ player: { recording, position } }: App): boolean {
+  const { status, snapshot } = recording.stateOf(
+    recording.actors.find(isCoordinator) ?? '',
+    position,
+  );
+  const ended = (snapshot as { context?: { ended?: unknown } } | undefined)?.context?.ended;
+  return status !== 'down' && (ended ?? null) === null;
+}
+
+/** Interrupts the worker of the selected task, or else the worker that started a task last. */
+function interrupt(app: App, type: 'kill' | 'pause'): void {
+  const { player, selection } = app;
+  const { recording, position } = player;
+  const coordinator = recording.actors.find(isCoordinator) ?? '';
+  const running = new Attempts().at(recording, coordinator, position).filter(({ end, worker }) => {
+    return end === null && isWorker(worker) && recording.stateOf(worker, position).status === 'up';
+  });
+  const attempt =
+    running.find(({ task }) => selection.type === 'task' && selection.task === task) ??
+    running.at(-1);
+  if (attempt === undefined) {
+    app.notify('No worker is running a task. Press Play, or "heal all" to bring workers back.');
+    return;
+  }
+  const { worker, task } = attempt;
+  app.select({ type: 'task', task });
+  app.notify(
+    type === 'kill'
+      ? `Killed ${shortName(worker)}, which was running ${task}.`
+      : `Stalled ${shortName(worker)}. The coordinator keeps ${task} running until the timeout.`,
+  );
+  app.act({ type, actor: worker });
+}

@@ -1,0 +1,105 @@
+/**
+ * The header's three choices: Raft roles, task lifecycle and shard migration. In the playground, a
+ * choice starts a scenario without random faults. For a live system or a trace, a choice selects a
+ * part of that system, and the choices that the system lacks are hidden.
+ */
+import { DEFAULT_SETUP, type Setup } from '../model/player.js';
+import { isRaftValue } from '../model/raft-node.js';
+import { toHash } from '../model/share.js';
+import { isCoordinator } from '../model/tasks.js';
+import { leaderOf } from './actions-bar.js';
+import { type App, type Selection, SPEEDS, type View } from './app.js';
+import { subjectOf } from './chart-subject.js';
+import { button, byId, set } from './dom.js';
+import { focusedGroup } from './focus.js';
+
+interface Topic {
+  readonly label: string;
+  /** The type of the `Subject` whose chart the topic shows. */
+  readonly subject: 'actor' | 'task' | 'shard';
+  readonly setup: Setup;
+  /** The playback speed at which a user can follow the chart's transitions. */
+  readonly speed: number;
+  /** The simulated time that is skipped at the start, while the system bootstraps. */
+  readonly skipMicros: number;
+  /** Returns the selection that shows the chart, or undefined if the system has no such part. */
+  readonly find: (app: App) => Selection | undefined;
+}
+
+const TOPICS: readonly Topic[] = [
+  {
+    label: 'Raft roles',
+    subject: 'actor',
+    setup: DEFAULT_SETUP,
+    speed: SPEEDS.usual,
+    skipMicros: 0,
+    find: (app) => {
+      const { recording, position } = app.player;
+      const isRaft = (name: string) => isRaftValue(recording.stateOf(name, position).value);
+      const nodes = [focusedGroup(app).names, recording.actors].map((it) => it.filter(isRaft));
+      const names = nodes.find(({ length }) => length > 0) ?? [];
+      const actor = leaderOf(app, names) ?? names[0];
+      return actor === undefined ? undefined : { type: 'actor', actor };
+    },
+  },
+  {
+    label: 'Task lifecycle',
+    subject: 'task',
+    setup: { scenario: 'mapreduce-lab', seed: '7', isCalm: true },
+    speed: 1,
+    skipMicros: 0,
+    find: ({ player }) => {
+      const actor = player.recording.actors.find(isCoordinator);
+      return actor === undefined ? undefined : { type: 'actor', actor };
+    },
+  },
+  {
+    label: 'Shard migration',
+    subject: 'shard',
+    setup: { scenario: 'shards-lab', seed: '7', isCalm: true },
+    speed: SPEEDS.usual,
+    skipMicros: 2_000_000,
+    find: ({ player }) => {
+      const hasShards = player.recording.shardsAt(player.position) !== undefined;
+      return hasShards ? { type: 'shard', shard: 0 } : undefined;
+    },
+  },
+];
+
+export class TopicsView implements View {
+  readonly #buttons: ReadonlyMap<Topic, HTMLElement>;
+
+  constructor(app: App, parent: HTMLElement) {
+    this.#buttons = new Map(TOPICS.map((it) => [it, button(it.label, () => choose(app, it))]));
+    parent.append(...this.#buttons.values());
+  }
+
+  /** Sets the speed that suits the scenario, however the run was opened. */
+  reset(app: App): void {
+    const topic = TOPICS.find(({ setup }) => setup.scenario === app.simulated?.setup.scenario);
+    if (topic !== undefined && app.story === undefined) app.setSpeed(topic.speed);
+  }
+
+  drawThrottled(app: App): void {
+    const subject = subjectOf(app);
+    const scenario = app.simulated?.setup.scenario;
+    for (const [topic, element] of this.#buttons) {
+      const isShown =
+        scenario === undefined ? subject.type === topic.subject : scenario === topic.setup.scenario;
+      set(element, 'aria-pressed', String(isShown && app.story === undefined));
+      element.hidden = scenario === undefined && topic.find(app) === undefined;
+    }
+  }
+}
+
+function choose(app: App, { setup, skipMicros, find }: Topic): void {
+  byId('tab-chart').click();
+  if (app.simulated === undefined) {
+    app.select(find(app) ?? app.selection);
+    return;
+  }
+  app.open(setup);
+  app.player.advance(skipMicros);
+  history.replaceState(null, '', `#${toHash({ setup, driven: undefined })}`);
+  app.play(!matchMedia('(prefers-reduced-motion: reduce)').matches);
+}
