@@ -14,7 +14,7 @@ const NOT_PURE =
  * what only threads have.
  */
 const PORT =
-  '^src/(support/(aborted|event-loop|misspelt|timers)|gateway/majority-clock|redis/[a-z]+/(addresses|announced|arguments|client-(socket|state)|command-observers|connection(-commands)?|cross-shard-hint|deferred-reply|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|output-limit|placement|port-services|pushes|reply-writer|request-builder|request-parser|resource-checks|run|scan-shards|script-texts|send-single|settings|shard-batch|slow-scripts|spread|store-link|store-request|subscriptions|tracking(-commands)?|upload)|rsm/(asker|disk-time|gathering|rsm-endpoint)|replicas/shortage|shards/(pending-request|reconciler|shard-endpoint))[.]';
+  '^src/(support/(aborted|event-loop|misspelt|timers)|gateway/majority-clock|redis/[a-z]+/(addresses|announced|arguments|backpressure|client-(socket|state)|command-observers|connection(-commands)?|cross-shard-hint|deferred-reply|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|output-limit|placement|port-services|pushes|reply-writer|request-builder|request-parser|resource-checks|run|scan-shards|script-texts|send-single|settings|shard-batch|slow-scripts|spread|store|store-request|subscriptions|tracking(-commands)?|upload)|rsm/(asker|disk-time|gathering|rsm-endpoint)|replicas/shortage|shards/(pending-request|reconciler|shard-endpoint))[.]';
 
 module.exports = {
   forbidden: [

@@ -22,7 +22,15 @@ import { Request, type TimeLimit, UNSHARDED } from './request.js';
 import { Routes } from './routes.js';
 import type { Batch, ShardQueue } from './shard-queue.js';
 
+/** The number and total size of the requests that have not ended, for backpressure. */
+export interface PendingLoad {
+  requests: number;
+  bytes: number;
+  onRequestEnded?: () => void;
+}
+
 export class Client {
+  readonly pending: PendingLoad = { requests: 0, bytes: 0 };
   /** The number and total size of the requests since the last flush. */
   readonly unflushed = { requests: 0, bytes: 0 };
   readonly #host: ClientHost;
@@ -69,14 +77,23 @@ export class Client {
     shard: Shard = UNSHARDED,
     limit?: TimeLimit,
   ): Request {
-    const request = new Request(shard, kind, bytes, done);
-    if (this.#isClosed || bytes.length > COMMAND_BYTES_MAX) {
+    const { pending } = this;
+    const sizeBytes = bytes.length;
+    pending.requests++;
+    pending.bytes += sizeBytes;
+    const request = new Request(shard, kind, bytes, (outcome) => {
+      pending.requests--;
+      pending.bytes -= sizeBytes;
+      pending.onRequestEnded?.();
+      done(outcome);
+    });
+    if (this.#isClosed || sizeBytes > COMMAND_BYTES_MAX) {
       request.fail(this.#isClosed ? 'closed' : 'tooLarge');
       return request;
     }
     if (limit !== undefined) this.#deadlines.set(request, limit);
     this.unflushed.requests++;
-    this.unflushed.bytes += bytes.length;
+    this.unflushed.bytes += sizeBytes;
     const queue = this.#routes.queueOf(shard);
     queue.add(kind, request);
     this.#schedule(queue);

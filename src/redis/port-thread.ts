@@ -13,6 +13,7 @@ import type { ShardConfiguration } from '../../machines/shards/configuration.js'
 import type { EndpointBinding, EndpointContext } from '../host/binding.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { DiskSpace, MemorySpace } from '../replicas/shortage.js';
+import { timeWithDisk } from '../rsm/disk-time.js';
 import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { messageOf } from '../support/errors.js';
 import { clearInterval, setInterval, setTimeout, unixMs } from '../support/timers.js';
@@ -33,7 +34,7 @@ import type { Connection } from './connection/connection.js';
 import { ErrorCounts } from './connection/error-counts.js';
 import { HiddenGrowth } from './dispatch/hidden-growth.js';
 import { ScriptTexts } from './dispatch/script-texts.js';
-import { StoreLink } from './dispatch/store-link.js';
+import { createStore, queryShard, type Store } from './dispatch/store.js';
 import { KeyListener } from './pubsub/key-listener.js';
 import { Monitors } from './pubsub/monitors.js';
 import { Subscriptions } from './pubsub/subscriptions.js';
@@ -79,7 +80,7 @@ class PortThread implements PortServices {
     cutConnections: 0,
   };
   readonly clients = new Map<number, Connection>();
-  readonly store: StoreLink;
+  readonly store: Store;
   readonly subscriptions = new Subscriptions();
   readonly settings = new Settings();
   readonly monitors = new Monitors();
@@ -126,11 +127,7 @@ class PortThread implements PortServices {
     const options = { nodes: controllers, sessionTtlMicros, isDead, isMoreNear };
     this.#shards = new RsmEndpoint(endpoint, () => context.now(), options);
     const isWhole = !isCluster;
-    this.store = new StoreLink({
-      shards: this.#shards.client,
-      requestMs: times.requestMs,
-      isWhole,
-    });
+    this.store = createStore(this.#shards.client, { requestMs: times.requestMs, isWhole });
     this.shards = about.shards;
     this.tracking = new Tracking(
       (id) => this.clients.get(id),
@@ -218,8 +215,7 @@ class PortThread implements PortServices {
   }
 
   async configuration(): Promise<ShardConfiguration | undefined> {
-    const controller = this.#shards;
-    const outcome = await controller.ask('read', encodeQuery(NEWEST), CONTROLLER_TIMEOUT_MS);
+    const outcome = await this.#shards.ask('read', encodeQuery(NEWEST), CONTROLLER_TIMEOUT_MS);
     const found = outcome.ok ? decodeFound(outcome.result) : undefined;
     if (found?.ok === true) {
       this.#known = found.configuration;
@@ -284,10 +280,7 @@ class PortThread implements PortServices {
   /** Probes each shard with a read, which succeeds once its leader has committed in its term. */
   async #reachesAllShards(): Promise<boolean> {
     const query = encodePipeline([encodeCommand([bulk('DBSIZE')])]);
-    const isThere = (shard: number): Promise<boolean> =>
-      new Promise((resolve) => {
-        this.store.ask(shard, 'read', query, (answer) => resolve('result' in answer));
-      });
+    const isThere = (shard: number) => queryShard(this.store, shard, query);
     const shards = Array.from({ length: this.shards }, (_, shard) => shard);
     return (await Promise.all(shards.map(isThere))).every(Boolean);
   }
@@ -343,7 +336,10 @@ class PortThread implements PortServices {
         break;
       case 'memory':
         this.memory = message.memory;
-        if (this.input.waitsForDisks) this.store.setSyncLatency(message.syncMicros);
+        if (this.input.waitsForDisks) {
+          const timeoutMs = timeWithDisk(this.input.times.requestMs, message.syncMicros);
+          this.store.timeout.micros = 1000 * timeoutMs;
+        }
         break;
       case 'cutOff':
         this.whyCutOff = message.why;

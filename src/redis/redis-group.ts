@@ -3,14 +3,13 @@
 import { groupReplica } from '../shards/group-replica.js';
 import { scriptEngine } from './script-engine.js';
 import { EventSpeaker } from './store/event-speaker.js';
-import { PipelineMachine } from './store/pipeline.js';
 import { RedisMachine } from './store/redis-machine.js';
 
 export const actor = groupReplica(
   (shard, shards, events) => {
     const scripts = { engine: scriptEngine, shard, shards };
     const [low = 0, high = 0] = crypto.getRandomValues(new Uint32Array(2));
-    return new PipelineMachine(new RedisMachine({ scripts, events, hashSeed: [low, high] }));
+    return new RedisMachine({ scripts, events, hashSeed: [low, high] });
   },
   () => new EventSpeaker(),
 );

@@ -99,7 +99,8 @@ async function play(plan: Plan): Promise<void> {
     while (shards.open.length > 0 && random.chance(plan.answers, 11)) shards.answer(random);
     await nextRound();
   }
-  if (services.store.openCount > 0) throw new Error('the store waits for what nobody wants');
+  if (services.store.client.pending.requests > 0)
+    throw new Error('the store waits for what nobody wants');
   for (const { socket, expected } of clients) {
     const isWhole = socket.writableFinished;
     socket.destroy();

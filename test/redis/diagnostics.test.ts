@@ -9,7 +9,10 @@ test('MEMORY USAGE: it is what the key adds to the memory usage of a replica', a
   for (const value of ['', 'x'.repeat(5000)]) {
     const set = ['SET', 'key', value];
     const machine = new RedisMachine();
-    machine.apply(encodeCommand(set.map((it) => Buffer.from(it))), { index: 1, timeMicros: 1 });
+    machine.applyRequest(encodeCommand(set.map((it) => Buffer.from(it))), {
+      index: 1,
+      timeMicros: 1,
+    });
     const { bufferBytes } = machine.memoryUse();
     const lines = ['MEMORY USAGE key SAMPLES 0', 'MULTI', 'MEMORY USAGE key', 'STRLEN key', 'EXEC'];
     const [, alone, ...rest] = await client.ask(set, ...lines);

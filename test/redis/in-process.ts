@@ -1,6 +1,7 @@
 /** The Redis front end in this thread, with a store and sockets that the test steps by hand. */
 import { Duplex } from 'node:stream';
 import { setImmediate as nextRound } from 'node:timers/promises';
+import type { PendingLoad } from '../../actors/client/client.js';
 import { ByteWriter } from '../../actors/codec/bytes.js';
 import type { Done, RequestKind } from '../../actors/rsm/requests.js';
 import { type Prng, stream } from '../../src/random/prng.js';
@@ -12,14 +13,14 @@ import { Connection, type ConnectionOptions } from '../../src/redis/connection/c
 import { Execution } from '../../src/redis/dispatch/execution.js';
 import { HiddenGrowth } from '../../src/redis/dispatch/hidden-growth.js';
 import { ScriptTexts } from '../../src/redis/dispatch/script-texts.js';
-import { StoreLink, type StoreLinkOptions } from '../../src/redis/dispatch/store-link.js';
+import { createStore, type StoreClient } from '../../src/redis/dispatch/store.js';
 import { Monitors } from '../../src/redis/pubsub/monitors.js';
 import { Subscriptions } from '../../src/redis/pubsub/subscriptions.js';
 import { Tracking } from '../../src/redis/pubsub/tracking.js';
 import { scriptEngine } from '../../src/redis/script-engine.js';
 import type { PortServices } from '../../src/redis/server/port-services.js';
 import { DEFAULT_TIMES } from '../../src/redis/server/port-thread-protocol.js';
-import { ON_ALL_SHARDS, PipelineMachine, repliesIn } from '../../src/redis/store/pipeline.js';
+import { ON_ALL_SHARDS, repliesIn } from '../../src/redis/store/pipeline.js';
 import { RedisMachine } from '../../src/redis/store/redis-machine.js';
 import { asArray, repliesOf, type Shown } from './wire-client.js';
 
@@ -33,6 +34,9 @@ export const met = {
   ...{ whole: 0, refused: 0 },
 };
 
+/** Each request counts as this large, so that the store is full at a number of requests. */
+const REQUEST_BYTES = 1_000_000;
+
 interface Asked {
   readonly shard: number;
   readonly kind: RequestKind;
@@ -43,9 +47,10 @@ interface Asked {
 /** The shards, each of which answers when it is told to. */
 export class PatientShards {
   readonly open: Asked[] = [];
+  readonly pending: PendingLoad = { requests: 0, bytes: 0 };
   readonly #machines = Array.from({ length: SHARDS }, (_, shard) => {
     const scripts = { engine: scriptEngine, shard, shards: SHARDS };
-    return new PipelineMachine(new RedisMachine({ chunkBytes: 1000, scripts }));
+    return new RedisMachine({ chunkBytes: 1000, scripts });
   });
   readonly #haveOneGroup: number;
   #index = 0;
@@ -56,7 +61,17 @@ export class PatientShards {
   }
 
   ask(kind: RequestKind, bytes: Uint8Array, done: Done, shard: number): Asked {
-    const asked = { shard, kind, bytes, done };
+    const count = (change: number): void => {
+      this.pending.requests += change;
+      this.pending.bytes += change * REQUEST_BYTES;
+    };
+    const ended: Done = (outcome) => {
+      count(-1);
+      this.pending.onRequestEnded?.();
+      done(outcome);
+    };
+    count(1);
+    const asked = { shard, kind, bytes, done: ended };
     this.open.push(asked);
     return asked;
   }
@@ -71,7 +86,7 @@ export class PatientShards {
   /** One that was asked is answered; if it only reads, perhaps not all of it. */
   answer(random: Prng): void {
     const [asked] = this.open.splice(random.below(this.open.length), 1) as [Asked];
-    const machine = this.#machines[asked.shard] as PipelineMachine;
+    const machine = this.#machines[asked.shard] as RedisMachine;
     const whole = random.chance(this.#haveOneGroup, 10) ? this.#machines : undefined;
     const context = { index: ++this.#index, timeMicros: 1, nowMicros: 1, whole };
     const isRead = asked.kind === 'read';
@@ -120,23 +135,11 @@ export class SlowSocket extends Duplex {
   }
 }
 
-/** A store that is full when so many requests are under way. */
-class TightStore extends StoreLink {
-  readonly #openMax: number;
-
-  constructor(shards: PatientShards, openMax: number) {
-    const given = shards as unknown as StoreLinkOptions['shards'];
-    super({ shards: given, requestMs: 60_000 });
-    this.#openMax = openMax;
-  }
-
-  protected override get isFull(): boolean {
-    return this.openCount >= this.#openMax;
-  }
-}
-
 export function makeServices(shards: PatientShards, openMax: number): PortServices {
-  const store = new TightStore(shards, openMax);
+  const store = createStore(shards as unknown as StoreClient, {
+    requestMs: 60_000,
+    bytesMax: openMax * REQUEST_BYTES,
+  });
   const counters = { commands: 0, inputBytes: 0, outputBytes: 0 };
   const input = { times: DEFAULT_TIMES, about: { version: '0.0.0' } };
   const growth = new HiddenGrowth();

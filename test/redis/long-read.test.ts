@@ -1,9 +1,9 @@
 /** Reading a long value in chunks while other clients write. */
 import { test } from 'tap';
+import type { Done } from '../../actors/rsm/requests.js';
 import { ShardBatch } from '../../src/redis/dispatch/shard-batch.js';
-import type { StoreLink } from '../../src/redis/dispatch/store-link.js';
+import type { Store } from '../../src/redis/dispatch/store.js';
 import { LIMITS } from '../../src/redis/store/errors.js';
-import { PipelineMachine } from '../../src/redis/store/pipeline.js';
 import { RedisMachine } from '../../src/redis/store/redis-machine.js';
 import { decodeReply } from '../../src/redis/store/reply.js';
 import { encodeCommand } from '../../src/redis/store/request.js';
@@ -22,18 +22,16 @@ function commandOf(line: string, database = 0): Uint8Array {
 /** The letters in the replies to `GET long`, `GET short`; the change comes after so many asks. */
 function read(change: readonly string[], asks: number): readonly string[] {
   const machine = new RedisMachine();
-  machine.apply(commandOf('MSET long OLD short O next NEW'), CONTEXT);
-  machine.apply(commandOf('MSET long NEW short N', 1), CONTEXT);
-  const pipelines = new PipelineMachine(machine);
+  machine.applyRequest(commandOf('MSET long OLD short O next NEW'), CONTEXT);
+  machine.applyRequest(commandOf('MSET long NEW short N', 1), CONTEXT);
   let left = asks;
-  const ask: StoreLink['ask'] = (_shard, _kind, query, done) => {
-    if (left-- === 0) for (const line of change) machine.apply(commandOf(line), CONTEXT);
-    done({ result: pipelines.read(query, CONTEXT) as Uint8Array });
-    return () => {};
+  const ask = (_kind: string, query: Uint8Array, done: Done): void => {
+    if (left-- === 0) for (const line of change) machine.applyRequest(commandOf(line), CONTEXT);
+    done({ ok: true, result: machine.read(query, CONTEXT) as Uint8Array, isRepeated: false });
   };
   const part = new ShardBatch(0);
   for (const line of ['GET long', 'GET short']) part.add(commandOf(line), true);
-  while (part.isOpen) part.send({ ask } as StoreLink, () => {});
+  while (part.isOpen) part.send({ client: { ask } } as unknown as Store, () => {});
   return [part.take(), part.take()].map((reply) => {
     const value = decodeReply(reply as Uint8Array) as Uint8Array;
     return [...'ON'].filter((letter) => value.includes(letter.charCodeAt(0))).join('');

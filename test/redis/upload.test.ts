@@ -1,6 +1,7 @@
 import { test } from 'tap';
+import type { Done } from '../../actors/rsm/requests.js';
 import type { ClientState } from '../../src/redis/connection/client-state.js';
-import type { StoreLink } from '../../src/redis/dispatch/store-link.js';
+import type { Store } from '../../src/redis/dispatch/store.js';
 import { StoreRequest } from '../../src/redis/dispatch/store-request.js';
 import { Upload } from '../../src/redis/dispatch/upload.js';
 import { LONG_WORD_BYTES } from '../../src/redis/protocol/limits.js';
@@ -15,15 +16,16 @@ test('upload: after a part others have the log for as long as it took, up to a b
     run();
     return {};
   };
-  const ask: StoreLink['ask'] = (_shard, _kind, _bytes, done) => {
+  const ask = (_kind: string, _bytes: Uint8Array, done: Done): void => {
     nowMs += tookMs.shift() ?? 0;
-    done({ result: new Uint8Array() });
-    return () => {};
+    done({ ok: true, result: new Uint8Array(), isRepeated: false });
   };
   const request = { argv: [new Uint8Array(LONG_WORD_BYTES + 1)], random: 0 };
   const asked = new StoreRequest({ request, isRead: false, shard: 0 });
   const loop = { ...THREAD_LOOP, elapsedMs: () => nowMs, after };
-  Upload.later({ ask }, {} as ClientState, asked, loop).begin(() => {});
+  Upload.later({ client: { ask } } as unknown as Store, {} as ClientState, asked, loop).begin(
+    () => {},
+  );
   t.same(pauses, [3, 20, 1, 7]);
   t.end();
 });

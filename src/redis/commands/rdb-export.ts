@@ -5,7 +5,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { Placement } from '../dispatch/placement.js';
-import type { StoreLink } from '../dispatch/store-link.js';
+import { queryShard, type Store } from '../dispatch/store.js';
 import { OUTPUT_BYTES_HIGH } from '../protocol/limits.js';
 import { SYNTAX_ERROR } from '../store/errors.js';
 import { crc64 } from '../store/keys/crc64.js';
@@ -30,16 +30,11 @@ class ExportAborted extends Error {}
  * Sends read requests and resolves with their replies. A replica stops after about 1 MiB, so only
  * the first requests may be answered. There is always at least one reply.
  */
-function read(store: StoreLink, shard: number, requests: readonly Pipelined[]): Promise<Reply[]> {
-  return new Promise((resolve, reject) => {
-    store.ask(shard, 'read', encodePipeline(requests), (answer) => {
-      // A copy, because the replies are used after the answer's buffer has been released.
-      const replies =
-        'error' in answer ? [answer] : repliesIn(answer.result.slice()).map(decodeReply);
-      if (replies.flat().some(isError)) reject(new ExportAborted());
-      else resolve(replies);
-    });
-  });
+async function read(store: Store, shard: number, requests: readonly Pipelined[]): Promise<Reply[]> {
+  const result = await queryShard(store, shard, encodePipeline(requests));
+  const replies = result && repliesIn(result).map(decodeReply);
+  if (replies === undefined || replies.flat().some(isError)) throw new ExportAborted();
+  return replies;
 }
 
 function recordOf(key: Uint8Array, value: Uint8Array, expiresMs: number | bigint): Uint8Array[] {
@@ -52,7 +47,7 @@ function recordOf(key: Uint8Array, value: Uint8Array, expiresMs: number | bigint
 }
 
 /** The records of one database in one shard, in chunks. */
-async function* recordsOf(store: StoreLink, shard: number, database: number) {
+async function* recordsOf(store: Store, shard: number, database: number) {
   let cursor: Uint8Array = bulk('0');
   do {
     const scan = [bulk('SCAN'), cursor, bulk('COUNT'), bulk(String(PAGE_KEYS))];
@@ -75,7 +70,7 @@ async function* recordsOf(store: StoreLink, shard: number, database: number) {
 }
 
 /** The file without its checksum, in chunks. */
-async function* fileOf(store: StoreLink, shards: readonly number[]) {
+async function* fileOf(store: Store, shards: readonly number[]) {
   yield HEADER;
   const [libraries] = await read(store, 0, [encodeCommand([bulk('FUNCTION'), bulk('DUMP')])]);
   const footerBytes = dumpOfLibraries([]).length;

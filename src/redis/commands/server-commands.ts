@@ -2,6 +2,7 @@
 
 import { type DiskSpace, isMemoryShort, isShort } from '../../replicas/shortage.js';
 import { performance, unixMs } from '../../support/timers.js';
+import { queryShard } from '../dispatch/store.js';
 import { groupReports, type PortServices } from '../server/port-services.js';
 import { SYNTAX_ERROR } from '../store/errors.js';
 import { encodePipeline, repliesIn } from '../store/pipeline.js';
@@ -38,7 +39,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
     ['connected_clients', clients.size],
     ['maxclients', input.clientsMax],
     ['blocked_clients', 0],
-    ['requests_under_way', store.openCount],
+    ['requests_under_way', store.client.pending.requests],
   ],
   Memory: ({ input, memory, settings, scripts }) => {
     return [
@@ -115,18 +116,15 @@ type DatabaseRow = readonly [index: number, keys: number, expires: number];
 async function databases({ store, shards }: PortServices): Promise<readonly DatabaseRow[]> {
   const sums = new Map<number, DatabaseRow>();
   const query = encodePipeline([encodeStatistics()]);
-  const ask = (_: unknown, shard: number): Promise<void> =>
-    new Promise((resolve) => {
-      store.ask(shard, 'read', query, (answer) => {
-        const bytes = 'error' in answer ? undefined : repliesIn(answer.result)[0];
-        const rows = bytes === undefined ? [] : (decodeReply(bytes) as readonly DatabaseRow[]);
-        for (const [index, keys, expires] of rows) {
-          const [, keysBefore, expiresBefore] = sums.get(index) ?? [index, 0, 0];
-          sums.set(index, [index, keysBefore + keys, expiresBefore + expires]);
-        }
-        resolve();
-      });
-    });
+  const ask = async (_: unknown, shard: number): Promise<void> => {
+    const result = await queryShard(store, shard, query);
+    const bytes = result && repliesIn(result)[0];
+    const rows = bytes === undefined ? [] : (decodeReply(bytes) as readonly DatabaseRow[]);
+    for (const [index, keys, expires] of rows) {
+      const [, keysBefore, expiresBefore] = sums.get(index) ?? [index, 0, 0];
+      sums.set(index, [index, keysBefore + keys, expiresBefore + expires]);
+    }
+  };
   await Promise.all(Array.from({ length: shards }, ask));
   return [...sums.values()].sort(([a], [b]) => a - b);
 }

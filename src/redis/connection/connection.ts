@@ -212,10 +212,10 @@ export class Connection implements ConnectedClient {
     if (this.#run !== undefined || this.#isScheduled || this.#isClosed || this.#isEnding) return;
     if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return;
     const { store } = this.#options.services;
-    if (!store.hasRoom) {
+    if (!store.backpressure.hasCapacity) {
       if (this.#isWaitingForRoom) return;
       this.#isWaitingForRoom = true;
-      store.whenRoom(() => {
+      store.backpressure.whenFree(() => {
         this.#isWaitingForRoom = false;
         this.#work();
       });

@@ -4,21 +4,27 @@
  * The hint remembers the group's last answer, so that a store with several groups does not receive
  * a futile attempt for every command.
  */
+import type { EventLoop } from '../../support/event-loop.js';
 
 /** After a refusal, requests that have a per-shard fallback skip the attempt for this long. */
 const AGAIN_MS = 1_000;
 
 export class CrossShardHint {
-  #isRefused = false;
-  #refusedMs = 0;
+  readonly #isAllowed: boolean;
+  readonly #loop: EventLoop;
+  #skipUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** `isNeeded` means that the request has no fallback, so it is always attempted. */
-  mayTry(isNeeded: boolean, nowMs: number): boolean {
-    return isNeeded || !this.#isRefused || nowMs >= this.#refusedMs + AGAIN_MS;
+  constructor(isAllowed: boolean, loop: EventLoop) {
+    this.#isAllowed = isAllowed;
+    this.#loop = loop;
   }
 
-  learn(isRefused: boolean, nowMs: number): void {
-    this.#isRefused = isRefused;
-    this.#refusedMs = nowMs;
+  /** `isNeeded` means that the request has no fallback, so it is attempted even after a refusal. */
+  mayTry(isNeeded: boolean): boolean {
+    return this.#isAllowed && (isNeeded || this.#loop.elapsedMs() >= this.#skipUntilMs);
+  }
+
+  record(isRefused: boolean): void {
+    this.#skipUntilMs = isRefused ? this.#loop.elapsedMs() + AGAIN_MS : Number.NEGATIVE_INFINITY;
   }
 }

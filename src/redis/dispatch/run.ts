@@ -14,7 +14,7 @@ import { RUN_BYTES_MAX, RUN_COMMANDS_MAX, RUN_SHARDS_MAX } from '../protocol/lim
 import type { ProtocolVersion, ReplyWriter } from '../protocol/reply-writer.js';
 import { decodeReply, isError, type Reply } from '../store/reply.js';
 import { type Replied, ShardBatch } from './shard-batch.js';
-import type { StoreLink } from './store-link.js';
+import type { Store } from './store.js';
 import { type AnyRequest, isRequest, SpreadRequest, StoreRequest } from './store-request.js';
 
 /** The size limit of a run. It leaves ample space for headers within one log command. */
@@ -91,7 +91,7 @@ export class Run {
   }
 
   /** Sends the open requests and calls `done` when all are answered. Returns a cancel function. */
-  send(store: StoreLink, done: () => void): () => void {
+  send(store: Store, done: () => void): () => void {
     if (this.#only === undefined && this.#openParts().length === 0) this.#divide(store);
     const only = this.#only;
     if (only !== undefined) {
@@ -157,10 +157,10 @@ export class Run {
   }
 
   /** Assigns the remaining requests to one cross-shard batch, or else to one batch per shard. */
-  #divide(store: StoreLink): void {
+  #divide(store: Store): void {
     const requests = this.#items.filter(isRequest);
     const isWhole = requests.every((it) => it instanceof StoreRequest) && !this.#isSplitByShard;
-    if (isWhole && store.mayTryCrossShard(requests.some((it) => it.isWhole))) {
+    if (isWhole && store.crossShard.mayTry(requests.some((it) => it.isWhole))) {
       const only = new ShardBatch((requests[0] as StoreRequest).shard, true);
       for (const { request, isRead } of requests) only.add(request, isRead);
       this.#only = only;
@@ -182,8 +182,8 @@ export class Run {
   }
 
   /** Handles the answer to a cross-shard batch. If it was refused, nothing was executed. */
-  #handleCrossShardAnswer(store: StoreLink, { isRefused }: ShardBatch): void {
-    if (isRefused !== undefined) store.recordCrossShardResult(isRefused);
+  #handleCrossShardAnswer(store: Store, { isRefused }: ShardBatch): void {
+    if (isRefused !== undefined) store.crossShard.record(isRefused);
     if (isRefused !== true) return;
     this.#isSplitByShard = true;
     this.#only = undefined;

@@ -3,12 +3,13 @@
  * within it: `shard cursor × number of shards + shard`.
  */
 import { stringOf } from '../../../actors/codec/byte-strings.js';
+import type { Outcome } from '../../../actors/rsm/requests.js';
 import { bulk, wordAt } from '../commands/arguments.js';
 import { DeferredReply } from '../connection/deferred-reply.js';
 import { encodePipeline, repliesIn } from '../store/pipeline.js';
 import { decodeReply, heldReply, type Reply } from '../store/reply.js';
 import { type Argv, encodeCommand } from '../store/request.js';
-import type { StoreLink } from './store-link.js';
+import { errorOf, type Store } from './store.js';
 
 export interface ScanPlan {
   readonly argv: Argv;
@@ -26,7 +27,7 @@ const KEYS_WANTED = 10;
 
 type Done = (reply: Reply) => void;
 
-export function scanShards(store: StoreLink, plan: ScanPlan): DeferredReply {
+export function scanShards(store: Store, plan: ScanPlan): DeferredReply {
   const { argv, shards } = plan;
   const cursor = /^\d{1,15}$/.test(wordAt(argv, 1)) ? Number(wordAt(argv, 1)) : undefined;
   return new DeferredReply((done) => {
@@ -37,7 +38,7 @@ export function scanShards(store: StoreLink, plan: ScanPlan): DeferredReply {
 }
 
 class Scan {
-  readonly #store: StoreLink;
+  readonly #store: Store;
   readonly #plan: ScanPlan;
   readonly #done: Done;
   /** The shards from the cursor onwards. Those before `#at` are done. */
@@ -48,7 +49,7 @@ class Scan {
   /** The cursor within the first of these shards. */
   #inner: number;
 
-  constructor(store: StoreLink, plan: ScanPlan, cursor: number, done: Done) {
+  constructor(store: Store, plan: ScanPlan, cursor: number, done: Done) {
     const { argv, shards, count } = plan;
     const start = cursor % count;
     this.#store = store;
@@ -124,13 +125,15 @@ function keysWanted(argv: Argv): number {
 }
 
 function scanOne(
-  store: StoreLink,
+  store: Store,
   shard: number,
   { argv, database }: Pick<ScanPlan, 'argv' | 'database'>,
   done: Done,
 ): void {
-  store.ask(shard, 'read', encodePipeline([encodeCommand(argv, 0, database)]), (answer) => {
-    if ('error' in answer) done(answer);
-    else done(heldReply(decodeReply(repliesIn(answer.result)[0] as Uint8Array)));
-  });
+  const answered = (outcome: Outcome): void => {
+    if (outcome.ok) done(heldReply(decodeReply(repliesIn(outcome.result)[0] as Uint8Array)));
+    else done({ error: errorOf(store, 'read', outcome) });
+  };
+  const query = encodePipeline([encodeCommand(argv, 0, database)]);
+  store.client.ask('read', query, answered, shard, store.timeout);
 }

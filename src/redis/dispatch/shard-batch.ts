@@ -3,6 +3,7 @@
  * shard answers only some of them, the rest are sent again.
  */
 import { ByteWriter, briefBytes } from '../../../actors/codec/bytes.js';
+import type { Done } from '../../../actors/rsm/requests.js';
 import {
   encodePipeline,
   IN_PORTIONS,
@@ -15,7 +16,7 @@ import {
 } from '../store/pipeline.js';
 import { longIn } from '../store/reply.js';
 import { LongRead } from './long-read.js';
-import type { Answer, StoreLink } from './store-link.js';
+import { errorOf, type Store } from './store.js';
 
 /** An encoded reply, or the error text if the store did not answer. */
 export type Replied = Uint8Array | string;
@@ -84,22 +85,22 @@ export class ShardBatch {
   }
 
   /** Sends the open requests and calls `done` exactly once. Returns a cancel function. */
-  send(store: StoreLink, done: () => void): () => void {
+  send(store: Store, done: () => void): () => void {
     const long = this.#long;
-    if (long !== undefined) {
-      const marks = this.#isOnAllShards ? READING_ALL : READING;
-      const query = encodePipeline([...marks, long.request]);
-      return store.ask(this.shard, 'read', query, (answer) => {
-        this.#readLong(long, answer);
-        done();
-      });
-    }
-    if (this.#requests.length > 0) this.#encode();
-    const kind = this.#untilWritten === 0 ? 'read' : 'write';
-    return store.ask(this.shard, kind, this.#pipeline, (answer) => {
-      this.#answered(answer);
+    if (long === undefined && this.#requests.length > 0) this.#encode();
+    const marks = this.#isOnAllShards ? READING_ALL : READING;
+    const bytes = long === undefined ? this.#pipeline : encodePipeline([...marks, long.request]);
+    const kind = long !== undefined || this.#untilWritten === 0 ? 'read' : 'once';
+    const answered: Done = (outcome) => {
+      if (!outcome.ok) {
+        this.#long = undefined;
+        this.#error = errorOf(store, kind, outcome);
+      } else if (long === undefined) this.#answered(outcome.result);
+      else this.#readLong(long, outcome.result);
       done();
-    });
+    };
+    const request = store.client.ask(kind, bytes, answered, this.shard, store.timeout);
+    return () => store.client.giveUp(request);
   }
 
   /** Returns the next reply, or undefined if it has not been received yet. */
@@ -123,13 +124,8 @@ export class ShardBatch {
     }
   }
 
-  #readLong(long: LongRead, answer: Answer): void {
-    if ('error' in answer) {
-      this.#long = undefined;
-      this.#error = answer.error;
-      return;
-    }
-    const reply = long.answered(answer.result);
+  #readLong(long: LongRead, result: Uint8Array): void {
+    const reply = long.answered(result);
     if (reply === undefined) return;
     this.#replies[this.#longAt] = reply;
     this.#findLong(this.#longAt + 1);
@@ -152,12 +148,8 @@ export class ShardBatch {
   }
 
   /** Handles an answer. It may cover only the first requests, or none if it is a refusal. */
-  #answered(answer: Answer): void {
-    if ('error' in answer) {
-      this.#error = answer.error;
-      return;
-    }
-    const replies = repliesIn(answer.result);
+  #answered(result: Uint8Array): void {
+    const replies = repliesIn(result);
     this.#isRefused = this.#isOnAllShards && replies.length === 0;
     const answeredCount = replies.length + this.#marks().length;
     this.#untilWritten = Math.max(0, this.#untilWritten - replies.length);

@@ -18,7 +18,7 @@ import { type ErrorReply, isError, type Reply } from '../store/reply.js';
 import { type Argv, type Command, encodeTrial } from '../store/request.js';
 import { CROSS_SLOT } from './placement.js';
 import { sendSingle } from './send-single.js';
-import type { StoreLink } from './store-link.js';
+import type { Store } from './store.js';
 import { type Step, StoreRequest } from './store-request.js';
 
 /**
@@ -66,14 +66,14 @@ function isStatistics({ name }: CommandSpec, argv: Argv): boolean {
 }
 
 export class SlowScripts {
-  readonly #store: Pick<StoreLink, 'ask'>;
+  readonly #store: Store;
   readonly #settings: Pick<Settings, 'busyThresholdMs'>;
   readonly #loop: EventLoop;
   readonly #tried = new Set<ScriptTrial>();
 
   constructor(
     services: {
-      readonly store: Pick<StoreLink, 'ask'>;
+      readonly store: Store;
       readonly settings: Pick<Settings, 'busyThresholdMs'>;
     },
     loop: EventLoop,
@@ -169,7 +169,7 @@ export class SlowScripts {
 
   #log(asked: StoreRequest, done: (reply: Reply) => void): void {
     const { request, finish } = asked;
-    sendSingle(this.#store, { asked, kind: 'write', request }, (reply = CROSS_SLOT) => {
+    sendSingle(this.#store, { asked, kind: 'once', request }, (reply = CROSS_SLOT) => {
       done(finish === undefined ? reply : finish(reply));
     });
   }

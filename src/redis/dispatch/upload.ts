@@ -14,7 +14,7 @@ import { isError, type Reply } from '../store/reply.js';
 import { type Argv, encodePart, encodeUploaded, type Parted } from '../store/request.js';
 import { CROSS_SLOT } from './placement.js';
 import { sendSingle } from './send-single.js';
-import type { StoreLink } from './store-link.js';
+import type { Store } from './store.js';
 import type { StoreRequest } from './store-request.js';
 
 const SEVERAL_SHARDS = refusal(
@@ -43,7 +43,7 @@ interface Word {
 }
 
 export class Upload {
-  readonly #store: Pick<StoreLink, 'ask'>;
+  readonly #store: Store;
   readonly #client: ClientState;
   readonly #asked: StoreRequest;
   readonly #loop: EventLoop;
@@ -53,7 +53,7 @@ export class Upload {
 
   /** Returns a deferred reply that uploads and executes the request. */
   static later(
-    store: Pick<StoreLink, 'ask'>,
+    store: Store,
     client: ClientState,
     asked: StoreRequest,
     loop: EventLoop,
@@ -62,12 +62,7 @@ export class Upload {
     return new DeferredReply((done) => upload.#begin(done), asked.isTransaction);
   }
 
-  private constructor(
-    store: Pick<StoreLink, 'ask'>,
-    client: ClientState,
-    asked: StoreRequest,
-    loop: EventLoop,
-  ) {
+  private constructor(store: Store, client: ClientState, asked: StoreRequest, loop: EventLoop) {
     this.#store = store;
     this.#client = client;
     this.#asked = asked;
@@ -109,7 +104,7 @@ export class Upload {
     const beganMs = this.#loop.elapsedMs();
     const request = encodePart({ id: word.id, length, offset, bytes });
     const asked = { shard: this.#asked.shard, fallback: undefined };
-    sendSingle(this.#store, { asked, kind: 'write', request }, (reply) => {
+    sendSingle(this.#store, { asked, kind: 'once', request }, (reply) => {
       const next = offset + bytes.length;
       const pauseMs = Math.min(PAUSE_MS_MAX, this.#loop.elapsedMs() - beganMs);
       if (reply !== undefined && isError(reply)) this.#done(withoutEffect(reply.error));
@@ -120,7 +115,7 @@ export class Upload {
 
   #execute(): void {
     const asked = this.#asked;
-    sendSingle(this.#store, { asked, kind: 'write', request: this.#command }, (reply) => {
+    sendSingle(this.#store, { asked, kind: 'once', request: this.#command }, (reply) => {
       if (reply === undefined) this.#done(asked.isTransaction ? CROSS_SLOT : SEVERAL_SHARDS);
       else this.#done(asked.finish === undefined ? reply : asked.finish(reply));
     });

@@ -16,7 +16,7 @@ import type { ClientState, ConnectedClient, Topic } from '../connection/client-s
 import type { ErrorCounts } from '../connection/error-counts.js';
 import type { HiddenGrowth } from '../dispatch/hidden-growth.js';
 import type { ScriptTexts } from '../dispatch/script-texts.js';
-import type { StoreLink } from '../dispatch/store-link.js';
+import type { Store } from '../dispatch/store.js';
 import type { Monitors } from '../pubsub/monitors.js';
 import type { Subscriptions } from '../pubsub/subscriptions.js';
 import type { Tracking } from '../pubsub/tracking.js';
@@ -41,7 +41,7 @@ export interface ClientServices {
   };
   readonly counters: PortCounters;
   readonly clients: ReadonlyMap<number, ConnectedClient>;
-  readonly store: StoreLink;
+  readonly store: Store;
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
   readonly monitors: Monitors;

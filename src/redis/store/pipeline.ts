@@ -4,27 +4,16 @@
  * command, a retry after a leader change cannot reorder them.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../../../actors/codec/bytes.js';
-import type { RestoreSink } from '../../../actors/raft/backlog.js';
-import type {
-  ApplyContext,
-  MemoryUse,
-  ReadContext,
-  StateMachine,
-  Whole,
-} from '../../../actors/rsm/state-machine.js';
-import type { Databases } from './databases.js';
-import type { RedisMachine } from './redis-machine.js';
-import { bulkReplyBytes, encodeReply, isLongValue, type Reply, writeBulkReply } from './reply.js';
+import { bulkReplyBytes, encodeReply, type Reply, writeBulkReply } from './reply.js';
 import { type Command, commandBytes, writeCommand } from './request.js';
-import { WholeStore } from './whole-store.js';
 
-const LENGTH_BYTES = 4;
+export const LENGTH_BYTES = 4;
 
 /**
  * Execution stops once the replies exceed this size, and the sender resubmits the remaining
  * requests. This applies to every query, and to commands that start with `IN_PORTIONS`.
  */
-const REPLY_BYTES_MAX = 1024 * 1024;
+export const REPLY_BYTES_MAX = 1024 * 1024;
 
 /**
  * A marker that allows a command to stop early at `REPLY_BYTES_MAX`. Without the marker, all
@@ -79,14 +68,14 @@ export function repliesIn(result: Uint8Array): Uint8Array[] {
 }
 
 /** A reply to a query. A bulk string stays unencoded, to avoid copying it twice. */
-interface Answered {
+export interface Answered {
   readonly bytes: Uint8Array;
   readonly isValue: boolean;
   /** The encoded size. */
   readonly sizeBytes: number;
 }
 
-function answeredBy(reply: Reply): Answered {
+export function answeredBy(reply: Reply): Answered {
   if (reply instanceof Uint8Array) {
     return { bytes: reply, isValue: true, sizeBytes: bulkReplyBytes(reply) };
   }
@@ -94,15 +83,16 @@ function answeredBy(reply: Reply): Answered {
   return { bytes, isValue: false, sizeBytes: bytes.length };
 }
 
-function packed(parts: readonly Uint8Array[]): Uint8Array {
-  let sizeBytes = 0;
-  for (const part of parts) sizeBytes += LENGTH_BYTES + part.length;
-  const writer = new ByteWriter(sizeBytes);
-  for (const part of parts) writer.bytes(part);
+/** Encodes the result of a query. `sizeBytes` includes the length of each reply. */
+export function encodeAnswered(replies: readonly Answered[], sizeBytes: number): Uint8Array {
+  const writer = new ByteWriter(briefBytes(sizeBytes));
+  for (const { bytes, sizeBytes: length, isValue } of replies) {
+    writer.u32(length);
+    if (isValue) writeBulkReply(writer, bytes);
+    else writer.raw(bytes);
+  }
   return writer.finish();
 }
-
-const NOTHING = new Uint8Array(0);
 
 /** Returns true for a marker. Markers are shorter than any request. */
 export function isMark({ length }: Uint8Array): boolean {
@@ -110,105 +100,6 @@ export function isMark({ length }: Uint8Array): boolean {
 }
 
 /** The length is enough to identify this marker. */
-function isOnAllShards({ length }: Uint8Array): boolean {
+export function isOnAllShards({ length }: Uint8Array): boolean {
   return length === ON_ALL_SHARDS.length;
-}
-
-/** The state machine of a shard. It executes pipelines on a `RedisMachine`. */
-export class PipelineMachine implements StateMachine {
-  readonly #machine: RedisMachine;
-  readonly #replyBytesMax: number;
-  /** The shard machines from which `#store` was built, used as a cache key. */
-  #whole: Whole | undefined;
-  #store: WholeStore | undefined;
-
-  /** `replyBytesMax` must be the same on all replicas of a group. */
-  constructor(machine: RedisMachine, replyBytesMax = REPLY_BYTES_MAX) {
-    this.#machine = machine;
-    this.#replyBytesMax = replyBytesMax;
-  }
-
-  apply(command: Uint8Array, context: ApplyContext): Uint8Array {
-    const reader = new ByteReader(command);
-    const replies: Uint8Array[] = [];
-    let roomBytes = Number.POSITIVE_INFINITY;
-    let within: Databases | undefined;
-    while (!reader.isAtEnd && roomBytes >= 0) {
-      const request = reader.bytes();
-      if (request.length === 0 && replies.length === 0) roomBytes = this.#replyBytesMax;
-      else if (isOnAllShards(request)) {
-        within = this.#storeOf(context.whole);
-        if (within === undefined) return NOTHING;
-      } else {
-        const reply = this.#machine.apply(request, context, within);
-        replies.push(reply);
-        roomBytes -= LENGTH_BYTES + reply.length;
-      }
-    }
-    return packed(replies);
-  }
-
-  read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
-    const reader = new ByteReader(query);
-    // Collect the replies first, so that each value is copied only once, into the result.
-    const replies: Answered[] = [];
-    let sizeBytes = 0;
-    let within: Databases | undefined;
-    while (!reader.isAtEnd && sizeBytes <= this.#replyBytesMax) {
-      const request = reader.bytes();
-      if (isOnAllShards(request)) {
-        within = this.#storeOf(context.whole);
-        if (within === undefined) return NOTHING;
-        continue;
-      }
-      const reply = this.#machine.ask(request, context, within);
-      if (reply === undefined) return undefined;
-      const answered = answeredBy(reply);
-      replies.push(answered);
-      sizeBytes += LENGTH_BYTES + answered.sizeBytes;
-      // Stop at a large value. The server may have to read the value again, and the replies that
-      // follow it must not reflect an older state.
-      if (!answered.isValue && isLongValue(answered.bytes)) break;
-    }
-    const writer = new ByteWriter(briefBytes(sizeBytes));
-    for (const { bytes, sizeBytes: length, isValue } of replies) {
-      writer.u32(length);
-      if (isValue) writeBulkReply(writer, bytes);
-      else writer.raw(bytes);
-    }
-    return writer.finish();
-  }
-
-  #storeOf(whole: Whole | undefined): Databases | undefined {
-    if (whole === undefined || whole === this.#whole) return whole && this.#store;
-    this.#whole = whole;
-    this.#store = new WholeStore(
-      whole.map((machine) => (machine as PipelineMachine).#machine.databases),
-    );
-    return this.#store;
-  }
-
-  dueMicros(): number | undefined {
-    return this.#machine.dueMicros();
-  }
-
-  advance(context: ApplyContext): void {
-    this.#machine.advance(context);
-  }
-
-  memoryUse(): MemoryUse {
-    return this.#machine.memoryUse();
-  }
-
-  snapshot(): Iterable<Uint8Array> {
-    return this.#machine.snapshot();
-  }
-
-  beginRestore(): RestoreSink {
-    return this.#machine.beginRestore();
-  }
-
-  restore(bytes: Uint8Array): void {
-    this.#machine.restore(bytes);
-  }
 }

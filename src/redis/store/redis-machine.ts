@@ -1,8 +1,10 @@
 /**
- * Executes single Redis requests on the databases of one shard. Writes are applied from the log,
- * and reads run as queries. One log entry usually holds many requests (see `pipeline.ts`).
+ * The state machine of one shard. Each command or query is a pipeline of Redis requests (see
+ * `pipeline.ts`). Writes are applied from the log, and reads run as queries.
  * `request.ts` defines the encoding of requests, and `reply.ts` that of replies.
  */
+
+import { ByteReader } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import type { RestoreSink } from '../../../actors/raft/backlog.js';
 import type {
@@ -10,6 +12,7 @@ import type {
   MemoryUse,
   ReadContext,
   StateMachine,
+  Whole,
 } from '../../../actors/rsm/state-machine.js';
 import type { CallTimes } from './call.js';
 import { type Databases, ShardDatabases } from './databases.js';
@@ -25,11 +28,22 @@ import { RequestExecution } from './execute.js';
 import type { KeyEvents } from './key-events.js';
 import type { Keyspace, KeyspaceOptions } from './keyspace/keyspace.js';
 import { forgetParts, pieceOf, takePart, takeWhole, withoutLong, wordsWith } from './parts.js';
-import { encodeReply, heldReply, type Reply } from './reply.js';
+import {
+  type Answered,
+  answeredBy,
+  encodeAnswered,
+  encodePipeline,
+  isOnAllShards,
+  LENGTH_BYTES,
+  REPLY_BYTES_MAX,
+} from './pipeline.js';
+import { encodeReply, heldReply, isLongValue, type Reply } from './reply.js';
 import { type Argv, DATABASES, decodeRequest, type Parted, type Request } from './request.js';
 import type { Scripts } from './scripts/evaluate.js';
+import { WholeStore } from './whole-store.js';
 
 const MILLI = 1000;
+const NOTHING = new Uint8Array(0);
 /** The maximum number of expired keys deleted per request, and per time-only log entry. */
 const SWEEP_KEYS = 100;
 const SWEEP_KEYS_IDLE = 10_000;
@@ -37,17 +51,24 @@ const SWEEP_KEYS_IDLE = 10_000;
 export interface RedisMachineOptions extends KeyspaceOptions {
   /** Enables scripts. It must be the same on all replicas. */
   readonly scripts?: Scripts;
+  /** Default: `REPLY_BYTES_MAX`. It must be the same on all replicas. */
+  readonly replyBytesMax?: number;
 }
 
 export class RedisMachine implements StateMachine {
   readonly databases: ShardDatabases;
   readonly #scripts: Scripts | undefined;
   readonly #events: KeyEvents | undefined;
+  readonly #replyBytesMax: number;
+  /** The shard machines from which `#store` was built, used as a cache key. */
+  #whole: Whole | undefined;
+  #store: WholeStore | undefined;
 
   constructor(options: RedisMachineOptions = {}) {
     this.databases = new ShardDatabases(options);
     this.#scripts = options.scripts;
     this.#events = options.events;
+    this.#replyBytesMax = options.replyBytesMax ?? REPLY_BYTES_MAX;
   }
 
   /** The keyspace of database 0. */
@@ -55,8 +76,62 @@ export class RedisMachine implements StateMachine {
     return this.databases.at(0);
   }
 
+  /** Executes a pipeline from the log. */
+  apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    const reader = new ByteReader(command);
+    const replies: Uint8Array[] = [];
+    let leftBytes = Number.POSITIVE_INFINITY;
+    let within: Databases | undefined;
+    while (!reader.isAtEnd && leftBytes >= 0) {
+      const request = reader.bytes();
+      if (request.length === 0 && replies.length === 0) leftBytes = this.#replyBytesMax;
+      else if (isOnAllShards(request)) {
+        within = this.#storeOf(context.whole);
+        if (within === undefined) return NOTHING;
+      } else {
+        const reply = this.applyRequest(request, context, within);
+        replies.push(reply);
+        leftBytes -= LENGTH_BYTES + reply.length;
+      }
+    }
+    return encodePipeline(replies);
+  }
+
+  /** Executes a pipeline that only reads. */
+  read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
+    const reader = new ByteReader(query);
+    // Collect the replies first, so that each value is copied only once, into the result.
+    const replies: Answered[] = [];
+    let sizeBytes = 0;
+    let within: Databases | undefined;
+    while (!reader.isAtEnd && sizeBytes <= this.#replyBytesMax) {
+      const request = reader.bytes();
+      if (isOnAllShards(request)) {
+        within = this.#storeOf(context.whole);
+        if (within === undefined) return NOTHING;
+        continue;
+      }
+      const reply = this.readRequest(request, context, within);
+      if (reply === undefined) return undefined;
+      const answered = answeredBy(reply);
+      replies.push(answered);
+      sizeBytes += LENGTH_BYTES + answered.sizeBytes;
+      // Stop at a large value. The server may have to read the value again, and the replies that
+      // follow it must not reflect an older state.
+      if (!answered.isValue && isLongValue(answered.bytes)) break;
+    }
+    return encodeAnswered(replies, sizeBytes);
+  }
+
+  #storeOf(whole: Whole | undefined): Databases | undefined {
+    if (whole === undefined || whole === this.#whole) return whole && this.#store;
+    this.#whole = whole;
+    this.#store = new WholeStore(whole.map((machine) => (machine as RedisMachine).databases));
+    return this.#store;
+  }
+
   /** Applies a request. `within` is the data that it can access, by default this shard's. */
-  apply(
+  applyRequest(
     command: Uint8Array,
     { timeMicros, offsetMicros = 0 }: ApplyContext,
     within: Databases = this.databases,
@@ -86,13 +161,8 @@ export class RedisMachine implements StateMachine {
     return encodeReply(this.#answer(this.#executionAt(times, request, within), request));
   }
 
-  read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
-    const reply = this.ask(query, context);
-    return reply === undefined ? undefined : encodeReply(reply);
-  }
-
-  /** Like `read`, but unencoded. Bulk strings are views, valid until the keyspace changes. */
-  ask(
+  /** Answers a request that only reads. Bulk strings are views, valid until the keys change. */
+  readRequest(
     query: Uint8Array,
     { timeMicros, nowMicros, offsetMicros = 0 }: ReadContext,
     within: Databases = this.databases,

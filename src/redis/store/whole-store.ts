@@ -1,6 +1,6 @@
 /**
  * Presents the databases of all shards as one, for a group that owns them all (see
- * `PipelineMachine`). Each key is still stored in its own shard, so shards can move independently.
+ * `RedisMachine`). Each key is still stored in its own shard, so shards can move independently.
  */
 import { commandOf, SESSION_WORDS } from './commands.js';
 import type { Databases, SessionSplit, ShardDatabases, Space } from './databases.js';

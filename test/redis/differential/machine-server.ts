@@ -8,12 +8,7 @@ import { scriptEngine } from '../../../src/redis/script-engine.js';
 import { databaseIn } from '../../../src/redis/store/call.js';
 import { commandOf, hasArity } from '../../../src/redis/store/commands.js';
 import { EXEC_ABORTED, unknownCommand, wrongArity } from '../../../src/redis/store/errors.js';
-import {
-  encodePipeline,
-  ON_ALL_SHARDS,
-  PipelineMachine,
-  repliesIn,
-} from '../../../src/redis/store/pipeline.js';
+import { encodePipeline, ON_ALL_SHARDS, repliesIn } from '../../../src/redis/store/pipeline.js';
 import { RedisMachine } from '../../../src/redis/store/redis-machine.js';
 import { decodeReply, type Reply } from '../../../src/redis/store/reply.js';
 import {
@@ -23,11 +18,12 @@ import {
   encodeVersions,
   type Watched,
 } from '../../../src/redis/store/request.js';
+import { SingleRequestMachine } from '../../../src/sim/scenarios/redis/single-request-machine.js';
 import { encodeResp2, type Frame, frameOf } from './resp2.js';
 import type { Connection, RedisServer } from './servers.js';
 
 export class MachineServer implements RedisServer {
-  machine = new RedisMachine({
+  machine = new SingleRequestMachine({
     chunkBytes: 1000,
     scripts: { engine: scriptEngine, shard: 0, shards: 1 },
   });
@@ -80,14 +76,14 @@ export class MachineServer implements RedisServer {
 
 /** Several shards, of which one group has all. */
 export class WholeServer extends MachineServer {
-  readonly #shards: readonly PipelineMachine[];
+  readonly #shards: readonly RedisMachine[];
   #next = 0;
 
   constructor(shards: number) {
     super();
     this.#shards = Array.from({ length: shards }, (_, shard) => {
       const scripts = { engine: scriptEngine, shard, shards };
-      return new PipelineMachine(new RedisMachine({ chunkBytes: 1000, scripts }));
+      return new RedisMachine({ chunkBytes: 1000, scripts });
     });
   }
 
@@ -108,8 +104,8 @@ export class WholeServer extends MachineServer {
   }
 
   /** Whichever is asked for all. */
-  #draw(): { readonly shard: PipelineMachine; readonly whole: Whole } {
-    const shard = this.#shards[this.#next++ % this.#shards.length] as PipelineMachine;
+  #draw(): { readonly shard: RedisMachine; readonly whole: Whole } {
+    const shard = this.#shards[this.#next++ % this.#shards.length] as RedisMachine;
     return { shard, whole: this.#shards };
   }
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { test } from 'tap';
 import { LIMITS } from '../../../src/redis/store/errors.js';
-import { encodePipeline, PipelineMachine, repliesIn } from '../../../src/redis/store/pipeline.js';
+import { encodePipeline, repliesIn } from '../../../src/redis/store/pipeline.js';
 import { RedisMachine } from '../../../src/redis/store/redis-machine.js';
 import { decodeReply } from '../../../src/redis/store/reply.js';
 import {
@@ -40,7 +40,7 @@ test('long values: any length of value and key comes in parts, and through a sna
       ? [...partsOf(transaction), encodeUploaded(ID)]
       : [...partsOf(value), command];
     const machine = new RedisMachine();
-    const result = new PipelineMachine(machine).apply(encodePipeline(requests), CONTEXT);
+    const result = machine.apply(encodePipeline(requests), CONTEXT);
     t.same(decodeReply(repliesIn(result).at(-1) as Uint8Array), isTransaction ? ['OK'] : 'OK');
     const copy = new RedisMachine();
     copy.restore(snapshotOf(machine));
@@ -85,10 +85,7 @@ test('replicas agree on every byte, whatever their memory held before', (t) => {
       restored.restore(snapshotOf(restored));
       const inProgress = restored.snapshot()[Symbol.iterator]();
       const [a, b] = [running, restored].map((machine) => {
-        return Buffer.concat([
-          new PipelineMachine(machine).apply(bytes, CONTEXT),
-          snapshotOf(machine),
-        ]);
+        return Buffer.concat([machine.apply(bytes, CONTEXT), snapshotOf(machine)]);
       });
       inProgress.return?.();
       return a?.equals(b as Buffer);

@@ -3,7 +3,6 @@ import { test } from 'tap';
 import { concatenate } from '../../../actors/raft/snapshot-store.js';
 import { ShardDatabases } from '../../../src/redis/store/databases.js';
 import { dumpOf } from '../../../src/redis/store/keys/dump-format.js';
-import { RedisMachine } from '../../../src/redis/store/redis-machine.js';
 import { decodeReply, type Reply } from '../../../src/redis/store/reply.js';
 import {
   encodeCommand,
@@ -12,6 +11,7 @@ import {
   encodeVersions,
   type Watched,
 } from '../../../src/redis/store/request.js';
+import { SingleRequestMachine } from '../../../src/sim/scenarios/redis/single-request-machine.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const words = (line: string): Uint8Array[] => line.split(' ').map(bytes);
@@ -23,13 +23,13 @@ function plain(reply: Reply): unknown {
 }
 
 class Server {
-  readonly machine: RedisMachine;
+  readonly machine: SingleRequestMachine;
   timeMs = 1_700_000_000_000;
   /** Unix time less that. */
   offsetMs = 0;
   #index = 0;
 
-  constructor(machine = new RedisMachine({ chunkBytes: 50 })) {
+  constructor(machine = new SingleRequestMachine({ chunkBytes: 50 })) {
     this.machine = machine;
   }
 
@@ -214,7 +214,7 @@ test('redis: a transaction takes effect as one, or not at all', (t) => {
 });
 
 test('redis: CONCLAVE.SESSION executes a command once and gives every copy the first reply', (t) => {
-  let server = new Server(new RedisMachine({ sessionTtlMs: 1000, sessionsMax: 2 }));
+  let server = new Server(new SingleRequestMachine({ sessionTtlMs: 1000, sessionsMax: 2 }));
   t.equal(server.do('CONCLAVE.SESSION s 1 INCR n'), 1);
   server.do('INCR n');
   t.equal(server.do('CONCLAVE.SESSION s 1 INCR n'), 1);
@@ -225,7 +225,7 @@ test('redis: CONCLAVE.SESSION executes a command once and gives every copy the f
   });
   t.equal(server.do('CONCLAVE.SESSION other 1 INCR n'), 11);
   const { timeMs } = server;
-  const restored = new Server(new RedisMachine({ sessionTtlMs: 1000, sessionsMax: 2 }));
+  const restored = new Server(new SingleRequestMachine({ sessionTtlMs: 1000, sessionsMax: 2 }));
   restored.machine.restore(server.bytes());
   restored.timeMs = timeMs;
   server = restored;

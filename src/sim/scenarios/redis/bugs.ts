@@ -5,7 +5,6 @@ import type { RestoreSink } from '../../../../actors/raft/backlog.js';
 import { concatenate } from '../../../../actors/raft/snapshot-store.js';
 import { closing } from '../../../../actors/rsm/closing.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
-import { RedisMachine } from '../../../redis/store/redis-machine.js';
 import {
   decodeRequest,
   encodeCommand,
@@ -14,6 +13,7 @@ import {
 } from '../../../redis/store/request.js';
 import type { Scripts } from '../../../redis/store/scripts/evaluate.js';
 import type { LifeOfReplica } from '../kv/replica.js';
+import { SingleRequestMachine } from './single-request-machine.js';
 
 interface Mutant {
   readonly what: string;
@@ -29,17 +29,17 @@ interface Mutant {
  * Chunks of an item or two, so that much changes while a snapshot is taken. No clock is put forward
  * so far that a session would be forgotten.
  */
-const SMALL = { chunkBytes: 60, sessionTtlMs: 1_000_000_000_000 } as const;
+export const SMALL = { chunkBytes: 60, sessionTtlMs: 1_000_000_000_000 } as const;
 
-export function rightMachine(): RedisMachine {
-  return new RedisMachine(SMALL);
+export function rightMachine(): SingleRequestMachine {
+  return new SingleRequestMachine(SMALL);
 }
 
-export function machineWithScripts(scripts: Scripts): RedisMachine {
-  return new RedisMachine({ ...SMALL, scripts });
+export function machineWithScripts(scripts: Scripts): SingleRequestMachine {
+  return new SingleRequestMachine({ ...SMALL, scripts });
 }
 
-class MergingMachine extends RedisMachine {
+class MergingMachine extends SingleRequestMachine {
   override restore(bytes: Uint8Array): void {
     this.databases.load(bytes);
   }
@@ -52,7 +52,7 @@ class MergingMachine extends RedisMachine {
 }
 
 /** Its snapshot is of the state as it is when the snapshot is written. */
-class MovingMachine extends RedisMachine {
+class MovingMachine extends SingleRequestMachine {
   override *snapshot(): Generator<Uint8Array> {
     yield new Uint8Array();
     yield new Uint8Array();
@@ -60,8 +60,8 @@ class MovingMachine extends RedisMachine {
   }
 }
 
-class BlindMachine extends RedisMachine {
-  override apply(...[bytes, context]: Parameters<RedisMachine['apply']>): Uint8Array {
+class BlindMachine extends SingleRequestMachine {
+  override apply(...[bytes, context]: Parameters<SingleRequestMachine['apply']>): Uint8Array {
     const request = decodeRequest(bytes);
     if (!('multi' in request)) return super.apply(bytes, context);
     return super.apply(encodeTransaction({ ...request, watch: [] }), context);
@@ -82,7 +82,7 @@ export const REDIS_BUGS: RedisBugs = {
     caughtBy: ['S18', 'S19', 'S15'],
     needsSnapshots: true,
     machine: () => {
-      return new (class extends RedisMachine {
+      return new (class extends SingleRequestMachine {
         override snapshot(): Iterable<Uint8Array> {
           this.keyspace.sessions.freeze = () => closing([].values(), () => {});
           return super.snapshot();
@@ -101,8 +101,8 @@ export const REDIS_BUGS: RedisBugs = {
     caughtBy: ['S15'],
     isCommon: true,
     machine: () => {
-      return new (class extends RedisMachine {
-        override apply(...given: Parameters<RedisMachine['apply']>): Uint8Array {
+      return new (class extends SingleRequestMachine {
+        override apply(...given: Parameters<SingleRequestMachine['apply']>): Uint8Array {
           this.keyspace.sessions.find = () => undefined;
           return super.apply(...given);
         }
@@ -113,8 +113,10 @@ export const REDIS_BUGS: RedisBugs = {
     what: 'each replica expires keys by its own clock',
     caughtBy: ['S19'],
     machine: ({ clock }) => {
-      return new (class extends RedisMachine {
-        override apply(...[command, context]: Parameters<RedisMachine['apply']>): Uint8Array {
+      return new (class extends SingleRequestMachine {
+        override apply(
+          ...[command, context]: Parameters<SingleRequestMachine['apply']>
+        ): Uint8Array {
           return super.apply(command, { ...context, timeMicros: clock() });
         }
       })(SMALL);
@@ -131,8 +133,8 @@ export const REDIS_BUGS: RedisBugs = {
     caughtBy: ['S14'],
     isCommon: true,
     machine: () => {
-      return new (class extends RedisMachine {
-        override apply(...given: Parameters<RedisMachine['apply']>): Uint8Array {
+      return new (class extends SingleRequestMachine {
+        override apply(...given: Parameters<SingleRequestMachine['apply']>): Uint8Array {
           const request = decodeRequest(given[0]);
           if (!('multi' in request)) return super.apply(...given);
           const watch = request.watch.filter(([key, version]) => {
@@ -148,8 +150,8 @@ export const REDIS_BUGS: RedisBugs = {
     caughtBy: ['S14'],
     isCommon: true,
     machine: () => {
-      return new (class extends RedisMachine {
-        override apply(...given: Parameters<RedisMachine['apply']>): Uint8Array {
+      return new (class extends SingleRequestMachine {
+        override apply(...given: Parameters<SingleRequestMachine['apply']>): Uint8Array {
           const request = decodeRequest(given[0]);
           if (!('part' in request)) return super.apply(...given);
           return super.apply(encodePart({ ...request.part, offset: 0 }), given[1]);
@@ -166,8 +168,8 @@ export function scriptBugs(scripts: Scripts): RedisBugs {
       what: "each replica seeds a script's math.random from its own clock",
       caughtBy: ['S19'],
       machine: ({ clock }) => {
-        return new (class extends RedisMachine {
-          override apply(...given: Parameters<RedisMachine['apply']>): Uint8Array {
+        return new (class extends SingleRequestMachine {
+          override apply(...given: Parameters<SingleRequestMachine['apply']>): Uint8Array {
             const request = decodeRequest(given[0]);
             const isScript =
               'argv' in request && stringOf(request.argv[0] as Uint8Array) === 'EVAL';

@@ -1,14 +1,14 @@
 import { test } from 'tap';
-import { RedisMachine } from '../../../../src/redis/store/redis-machine.js';
 import { decodeReply, type Reply } from '../../../../src/redis/store/reply.js';
 import { encodeCommand } from '../../../../src/redis/store/request.js';
+import { SingleRequestMachine } from '../../../../src/sim/scenarios/redis/single-request-machine.js';
 
 const NOW_MS = 1_700_000_000_000;
 const MAX = 2n ** 63n - 1n;
 const MIN = -(2n ** 63n);
 
 class Store {
-  readonly #machine = new RedisMachine();
+  readonly #machine = new SingleRequestMachine();
   #index = 0;
 
   do(line: string): Reply {

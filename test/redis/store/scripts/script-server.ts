@@ -1,12 +1,10 @@
 /** An in-process keyspace that executes scripts. */
 
 import { scriptEngine } from '../../../../src/redis/script-engine.js';
-import {
-  RedisMachine,
-  type RedisMachineOptions,
-} from '../../../../src/redis/store/redis-machine.js';
+import type { RedisMachineOptions } from '../../../../src/redis/store/redis-machine.js';
 import { decodeReply, isError, type Reply } from '../../../../src/redis/store/reply.js';
 import { encodeCommand, encodeTransaction } from '../../../../src/redis/store/request.js';
+import { SingleRequestMachine } from '../../../../src/sim/scenarios/redis/single-request-machine.js';
 
 const latin1 = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 
@@ -22,12 +20,12 @@ export function plain(reply: Reply): unknown {
 }
 
 export class ScriptServer {
-  readonly machine: RedisMachine;
+  readonly machine: SingleRequestMachine;
   timeMicros = 1_700_000_000_000_000;
   #index = 0;
 
   constructor(options: RedisMachineOptions = { scripts: ALONE }) {
-    this.machine = new RedisMachine(options);
+    this.machine = new SingleRequestMachine(options);
   }
 
   do(words: readonly string[], random = 1): unknown {

@@ -6,12 +6,12 @@ import type { Done, Outcome, RequestKind } from '../../../../../actors/rsm/reque
 import type { Whole } from '../../../../../actors/rsm/state-machine.js';
 import type { ClientSocket } from '../../../../redis/connection/client-socket.js';
 import { Execution } from '../../../../redis/dispatch/execution.js';
-import { type Answer, StoreLink } from '../../../../redis/dispatch/store-link.js';
+import type { Store, StoreClient } from '../../../../redis/dispatch/store.js';
 import type { ClientServices } from '../../../../redis/server/port-services.js';
 import { IN_PORTIONS, pipelinedBytes, repliesIn } from '../../../../redis/store/pipeline.js';
 import type { CallingEndpoint } from '../../../../rsm/rsm-endpoint.js';
 import { WatchedGroup } from '../../shards/replica.js';
-import type { AskedShards, PortParts } from './port-process.js';
+import type { PortParts } from './port-process.js';
 import type { SimThread } from './thread.js';
 
 interface Mutant {
@@ -26,19 +26,20 @@ type Ask = (shard: number, kind: RequestKind, bytes: Uint8Array, done: Done) => 
 
 /** The shards, with other ways to ask them. */
 function asking(
-  right: AskedShards,
+  right: StoreClient,
   wrong: (ask: Ask, ...asked: Parameters<Ask>) => Request,
-): AskedShards {
+): StoreClient {
   return {
     ask: (kind, bytes, done, shard = 0, limit) => {
       const ask: Ask = (to, ...asked) => right.ask(...asked, to, limit);
       return wrong(ask, shard, kind, bytes, done);
     },
     giveUp: (given) => right.giveUp(given),
+    pending: right.pending,
   };
 }
 
-function askAgainAnew(right: AskedShards): AskedShards {
+function askAgainAnew(right: StoreClient): StoreClient {
   return asking(right, (ask, shard, kind, bytes, done) => {
     return ask(shard, kind, bytes, (outcome) => {
       if (outcome.ok || !outcome.isUnknown || outcome.error !== 'timeout') done(outcome);
@@ -48,7 +49,7 @@ function askAgainAnew(right: AskedShards): AskedShards {
 }
 
 /** Answers of two shards that come at about the same time are taken for each other's. */
-function mixParts(right: AskedShards, thread: SimThread): AskedShards {
+function mixParts(right: StoreClient, thread: SimThread): StoreClient {
   let first: { readonly shard: number; readonly outcome: Outcome; readonly done: Done } | undefined;
   return asking(right, (ask, shard, kind, bytes, done) => {
     return ask(shard, kind, bytes, (outcome) => {
@@ -75,7 +76,7 @@ function mixParts(right: AskedShards, thread: SimThread): AskedShards {
 }
 
 /** Whoever asks at the same time as one who is given up hears nothing any more. */
-function giveUpAll(right: AskedShards): AskedShards {
+function giveUpAll(right: StoreClient): StoreClient {
   const open = new Set<object>();
   return asking(right, (ask, shard, kind, bytes, done) => {
     const own = {};
@@ -89,7 +90,7 @@ function giveUpAll(right: AskedShards): AskedShards {
 }
 
 /** What a query was answered a moment ago is the answer to the same one now. */
-function answerFromMemory(right: AskedShards, thread: SimThread): AskedShards {
+function answerFromMemory(right: StoreClient, thread: SimThread): StoreClient {
   const known = new Map<string, { readonly atMs: number; readonly outcome: Outcome }>();
   return asking(right, (ask, shard, kind, bytes, done) => {
     const query = `${shard} ${bytes.join()}`;
@@ -105,7 +106,7 @@ function answerFromMemory(right: AskedShards, thread: SimThread): AskedShards {
 const MARK_BYTES = pipelinedBytes(IN_PORTIONS);
 
 /** A command of which a part was answered is executed from its beginning for the rest. */
-function beginPortionsAnew(right: AskedShards): AskedShards {
+function beginPortionsAnew(right: StoreClient): StoreClient {
   const answered = new Map<string, { readonly whole: Uint8Array; readonly count: number }>();
   return asking(right, (ask, shard, kind, bytes, done) => {
     const before = kind === 'read' ? undefined : answered.get(bytes.join());
@@ -160,41 +161,38 @@ function matchByOrder(right: CallingEndpoint): CallingEndpoint {
   };
 }
 
-class AssuringStore extends StoreLink {
-  override ask(...[shard, kind, bytes, done]: Parameters<StoreLink['ask']>): () => void {
-    return super.ask(shard, kind, bytes, (answer) => done(assured(answer)));
-  }
-}
-
-function assured(answer: Answer): Answer {
-  if (!('error' in answer) || !answer.error.includes('may have taken effect')) return answer;
-  return { error: 'TRYAGAIN No leader answered; the command has had no effect' };
+function denyUnknown(right: StoreClient): StoreClient {
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (it) => done(it.ok ? it : { ...it, isUnknown: false }));
+  });
 }
 
 /** One shard's answer counts for two. */
-class HastyStore extends StoreLink {
-  override ask(...[shard, kind, bytes, done]: Parameters<StoreLink['ask']>): () => void {
-    return super.ask(shard, kind, bytes, (answer) => {
-      done(answer);
-      if (shard === 1) done(answer);
+function answerTwice(right: StoreClient): StoreClient {
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (outcome) => {
+      done(outcome);
+      if (shard === 1) done(outcome);
     });
-  }
+  });
 }
 
-/** Remembers one of those who wait for room. */
-class ForgetfulStore extends StoreLink {
-  #last = (): void => {};
-  #isAsked = false;
-
-  override whenRoom(go: () => void): void {
-    this.#last = go;
-    if (this.#isAsked) return;
-    this.#isAsked = true;
-    super.whenRoom(() => {
-      this.#isAsked = false;
-      this.#last();
+/** Remembers only the last of the connections that wait for capacity. */
+function forgetWaiters(store: Store): Store {
+  const { backpressure } = store;
+  const whenFree = backpressure.whenFree.bind(backpressure);
+  let last: (() => void) | undefined;
+  backpressure.whenFree = (resume) => {
+    const isWaiting = last !== undefined;
+    last = resume;
+    if (isWaiting) return;
+    whenFree(() => {
+      const only = last;
+      last = undefined;
+      only?.();
     });
-  }
+  };
+  return store;
 }
 
 class WatchfulExecution extends Execution<ClientServices> {
@@ -262,12 +260,12 @@ export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
   'P5-unknown-is-definite': {
     what: 'a command with an unknown outcome is reported as not executed',
     caughtBy: ['S14', 'S15'],
-    parts: { store: AssuringStore },
+    parts: { shards: denyUnknown },
   },
   'P6-over-too-early': {
     what: 'a batch of commands completes before all of its shards have replied',
     caughtBy: ['S13', 'S14', 'S15', 'S28', 'L8'],
-    parts: { store: HastyStore },
+    parts: { shards: answerTwice },
   },
   'P7-watched-for-ever': {
     what: "a client's keys stay watched after EXEC",
@@ -298,7 +296,7 @@ export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
   'P11-one-has-room': {
     what: 'only one of the connections blocked by store backpressure resumes',
     caughtBy: ['L8'],
-    parts: { store: ForgetfulStore },
+    parts: { store: forgetWaiters },
   },
   'P12-deaf-to-drain': {
     what: 'a connection blocked by a full socket does not resume when it drains',

@@ -12,7 +12,7 @@ import { ErrorCounts } from '../../../../redis/connection/error-counts.js';
 import { Execution } from '../../../../redis/dispatch/execution.js';
 import { HiddenGrowth } from '../../../../redis/dispatch/hidden-growth.js';
 import { ScriptTexts } from '../../../../redis/dispatch/script-texts.js';
-import { StoreLink } from '../../../../redis/dispatch/store-link.js';
+import { createStore, type Store, type StoreClient } from '../../../../redis/dispatch/store.js';
 import { Monitors } from '../../../../redis/pubsub/monitors.js';
 import { Subscriptions } from '../../../../redis/pubsub/subscriptions.js';
 import { Tracking } from '../../../../redis/pubsub/tracking.js';
@@ -38,19 +38,17 @@ export interface PortOptions {
 
 /** The components that an injected bug can replace. */
 export interface PortParts {
-  readonly store: typeof StoreLink;
+  readonly store: (right: Store) => Store;
   readonly execution: typeof Execution<ClientServices>;
   readonly endpoint: (right: CallingEndpoint, thread: SimThread) => CallingEndpoint;
-  readonly shards: (right: AskedShards, thread: SimThread) => AskedShards;
+  readonly shards: (right: StoreClient, thread: SimThread) => StoreClient;
   readonly socket: (right: ClientSocket, thread: SimThread) => ClientSocket;
   /** What has the shards. */
   readonly group: typeof WatchedGroup;
 }
 
-export type AskedShards = ConstructorParameters<typeof StoreLink>[0]['shards'];
-
 export const RIGHT_PORT: PortParts = {
-  store: StoreLink,
+  store: (right) => right,
   execution: Execution<ClientServices>,
   endpoint: (right) => right,
   shards: (right) => right,
@@ -88,12 +86,9 @@ export class PortProcess {
       isMoreNear: () => this.#clients.size > 1,
       loop: thread,
     });
-    const store = new parts.store({
-      shards: parts.shards(this.#shards.client, thread),
-      requestMs,
-      bytesMax: options.storeBytesMax,
-      loop: thread,
-    });
+    const client = parts.shards(this.#shards.client, thread);
+    const bytesMax = options.storeBytesMax;
+    const store = parts.store(createStore(client, { requestMs, bytesMax, loop: thread }));
     this.#services = servicesOf(store, this.#clients, options);
     this.#execution = new parts.execution(
       this.#services,
@@ -154,8 +149,8 @@ export class PortProcess {
     const { store } = this.#services;
     const clients = [...this.#clients.values()];
     return {
-      'requests to shards': store.openCount,
-      'bytes of requests': store.openBytes,
+      'requests to shards': store.client.pending.requests,
+      'bytes of requests': store.client.pending.bytes,
       'requests on the network': this.#endpoint.openCount,
       'bytes that nobody looked at': clients.reduce((sum, { inputBytes }) => sum + inputBytes, 0),
     };
@@ -165,7 +160,7 @@ export class PortProcess {
 const SWEEP_MS = 1_000;
 
 function servicesOf(
-  store: StoreLink,
+  store: Store,
   clients: ReadonlyMap<number, Connection>,
   { shards, requestMs, partialMs, stalledMs }: PortOptions,
 ): ClientServices {

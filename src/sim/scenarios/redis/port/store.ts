@@ -9,7 +9,7 @@ import { DEFAULT_MOVER } from '../../../../../actors/shards/mover.js';
 import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import type { GroupId, GroupSpec } from '../../../../../machines/shards/configuration.js';
-import { PipelineMachine } from '../../../../redis/store/pipeline.js';
+import { RedisMachine } from '../../../../redis/store/redis-machine.js';
 import type { World } from '../../../scenario.js';
 import type { Simulation } from '../../../simulation.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../../kv/options.js';
@@ -18,7 +18,7 @@ import { partsOf } from '../../shards/bugs.js';
 import { ShardsChecker } from '../../shards/checker.js';
 import { ShardOperator } from '../../shards/operator.js';
 import { type Cluster, replicaPorts, type WatchedGroup } from '../../shards/replica.js';
-import { rightMachine } from '../bugs.js';
+import { SMALL } from '../bugs.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -76,7 +76,7 @@ export class PortStore {
     this.names = groups.flatMap(({ servers }) => servers);
     this.#oracle = new MovesChecker(sim, sessionTtlMicros, () => 0);
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
-    const create = () => new PipelineMachine(rightMachine(), plan.replyBytesMax);
+    const create = () => new RedisMachine({ ...SMALL, replyBytesMax: plan.replyBytesMax });
     const parts = { ...partsOf(undefined), group };
     const clocks = new WallClocks(sim, this.names, false);
     const shared = { oracle: this.#oracle, rsm, shards, mover, parts, create, clocks };

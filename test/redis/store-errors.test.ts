@@ -4,10 +4,16 @@ import { ByteWriter } from '../../actors/codec/bytes.js';
 import type { Done, Outcome } from '../../actors/rsm/requests.js';
 import { Run } from '../../src/redis/dispatch/run.js';
 import { spreadOverKeys } from '../../src/redis/dispatch/spread.js';
-import { type Answer, type AskedShards, StoreLink } from '../../src/redis/dispatch/store-link.js';
+import {
+  createStore,
+  errorOf,
+  type Store,
+  type StoreClient,
+} from '../../src/redis/dispatch/store.js';
 import { type SpreadRequest, StoreRequest } from '../../src/redis/dispatch/store-request.js';
 import { ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
 import { encodeReply } from '../../src/redis/store/reply.js';
+import { timeWithDisk } from '../../src/rsm/disk-time.js';
 
 /** After these some clients send a command again without asking anybody. */
 const SENT_AGAIN =
@@ -25,10 +31,11 @@ function replyTo(request: StoreRequest | SpreadRequest, outcomes: readonly Outco
     ask: (_kind: string, _bytes: Uint8Array, done: Done, shard: number) => {
       done(outcomes[shard] as Outcome);
     },
-  } as unknown as AskedShards;
+    pending: { requests: 0, bytes: 0 },
+  } as unknown as StoreClient;
   const run = new Run();
   run.ask(request);
-  run.send(new StoreLink({ shards, requestMs: 1000 }), () => {});
+  run.send(createStore(shards, { requestMs: 1000 }), () => {});
   const writer = new ReplyWriter();
   run.write(writer, { version: 2, muted: 0 });
   return Buffer.from(writer.take()).toString();
@@ -66,25 +73,25 @@ test('port: a request has the time that disks need, and no more', (t) => {
   ];
   for (const { syncMicros, limitMs } of cases) {
     const { shards, wait } = silentStore();
-    const answers: Answer[] = [];
-    const link = new StoreLink({ shards, requestMs: shortest });
-    link.ask(0, 'write', result, (answer) => answers.push(answer));
+    const answers: string[] = [];
+    const store = createStore(shards, { requestMs: shortest });
+    write(store, answers);
     wait(shortest / 2);
     // The first slow sync is known only when it is over: the request is under way.
-    link.setSyncLatency(syncMicros);
+    store.timeout.micros = 1000 * timeWithDisk(shortest, syncMicros);
     wait(limitMs - shortest / 2 - 1);
     t.same(answers, [], `not within ${limitMs} ms`);
     wait(1);
-    t.match(answers, [{ error: `No leader answered within ${limitMs} ms` }]);
-    t.equal(link.openBytes, 0);
+    t.match(answers, [`No leader answered within ${limitMs} ms`]);
+    t.equal(shards.pending.bytes, 0);
   }
   t.end();
 });
 
 test('port: time in which its process stood still is not taken from a request', (t) => {
   const { shards, wait } = silentStore();
-  const answers: Answer[] = [];
-  new StoreLink({ shards, requestMs: 5000 }).ask(0, 'write', result, (it) => answers.push(it));
+  const answers: string[] = [];
+  write(createStore(shards, { requestMs: 5000 }), answers);
   wait(1000);
   wait(60_000, 60_000);
   wait(3000);
@@ -97,11 +104,11 @@ test('port: time in which its process stood still is not taken from a request', 
 test('port: after a standstill the mailbox comes before any time-out, but not for ever', (t) => {
   for (const requestMs of [1, 50, 100]) {
     const { shards, wait } = silentStore();
-    const answers: Answer[] = [];
+    const answers: string[] = [];
     // A standstill in which nobody had to be spared does not count.
     shards.giveUp(shards.ask('read', new Uint8Array(1), () => {}, 0, { micros: 1000 }));
     wait(700, 700);
-    new StoreLink({ shards, requestMs }).ask(0, 'write', result, (it) => answers.push(it));
+    write(createStore(shards, { requestMs }), answers);
     wait(700, 700);
     t.same(answers, []);
     wait(700, 700);
@@ -110,8 +117,14 @@ test('port: after a standstill the mailbox comes before any time-out, but not fo
   t.end();
 });
 
+/** Sends a write, and appends its error to `errors`. */
+function write(store: Store, errors: string[]): void {
+  const done: Done = (outcome) => errors.push(outcome.ok ? '' : errorOf(store, 'once', outcome));
+  store.client.ask('once', result, done, 0, store.timeout);
+}
+
 /** The real client, of a store that never answers, on a clock of the test's. */
-function silentStore(): { shards: AskedShards; wait: (ms: number, stepMs?: number) => void } {
+function silentStore(): { shards: StoreClient; wait: (ms: number, stepMs?: number) => void } {
   let now = 0;
   const timers = new Map<object, readonly [at: number, over: () => void]>();
   const times = { sessionTtlMicros: 1, pauseMicrosMin: 1, pauseMicrosMax: 1 };
