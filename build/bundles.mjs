@@ -17,6 +17,7 @@ const SHAPE = { platform: 'node', format: 'cjs', target: 'node20' };
 const ACTORS = [
   'kv/kv-group',
   'kv/kv-replica',
+  'raft/plain-node',
   'redis/port-thread',
   'redis/redis-group',
   'shards/controller-replica',

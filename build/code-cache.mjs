@@ -42,12 +42,16 @@ const recorder = (name) => `
 
 const STORES = `
   const { startStore } = await import('${LIBRARY}');
+  const { RaftCluster } = await import('${new URL('raft/index.js', LIBRARY).href}');
+  const raft = await RaftCluster.start({ nodes: 3 });
+  await raft.submit('command');
   for (const layout of [{}, { groups: 1 }]) {
     const store = await startStore({ memory: true, replicas: 3, ...layout });
     await store.clerk().put('key', 'value');
     await new Promise((resolve) => setTimeout(resolve, ${2 * RUN_MS}));
     await store.close();
   }
+  await raft.close();
 `;
 
 async function runStores() {

@@ -68,6 +68,7 @@ export interface Placed {
 }
 
 const NODE = new URL('./raft-node.js', import.meta.url);
+const PLAIN_NODE = new URL('./plain-node.js', import.meta.url);
 const TIMEOUT_MS = 10_000;
 /** The minimum default timeout of a membership change, which waits for learners to catch up. */
 const CHANGE_TIMEOUT_MS = 30_000;
@@ -433,7 +434,8 @@ export class RaftCluster {
     this.#links.set(name, link);
     this.#network.added(name);
     try {
-      const content = { module: NODE, input: { service: serviceSeat(this.#given.service) } };
+      const service = serviceSeat(this.#given.service);
+      const content = { module: service === undefined ? PLAIN_NODE : NODE, input: { service } };
       await replicas.spawn(name, replicas.layout.founders, content, signal && { signal });
     } catch (error) {
       link.close();
