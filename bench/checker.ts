@@ -54,12 +54,21 @@ function measureShape(shape: Shape, operations: number, seed: number): Row[] {
   const rate = (ms: number) => ({ unit: 'operations/s', value: perSecond(operations, ms) });
   const rows: Row[] = [
     { name: shape.name, ...rate(totalMs) },
-    { name: `${shape.name}: share of reading`, unit: '%', value: (100 * parseMs) / totalMs },
+    {
+      name: `${shape.name}: share of reading`,
+      cell: { case: shape.name, column: 'parsing' },
+      unit: '%',
+      value: (100 * parseMs) / totalMs,
+    },
   ];
   if (shape.hasGeneralRun === true) {
     const { name, init, step } = model;
     const anyMs = parseMs + checked(parsed, { name, init, step });
-    rows.push({ name: `${shape.name}, as any model`, ...rate(anyMs) });
+    rows.push({
+      name: `${shape.name}, as any model`,
+      cell: { case: shape.name, column: 'general model' },
+      ...rate(anyMs),
+    });
   }
   return rows;
 }

@@ -73,17 +73,19 @@ async function measure({ option, signal }: RunContext): Promise<readonly Row[]> 
   // Use the working directory, because the temporary directory may be in memory.
   const parent = mkdtempSync('bench-disk-log-');
   const rows: Row[] = [];
-  const rate = (name: string, value: number) => rows.push({ name, unit: 'records/s', value });
   try {
     for (const size of BATCHES) {
       signal.throwIfAborted();
       const turns = Math.ceil(option('turns') / (size >= 1000 ? 4 : 1));
       const log = await measureLog(parent, size, turns);
       const bareSeconds = measureBare(parent, log.bytesPerBatch, turns);
-      rate(`log, batches of ${size}`, (size * turns) / log.seconds);
-      rate(`bare, batches of ${size}`, (size * turns) / bareSeconds);
-      const value = log.syncMicrosMax;
-      rows.push({ name: `longest sync, batches of ${size}`, unit: 'µs', value });
+      const add = (column: string, unit: string, value: number): void => {
+        const cell = { case: `batches of ${size}`, column };
+        rows.push({ name: `${column}, ${cell.case}`, unit, value, cell });
+      };
+      add('log', 'records/s', (size * turns) / log.seconds);
+      add('bare', 'records/s', (size * turns) / bareSeconds);
+      add('longest sync', 'µs', log.syncMicrosMax);
     }
   } finally {
     rmSync(parent, { recursive: true, force: true });

@@ -1,83 +1,73 @@
 /**
- * Reproduces Figure 16 of the Raft paper on worker threads: how long a five-node cluster has no
- * leader after its leader crashes. It uses the paper's election timeout ranges and prints the
- * paper's results for comparison. It also measures leadership transfer.
+ * Measures how long a group has no leader after its leader fails. There are two experiments:
  *
- *     conclave bench election
- *     conclave bench election --option from=150 --option to=300 --option trials=1000
+ * - `serve`: the Raft options and timeouts of `conclave serve`, including pre-vote. The leader's
+ *   thread is killed, or it freezes.
+ * - `paper`: Figure 16 of the Raft paper. Five nodes run plain Raft, without pre-vote, check-quorum
+ *   or failure hints, and the leader falls silent.
  *
- * Running all ranges one after another would take over an hour of mostly idle waiting. So for
- * timeouts of 100 ms or more, several clusters run in parallel. The vote request latency, printed
- * for each range, shows whether they disturb each other.
- *
- * The paper's Raft has neither pre-vote nor check-quorum, so both are off. `protected=1` turns them
- * on, as in production.
+ * If a flag such as `--loss` changes the setup, each experiment runs with and without the change.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stream } from '../src/random/prng.js';
+import { ELECTION_MS } from '../src/replicas/options.js';
+import { usage } from '../src/support/errors.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
-import { percentile } from './framework/statistics.js';
+import { Budget } from './framework/budget.js';
+import {
+  describeFaults,
+  durationOption,
+  LATENCY_OPTION,
+  LOSS_OPTION,
+  linkFaultsOf,
+  TIMEOUT_OPTIONS,
+} from './framework/options.js';
+import { mean, percentile, supports } from './framework/statistics.js';
+import {
+  PAPER_NODES,
+  PAPER_RANGES,
+  type PaperResults,
+  RECOMMENDED,
+  type TimeoutRange,
+} from './paper-elections.js';
 import { oddsWithin } from './peers/election-odds.js';
-import { ElectionTrials, type Trial } from './peers/election-trials.js';
+import { type ElectionSetup, ElectionTrials, type Trial } from './peers/election-trials.js';
+import { Sandbox } from './systems/sandbox.js';
 
-/** The paper's results, in milliseconds. */
-interface PaperResults {
-  readonly min: number;
-  readonly median: number;
-  readonly mean: number;
-  readonly p90: number;
-  readonly p99?: number;
-  readonly max: number;
-}
-
-interface Range {
-  readonly minMs: number;
-  readonly maxMs: number;
-  /**
-   * The fraction of `trials` to run. It is lower for narrow timeout ranges, because each of their
-   * trials takes a long time.
-   */
+interface Experiment extends Omit<ElectionSetup, 'dataDir' | 'seed' | 'signal'> {
+  /** The prefix of the row names. */
+  readonly name: string;
+  /** The case in the table. */
+  readonly label: string;
+  /** The short name in the overview plot. Without it, the experiment has no histogram either. */
+  readonly series?: string | undefined;
+  /** The fraction of `trials` to run. */
   readonly share: number;
-  readonly paper?: PaperResults;
+  /** The paper's results, if the paper has the same setup. */
+  readonly paper?: PaperResults | undefined;
 }
 
-function range(minMs: number, maxMs: number, share: number, values: readonly number[]): Range {
-  const [min, median, mean, p90, p99, max] = values as [
-    number,
-    number,
-    number,
-    number,
-    number,
-    number,
-  ];
-  const known = Number.isNaN(p99) ? {} : { p99 };
-  return { minMs, maxMs, share, paper: { min, median, mean, p90, ...known, max } };
+interface Outcome {
+  readonly trials: Trial[];
+  /** The number of elections that had no winner when the time budget ended. */
+  unfinished: number;
 }
 
-const RANGES: readonly Range[] = [
-  range(12, 24, 1, [15, 30, 34.7, 53, 87, 152]),
-  range(25, 50, 1, [24, 43, 47.9, 74, 119, 276]),
-  range(50, 100, 1, [37, 67, 71.3, 96, 169, 253]),
-  range(100, 200, 1, [66, 120, 125.4, 166, 277, 335]),
-  range(150, 300, 1, [93, 171, 180.7, 244, 415, 603]),
-  range(150, 200, 1, [87, 147, 156, 194, 352, 513]),
-  range(150, 175, 1, [84, 141, 164, 291, 467, 610]),
-  range(150, 155, 1, [85, 287, 345, 609, 1242, 2143]),
-  range(150, 151, 0.1, [86, 1199, 1536, 3132, 6013, 8231]),
-  range(150, 150, 0.02, [9865, 41_104, 54_600, 84_900, Number.NaN, 528_000]),
-];
-
-/**
- * The election timeout range for the leadership transfer trials. `share` is the number of these
- * trials as a fraction of `trials`.
- */
-const TRANSFER = { minMs: 150, maxMs: 300, share: 0.05 };
+const SERVE = { minMs: ELECTION_MS[0], maxMs: ELECTION_MS[1], nodes: 3 };
+/** The number of leadership transfers, as a fraction of `trials`. */
+const TRANSFER_SHARE = 0.1;
+/** The upper ends of the ranges that `--quick` shows: the shortest, the usual and a narrow one. */
+const QUICK_RANGES = [24, 300, 155];
 const CDF_POINTS = 40;
+const PAPER_SERIES = 'Raft paper, as published';
 
 /** Clusters with shorter timeouts run alone, because a 1 ms delay would distort the result. */
 const PARALLEL_MS_MIN = 100;
+/** A trial that is in flight at the end of its time budget gets this many timeouts to finish. */
+const GRACE_TIMEOUTS = 4;
+const GRACE_MS_MIN = 1000;
+/** Without a time budget, a trial is given up after this long. The paper's longest took 528 s. */
+const TRIAL_MS_MAX = 900_000;
 
 /**
  * The input of the election model. As in `ElectionTrials`, two of the four survivors have logs that
@@ -86,147 +76,242 @@ const PARALLEL_MS_MIN = 100;
 const ELECTORATE = { timerMs: 1, logs: [3, 3, 2, 1], quorum: 3 };
 const MODEL_CRASHES = 20_000;
 /** The time limit for the model. If time runs out, the model simulates fewer crashes. */
-const MODEL_MS = 3000;
+const MODEL_MS = 1000;
+const MODEL_QUICK_MS = 50;
 
-function nameOf({ minMs, maxMs }: { readonly minMs: number; readonly maxMs: number }): string {
-  return `${minMs}–${maxMs} ms`;
-}
+const rangeName = ({ minMs, maxMs }: TimeoutRange): string => `${minMs}–${maxMs} ms`;
 
-/** Returns the range that the options select, or all of the paper's ranges. */
-function rangesOf({ option }: RunContext): readonly Range[] {
-  const [minMs, maxMs] = [option('from'), option('to')];
-  const trials = option('trials');
-  if (minMs === 0) return RANGES.filter(({ share }) => Math.round(trials * share) > 0);
-  const known = RANGES.find((it) => it.minMs === minMs && it.maxMs === maxMs);
-  return [known ?? { minMs, maxMs, share: 1 }];
-}
-
-interface Setting {
-  readonly minMs: number;
-  readonly maxMs: number;
-  /** The index of this cluster among those that measure the same range. */
-  readonly part?: number;
-}
-
-async function withTrials<T>(
-  { minMs, maxMs, part = 0 }: Setting,
-  context: RunContext,
-  measure: (trials: ElectionTrials) => Promise<T>,
-): Promise<T> {
-  const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
-  const { seed, run, signal, option } = context;
-  const trials = await ElectionTrials.start({
-    dataDir: join(directory, 'data'),
-    minMs,
-    maxMs,
+/** Returns the experiments at the given timeouts. With `isChanged`, the other flags apply too. */
+function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChanged: boolean) {
+  const { option } = context;
+  const faults = isChanged ? linkFaultsOf(context) : { lossPercent: 0, latencyMs: 0 };
+  const setupOf = (defaultNodes: number) => {
+    const nodes = (isChanged && option('nodes')) || defaultNodes;
+    const changes = [
+      ...(nodes === defaultNodes ? [] : [`${nodes} nodes`]),
+      ...describeFaults(faults),
+    ];
+    return { nodes, faults, changes };
+  };
+  const serve = (event: string, kills: boolean): Experiment => {
+    const { changes, ...setup } = setupOf(SERVE.nodes);
+    const { minMs, maxMs } = range ?? SERVE;
+    const isDefault = minMs === SERVE.minMs && maxMs === SERVE.maxMs;
+    const name = [
+      `serve, ${event}`,
+      ...(isDefault ? [] : [rangeName({ minMs, maxMs })]),
+      ...changes,
+    ];
+    const [label, series] = [name.join(', '), name.join(', ').replace('leader ', '')];
+    const mode = { isServe: true, isProtected: true, kills };
+    return { name: label, label, series, share: 1, minMs, maxMs, ...setup, ...mode };
+  };
+  const { changes, ...setup } = setupOf(PAPER_NODES);
+  const { minMs, maxMs } = range ?? RECOMMENDED;
+  const known = PAPER_RANGES.find((it) => it.minMs === minMs && it.maxMs === maxMs);
+  const name = [rangeName({ minMs, maxMs }), ...changes].join(', ');
+  const paper: Experiment = {
+    ...{
+      name,
+      label: `paper setup, ${name}`,
+      series: `paper setup, ${name}`,
+      minMs,
+      maxMs,
+      ...setup,
+    },
     isProtected: option('protected') !== 0,
+    isStaggered: option('staggered') !== 0,
     kills: option('kill') !== 0,
-    seed: (seed * 1000 + run) * 100 + part,
-    signal,
-  });
-  try {
-    return await measure(trials);
-  } finally {
-    await trials.close();
-    rmSync(directory, { recursive: true });
+    share: known?.share ?? 1,
+    paper: changes.length === 0 ? known?.paper : undefined,
+  };
+  return [serve('leader killed', true), serve('leader frozen', false), paper] as const;
+}
+
+function experimentsOf(context: RunContext): Experiment[] {
+  const { option, isOverview } = context;
+  const range = option('from') > 0 ? { minMs: option('from'), maxMs: option('to') } : undefined;
+  const defaults = variantsOf(context, undefined, false);
+  const changed = variantsOf(context, range, true);
+  const isChanged = range !== undefined || changed.some((it, at) => it.name !== defaults[at]?.name);
+  if (isChanged || isOverview) {
+    const pairs = defaults.flatMap((it, at) => [it, changed[at] as Experiment]);
+    const all = pairs.filter((it, at) => it.name !== pairs[at - 1]?.name);
+    // A frozen leader's trials are slow, so the overview could not collect enough for a p99.
+    return all.filter(({ isServe, kills }) => !isOverview || !isServe || kills);
   }
+  const ranges = PAPER_RANGES.filter(({ minMs, maxMs, share }) => {
+    if (context.quick && !context.isDetailed) return QUICK_RANGES.includes(maxMs);
+    // Without randomness, one election takes about a minute.
+    if (minMs === maxMs && secondsOf(context) < 60) return false;
+    return Math.round(option('trials') * share) > 0;
+  });
+  const papers = ranges.map((it) => {
+    const [, , paper] = variantsOf(context, it, false);
+    return it === RECOMMENDED ? paper : { ...paper, series: undefined };
+  });
+  return [defaults[0], defaults[1], ...papers];
 }
 
-/** The share of a range's trials that one cluster runs. */
-interface Job {
-  readonly wanted: Range;
-  readonly part: number;
-  readonly count: number;
+/** An explicit number of trials runs to the end, unless a duration is set too. */
+function secondsOf({ option, isSet }: RunContext): number {
+  return isSet('trials') && !isSet('duration') ? Infinity : option('duration');
 }
 
-/** Splits a range's trials into one job per parallel cluster. */
-function jobsOf(wanted: Range, systems: number, context: RunContext): Job[] {
-  const total = Math.max(1, Math.round(context.option('trials') * wanted.share));
-  const parts = Math.min(systems, total);
-  return Array.from({ length: parts }, (_, part) => {
-    const count = Math.floor((total * (part + 1)) / parts) - Math.floor((total * part) / parts);
-    return { wanted, part, count };
+/** The overview needs 100 trials for a p99, and has no time for many more. */
+function trialsOf({ option, isSet, isOverview }: RunContext): number {
+  return isOverview && !isSet('trials') ? 120 : option('trials');
+}
+
+/** Experiments that run at the same time, each on `clusters` clusters. */
+interface Stage {
+  readonly experiments: readonly Experiment[];
+  readonly clusters: number;
+  /** The stage's share of the time budget. */
+  readonly weight: number;
+}
+
+/**
+ * Most of a trial is idle waiting, so experiments with long timeouts run in parallel. Experiments
+ * that kill threads run alone, because restarting a thread keeps a core busy.
+ */
+function stagesOf(experiments: readonly Experiment[], context: RunContext): Stage[] {
+  const systems = context.option('systems');
+  // Starting a cluster takes CPU time, so a short run uses fewer clusters.
+  const clustersMax = Math.min(systems, Math.ceil(secondsOf(context) / 5));
+  const isAlone = ({ minMs, kills }: Experiment): boolean => kills || minMs < PARALLEL_MS_MIN;
+  const stages: Stage[] = experiments.filter(isAlone).map((it) => {
+    const clusters = it.kills && it.minMs >= PARALLEL_MS_MIN ? Math.min(3, clustersMax) : 1;
+    return { experiments: [it], clusters, weight: it.kills ? 200 : 50 + it.maxMs };
+  });
+  const parallel = experiments.filter((it) => !isAlone(it));
+  while (parallel.length > 0) {
+    const batch = parallel.splice(0, systems);
+    const clusters = Math.max(1, Math.floor(clustersMax / batch.length));
+    const slowestMs = Math.max(...batch.map(({ maxMs }) => maxMs));
+    stages.push({ experiments: batch, clusters, weight: 160 + (1.2 * slowestMs) / clusters });
+  }
+  return stages;
+}
+
+/** Runs `work` on new clusters, and closes them afterwards. */
+function withClusters(
+  setups: readonly Omit<ElectionSetup, 'dataDir' | 'seed'>[],
+  { seed, run, signal }: RunContext,
+  work: (clusters: readonly ElectionTrials[]) => Promise<void>,
+): Promise<void> {
+  // The sandbox gets no signal, because the nodes must stop before their files are removed.
+  return Sandbox.run(new AbortController().signal, async (sandbox) => {
+    const starting = setups.map((setup, part) => {
+      const dataDir = join(sandbox.directory(), 'data');
+      return ElectionTrials.start({ ...setup, dataDir, seed: (seed * 1000 + run) * 100 + part });
+    });
+    try {
+      await work(await Promise.all(starting));
+      signal.throwIfAborted();
+    } finally {
+      await Promise.allSettled(starting.map(async (cluster) => (await cluster).close()));
+    }
   });
 }
 
-async function runJob({ wanted, part, count }: Job, context: RunContext): Promise<Trial[]> {
-  const { minMs, maxMs } = wanted;
-  return withTrials({ minMs, maxMs, part }, context, async (trials) => {
-    const done: Trial[] = [];
-    while (done.length < count) done.push(await trials.crash());
-    return done;
+/** Starts all clusters of a stage before the first trial, because a start would disturb it. */
+async function runStage(stage: Stage, ms: number, context: RunContext): Promise<Outcome[]> {
+  const { experiments, clusters: count } = stage;
+  const budget = new Budget(ms / 1000);
+  const setups = experiments.flatMap((it) => Array(count).fill({ ...it, signal: context.signal }));
+  let outcomes: Outcome[] = [];
+  context.progress(`starting ${setups.length} clusters`);
+  await withClusters(setups, context, async (all) => {
+    const trialTime = new Budget(Math.max(budget.remainingMs, ms / 3) / 1000);
+    const running = experiments.map((experiment, at) => {
+      const clusters = all.slice(at * count, (at + 1) * count);
+      return runExperiment(experiment, { clusters, budget: trialTime }, context);
+    });
+    outcomes = await Promise.all(running);
   });
+  return outcomes;
 }
 
-/** Runs the trials of every range: short timeouts alone, the others in parallel clusters. */
-async function measureAll(
-  ranges: readonly Range[],
+/** Runs trials until there are enough of them or the time is up. */
+async function runExperiment(
+  experiment: Experiment,
+  { clusters, budget }: { readonly clusters: readonly ElectionTrials[]; readonly budget: Budget },
   context: RunContext,
-): Promise<ReadonlyMap<Range, Trial[]>> {
-  const done = new Map<Range, Trial[]>(ranges.map((it) => [it, []]));
-  const work = async (jobs: Job[]): Promise<void> => {
-    for (let job = jobs.shift(); job !== undefined; job = jobs.shift()) {
-      const trials = await runJob(job, context);
-      const all = done.get(job.wanted) as Trial[];
-      all.push(...trials);
-      const count = `${all.length} ${all.length === 1 ? 'trial' : 'trials'}`;
-      context.progress(`${nameOf(job.wanted)}: ${count}`);
+): Promise<Outcome> {
+  const outcome: Outcome = { trials: [], unfinished: 0 };
+  const wanted = Math.max(1, Math.round(trialsOf(context) * experiment.share));
+  const graceMs = Math.max(GRACE_MS_MIN, GRACE_TIMEOUTS * experiment.maxMs);
+  let started = 0;
+  const runLane = async (lane: readonly ElectionTrials[]): Promise<void> => {
+    for (
+      let isFirst = true;
+      started < wanted && (isFirst || budget.remainingMs > 0);
+      isFirst = false
+    ) {
+      const active = lane.slice(0, wanted - started);
+      started += active.length;
+      const limitMs = Math.min(TRIAL_MS_MAX, budget.remainingMs + graceMs);
+      const trials = await Promise.all(active.map((cluster) => cluster.crashWithin(limitMs)));
+      outcome.trials.push(...trials.filter((trial) => trial !== undefined));
+      outcome.unfinished += trials.filter((trial) => trial === undefined).length;
+      if (trials.includes(undefined)) return;
+      context.progress(`${experiment.label}: ${outcome.trials.length} trials`);
+      await Promise.all(active.map((cluster) => cluster.recover()));
     }
   };
-  const isShort = ({ minMs }: Range) => minMs < PARALLEL_MS_MIN;
-  await work(ranges.filter(isShort).flatMap((it) => jobsOf(it, 1, context)));
-  const systems = context.option('systems');
-  // Start the slowest ranges first, so that all clusters finish at about the same time.
-  const longest = ranges.filter((it) => !isShort(it)).sort((a, b) => a.share - b.share);
-  const jobs = longest.flatMap((it) => jobsOf(it, systems, context));
-  await Promise.all(Array.from({ length: systems }, () => work(jobs)));
-  return done;
+  // Clusters that kill threads move in lockstep, so that no restart overlaps an election.
+  const lanes = experiment.kills ? [clusters] : clusters.map((cluster) => [cluster]);
+  await Promise.all(lanes.map(runLane));
+  return outcome;
 }
 
-async function rowsOf(
-  wanted: Range,
-  trials: readonly Trial[],
-  context: RunContext,
-): Promise<Row[]> {
-  const name = nameOf(wanted);
+const STATISTICS = { min: 0, median: 0.5, p90: 0.9, p99: 0.99, 'p99.9': 0.999, max: 1 };
+const COLUMNS = ['median', 'mean', 'p99', 'max'];
+
+/** Returns the statistics that the sample supports, with the table's columns first. */
+export function statisticsOf(sorted: readonly number[]): Record<string, number> {
+  if (sorted.length === 0) return {};
+  const percentiles = Object.entries(STATISTICS)
+    .filter(([, p]) => p === 1 || supports(sorted.length, p))
+    .map(([name, p]) => [name, percentile(sorted, p)]);
+  return { median: 0, mean: mean(sorted), ...Object.fromEntries(percentiles) };
+}
+
+async function rowsOf(experiment: Experiment, outcome: Outcome, context: RunContext) {
+  const { name, label, paper, series } = experiment;
+  const { trials, unfinished } = outcome;
   const sorted = trials.map(({ ms }) => ms).sort((a, b) => a - b);
+  const statistics = (prefix: string, group: string, values: object): Row[] =>
+    Object.entries(values).map(([column, value]) => {
+      const cell = { case: label, group, column };
+      const isDetail = !COLUMNS.includes(column);
+      return { name: `${prefix}, ${column}`, unit: 'ms', value, cell, isDetail };
+    });
+  const count = (column: string, value: number): Row => {
+    return { name: `${name}, ${column}`, unit: 'trials', value, cell: { case: label, column } };
+  };
+  const [median, ...others] = statistics(name, 'measured', statisticsOf(sorted));
   return [
-    ...statisticRows(name, sorted),
-    ...(wanted.paper === undefined ? [] : paperRows(name, wanted.paper)),
-    ...(await splitRows(wanted, trials, context)),
-    ...cdf(wanted, sorted),
+    count('trials', trials.length),
+    ...(unfinished > 0 ? [{ ...count('unfinished', unfinished), isDetail: true }] : []),
+    ...(median ? [{ ...median, samples: sorted, hasHistogram: series !== undefined }] : []),
+    ...others,
+    ...statistics(`paper, ${name}`, 'published in the paper', paper ?? {}),
+    ...(median && !experiment.isServe ? await splitRows(experiment, trials, context) : []),
+    ...(experiment.isServe ? [] : cdfRows(`cdf ${name}`, 'Conclave', sorted)),
+    ...(paper ? paperPoints(`cdf ${name}`, 'paper', paper) : []),
+    ...(series ? cdfRows('cdf', series, sorted) : []),
+    ...(series && paper ? paperPoints('cdf', PAPER_SERIES, paper) : []),
   ];
-}
-
-function statisticRows(name: string, sorted: readonly number[]): Row[] {
-  const mean = sorted.reduce((sum, ms) => sum + ms, 0) / sorted.length;
-  const at = (share: number) => percentile(sorted, share);
-  const values: [string, number][] = [
-    ['min', at(0)],
-    ['median', at(0.5)],
-    ['mean', mean],
-    ['p90', at(0.9)],
-    ['p99', at(0.99)],
-    ['p99.9', at(0.999)],
-    ['max', at(1)],
-  ];
-  return values.map(([statistic, value]) => ({ name: `${name}, ${statistic}`, unit: 'ms', value }));
-}
-
-function paperRows(name: string, paper: PaperResults): Row[] {
-  return Object.entries(paper).map(([statistic, value]) => {
-    return { name: `paper, ${name}, ${statistic}`, unit: 'ms', value: value as number };
-  });
 }
 
 /** Reports the measured share of split votes and the predicted one (`election-odds.ts`). */
 async function splitRows(
-  wanted: Range,
+  { name, minMs, maxMs, paper }: Experiment,
   trials: readonly Trial[],
-  { seed, signal }: RunContext,
+  { seed, signal, quick, isDetailed }: RunContext,
 ): Promise<Row[]> {
-  const name = nameOf(wanted);
-  const { minMs, maxMs } = wanted;
   const sum = (of: (trial: Trial) => number) => trials.reduce((all, it) => all + of(it), 0);
   const elections = sum((it) => it.elections);
   const latencies = trials.flatMap((it) => it.latenciesMs).sort((a, b) => a - b);
@@ -234,12 +319,13 @@ async function splitRows(
   const latencyMs = percentile(latenciesMs, 0.5);
   const random = stream(seed, 'election odds');
   const electorate = { ...ELECTORATE, minMs, maxMs, latenciesMs };
-  const limits = { crashes: MODEL_CRASHES, millis: MODEL_MS, signal };
+  const limits = { crashes: MODEL_CRASHES, millis: quick ? MODEL_QUICK_MS : MODEL_MS, signal };
   // Without randomized timeouts, the model's elections almost never finish.
-  const odds = maxMs > minMs ? await oddsWithin(electorate, limits, random) : undefined;
+  const isModelled = isDetailed && paper !== undefined && maxMs > minMs;
+  const odds = isModelled ? await oddsWithin(electorate, limits, random) : undefined;
   const share = expectedSplits(maxMs === minMs ? 1 : Math.min(1, latencyMs / (maxMs - minMs)));
   const unit = '% of elections';
-  return [
+  const rows: Row[] = [
     { name: `${name}, one-way latency of a vote request`, unit: 'ms', value: latencyMs },
     { name: `${name}, its p90`, unit: 'ms', value: percentile(latenciesMs, 0.9) },
     { name: `${name}, elections`, unit: 'elections', value: elections },
@@ -255,6 +341,7 @@ async function splitRows(
         ]),
     { name: `${name}, split votes by the formula`, unit, value: 100 * share },
   ];
+  return rows.map((row) => ({ ...row, isDetail: true }));
 }
 
 /**
@@ -267,127 +354,188 @@ export function expectedSplits(latency: number): number {
   return 6 * latency ** 2 - 8 * latency ** 3 + 3 * latency ** 4;
 }
 
-/** Returns the cumulative distribution of the trials, sampled at the same times in every run. */
-function cdf(wanted: Range, sorted: readonly number[]): Row[] {
-  const plot = `cdf ${nameOf(wanted)}`;
-  const { paper } = wanted;
-  const points: { series: string; x: number; value: number }[] = [];
-  const end = Math.max(paper?.p99 ?? paper?.max ?? 0, percentile(sorted, 0.99));
-  const grid = gridUpTo(paper?.p99 ?? paper?.max ?? end);
-  for (const x of grid) {
-    const value = (100 * sorted.filter((ms) => ms <= x).length) / sorted.length;
-    points.push({ series: 'Conclave', x, value });
-  }
-  if (paper !== undefined) {
-    const known = [
-      [paper.min, 0],
-      [paper.median, 50],
-      [paper.p90, 90],
-      [paper.p99, 99],
-    ] as const;
-    for (const [x, value] of known) if (x !== undefined) points.push({ series: 'paper', x, value });
-  }
-  return points.map(({ series, x, value }) => ({
-    name: `${plot}, ${series}, ${x}`,
-    unit: '%',
-    value,
-    plot: { plot, series, x },
-    isOnlyPlotted: true,
-  }));
+function plotPoint(plot: string, series: string, x: number, value: number): Row {
+  const name = `${plot}, ${series}, ${x}`;
+  return { name, unit: '%', value, plot: { plot, series, x }, isOnlyPlotted: true };
 }
 
-function gridUpTo(end: number): number[] {
-  return Array.from({ length: CDF_POINTS }, (_, index) => ((index + 1) * end) / CDF_POINTS);
+/** Samples the cumulative distribution at times that are the same in every run. */
+function cdfRows(plot: string, series: string, sorted: readonly number[]): Row[] {
+  if (sorted.length === 0) return [];
+  // The times are spaced evenly on a logarithmic axis, with `CDF_POINTS` per decade.
+  const [first, last] = [percentile(sorted, 0), percentile(sorted, 1)].map((ms) => {
+    return Math.ceil(CDF_POINTS * Math.log10(Math.max(0.01, ms)));
+  }) as [number, number];
+  return Array.from({ length: last - first + 2 }, (_, index) => {
+    const x = 10 ** ((first - 1 + index) / CDF_POINTS);
+    const share = sorted.filter((ms) => ms <= x).length / sorted.length;
+    return plotPoint(plot, series, x, 100 * share);
+  });
+}
+
+function paperPoints(plot: string, series: string, { min, median, p90, p99 }: PaperResults): Row[] {
+  const points = [min, median, p90, p99].map((x, index) => ({ x, y: [0, 50, 90, 99][index] ?? 0 }));
+  return points.flatMap(({ x, y }) => (x === undefined ? [] : [plotPoint(plot, series, x, y)]));
 }
 
 async function measureTransfers(context: RunContext): Promise<Row[]> {
-  const count = Math.max(5, Math.round(context.option('trials') * TRANSFER.share));
-  const sorted = await withTrials(TRANSFER, context, async (trials) => {
-    const times: number[] = [];
-    while (times.length < count) times.push(await trials.transfer());
-    return times.sort((a, b) => a - b);
+  const count = Math.max(5, Math.round(context.option('trials') * TRANSFER_SHARE));
+  const setup = { ...variantsOf(context, undefined, false)[2], signal: context.signal };
+  const times: number[] = [];
+  await withClusters([setup], context, async ([cluster]) => {
+    while (times.length < count) times.push(await (cluster as ElectionTrials).transfer());
   });
-  return [
-    { name: 'transfer of the leadership, median', unit: 'ms', value: percentile(sorted, 0.5) },
-    { name: 'transfer of the leadership, p99', unit: 'ms', value: percentile(sorted, 0.99) },
-    { name: 'transfer of the leadership, max', unit: 'ms', value: percentile(sorted, 1) },
-  ];
+  return Object.entries(statisticsOf(times.sort((a, b) => a - b))).map(([statistic, value]) => {
+    return { name: `transfer of the leadership, ${statistic}`, unit: 'ms', value, isDetail: true };
+  });
 }
 
-/** Returns the targets relative to the paper. Our p99.9 is compared with the paper's maximum. */
+/** Returns the goals relative to the paper. Our p99.9 is compared with the paper's maximum. */
 function comparisonsOf(context: RunContext): Comparison[] {
-  return rangesOf(context).flatMap((wanted) => {
-    if (wanted.paper === undefined) return [];
-    const name = nameOf(wanted);
-    const versusPaper = (of: string, to = of): Comparison => ({
-      of: `${name}, ${of}`,
-      to: `paper, ${name}, ${to}`,
-    });
-    const bounded = (of: string, to = of) => ({ ...versusPaper(of, to), atMost: 1 });
-    if (wanted.maxMs === 24) return [bounded('mean'), bounded('p99'), bounded('p99.9', 'max')];
-    if (wanted.maxMs === 300) return [bounded('median'), versusPaper('mean')];
-    return [versusPaper('median'), versusPaper('mean')];
+  return experimentsOf(context).flatMap(({ name, paper, maxMs }) => {
+    if (paper === undefined) return [];
+    const goal = (of: string, to = of): Comparison => {
+      return { of: `${name}, ${of}`, to: `paper, ${name}, ${to}`, atMost: 1, isOptional: true };
+    };
+    const tail = maxMs === 24 ? [goal('p99'), goal('p99.9', 'max')] : [];
+    return [goal('median'), goal('mean'), ...tail];
   });
 }
 
 function plotsOf(context: RunContext): PlotSpec[] {
-  return rangesOf(context).map((wanted) => ({
-    name: `cdf ${nameOf(wanted)}`,
-    title: `Time without a leader, timeouts of ${nameOf(wanted)}`,
-    xLabel: 'ms since the crash',
-    yLabel: '% of trials',
-  }));
+  const axes = { xLabel: 'ms without a leader', yLabel: '% of trials', xScale: 'log' } as const;
+  const quoted = ['paper', PAPER_SERIES];
+  const caption =
+    'The share of trials with a new leader after a given time. Further left is better. The rings ' +
+    "are the paper's own results.";
+  return [
+    { name: 'cdf', title: 'Election time (CDF)', ...axes, quoted, caption },
+    ...experimentsOf(context).map(({ name }) => {
+      return {
+        name: `cdf ${name}`,
+        title: `Paper setup, ${name}`,
+        ...axes,
+        quoted,
+        isDetail: true,
+      };
+    }),
+  ];
+}
+
+function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): string[] {
+  const { option } = context;
+  const has = (name: string): boolean => rows.some((row) => row.name === name);
+  const experiments = experimentsOf(context);
+  const unfinished = experiments.filter(({ name }) => has(`${name}, unfinished`));
+  const extras = [
+    ...(option('protected') === 0 ? [] : ['pre-vote']),
+    ...(option('staggered') === 0 ? [] : ['staggered timeouts']),
+  ];
+  const variant = extras.length === 0 ? 'plain Raft' : extras.join(', ');
+  const serve = `serve: as shipped (${SERVE.nodes} nodes, pre-vote, ${rangeName(SERVE)} timeouts).`;
+  const paper = `paper setup: ${PAPER_NODES} nodes, ${variant}.`;
+  return [
+    `${serve} ${paper}`,
+    ...(experiments.every(({ name }) => has(`${name}, p99`))
+      ? []
+      : ['A p99 needs 100 trials. For more trials, raise --duration or leave out --quick.']),
+    ...(unfinished.length === 0
+      ? []
+      : [
+          'Time ran out during an election, so the true times are longer, in: ' +
+            `${unfinished.map(({ label }) => label).join('; ')}.`,
+        ]),
+  ];
+}
+
+function validate({ option }: RunContext): void {
+  const [from, to] = [option('from'), option('to')];
+  if (from + to > 0 && (from < 2 || to < from)) {
+    throw usage(
+      `the timeout range ${from}-${to} must start at 2 ms or more, with the minimum first`,
+    );
+  }
+  if ([1, 2].includes(option('nodes'))) {
+    throw usage('--nodes must be at least 3, so that a majority survives the leader');
+  }
+  const maxMs = to || RECOMMENDED.maxMs;
+  if (2 * option('latency') < maxMs) return;
+  throw usage(
+    `no election can finish, because a round trip (${2 * option('latency')} ms) is not shorter ` +
+      `than the timeout (${maxMs} ms): lower --latency or raise --timeout`,
+  );
 }
 
 export const election: Benchmark = {
   name: 'election',
-  description:
-    'time without a leader after a crash (Figure 16 of the Raft paper), and transfer time',
+  description: 'time without a leader after a crash, as shipped and as in the Raft paper',
   options: [
+    durationOption(180, 20),
     {
       name: 'trials',
       unit: 'trials',
       value: 1000,
-      quick: 20,
-      description: 'trials per range; a tenth as many for 150–151 ms, a fiftieth for 150–150 ms',
+      quick: 120,
+      range: [1, 100_000],
+      description: 'trials per case, fewer for narrow ranges; if set, there is no default duration',
     },
+    {
+      name: 'nodes',
+      unit: 'nodes',
+      value: 0,
+      range: [0, 15],
+      description: "cluster size; 0 keeps 3 for serve and 5 for the paper's setup",
+    },
+    ...TIMEOUT_OPTIONS,
+    LOSS_OPTION,
+    LATENCY_OPTION,
     {
       name: 'systems',
       unit: 'systems',
-      value: 6,
-      quick: 3,
-      description: 'five-node clusters run in parallel, for timeouts of 100 ms or more',
+      value: 8,
+      range: [1, 64],
+      description: 'clusters that run in parallel, for timeouts of 100 ms or more',
     },
-    {
-      name: 'from',
-      unit: 'ms',
-      value: 0,
-      description: "minimum election timeout; 0 runs all of the paper's ranges",
-    },
-    { name: 'to', unit: 'ms', value: 0, description: 'maximum election timeout; use with from' },
     {
       name: 'protected',
       unit: '(1: yes)',
       value: 0,
-      description: 'enable pre-vote and check-quorum',
+      description: "enable pre-vote and check-quorum in the paper's setup",
+    },
+    {
+      name: 'staggered',
+      unit: '(1: yes)',
+      value: 0,
+      description: "use staggered timeouts in the paper's setup, instead of random ones",
     },
     {
       name: 'kill',
       unit: '(1: yes)',
       value: 0,
-      description: "kill the leader's thread instead of pausing it",
+      description: "kill the leader's thread in the paper's setup, instead of pausing it",
     },
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,
+  validate,
+  seconds: secondsOf,
+  title: () => 'time from the failure of the leader until every node knows the new leader',
+  notes: notesOf,
   plots: plotsOf,
   comparisons: comparisonsOf,
-  configuration: () => ({ nodes: 5, electable: 2, heartbeat: 'half the smallest time-out' }),
   async run(context) {
-    const ranges = rangesOf(context);
-    const done = await measureAll(ranges, context);
+    const budget = new Budget(secondsOf(context));
+    const transfers = context.isDetailed ? await measureTransfers(context) : [];
+    const experiments = experimentsOf(context);
+    const outcomes = new Map<Experiment, Outcome>();
+    for (const [stage, ms] of budget.divide(stagesOf(experiments, context), (it) => it.weight)) {
+      for (const [at, outcome] of (await runStage(stage, ms, context)).entries()) {
+        outcomes.set(stage.experiments[at] as Experiment, outcome);
+      }
+    }
     const rows: Row[] = [];
-    for (const it of ranges) rows.push(...(await rowsOf(it, done.get(it) ?? [], context)));
-    return [...rows, ...(await measureTransfers(context))];
+    for (const it of experiments)
+      rows.push(...(await rowsOf(it, outcomes.get(it) as Outcome, context)));
+    return [...rows, ...transfers];
   },
 };

@@ -61,12 +61,18 @@ async function measure(context: RunContext): Promise<Row[]> {
       { name: nameOf(groups), unit: 'writes/s', value, plot: { ...plot, series: 'writes' } },
       {
         name: `${groups} × 1 group`,
+        cell: { case: nameOf(groups), column: 'linear' },
         unit: 'writes/s',
         value: linear,
         plot: { ...plot, series: 'linear' },
         isOnlyPlotted: true,
       },
-      { name: `${nameOf(groups)}, of linear`, unit: '%', value: (100 * value) / linear },
+      {
+        name: `${nameOf(groups)}, of linear`,
+        cell: { case: nameOf(groups), column: 'of linear' },
+        unit: '%',
+        value: (100 * value) / linear,
+      },
     );
   }
   return rows;

@@ -126,8 +126,7 @@ async function onePair(context: RunContext): Promise<Row[]> {
     const seconds = await secondsOf(pair, new Map([['a', load]]));
     for (const transport of TRANSPORTS) {
       const plot = { plot: 'one pair', series: transport, x: sizeBytes };
-      const name = `${transport}, ${sizeBytes} bytes`;
-      rows.push(rate(name, messageCount / seconds[transport], plot));
+      rows.push(rate(transport, `${sizeBytes} bytes`, messageCount / seconds[transport], plot));
     }
   }
   await closePair(pair);
@@ -143,6 +142,7 @@ async function roundTrip(context: RunContext): Promise<Row[]> {
   await closePair(pair);
   return TRANSPORTS.map((transport) => ({
     name: `${transport}, round trip, 256 bytes`,
+    cell: { case: 'round trip, 256 bytes', column: transport },
     unit: 'µs',
     value: (seconds[transport] / pings) * 1e6,
   }));
@@ -160,7 +160,7 @@ async function allToAll(context: RunContext): Promise<Row[]> {
   await closePair(pair);
   const total = names.length * (names.length - 1) * messageCount;
   return TRANSPORTS.map((transport) =>
-    rate(`${transport}, all to all, 256 bytes`, total / seconds[transport]),
+    rate(transport, 'all to all, 256 bytes', total / seconds[transport]),
   );
 }
 
@@ -178,8 +178,15 @@ function inAcks(messageCount: number): number {
   return Math.ceil(messageCount / ACK_EVERY) * ACK_EVERY;
 }
 
-function rate(name: string, value: number, plot?: Row['plot']): Row {
-  return { name, unit: 'messages/s', value, ...(plot === undefined ? {} : { plot }) };
+function rate(transport: string, load: string, value: number, plot?: Row['plot']): Row {
+  const cell = { case: load, column: transport };
+  return {
+    name: `${transport}, ${load}`,
+    unit: 'messages/s',
+    value,
+    cell,
+    ...(plot === undefined ? {} : { plot }),
+  };
 }
 
 interface Part {

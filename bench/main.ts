@@ -2,33 +2,71 @@
  * The entry point of `conclave bench`: selects benchmarks, runs them and writes the report. The
  * command line parses the options and loads this module on demand.
  */
-import { writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { hanging } from '../src/cli/hanging.js';
-import { ConclaveError, messageOf } from '../src/support/errors.js';
+import type { ProgressStep } from '../src/cli/progress.js';
+import { ConclaveError, messageOf, usage } from '../src/support/errors.js';
 import type { Benchmark } from './framework/benchmark.js';
+import { Budget } from './framework/budget.js';
+import { comparisonText, readResults } from './framework/compare.js';
 import type { BenchmarkDocument } from './framework/document.js';
+import { checkNames, type Flags, flagOf, hasFlag, optionsFor } from './framework/flags.js';
 import { htmlReport } from './framework/html-report.js';
-import { describeMachine, describeVersions } from './framework/machine.js';
-import { type BenchmarkReport, runBenchmark } from './framework/runner.js';
+import {
+  describeCommit,
+  describeMachine,
+  describeVersions,
+  machineLine,
+  measureLoad,
+} from './framework/machine.js';
+import {
+  type BenchmarkReport,
+  contextFor,
+  type RunSettings,
+  runBenchmark,
+} from './framework/runner.js';
 import { textReport } from './framework/text-report.js';
 import { BENCHMARKS } from './registry.js';
+import { installedPeers, PEERS } from './systems/installed.js';
 
-/** The systems that `--against` accepts. Each must be on the PATH. */
-const PEERS: readonly string[] = ['etcd', 'redis'];
+/** The benchmarks of the overview, each with its share of the time. */
+const OVERVIEW: Readonly<Record<string, number>> = {
+  throughput: 22,
+  election: 28,
+  failover: 15,
+  scaling: 11,
+};
+/** The overview plans to end this long after the process started, which includes any build. */
+const OVERVIEW_SECONDS = 76;
+const OVERVIEW_QUICK_SECONDS = 24;
+/** The overview gives up its scaling charts if they are not done this long after the start. */
+const OVERVIEW_SECONDS_MAX = 86;
+const OVERVIEW_REPORT = 'bench-report.html';
+const PROGRESS_MS = 500;
+const DETAIL_WIDTH = 36;
 
 export interface BenchRequest {
-  /** The benchmarks to run. An empty list runs all of them. */
+  /** The benchmarks to run. An empty list runs all of them, or the overview. */
   readonly names: readonly string[];
+  /** Runs the main cases of the main benchmarks in 90 s. It is ignored if there are `names`. */
+  readonly overview?: boolean;
   readonly list?: boolean;
   readonly json?: boolean;
+  readonly verbose?: boolean;
+  /** Reports the project's performance goals. */
+  readonly check?: boolean;
   /** The path of the HTML report to write. */
-  readonly html?: string;
+  readonly html?: string | undefined;
+  /** The path of earlier `--json` output to compare with. */
+  readonly compare?: string | undefined;
   readonly quick?: boolean;
-  readonly against?: readonly string[];
+  readonly against?: readonly string[] | undefined;
   /** Default 1. */
   readonly seed?: number;
   /** The number of measured runs. Each benchmark has its own default. */
-  readonly runs?: number;
+  readonly runs?: number | undefined;
+  readonly flags?: Flags;
   /** Values for the benchmarks' options, such as `{ size: 50 }`. */
   readonly options?: Readonly<Record<string, number>>;
 }
@@ -38,134 +76,256 @@ export interface BenchOutput {
   readonly write: (text: string) => void;
   /** The text width. Default 100. */
   readonly columns?: number;
-  /** Writes one line to standard error. */
+  /** Logs the current step. */
   readonly progress: (message: string) => void;
+  /** Updates the progress bar. */
+  readonly bar?: (step: ProgressStep) => void;
+  readonly warn?: (message: string) => void;
   readonly signal: AbortSignal;
 }
 
+interface Job {
+  readonly benchmark: Benchmark;
+  readonly settings: RunSettings;
+}
+
 /**
- * Runs the requested benchmarks and writes the report. Throws `USAGE` for an unknown name, peer or
- * option before anything runs, and `OUTPUT` if the HTML report cannot be written. If a benchmark
- * fails or is aborted, the earlier results are written before the error is rethrown.
+ * Runs the requested benchmarks and writes the report. Resolves with false if `check` is set and a
+ * goal was missed. Throws `USAGE`, `INPUT` or `OUTPUT` for a bad request before anything runs. If a
+ * benchmark fails or is aborted, the earlier results are written before the error is rethrown.
  */
 export async function bench(
   request: BenchRequest,
   output: BenchOutput,
   all: readonly Benchmark[] = BENCHMARKS,
-): Promise<void> {
+): Promise<boolean> {
   if (request.list === true) return list(request, output);
-  const chosen = choose(request, all);
-  checkPeers(request.against ?? []);
-  checkOptions(chosen, request.options ?? {});
-  const machine = describeMachine();
-  const versions = describeVersions();
-  if (request.json !== true) {
-    output.write(
-      `${machine.cpu}, ${machine.cores} cores, ${machine.memoryGB} GB, ${machine.system}\n`,
-    );
-    const lines = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
-    output.write(`${hanging('', lines.join(', '), columnsOf(output))}\n`);
-  }
+  const isOverview = request.overview === true && request.names.length === 0;
+  const { json = false, verbose = false, check = false, compare } = request;
+  const { html = isOverview ? OVERVIEW_REPORT : undefined } = request;
+  const columns = columnsOf(output);
+  const jobs = plan(request, isOverview, output, all);
+  const earlier = compare === undefined ? undefined : readEarlier(compare, jobs, output);
+  if (html !== undefined) writeReport(html, undefined);
   const benchmarks: BenchmarkReport[] = [];
-  const document: BenchmarkDocument = { machine, versions, benchmarks };
-  const keep = () => {
-    if (request.json === true) output.write(`${JSON.stringify(document, null, 2)}\n`);
-    if (request.html !== undefined) writePage(request.html, document);
-  };
-  for (const benchmark of chosen) {
-    try {
-      benchmarks.push(await runBenchmark(benchmark, settingsOf(request, output)));
-    } catch (error) {
-      // Save the earlier results, which may have taken an hour.
-      if (benchmarks.length > 0) keep();
-      throw error;
+  const document = { ...(await describeRun(output)), benchmarks };
+  const print = (text: string): void => (json ? undefined : output.write(`${text}\n`));
+  const versions = Object.entries(document.versions).filter(([name]) => verbose || name === 'node');
+  const header = [machineLine(document.machine), ...versions.map((pair) => pair.join(' '))];
+  print(hanging('', header.join(', '), columns));
+  try {
+    for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
+      const isExtra = isOverview && job.benchmark.name === 'scaling';
+      const report = await (isExtra ? runIfInTime : runWithProgress)(job, output, request);
+      if (report === undefined) continue;
+      benchmarks.push(report);
+      // The overview shows the scaling results only in the HTML report.
+      if (isExtra && !verbose) continue;
+      print(`\n${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
+      if (earlier === undefined) continue;
+      const changes = comparisonText(earlier, report, columns);
+      if (json) output.warn?.(changes);
+      else print(`\n${changes}`);
     }
-    const report = benchmarks.at(-1) as BenchmarkReport;
-    if (request.json !== true) output.write(`\n${textReport(report, columnsOf(output))}\n`);
+  } finally {
+    // After a failure, save the earlier results, which may have taken an hour.
+    if (benchmarks.length > 0 && json) output.write(`${JSON.stringify(document, null, 2)}\n`);
+    if (benchmarks.length > 0 && html !== undefined) {
+      writeReport(html, document);
+      print(`\n${hanging('', `Report with charts: ${html}`, columns)}`);
+    }
   }
-  keep();
+  return !check || benchmarks.every((it) => it.comparisons.every(({ holds }) => holds !== false));
 }
 
-function list(request: BenchRequest, output: BenchOutput): void {
-  const listed = BENCHMARKS.map(({ name, description, options }) => ({
+function list(request: BenchRequest, output: BenchOutput): true {
+  const listed = choose(request.names, BENCHMARKS).map(({ name, description, options }) => ({
     name,
     description,
-    options: options.map((option) => ({ ...option })),
+    options,
   }));
   if (request.json === true) {
     output.write(`${JSON.stringify({ benchmarks: listed }, null, 2)}\n`);
-    return;
+    return true;
   }
   const columns = columnsOf(output);
   const width = Math.max(...listed.map(({ name }) => name.length));
   for (const { name, description, options } of listed) {
     output.write(`${hanging(`${name.padEnd(width)}  `, description, columns)}\n`);
     for (const option of options) {
-      const { value, unit } = option;
-      const text = `${option.name}=${value} ${unit}: ${option.description}`;
+      const flag = flagOf(option) === undefined ? '' : ` (--${flagOf(option)})`;
+      const text = `${option.name}=${option.value} ${option.unit}: ${option.description}${flag}`;
       output.write(`${hanging(' '.repeat(width + 4), text, columns)}\n`);
     }
   }
+  return true;
 }
 
 function columnsOf({ columns = 100 }: BenchOutput): number {
-  return columns;
+  return Math.min(100, columns);
 }
 
-function choose({ names }: BenchRequest, all: readonly Benchmark[]): readonly Benchmark[] {
+function choose(names: readonly string[], all: readonly Benchmark[]): readonly Benchmark[] {
   const known = all.map(({ name }) => name);
   for (const name of names) {
-    if (!known.includes(name)) {
-      const choices = known.join(', ');
-      throw new ConclaveError('USAGE', `there is no benchmark '${name}'; there are: ${choices}`);
-    }
+    if (known.includes(name)) continue;
+    throw usage(`there is no benchmark '${name}'; there are: ${known.join(', ')}`);
   }
   return names.length === 0 ? all : all.filter(({ name }) => names.includes(name));
 }
 
-function checkPeers(against: readonly string[]): void {
-  for (const peer of against) {
-    if (PEERS.includes(peer)) continue;
-    throw new ConclaveError('USAGE', `--against accepts ${PEERS.join(' and ')}, not '${peer}'`);
+/** Validates the request, and returns the benchmarks to run with their settings. */
+function plan(
+  request: BenchRequest,
+  isOverview: boolean,
+  output: BenchOutput,
+  all: readonly Benchmark[],
+): Job[] {
+  const { flags = {}, options = {}, quick = false, seed = 1, runs } = request;
+  const chosen = isOverview
+    ? Object.keys(OVERVIEW).flatMap((name) => choose([name], all))
+    : choose(request.names, all);
+  checkNames({ chosen, all }, flags, options);
+  const named = namedPeers(request.against, output);
+  const jobs = chosen.map((benchmark): Job => {
+    const values = optionsFor(benchmark, flags, options);
+    // Faults cannot be injected into the other systems.
+    const isAutomatic = isOverview && !values['loss'] && !values['latency'];
+    const settings: RunSettings = {
+      quick,
+      seed,
+      against: named ?? (isAutomatic || benchmark.name === 'failover' ? installedPeers() : []),
+      options: values,
+      ...(runs !== undefined && { runs }),
+      isOverview,
+      isDetailed: !isOverview && [request.json, request.verbose, request.check].includes(true),
+      progress: output.progress,
+      signal: output.signal,
+    };
+    benchmark.validate?.(contextFor(benchmark, settings, 0));
+    return { benchmark, settings };
+  });
+  for (const [flag, text] of Object.entries(flags)) {
+    const without = chosen.filter((it) => !hasFlag(it, flag)).map(({ name }) => name);
+    if (text === undefined || without.length === 0) continue;
+    output.warn?.(`--${flag} does not apply to ${without.join(', ')}`);
+  }
+  return jobs;
+}
+
+/** Returns the installed systems among those that `--against` names. */
+function namedPeers(against: BenchRequest['against'], output: BenchOutput): string[] | undefined {
+  const unknown = against?.find((peer) => peer !== 'none' && !Object.hasOwn(PEERS, peer));
+  if (unknown !== undefined) throw usage(`--against accepts etcd, redis or none, not '${unknown}'`);
+  return against?.filter((peer) => {
+    if (installedPeers().includes(peer)) return true;
+    if (peer !== 'none') output.warn?.(`skipping ${peer}: '${PEERS[peer]}' is not on the PATH`);
+    return false;
+  });
+}
+
+function readEarlier(file: string, jobs: readonly Job[], output: BenchOutput) {
+  const document = readResults(file);
+  const [has, wanted] = [document.benchmarks, jobs.map((job) => job.benchmark)].map((list) =>
+    list.map(({ name }) => name),
+  ) as [string[], string[]];
+  if (!wanted.some((name) => has.includes(name))) {
+    const found = `it has results for ${has.join(', ') || 'no benchmark'}`;
+    const advice = 'Run the same benchmark, or choose another file.';
+    const message = `cannot compare ${wanted.join(', ')} with '${file}': ${found}. ${advice}`;
+    throw new ConclaveError('INPUT', message);
+  }
+  const { cpu, cores } = describeMachine();
+  if (document.machine?.cpu !== cpu || document.machine.cores !== cores) {
+    output.warn?.(`'${file}' was measured on a different machine`);
+  }
+  return { file, document };
+}
+
+async function describeRun(output: BenchOutput): Promise<Omit<BenchmarkDocument, 'benchmarks'>> {
+  const load = await measureLoad();
+  if (load.isBusy) {
+    output.warn?.(`the machine is busy (${load.cpuPercent}% CPU), so the results will be noisy`);
+  }
+  const commit = describeCommit();
+  const versions = describeVersions();
+  return { machine: describeMachine(), versions, load, ...(commit !== undefined && { commit }) };
+}
+
+/** Gives each job its share of the overview's remaining time, just before the job starts. */
+function* withinOverviewTime(jobs: readonly Job[], request: BenchRequest): Generator<Job> {
+  const planned = request.quick === true ? OVERVIEW_QUICK_SECONDS : OVERVIEW_SECONDS;
+  const seconds = Math.max(planned / 2, planned - process.uptime());
+  const budget = new Budget(jobs[0]?.settings.options['duration'] ?? seconds);
+  for (const [job, ms] of budget.divide(jobs, ({ benchmark }) => OVERVIEW[benchmark.name] ?? 1)) {
+    const duration = Math.max(1, Math.round(ms / 1000 / (request.runs ?? 1)));
+    const options = { ...job.settings.options, duration };
+    yield { ...job, settings: { ...job.settings, options } };
   }
 }
 
-function checkOptions(
-  chosen: readonly Benchmark[],
-  options: Readonly<Record<string, number>>,
-): void {
-  const all = chosen.flatMap((benchmark) => benchmark.options);
-  for (const [name, value] of Object.entries(options)) {
-    const known = all.filter((option) => option.name === name);
-    if (known.length === 0) {
-      const names = all.length === 0 ? 'none' : all.map((option) => option.name).join(', ');
-      throw new ConclaveError('USAGE', `there is no option '${name}' here; there are: ${names}`);
-    }
-    const choices = known.flatMap((option) => option.choices ?? [value]);
-    if (choices.includes(value)) continue;
-    throw new ConclaveError('USAGE', `${name} must be one of ${choices.join(', ')}, not ${value}`);
-  }
-}
-
-function settingsOf(request: BenchRequest, output: BenchOutput) {
-  return {
-    quick: request.quick ?? false,
-    seed: request.seed ?? 1,
-    against: request.against ?? [],
-    options: request.options ?? {},
-    ...(request.runs === undefined ? {} : { runs: request.runs }),
-    progress: output.progress,
-    signal: output.signal,
-  };
-}
-
-function writePage(file: string, document: BenchmarkDocument): void {
+/** Runs a job, but gives it up when the overview reaches its time limit. */
+async function runIfInTime(job: Job, output: BenchOutput, { flags, options }: BenchRequest) {
+  if ((flags?.duration ?? options?.['duration']) !== undefined) return runWithProgress(job, output);
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  const timer = setTimeout(abort, Math.max(0, 1000 * (OVERVIEW_SECONDS_MAX - process.uptime())));
+  output.signal.addEventListener('abort', abort);
   try {
-    writeFileSync(file, htmlReport(document));
-  } catch (cause) {
-    const reason = messageOf(cause);
-    throw new ConclaveError('OUTPUT', `the report '${file}' cannot be written: ${reason}`, {
-      cause,
+    const settings = { ...job.settings, signal: controller.signal };
+    return await runWithProgress({ ...job, settings }, output);
+  } catch (error) {
+    if (output.signal.aborted || !controller.signal.aborted) throw error;
+    output.warn?.(`no time was left for the charts of 'bench ${job.benchmark.name}'`);
+    return undefined;
+  } finally {
+    clearTimeout(timer);
+    output.signal.removeEventListener('abort', abort);
+  }
+}
+
+/** Runs a benchmark. The bar counts seconds if the benchmark has a time budget, or else runs. */
+async function runWithProgress({ benchmark, settings }: Job, output: BenchOutput) {
+  const seconds = benchmark.seconds?.(contextFor(benchmark, settings, 0)) ?? Infinity;
+  const startMs = performance.now();
+  let runs = { done: 0, total: 1 };
+  let detail = '';
+  const draw = (): void => {
+    const step = { phase: benchmark.name, ...runs, unit: 'runs', detail };
+    const total = Math.ceil(seconds * runs.total);
+    const done = Math.min(total, Math.floor((performance.now() - startMs) / 1000));
+    output.bar?.(total < Infinity ? { ...step, done, total, unit: 's' } : step);
+  };
+  const timer = setInterval(draw, PROGRESS_MS);
+  try {
+    return await runBenchmark(benchmark, {
+      ...settings,
+      onRun: (done, total) => {
+        runs = { done, total };
+      },
+      progress: (message) => {
+        output.progress(message);
+        // A fixed width keeps the bar from changing its length.
+        detail = message
+          .slice(`${benchmark.name}: `.length)
+          .padEnd(DETAIL_WIDTH)
+          .slice(0, DETAIL_WIDTH);
+        draw();
+      },
     });
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+/** Writes the HTML report. Without a document, only checks that the file can be written. */
+function writeReport(file: string, document: BenchmarkDocument | undefined): void {
+  try {
+    if (document !== undefined) writeFileSync(file, htmlReport(document));
+    else if (existsSync(file) && statSync(file).isDirectory()) throw new Error('it is a directory');
+    else accessSync(existsSync(file) ? file : dirname(file), constants.W_OK);
+  } catch (cause) {
+    const message = `the report '${file}' cannot be written: ${messageOf(cause)}`;
+    throw new ConclaveError('OUTPUT', `${message}. Choose another file with --html.`, { cause });
   }
 }

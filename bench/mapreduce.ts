@@ -72,9 +72,19 @@ async function measure({ option, progress, signal }: RunContext): Promise<readon
       signal.throwIfAborted();
       const { seconds, cpuSeconds, peakMB } = await measureProcess(command, args, signal);
       progress(`${name}: ${seconds.toFixed(2)} s, ${peakMB.toFixed(0)} MB`);
-      rows.push({ name, unit: 's', value: seconds });
-      rows.push({ name: `${name}: processor`, unit: 's', value: cpuSeconds });
-      rows.push({ name: `${name}: memory`, unit: 'MB', value: peakMB });
+      rows.push({ name, unit: 's', value: seconds, cell: { case: name, column: 'elapsed' } });
+      rows.push({
+        name: `${name}: processor`,
+        cell: { case: name, column: 'CPU' },
+        unit: 's',
+        value: cpuSeconds,
+      });
+      rows.push({
+        name: `${name}: memory`,
+        cell: { case: name, column: 'memory' },
+        unit: 'MB',
+        value: peakMB,
+      });
     }
     return rows;
   } finally {

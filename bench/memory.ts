@@ -3,15 +3,14 @@
  * key), after writing the keys and after a restart. A single Redis server is measured for
  * comparison.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import type { ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { fillKeys } from './peers/fill-keys.js';
-import { isInstalled } from './peers/measure-port.js';
-import { type StartSystem, type System, startRedis, startServe } from './peers/port-systems.js';
 import { ask } from './peers/resp-ask.js';
+import { startRedis, startServe } from './systems/deployments.js';
+import { isInstalled } from './systems/installed.js';
+import { Sandbox, stop } from './systems/sandbox.js';
 
 const MB = 2 ** 20;
 /**
@@ -22,50 +21,49 @@ const SETTLED_MS = 5_000;
 const SETTLED_MB = 1;
 
 async function measure(context: RunContext): Promise<Row[]> {
-  const rows = await measureSystem(startServe, context);
-  if (isInstalled('redis-server')) rows.push(...(await measureSystem(startRedis, context)));
+  const rows = await measureSystem('conclave', startServe, context);
+  if (isInstalled('redis-server'))
+    rows.push(...(await measureSystem('redis alone', startRedis, context)));
   return rows;
 }
 
-async function measureSystem(start: StartSystem, context: RunContext): Promise<Row[]> {
-  const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
-  const [keys, sizeBytes] = [context.option('keys'), context.option('size')];
-  const settings = { directory, replicas: 3, fsync: true, sizeBytes };
-  const rows: Row[] = [];
-  try {
-    let system = await start(settings);
-    const row = async (when: string): Promise<void> => {
-      context.progress(`${system.name}: ${when}, until its memory is steady`);
-      rows.push({ name: `${system.name}: ${when}`, unit: 'MB', value: await residentMb(system) });
+function measureSystem(
+  name: string,
+  start: typeof startServe,
+  context: RunContext,
+): Promise<Row[]> {
+  const { option, progress, signal } = context;
+  const [keys, sizeBytes] = [option('keys'), option('size')];
+  return Sandbox.run(signal, async (sandbox) => {
+    const system = await start(sandbox, { replicas: 3 });
+    const port = system.ports[0] as number;
+    const row = async (when: string): Promise<Row> => {
+      progress(`${name}: ${when}, until its memory is steady`);
+      const value = await residentMb(port, signal);
+      return { name: `${name}: ${when}`, unit: 'MB', value, cell: { case: when, column: name } };
     };
-    try {
-      await row('no keys');
-      context.progress(`${system.name}: writing ${keys} keys`);
-      await fillKeys({ port: system.port, keys, sizeBytes, signal: context.signal });
-      await row('all keys');
-      await system.close();
-      system = await start(settings);
-      await row('after a restart');
-    } finally {
-      await system.close();
-    }
-    return rows;
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+    const empty = await row('no keys');
+    progress(`${name}: writing ${keys} keys`);
+    await fillKeys({ port, keys, sizeBytes, signal });
+    const full = await row('all keys');
+    await stop(system.processes[0] as ChildProcess, 'SIGTERM');
+    system.restart(0);
+    await system.ready();
+    return [empty, full, await row('after a restart')];
+  });
 }
 
 /** Waits until memory stops growing. Followers keep restoring after the leader starts serving. */
-async function residentMb(system: System): Promise<number> {
-  for (let before = await presentMb(system); ; ) {
-    await sleep(SETTLED_MS);
-    const now = await presentMb(system);
+async function residentMb(port: number, signal: AbortSignal): Promise<number> {
+  for (let before = await presentMb(port); ; ) {
+    await sleep(SETTLED_MS, undefined, { signal });
+    const now = await presentMb(port);
     if (now < before + SETTLED_MB) return now;
     before = now;
   }
 }
 
-async function presentMb({ port }: System): Promise<number> {
+async function presentMb(port: number): Promise<number> {
   const info = await ask(port, ['INFO', 'memory']);
   return Number(/used_memory_rss:(\d+)/.exec(info)?.[1]) / MB;
 }

@@ -147,6 +147,7 @@ export const migration: Benchmark = {
     { name: 'window', unit: 'chunks', value: 3, description: 'chunks in flight per shard' },
     {
       name: 'seconds',
+      flag: 'duration',
       unit: 's',
       value: 8,
       quick: 3,

@@ -6,8 +6,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
+import { supports } from './framework/statistics.js';
 import { Chromium, type ChromiumPage } from './peers/chromium.js';
-import { isInstalled } from './peers/measure-port.js';
+import { isInstalled } from './systems/installed.js';
 
 const PAGE = new URL('../playground/index.html', import.meta.url).href;
 const FIRST_VIEW_MS = 1_000;
@@ -64,7 +65,7 @@ async function measure(context: RunContext): Promise<readonly Row[]> {
     await page.close();
     return [
       { name: 'first view', unit: 'ms', value: firstView },
-      { name: 'allowed first view', unit: 'ms', value: FIRST_VIEW_MS },
+      { name: 'allowed first view', unit: 'ms', value: FIRST_VIEW_MS, isDetail: true },
       ...(await measureFrames(await chromium.open(`${PAGE}#${BUSY}`), context)),
     ];
   } finally {
@@ -80,10 +81,29 @@ async function measureFrames(page: ChromiumPage, context: RunContext): Promise<r
   const at = (share: number): number => frames[Math.floor((frames.length - 1) * share)] ?? 0;
   return [
     { name: 'messages', unit: 'messages/s', value: await page.evaluate<number>(count) },
-    { name: 'frame, median', unit: 'ms', value: at(0.5) },
-    { name: 'frame, 99 % are shorter', unit: 'ms', value: at(0.99) },
-    { name: 'frame, longest', unit: 'ms', value: at(1) },
-    { name: 'allowed frame', unit: 'ms', value: FRAME_MS },
+    {
+      name: 'frame, median',
+      cell: { case: 'frame time', column: 'median' },
+      unit: 'ms',
+      value: at(0.5),
+    },
+    ...(supports(frames.length, 0.99)
+      ? [
+          {
+            name: 'frame, 99 % are shorter',
+            unit: 'ms',
+            value: at(0.99),
+            cell: { case: 'frame time', column: 'p99' },
+          },
+        ]
+      : []),
+    {
+      name: 'frame, longest',
+      cell: { case: 'frame time', column: 'max' },
+      unit: 'ms',
+      value: at(1),
+    },
+    { name: 'allowed frame', unit: 'ms', value: FRAME_MS, isDetail: true },
   ];
 }
 
@@ -91,7 +111,14 @@ export const pageBenchmark: Benchmark = {
   name: 'page',
   description: 'the visualizer in Chromium: time to first paint, and frame times',
   options: [
-    { name: 'seconds', unit: 's', value: 10, quick: 5, description: 'how long to measure frames' },
+    {
+      name: 'seconds',
+      flag: 'duration',
+      unit: 's',
+      value: 10,
+      quick: 5,
+      description: 'how long to measure frames',
+    },
   ],
   runs: { full: 5, quick: 2 },
   warmUp: false,

@@ -123,8 +123,18 @@ class RunningPipeline {
       summarise(latencies.map((part) => part.at(share))).median;
     return [
       { name: label, unit: 'operations/s', value: summarise(rates).median, plot },
-      { name: `${label}, p50`, unit: 'ms', value: latency(0.5) },
-      { name: `${label}, p99`, unit: 'ms', value: latency(0.99) },
+      {
+        name: `${label}, p50`,
+        cell: { case: label, column: 'p50' },
+        unit: 'ms',
+        value: latency(0.5),
+      },
+      {
+        name: `${label}, p99`,
+        cell: { case: label, column: 'p99' },
+        unit: 'ms',
+        value: latency(0.99),
+      },
     ];
   }
 

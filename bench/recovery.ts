@@ -45,7 +45,8 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
   const group = await startGroup({ ...REPLICA, input: extra }, options);
   const row = (name: string, unit: string, value: number, series?: string): Row => {
     const plot = series && { plot: { plot: 'recovery', series, x: megabytes } };
-    return { name: `${megabytes} MB, ${name}`, unit, value, ...plot };
+    const cell = { case: name, column: `${megabytes} MB` };
+    return { name: `${megabytes} MB, ${name}`, unit, value, cell, ...plot };
   };
   const longest = (what: string): Row[] => [
     row(`${what}: longest turn`, 'ms', times[TURN] as number),

@@ -2,6 +2,7 @@
 import { checkerBenchmark } from './checker.js';
 import { diskLog } from './disk-log.js';
 import { election } from './election.js';
+import { failover } from './failover.js';
 import type { Benchmark } from './framework/benchmark.js';
 import { groupsBenchmark } from './groups.js';
 import { mailbox } from './mailbox.js';
@@ -13,6 +14,7 @@ import { pipeline } from './pipeline.js';
 import { reads } from './reads.js';
 import { recovery } from './recovery.js';
 import { restart } from './restart.js';
+import { scaling } from './scaling.js';
 import { scriptsBenchmark } from './scripts.js';
 import { serversBenchmark } from './servers.js';
 import { simBenchmark } from './sim.js';
@@ -29,6 +31,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   serversBenchmark,
   pipeline,
   throughput,
+  scaling,
   scriptsBenchmark,
   reads,
   recovery,
@@ -40,6 +43,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   watching,
   pageBenchmark,
   election,
+  failover,
   spawn,
   diskLog,
   simBenchmark,

@@ -12,9 +12,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
-import { isInstalled } from './peers/measure-port.js';
-import { freePort } from './peers/port-systems.js';
 import { ask } from './peers/resp-ask.js';
+import { isInstalled } from './systems/installed.js';
+import { freePorts } from './systems/sandbox.js';
 
 const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
 const SIZES = [0, 100_000, 1_000_000] as const;
@@ -108,7 +108,7 @@ async function replies(socket: Socket, expected: string): Promise<void> {
 async function measureServer(server: Server, keys: number, context: RunContext): Promise<Row[]> {
   const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   const label = `${server.name}, ${keys} keys`;
-  const port = await freePort();
+  const [port] = (await freePorts(1)) as [number];
   let child: ChildProcess | undefined;
   try {
     context.progress(`${label}: filling`);
@@ -117,7 +117,8 @@ async function measureServer(server: Server, keys: number, context: RunContext):
     await stop(child);
     const again = await start(server, port, directory);
     child = again.child;
-    return [{ name: label, unit: 's', value: again.seconds }];
+    const cell = { case: `${keys.toLocaleString('en-US')} keys`, column: server.name };
+    return [{ name: label, unit: 's', value: again.seconds, cell }];
   } finally {
     if (child !== undefined) await stop(child);
     rmSync(directory, { recursive: true, force: true });

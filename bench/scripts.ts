@@ -4,14 +4,12 @@
  * log entry.
  */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
-import { isInstalled } from './peers/measure-port.js';
-import { type StartSystem, startConclave, startRedis } from './peers/port-systems.js';
 import { ask } from './peers/resp-ask.js';
+import { startRedis, startServe } from './systems/deployments.js';
+import { isInstalled } from './systems/installed.js';
+import { Sandbox } from './systems/sandbox.js';
 
 const run = promisify(execFile);
 
@@ -40,24 +38,19 @@ async function perSecond(port: number, words: readonly string[], context: RunCon
   return figure;
 }
 
-async function measure(start: StartSystem, context: RunContext): Promise<Row[]> {
-  const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
-  const settings = { directory, replicas: 3, fsync: true, sizeBytes: 64 };
-  const system = await start(settings);
-  try {
-    const [name = ''] =
-      /[0-9a-f]{40}/.exec(await ask(system.port, ['SCRIPT', 'LOAD', LIMITER])) ?? [];
-    const loads = { [COMMAND]: ['INCR', KEY], [SCRIPT]: ['EVALSHA', name, '1', KEY, '60000'] };
+function measure(name: string, start: typeof startServe, context: RunContext): Promise<Row[]> {
+  return Sandbox.run(context.signal, async (sandbox) => {
+    const port = (await start(sandbox, { replicas: 3, shards: 1 })).ports[0] as number;
+    const [hash = ''] = /[0-9a-f]{40}/.exec(await ask(port, ['SCRIPT', 'LOAD', LIMITER])) ?? [];
+    const loads = { [COMMAND]: ['INCR', KEY], [SCRIPT]: ['EVALSHA', hash, '1', KEY, '60000'] };
     const rows: Row[] = [];
-    for (const [what, words] of Object.entries(loads)) {
-      const value = await perSecond(system.port, words, context);
-      rows.push({ name: `${system.name}: ${what}`, unit: 'operations/s', value });
+    for (const [load, words] of Object.entries(loads)) {
+      const value = await perSecond(port, words, context);
+      const cell = { case: load, column: name };
+      rows.push({ name: `${name}: ${load}`, unit: 'operations/s', value, cell });
     }
     return rows;
-  } finally {
-    await system.close();
-    rmSync(directory, { recursive: true });
-  }
+  });
 }
 
 export const scriptsBenchmark: Benchmark = {
@@ -80,9 +73,9 @@ export const scriptsBenchmark: Benchmark = {
       context.progress('skipped: redis-benchmark (redis-tools) is not installed');
       return [];
     }
-    const rows = await measure(startConclave, context);
+    const rows = await measure('conclave', startServe, context);
     const hasRedis = context.against.includes('redis') && isInstalled('redis-server');
-    return hasRedis ? [...rows, ...(await measure(startRedis, context))] : rows;
+    return hasRedis ? [...rows, ...(await measure('redis alone', startRedis, context))] : rows;
   },
   comparisons: [{ of: `conclave: ${SCRIPT}`, to: `conclave: ${COMMAND}`, atLeast: 0.5 }],
 };

@@ -187,6 +187,7 @@ async function measure(context: RunContext, transports: Transports): Promise<Row
     for (const [name, { seconds }] of await costsOf(pinged, ping, warmUp)) {
       rows.push({
         name: `${name}, round trip, ${size}`,
+        cell: { case: `${name}, ${size}`, column: 'round trip' },
         unit: 'µs',
         value: (seconds / pings) * 1e6,
       });
@@ -198,7 +199,12 @@ async function measure(context: RunContext, transports: Transports): Promise<Row
       const value = count / cost.seconds;
       rows.push({ name: `${name}, ${size}`, unit: 'messages/s', value, plot });
       const micros = (cost.processorSeconds / count) * 1e6;
-      rows.push({ name: `${name}, processor, ${size}`, unit: 'µs a message', value: micros });
+      rows.push({
+        name: `${name}, processor, ${size}`,
+        cell: { case: `${name}, ${size}`, column: 'CPU' },
+        unit: 'µs a message',
+        value: micros,
+      });
     }
   }
   return rows;

@@ -12,7 +12,7 @@ import { raftScenarioWith } from '../src/sim/scenarios/raft/raft.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 
 /** The reference row for the ratio of simulated to real time. */
-const REAL_TIME: Row = { name: 'real time', unit: 's/s', value: 1 };
+const REAL_TIME: Row = { name: 'real time', unit: 's/s', value: 1, isDetail: true };
 
 function steadyRow(context: RunContext): string {
   const [nodes, rate] = [context.option('nodes'), context.option('proposals')];
@@ -77,9 +77,24 @@ async function measure(scenario: string, context: RunContext): Promise<readonly 
   }
   const seconds = (performance.now() - started) / 1000;
   return [
-    { name: `${scenario}: simulated time`, unit: 's/s', value: simSeconds / seconds },
-    { name: `${scenario}: events`, unit: 'events/s', value: steps / seconds },
-    { name: `${scenario}: runs`, unit: 'seeds/h', value: (seeds / seconds) * 3600 },
+    {
+      name: `${scenario}: simulated time`,
+      cell: { case: scenario, column: 'simulated time' },
+      unit: 's/s',
+      value: simSeconds / seconds,
+    },
+    {
+      name: `${scenario}: events`,
+      cell: { case: scenario, column: '' },
+      unit: 'events/s',
+      value: steps / seconds,
+    },
+    {
+      name: `${scenario}: runs`,
+      cell: { case: scenario, column: '' },
+      unit: 'seeds/h',
+      value: (seeds / seconds) * 3600,
+    },
   ];
 }
 

@@ -41,9 +41,24 @@ async function measureBoth(slurm: Slurm, directory: string, context: RunContext)
     while (slurm.ask('squeue', '--noheader') !== '') await pause(100, undefined, { signal });
     const { cpuSeconds, peakMB } = usageIn(usage);
     progress(`on ${on}: ${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU time`);
-    rows.push({ name: `on ${on}`, unit: 's', value: seconds });
-    rows.push({ name: `on ${on}: processor`, unit: 's', value: cpuSeconds });
-    rows.push({ name: `on ${on}: largest process`, unit: 'MB', value: peakMB });
+    rows.push({
+      name: `on ${on}`,
+      cell: { case: `on ${on}`, column: 'elapsed' },
+      unit: 's',
+      value: seconds,
+    });
+    rows.push({
+      name: `on ${on}: processor`,
+      cell: { case: `on ${on}`, column: 'CPU' },
+      unit: 's',
+      value: cpuSeconds,
+    });
+    rows.push({
+      name: `on ${on}: largest process`,
+      cell: { case: `on ${on}`, column: 'largest process' },
+      unit: 'MB',
+      value: peakMB,
+    });
   }
   await run('diff', ['-rq', 'threads', 'slurm'], { cwd: directory });
   return rows;

@@ -92,7 +92,14 @@ export const soak: Benchmark = {
   name: 'soak',
   description: 'resident memory of the store under a long load with 50% reads',
   options: [
-    { name: 'seconds', unit: 's', value: 600, quick: 20, description: 'duration of the load' },
+    {
+      name: 'seconds',
+      flag: 'duration',
+      unit: 's',
+      value: 600,
+      quick: 20,
+      description: 'duration of the load',
+    },
     {
       name: 'clients',
       unit: 'clients',

@@ -39,9 +39,24 @@ async function costOf(
 function costRows(what: string, actors: number, cost: Cost): Row[] {
   const { millis, residentBytes, heapBytes } = cost;
   return [
-    { name: `start, ${what}`, unit: 'ms an actor', value: millis / actors },
-    { name: `resident, ${what}`, unit: 'MB an actor', value: residentBytes / actors / MEGABYTE },
-    { name: `heap in use, ${what}`, unit: 'MB an actor', value: heapBytes / actors / MEGABYTE },
+    {
+      name: `start, ${what}`,
+      cell: { case: what, column: 'start' },
+      unit: 'ms an actor',
+      value: millis / actors,
+    },
+    {
+      name: `resident, ${what}`,
+      cell: { case: what, column: 'resident' },
+      unit: 'MB an actor',
+      value: residentBytes / actors / MEGABYTE,
+    },
+    {
+      name: `heap in use, ${what}`,
+      cell: { case: what, column: 'heap' },
+      unit: 'MB an actor',
+      value: heapBytes / actors / MEGABYTE,
+    },
   ];
 }
 

@@ -1,198 +1,368 @@
 /**
- * Measures durable commit throughput with three nodes, each syncing its log once per turn:
+ * Measures the throughput and latency of `conclave serve` over the network, with closed-loop
+ * clients and at fixed arrival rates. With `--against`, the same loads run on etcd and Redis.
  *
- * - `bare`: threads that write, sync and reply, without Raft.
- * - `raft`: Raft with a trivial state machine. Each request is answered once it is applied.
- * - `kv`: the replicated store, with one clerk per client. In the `endpoints` rows each clerk has
- *   its own endpoint and session, as if it ran on its own machine.
- * - The Redis server of `conclave serve` with default settings, driven by redis-benchmark. With
- *   `--against`, the same load also runs on a three-member etcd (with h2load) and on one Redis.
- *
- * The clients of the first three run in the main thread. With `servers` above 1, only the Redis
- * server is measured: that many processes, compared with one process and an etcd of the same
- * replica count.
+ * The detail rows add pipelined loads, two Node.js servers without a disk, and the layers below the
+ * server (`throughput-layers.ts`).
  */
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { decodeStatus, encodeAdminRequest } from '../actors/raft/clients.js';
-import type { RaftSpawnInput } from '../actors/raft/raft-actor.js';
-import { simpleConfiguration } from '../machines/raft/configuration.js';
-import { DEFAULT_OPTIONS } from '../machines/raft/state.js';
-import { ActorSystem } from '../src/host/actor-system.js';
-import type { Endpoint } from '../src/host/endpoint.js';
-import { BarePipeline } from './baselines/bare-pipeline.js';
-import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
-import { kvClerks } from './peers/kv-clerks.js';
+import { usage } from '../src/support/errors.js';
+import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
+import { Budget } from './framework/budget.js';
 import {
-  CLIENTS_OPTION,
-  FSYNC_OPTION,
-  loadPlot,
-  loadsOf,
-  type MakePipeline,
-  measureLoads,
-  REPLICAS_OPTION,
-} from './peers/measure-loads.js';
-import { hasServers, measurePort, portComparisons } from './peers/measure-port.js';
+  describeFaults,
+  durationOption,
+  LATENCY_OPTION,
+  LOSS_OPTION,
+  linkFaultsOf,
+} from './framework/options.js';
+import { counted, summarise } from './framework/statistics.js';
+import { type Load, LoadGenerator, type Measurement } from './load/generator.js';
+import { type Case, interleave, rowsOf } from './load/interleave.js';
+import { CLIENTS_OPTION, FSYNC_OPTION, REPLICAS_OPTION } from './peers/measure-loads.js';
+import {
+  type Deployment,
+  startBaseline,
+  startCluster,
+  startControlled,
+  startEtcd,
+  startRedis,
+  startServe,
+} from './systems/deployments.js';
+import { Sandbox } from './systems/sandbox.js';
+import { COMMITS_PLOT, layerComparisons, measureLayers } from './throughput-layers.js';
 
-const REPLICA = new URL('./peers/raft-replica.js', import.meta.url);
-/** A long timeout, so that a disk stall does not trigger an election during the measurement. */
-const ELECTION_MICROS = 1_000_000;
-
-const bare: MakePipeline = async ({ directory, sizeBytes, replicas, fsync }, onCommitted) =>
-  new BarePipeline({ directory, sizeBytes, replicas, fsync }, onCommitted);
-
-const raft: MakePipeline = async ({ directory, replicas, fsync }, onCommitted) => {
-  const dataDir = join(directory, 'data');
-  const system = await ActorSystem.start({ dataDir, fsync, network: { seed: 1 } });
-  const names = Array.from({ length: replicas }, (_, index) => `node-${index + 1}`);
-  const input: RaftSpawnInput = {
-    options: {
-      ...DEFAULT_OPTIONS,
-      electionMinMicros: ELECTION_MICROS,
-      electionMaxMicros: 2 * ELECTION_MICROS,
-      heartbeatMicros: ELECTION_MICROS / 10,
-    },
-    configuration: simpleConfiguration({ voters: names, learners: [] }),
-  };
-  for (const name of names) {
-    await system.spawn({ name, module: REPLICA, exportName: 'replica', input });
-  }
-  const client = system.endpoint('clients');
-  const leader = await leaderAmong(client, names);
-  client.onMessage = ({ correlation }) => onCommitted(correlation);
-  return {
-    propose: (correlation, payload) =>
-      client.send({ to: leader, kind: 'raftPropose', payload, rpc: 'request', correlation }),
-    close: () => system.close(),
-  };
+/** The systems that the table shows: their names in row names, and their titles. */
+const TITLES: Readonly<Record<string, string>> = {
+  conclave: 'Conclave',
+  etcd: 'etcd',
+  'redis alone': 'Redis',
 };
+const ONE_PROCESS = 'conclave, one process';
+const CLIENTS = [1, 50, 256];
+const RATE_CONNECTIONS = 50;
+/** The arrival rates of the latency plot, as shares of a system's best closed-loop write rate. */
+const RATE_SHARES = [0.1, 0.3, 0.5, 0.7];
+/** The shares of the time budget. */
+const SHARE = { warmUp: 0.25, closedLoop: 0.72 };
 
-/** Polls until a node is the leader and has committed an entry. */
-async function leaderAmong(client: Endpoint, names: readonly string[]): Promise<string> {
-  const payload = encodeAdminRequest({ type: 'status' });
-  for (;;) {
-    for (const to of names) {
-      const status = decodeStatus(
-        (await client.request({ to, kind: 'raftAdmin', payload })).payload,
-      );
-      if (status.isLeader && status.commitIndex > 0) return to;
-    }
-    await sleep(10);
+interface Target {
+  readonly name: string;
+  readonly port: number;
+  readonly generator: LoadGenerator;
+}
+
+interface TargetCase extends Case {
+  readonly target: Target;
+  readonly isDetail: boolean;
+}
+
+/** The overview compares etcd's processes with as many Conclave processes. */
+function serversOf({ option, isSet, isOverview, against }: RunContext): number {
+  const isMatched = isOverview && against.includes('etcd') && !isSet('servers');
+  return option(isMatched ? 'replicas' : 'servers');
+}
+
+function replicasOf(context: RunContext): number {
+  return serversOf(context) > 1 ? serversOf(context) : context.option('replicas');
+}
+
+function hasDetails({ option, isSet, isDetailed }: RunContext): boolean {
+  return isSet('details') ? option('details') !== 0 : isDetailed;
+}
+
+const hasFaults = (context: RunContext): boolean =>
+  describeFaults(linkFaultsOf(context)).length > 0;
+
+function labelOf({ isWrite, clients, pipeline = 1, isOneKey, rate }: Load): string {
+  const command = isWrite ? 'SET' : 'GET';
+  if (rate !== undefined) return `${command}, ${rate}/s`;
+  const keys = isOneKey ? ', one key' : '';
+  return `${command}, ${counted(clients, 'client')}, pipeline ${pipeline}${keys}`;
+}
+
+function caseOf({ isWrite, clients, rate }: Load): string {
+  const load = rate ? `fixed ${rate.toLocaleString('en-US')}/s` : counted(clients, 'client');
+  return `${isWrite ? 'write' : 'read'}, ${load}`;
+}
+
+/** Returns the closed-loop loads. Pipelined loads are details of a single process. */
+function loadsOf(context: RunContext): Load[] {
+  const counts = context.option('clients') > 0 ? [context.option('clients')] : CLIENTS;
+  const isPipelined = hasDetails(context) && serversOf(context) === 1;
+  return [true, false].flatMap((isWrite) => [
+    ...counts.map((clients) => ({ isWrite, clients })),
+    ...(isPipelined ? [false, true] : []).map((isOneKey) => {
+      return { isWrite, clients: 50, pipeline: 16, isOneKey };
+    }),
+  ]);
+}
+
+/** Starts all systems. Clients connect to the leader unless the target's name says otherwise. */
+async function startTargets(sandbox: Sandbox, context: RunContext): Promise<Target[]> {
+  const { option, against, seed } = context;
+  const [keys, sizeBytes] = [option('keys'), option('size')];
+  const fsync = option('fsync') !== 0;
+  const settings = { replicas: replicasOf(context), groups: option('groups'), fsync };
+  const target = async (name: string, starting: Promise<Deployment>, offset = 0) => {
+    const { ports, connect, ready } = await starting;
+    const port = ports[((await ready()) + offset) % ports.length] as number;
+    const open = () => connect(port);
+    return { name, port, generator: new LoadGenerator({ name, open, keys, sizeBytes, seed }) };
+  };
+  const single = () =>
+    hasFaults(context)
+      ? startControlled(sandbox, settings, linkFaultsOf(context))
+      : startServe(sandbox, settings);
+  const cluster = serversOf(context) > 1 ? startCluster(sandbox, settings) : undefined;
+  const targets = [target('conclave', cluster ?? single())];
+  if (against.includes('etcd')) targets.push(target('etcd', startEtcd(sandbox, settings)));
+  if (against.includes('redis')) targets.push(target('redis alone', startRedis(sandbox, settings)));
+  if (hasDetails(context) && cluster !== undefined) {
+    targets.push(target('conclave, at a follower', cluster, 1), target(ONE_PROCESS, single()));
+  } else if (hasDetails(context)) {
+    targets.push(target('bare port', startBaseline(sandbox, 'bare', sizeBytes)));
+    targets.push(target('a Map', startBaseline(sandbox, 'map', sizeBytes)));
+  }
+  return Promise.all(targets);
+}
+
+function caseFor(target: Target, load: Load, context: RunContext): TargetCase {
+  const { name, port, generator } = target;
+  const isDetail = TITLES[name] === undefined || load.pipeline !== undefined;
+  // A single client's latency must be measured without a second client.
+  const isCheckable = /^(conclave|redis)/.test(name) && load.clients > 1 && load.rate === undefined;
+  const operations = Math.ceil(context.option('operations') * (load.clients === 1 ? 0.05 : 0.5));
+  return {
+    name: `${name}: ${labelOf(load)}`,
+    ...{ target, generator, load, isDetail },
+    rounds: isDetail ? 1 : context.quick || context.isOverview ? 3 : 5,
+    operations: operations > 0 && load.rate === undefined ? operations : undefined,
+    checkedPort: isCheckable && context.option('check') !== 0 ? port : undefined,
+  };
+}
+
+/** Runs unmeasured loads. Conclave gets the most time, because V8 must compile its code first. */
+async function warmUp(targets: readonly Target[], ms: number, context: RunContext): Promise<void> {
+  const operations = context.isSet('warm-up') ? context.option('warm-up') : undefined;
+  if (operations === 0) return;
+  const cases = targets.flatMap(({ name, generator }) =>
+    [true, false].map((isWrite) => {
+      const weight = (name.startsWith('conclave') ? 5 : 1) * (isWrite ? 2 : 1);
+      const load = { isWrite, clients: 50 };
+      return { name: `${name}: warm-up`, generator, load, rounds: 1, weight, operations };
+    }),
+  );
+  await interleave(cases, ms, context);
+}
+
+async function measureServers(sandbox: Sandbox, budget: Budget, context: RunContext) {
+  context.progress('starting the servers');
+  const targets = await startTargets(sandbox, context);
+  try {
+    await warmUp(targets, SHARE.warmUp * budget.remainingMs, context);
+    const shown = targets.filter(({ name }) => TITLES[name] !== undefined);
+    const fixed = { isWrite: true, clients: RATE_CONNECTIONS, rate: context.option('rate') };
+    const cases = [
+      ...loadsOf(context).flatMap((load) => targets.map((it) => caseFor(it, load, context))),
+      ...shown.map((target) => caseFor(target, fixed, context)),
+    ];
+    const results = await interleave(cases, SHARE.closedLoop * budget.remainingMs, context);
+    const sweep = RATE_SHARES.flatMap((share) =>
+      shown.map((target) => {
+        const rate = Math.ceil(share * peakWrites(results, target));
+        return { ...caseFor(target, { ...fixed, rate }, context), rounds: 1, share };
+      }),
+    );
+    const swept = await interleave(sweep, budget.remainingMs, context);
+    return [...tableRows(results, shown.length), ...[...swept].flatMap(latencyPoint)];
+  } finally {
+    for (const { generator } of targets) generator.close();
   }
 }
 
-/** The store does more work per operation (sessions and keys), so fewer operations suffice. */
-const KV_SHARE = 0.5;
-
-function measureKv(name: string, make: MakePipeline, context: RunContext): Promise<Row[]> {
-  return measureLoads(
-    {
-      name,
-      make,
-      per: 'clients',
-      unit: 'operations/s',
-      plot: 'commits',
-      operations: KV_SHARE * context.option('operations'),
-      readPercent: context.option('reads'),
-    },
-    context,
-  );
+function peakWrites(results: ReadonlyMap<TargetCase, Measurement>, target: Target): number {
+  const rates = [...results]
+    .filter(([it]) => it.target === target && it.load.isWrite && !it.isDetail && !it.load.rate)
+    .map(([, { rates }]) => summarise(rates).median);
+  return Math.max(...rates);
 }
 
-function measure(name: string, make: MakePipeline, context: RunContext): Promise<Row[]> {
-  const operations = context.option('operations');
-  const labels = { per: 'outstanding', unit: 'commits/s', plot: 'commits' };
-  return measureLoads({ name, make, operations, ...labels }, context);
+/** Plots p99 at the achieved rate. The x value is rounded, so that several runs share points. */
+function latencyPoint([{ name, target }, result]: [TargetCase, Measurement]): Row[] {
+  const value = result.latencyMs(0.99);
+  const x = Number((result.rates[0] as number).toPrecision(2));
+  const plot = { plot: 'latency', series: TITLES[target.name] as string, x };
+  return value === undefined ? [] : [{ name, unit: 'ms', value, plot, isOnlyPlotted: true }];
 }
 
-const COMMITS_PLOT = loadPlot({
-  name: 'commits',
-  title: 'Committed operations',
-  xLabel: 'operations outstanding',
-  yLabel: 'commits/s',
-});
-
-function raftComparisons(context: RunContext): readonly Comparison[] {
-  return loadsOf(context).flatMap(([outstanding]) => {
-    const raft = `raft, ${outstanding} outstanding`;
-    const bare = `bare, ${outstanding} outstanding`;
-    return [
-      { of: raft, to: bare, atLeast: 1 / 4 },
-      { of: `${raft}, p50`, to: `${bare}, p50`, atMost: 4 },
-    ];
+function tableRows(results: ReadonlyMap<TargetCase, Measurement>, systems: number): Row[] {
+  return [...results].flatMap(([{ name, target, load, isDetail }, result]) => {
+    if (isDetail) return rowsOf(name, result);
+    const cell = { case: caseOf(load), group: systems > 1 ? (TITLES[target.name] as string) : '' };
+    const rows = rowsOf(name, result, cell);
+    const ours = [...results].find(([it]) => it.load === load)?.[1] as Measurement;
+    if (ours === result) return rows;
+    // With two other systems, the table has no space for their p99.
+    const fitted = rows.map((row) => ({ ...row, isDetail: systems > 2 && /p99$/.test(row.name) }));
+    if (load.rate !== undefined) return fitted;
+    const samples = ours.rates.map((rate, round) => rate / (result.rates[round] as number));
+    const value = summarise(ours.rates).median / summarise(result.rates).median;
+    const ratio = { name: `${name}, ratio`, unit: '×', value, samples };
+    return [...fitted, { ...ratio, cell: { ...cell, column: 'ratio' } }];
   });
 }
 
-function isMeasured(part: 'raft' | 'kv', context: RunContext): boolean {
-  return context.option(part) !== 0 && !hasServers(context);
+/** Returns the project's goal for Conclave relative to another system, if there is one. */
+function goalOf(load: Load, other: string, isCluster: boolean): Partial<Comparison> {
+  const { isWrite, clients, pipeline } = load;
+  if (other === 'etcd' && clients === 1) return isWrite ? { atMost: 1 } : {};
+  if (other === 'etcd' && isCluster) return { atLeast: clients === 50 ? 2.5 : 2 };
+  if (other === 'etcd' && !isWrite) return { atLeast: pipeline === undefined ? 3 : 4 };
+  if (other === 'etcd' && clients === 256) return { atLeast: 1 };
+  if (other === ONE_PROCESS && isWrite && clients > 1) return { atLeast: 0.5 };
+  // This goal is a ratio because slow system calls slow down both servers alike.
+  const isMain = clients === 50 && pipeline === undefined;
+  return other === 'bare port' && isMain ? { atLeast: isWrite ? 0.2 : 0.4 } : {};
 }
+
+/** Compares latency for a single client, and otherwise throughput. */
+function serverComparisons(context: RunContext): Comparison[] {
+  return ['bare port', 'a Map', ONE_PROCESS, 'etcd', 'redis alone'].flatMap((other) =>
+    loadsOf(context).flatMap((load) => {
+      const compare = (suffix: string): Comparison => {
+        const label = labelOf(load) + suffix;
+        return { of: `conclave: ${label}`, to: `${other}: ${label}`, isOptional: true };
+      };
+      const goal = goalOf(load, other, serversOf(context) > 1);
+      const hasTail = other === 'redis alone' && labelOf(load) === 'SET, 50 clients, pipeline 1';
+      const main = { ...compare(load.clients === 1 ? ', p50' : ''), ...goal };
+      return hasTail ? [main, compare(', p99')] : [main];
+    }),
+  );
+}
+
+const LATENCY_PLOT: PlotSpec = {
+  name: 'latency',
+  title: 'Write latency against throughput',
+  xLabel: 'writes/s',
+  yLabel: 'p99 latency (ms)',
+  xScale: 'log',
+  yScale: 'log',
+  caption:
+    "Writes arrive at a fixed rate, from 10% to 70% of each system's peak. Lower and further " +
+    'right is better.',
+};
+
+function validate(context: RunContext): void {
+  const { option, isSet, against } = context;
+  const servers = serversOf(context);
+  if (servers > 1 && option('fsync') === 0) {
+    throw usage('a cluster of several servers always uses fsync: remove fsync=0');
+  }
+  if (servers > 1 && isSet('replicas') && option('replicas') !== servers) {
+    throw usage(
+      `each of the ${servers} servers has one replica: remove --nodes, or make them equal`,
+    );
+  }
+  if (hasFaults(context) && (servers > 1 || against.length > 0)) {
+    throw usage('--loss and --latency work only within one process: remove --against and servers');
+  }
+  if (option('latency') > 100 || option('loss') > 30) {
+    throw usage('throughput needs a stable leader: use at most --latency 100ms and --loss 30%');
+  }
+  if (option('port') === 0 && (servers > 1 || option('raft') + option('kv') === 0)) {
+    throw usage('these options leave nothing to measure: remove port=0');
+  }
+}
+
+function titleOf(context: RunContext): string {
+  const { option } = context;
+  const servers = serversOf(context);
+  const processes = servers > 1 ? `${servers} processes` : 'one process';
+  return [
+    `${counted(replicasOf(context), 'replica')} in ${processes}`,
+    ...(option('groups') > 1 ? [`${option('groups')} groups`] : []),
+    `${option('size').toLocaleString('en-US')}-byte values`,
+    option('fsync') === 0 ? 'no fsync' : 'fsync before every reply',
+    ...describeFaults(linkFaultsOf(context)),
+  ].join(', ');
+}
+
+function notesOf(context: RunContext): string[] {
+  const { against } = context;
+  if (against.length === 0 || context.option('port') === 0) return [];
+  const members = counted(replicasOf(context), 'member');
+  const layout = serversOf(context) === replicasOf(context) ? '' : ' in separate processes';
+  const differences = [
+    ...(against.includes('etcd') ? [`etcd: ${members}${layout}, gRPC.`] : []),
+    ...(against.includes('redis') ? ['Redis: one copy, no replication.'] : []),
+  ];
+  return [`ratio = Conclave's ops/s ÷ the other's, with the same fsync. ${differences.join(' ')}`];
+}
+
+const toggle = (name: string, description: string) => {
+  return { name, unit: '(1: yes)', value: 1, description };
+};
 
 export const throughput: Benchmark = {
   name: 'throughput',
-  description: 'durable commit throughput of Raft and the store, compared with a bare pipeline',
+  description: 'writes/s, reads/s and latency of the server, compared with etcd and Redis',
   options: [
-    {
-      name: 'operations',
-      unit: 'operations',
-      value: 200_000,
-      quick: 40_000,
-      description: 'operations at 1,000 in flight; fewer at lower concurrency',
-    },
-    CLIENTS_OPTION,
+    durationOption(60, 20),
+    { ...CLIENTS_OPTION, description: 'only this many clients, instead of 1, 50 and 256' },
     REPLICAS_OPTION,
+    { name: 'groups', unit: 'groups', value: 1, range: [1, 16], description: 'replica groups' },
+    { name: 'size', unit: 'bytes', value: 256, range: [2, 2 ** 20], description: 'value size' },
+    {
+      name: 'rate',
+      unit: 'writes/s',
+      value: 1000,
+      range: [1, 1_000_000],
+      description: 'arrival rate of the fixed-rate case',
+    },
+    LOSS_OPTION,
+    LATENCY_OPTION,
     {
       name: 'servers',
       unit: 'processes',
       value: 1,
-      description: 'server processes; with more than 1, only the Redis server is measured',
+      range: [1, 9],
+      description: 'server processes; with more than 1, each has one replica',
     },
-    { name: 'size', unit: 'bytes', value: 256, description: 'operation size, at least 2' },
     FSYNC_OPTION,
-    { name: 'reads', unit: '%', value: 0, description: 'share of linearizable reads in kv' },
-    { name: 'raft', unit: '(1: yes)', value: 1, description: 'measure bare and raft' },
-    { name: 'kv', unit: '(1: yes)', value: 1, description: 'measure the store' },
-    { name: 'port', unit: '(1: yes)', value: 1, description: 'measure the Redis server' },
+    { name: 'keys', unit: 'keys', value: 100_000, range: [1, 1e9], description: 'distinct keys' },
+    toggle('check', "verify a sample of the server's replies; a wrong reply aborts the benchmark"),
     {
-      name: 'keys',
-      unit: 'keys',
-      value: 100_000,
-      description: 'distinct keys for the Redis server; etcd always gets one key',
-    },
-    {
-      name: 'check',
-      unit: '(1: yes)',
-      value: 1,
-      description:
-        "verify a sample of the Redis server's replies; a wrong reply aborts the benchmark",
+      name: 'operations',
+      unit: 'operations',
+      value: 0,
+      description: 'run each case for a share of this many operations; 0 runs by time',
     },
     {
       name: 'warm-up',
       unit: 'operations',
-      value: 100_000,
-      quick: 50_000,
-      description: 'warm-up writes, and as many reads, for each server',
+      value: -1,
+      description: 'warm-up writes, and as many reads, for each server; -1 warms up by time',
     },
+    toggle('details', 'with --verbose, --json or --check: add pipelining, baselines and layers'),
+    toggle('port', 'measure the server'),
+    toggle('raft', 'as a detail, or if set: measure a bare pipeline and Raft alone'),
+    toggle('kv', 'as a detail, or if set: measure the store as a library'),
+    { name: 'reads', unit: '%', value: 0, description: 'share of linearizable reads in kv' },
   ],
-  runs: { full: 5, quick: 2 },
-  plots: (context) =>
-    isMeasured('raft', context) || isMeasured('kv', context) ? [COMMITS_PLOT] : [],
-  comparisons: (context) => [
-    ...(isMeasured('raft', context) ? raftComparisons(context) : []),
-    ...(context.option('port') === 0 ? [] : portComparisons(context)),
-  ],
+  runs: { full: 1, quick: 1 },
+  warmUp: false,
+  validate,
+  title: titleOf,
+  notes: notesOf,
+  seconds: ({ option }) => option('duration'),
+  plots: [LATENCY_PLOT, COMMITS_PLOT],
+  comparisons: (context) => [...layerComparisons(context), ...serverComparisons(context)],
   async run(context) {
-    const rows: Row[] = [];
-    if (isMeasured('raft', context)) {
-      rows.push(...(await measure('bare', bare, context)));
-      rows.push(...(await measure('raft', raft, context)));
-    }
-    if (isMeasured('kv', context)) {
-      rows.push(...(await measureKv('kv', kvClerks(), context)));
-      rows.push(...(await measureKv('kv, endpoints', kvClerks({ ownEndpoint: true }), context)));
-    }
-    // Skip the warm-up run: the servers are new processes in each run and have their own warm-up.
-    const hasPort = context.option('port') !== 0 && context.run > 0;
-    if (hasPort) rows.push(...(await measurePort(context)));
-    return rows;
+    const budget = new Budget(context.option('duration'));
+    const layers = serversOf(context) > 1 ? [] : await measureLayers(context, hasDetails(context));
+    if (context.option('port') === 0) return layers;
+    const rows = await Sandbox.run(context.signal, (it) => measureServers(it, budget, context));
+    return [...rows, ...layers];
   },
 };

@@ -15,7 +15,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { summarise } from './framework/statistics.js';
 import { Chromium } from './peers/chromium.js';
-import { isInstalled } from './peers/measure-port.js';
 import { redisLoad } from './peers/port-load.js';
 import {
   connectObserver,
@@ -23,6 +22,7 @@ import {
   startWatched,
   type WatchedServer,
 } from './peers/watched-server.js';
+import { isInstalled } from './systems/installed.js';
 
 const ALONE = 'alone';
 const WATCHED = 'watched';

@@ -11,7 +11,8 @@
  *       options: [{ name: 'actors', unit: 'actors', value: 8, quick: 2, description: '…' }],
  *       runs: { full: 5, quick: 2 },
  *       async run({ option, run, seed }) {
- *         return [{ name: 'router, 256 bytes', unit: 'messages/s', value: await measure(…) }, …];
+ *         const cell = { case: '256 bytes', column: 'router' };
+ *         return [{ name: 'router, 256 bytes', unit: 'messages/s', value: await measure(), cell }];
  *       },
  *       comparisons: [{ of: 'router, 256 bytes', to: 'postMessage, 256 bytes', atLeast: 3 }],
  *     };
@@ -19,6 +20,18 @@
  * The framework calls `run` once per run. Measure everything that is compared within one call,
  * because the machine's speed drifts between runs. Ratios are computed per run.
  */
+
+/** The command-line flags that set options. `--timeout` sets the options `from` and `to`. */
+export type Flag =
+  | 'nodes'
+  | 'timeout'
+  | 'loss'
+  | 'latency'
+  | 'clients'
+  | 'size'
+  | 'groups'
+  | 'duration'
+  | 'rate';
 
 /** A numeric setting that the user can override with `--option name=value`. */
 export interface BenchmarkOption {
@@ -30,6 +43,12 @@ export interface BenchmarkOption {
   readonly quick?: number;
   /** The allowed values. If omitted, any number is accepted. */
   readonly choices?: readonly number[];
+  /** The lowest and highest allowed value. */
+  readonly range?: readonly [min: number, max: number];
+  /** True if an option with a `range` also accepts fractions. */
+  readonly isFractional?: boolean;
+  /** The flag that sets this option, if the flag's name differs from the option's. */
+  readonly flag?: Flag;
 }
 
 export interface RunContext {
@@ -42,25 +61,48 @@ export interface RunContext {
   readonly against: readonly string[];
   /** Returns an option's value. Throws if the benchmark does not declare the option. */
   option(name: string): number;
-  /** Prints one line on standard error. */
+  /** Whether the user set the option. */
+  isSet(name: string): boolean;
+  /** True with `--verbose`, `--json` or `--check`, which also report the detail rows. */
+  readonly isDetailed: boolean;
+  /** True in the overview (`npm run bench`), which has time only for the main cases. */
+  readonly isOverview: boolean;
+  /** Reports the current step. It is shown in the progress bar, and printed with `--verbose`. */
   progress(message: string): void;
   /** Aborted by Ctrl-C. The benchmark should then stop promptly and clean up. */
   readonly signal: AbortSignal;
 }
 
-/** One measurement from one run. Rows with the same name in all runs form one line of the table. */
+/** The position of a value in the results table, which has a line per case. */
+export interface Cell {
+  readonly case: string;
+  /** The statistic, such as `p99`. If it is empty, the unit alone is the column's header. */
+  readonly column: string;
+  /** A header above several columns, such as `etcd`. */
+  readonly group?: string;
+}
+
+/** One measurement from one run. The report shows the median of the rows with the same name. */
 export interface Row {
   readonly name: string;
   /** Printed as given, such as `messages/s`, `µs`, `MB` or `s`. */
   readonly unit: string;
   readonly value: number;
+  /** Default: the row's name is the case, and its unit is the column. */
+  readonly cell?: Cell;
+  /** True if the row is left out of the table. `--verbose` and `--json` still report it. */
+  readonly isDetail?: boolean;
+  /** The repeated measurements behind the value. `--compare` estimates the noise from them. */
+  readonly samples?: readonly number[];
+  /** True if a histogram of `samples` is printed below the table. */
+  readonly hasHistogram?: boolean;
   /** Adds the value to a plot. The rows of one `series` form a line over `x`. */
   readonly plot?: { readonly plot: string; readonly series: string; readonly x: number };
   /** True if the row appears only in a plot and not in the table. */
   readonly isOnlyPlotted?: boolean;
 }
 
-/** A plot that rows refer to by name. A plot without rows is an error. */
+/** A plot that rows refer to by name. A plot without rows is left out of the report. */
 export interface PlotSpec {
   readonly name: string;
   readonly title: string;
@@ -69,6 +111,14 @@ export interface PlotSpec {
   /** Default `linear`. */
   readonly xScale?: 'linear' | 'log';
   readonly yScale?: 'linear' | 'log';
+  /** A sentence that explains how to read the plot. */
+  readonly caption?: string;
+  /** A labelled vertical line, which marks an event. */
+  readonly marker?: { readonly x: number; readonly label: string };
+  /** Series that are quoted from a publication. They are drawn as hollow points. */
+  readonly quoted?: readonly string[];
+  /** True if the HTML report shows the plot with the collapsed tables instead of at the top. */
+  readonly isDetail?: boolean;
 }
 
 /** The ratio of the rows `of / to`, computed per run. The bounds apply to the median ratio. */
@@ -77,6 +127,8 @@ export interface Comparison {
   readonly to: string;
   readonly atLeast?: number;
   readonly atMost?: number;
+  /** True if a run may lack one of the rows, for example a percentile of too few samples. */
+  readonly isOptional?: boolean;
 }
 
 export interface Benchmark {
@@ -92,5 +144,13 @@ export interface Benchmark {
   readonly comparisons?: readonly Comparison[] | ((context: RunContext) => readonly Comparison[]);
   /** Details of the setup to show in the report, such as sizes, flags and versions. */
   configuration?(context: RunContext): Readonly<Record<string, string | number | boolean>>;
+  /** Throws `USAGE` if the options contradict each other. It is called before anything runs. */
+  validate?(context: RunContext): void;
+  /** The planned duration of one run in seconds, if it is known. The progress bar uses it. */
+  seconds?(context: RunContext): number;
+  /** The heading of the table. Default: `description`. */
+  title?(context: RunContext): string;
+  /** Sentences that are printed below the table, such as how the compared systems differ. */
+  notes?(context: RunContext, rows: readonly Pick<Row, 'name'>[]): readonly string[];
   run(context: RunContext): Promise<readonly Row[]> | readonly Row[];
 }

@@ -1,9 +1,12 @@
 /** The output of `conclave bench --json`: the results, the machine and the software versions. */
-import type { Machine, Versions } from './machine.js';
+import type { Machine, MachineLoad, Versions } from './machine.js';
 import type { BenchmarkReport } from './runner.js';
 
 export interface BenchmarkDocument {
   readonly machine: Machine;
   readonly versions: Versions;
+  /** The load of the machine before the first benchmark. */
+  readonly load?: MachineLoad;
+  readonly commit?: string;
   readonly benchmarks: readonly BenchmarkReport[];
 }

@@ -1,102 +1,96 @@
-/** Renders the results as a self-contained HTML page without scripts, in light and dark themes. */
-
+/** Renders the results as one HTML file without scripts: charts first, then collapsed tables. */
 import { escapeXml } from '../../src/charts/xml.js';
 import type { BenchmarkDocument } from './document.js';
-import type { BenchmarkReport, ReportedPlot, ReportedRow } from './runner.js';
-import { formatNumber } from './statistics.js';
-import { barPlot, linePlot, SERIES_COLOURS } from './svg-plot.js';
-import { describeBound, factsOf } from './text-report.js';
+import { machineLine } from './machine.js';
+import type { BenchmarkReport, ReportedPlot } from './runner.js';
+import { linePlot, PLOT_STYLE } from './svg-plot.js';
+import { spansOf, type Table, tablesOf } from './table.js';
+import { detailTables, factsOf } from './text-report.js';
 
 const STYLE = `
-:root { color-scheme: light dark; --ink: #1d2433; --faint: #5b6577; --grid: #dfe3ea; --page: #fff;
-  --series-0: #1f6feb; --series-1: #bc4c00; --series-2: #1a7f37; --series-3: #8250df;
-  --series-4: #bf3989; --series-5: #6e7781; }
-@media (prefers-color-scheme: dark) { :root { --ink: #e6e9ef; --faint: #9aa4b5; --grid: #313947;
-  --page: #12161d; --series-0: #58a6ff; --series-1: #f0883e; --series-2: #3fb950;
-  --series-3: #bc8cff; --series-4: #f778ba; --series-5: #9ea7b3; } }
-body { margin: 2rem auto; max-width: 52rem; padding: 0 1rem; background: var(--page);
-  color: var(--ink); font: 15px/1.5 system-ui, sans-serif; }
-p, caption { color: var(--faint); }
-table { border-collapse: collapse; margin: 1rem 0; display: block; overflow-x: auto; }
-th, td { padding: 0.2rem 0.8rem 0.2rem 0; border-bottom: 1px solid var(--grid); text-align: left; }
-td.figure, th.figure { text-align: right; font-variant-numeric: tabular-nums; }
-svg { width: 100%; height: auto; font: 12px system-ui, sans-serif; fill: var(--ink); }
-.grid { stroke: var(--grid); fill: none; }
-.line { stroke: var(--series); stroke-width: 2; fill: none; }
-.whisker { stroke: var(--ink); stroke-width: 1.5; opacity: 0.5; fill: none; }
-.bar, circle { fill: var(--series); }
-.swatch { display: inline-block; width: 0.8em; height: 0.8em; }
-figure { margin: 1.5rem 0; } figcaption span { margin-right: 1.2rem; }
+:root { color-scheme: light dark; --ink: #1d2433; --faint: #566072; --grid: #dfe3ea;
+  --page: #f6f7f9; --warning: #9a4a00; }
+@media (prefers-color-scheme: dark) { :root { --ink: #e6e9ef; --faint: #a6b0c0; --grid: #313947;
+  --page: #0d1117; --warning: #f0b35e; } }
+body { margin: 1rem auto 3rem; max-width: 80rem; padding: 0 1rem; background: var(--page);
+  color: var(--ink); font: 15px/1.45 system-ui, sans-serif; }
+h1 { font-size: 1.5rem; margin: 0; } h2 { font-size: 1.2rem; margin: 2rem 0 0.5rem; }
+p, figcaption { color: var(--faint); margin: 0.3rem 0; } .warning { color: var(--warning); }
+.charts { display: grid; gap: 1rem; margin-top: 1rem;
+  grid-template-columns: repeat(auto-fill, minmax(min(100%, 21rem), 1fr)); }
+figure { margin: 0; } figcaption { font-size: 0.85rem; padding: 0 0.3rem; }
+svg { display: block; width: 100%; height: auto; }
+details { border-top: 1px solid var(--grid); padding: 0.6rem 0; } summary { cursor: pointer; }
+details details { border: 0; }
+.scroll { overflow-x: auto; margin: 0.8rem 0; }
+table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
+th, td { padding: 0.2rem 0.6rem; border-bottom: 1px solid var(--grid); text-align: right;
+  white-space: nowrap; }
+th[colspan] { text-align: center; border-left: 0.6rem solid var(--page); }
+tr > :first-child { text-align: left; padding-left: 0; white-space: normal; min-width: 9rem;
+  position: sticky; left: 0; background: var(--page); }
 `;
 
-function row(cells: readonly string[], tag: 'td' | 'th'): string {
-  const columns = cells.map((cell, column) => {
-    const isFigure = column >= 1 && column <= 3;
-    return `<${tag}${isFigure ? ' class="figure"' : ''}>${escapeXml(cell)}</${tag}>`;
+/** The charts of these benchmarks come first, in this order. */
+const LEADING = ['election', 'throughput', 'failover', 'scaling'];
+
+const tag = (name: string, text: string): string => `<${name}>${escapeXml(text)}</${name}>`;
+
+function table({ columns, lines }: Table): string {
+  const groups = spansOf(columns).map(({ group, indexes }) => {
+    return `<th colspan="${indexes.length}">${escapeXml(group)}</th>`;
   });
-  return `<tr>${columns.join('')}</tr>`;
-}
-
-function table(caption: string, rows: readonly (readonly string[])[]): string {
-  const head = row(['', 'median', 'min', 'max', ''], 'th');
-  const body = rows.map((cells) => row(cells, 'td')).join('');
-  return `<table><caption>${caption}</caption>${head}${body}</table>`;
-}
-
-function legend(plot: ReportedPlot): string {
-  return plot.series
-    .map(({ name }, index) => {
-      const colour = `background:var(--series-${index % SERIES_COLOURS})`;
-      return `<span><i class="swatch" style="${colour}"></i> ${escapeXml(name)}</span>`;
-    })
-    .join('');
-}
-
-function section(report: BenchmarkReport): string {
-  const { name, description, rows, comparisons, plots } = report;
-  const figures = rows.map((each) => [
-    each.name,
-    ...[each.median, each.min, each.max].map(formatNumber),
-    each.unit,
-  ]);
-  const ratios = comparisons.map((each) => [
-    `${each.of} / ${each.to}`,
-    ...[each.median, each.min, each.max].map(formatNumber),
-    describeBound(each),
-  ]);
-  const units = new Map<string, ReportedRow[]>();
-  for (const each of rows) units.set(each.unit, [...(units.get(each.unit) ?? []), each]);
-  const drawings = [
-    ...plots.map(
-      (plot) =>
-        `<figure><figcaption><b>${escapeXml(plot.title)}</b><br>${legend(plot)}</figcaption>` +
-        `${linePlot(plot)}</figure>`,
-    ),
-    ...[...units].map(
-      ([unit, sameUnit]) =>
-        `<figure><figcaption><b>${escapeXml(unit)}</b></figcaption>` +
-        `${barPlot(sameUnit, unit)}</figure>`,
-    ),
+  const rows = [
+    ...(columns.some(({ group }) => group !== '') ? [['<th></th>', ...groups]] : []),
+    ['<th></th>', ...columns.map(({ title }) => tag('th', title))],
+    ...lines.map(({ label, cells }) => [label, ...cells].map((cell) => tag('td', cell))),
   ];
+  const body = rows.map((cells) => `<tr>${cells.join('')}</tr>`).join('');
+  return `<div class="scroll"><table>${body}</table></div>`;
+}
+
+function charts(plots: readonly ReportedPlot[]): string {
+  const figures = plots.map((plot) => {
+    const caption = plot.caption === undefined ? '' : tag('figcaption', plot.caption);
+    return `<figure>${linePlot(plot)}${caption}</figure>`;
+  });
+  return plots.length === 0 ? '' : `<div class="charts">${figures.join('')}</div>`;
+}
+
+function section(report: BenchmarkReport, isOpen: boolean): string {
   return [
-    `<section><h2>${escapeXml(name)}</h2><p>${escapeXml(description)}<br>`,
-    `${escapeXml(factsOf(report).join(', '))}</p>`,
-    table('median, minimum and maximum of the runs', figures),
-    ratios.length > 0 ? table('ratios within a run', ratios) : '',
-    ...drawings,
-    '</section>',
+    `<details${isOpen ? ' open' : ''}>`,
+    `<summary>${tag('b', report.name)}: ${escapeXml(report.title)}</summary>`,
+    ...tablesOf(report).map(table),
+    ...report.notes.map((note) => tag('p', note)),
+    charts(report.plots.filter(({ isDetail }) => isDetail)),
+    '<details><summary>Settings and all values</summary>',
+    tag('p', factsOf(report).join(', ')),
+    ...detailTables(report).map(table),
+    '</details></details>',
   ].join('');
 }
 
-export function htmlReport({ machine, versions, benchmarks }: BenchmarkDocument): string {
-  const where = `${machine.cpu}, ${machine.cores} cores, ${machine.memoryGB} GB, ${machine.system}`;
-  const what = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
+export function htmlReport(document: BenchmarkDocument): string {
+  const { machine, versions, benchmarks, load, commit } = document;
+  const software = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
+  const rank = ({ name }: BenchmarkReport) => LEADING.indexOf(name) + 1 || LEADING.length + 1;
+  const plots = [...benchmarks]
+    .sort((a, b) => rank(a) - rank(b))
+    .flatMap((report) => report.plots.filter(({ isDetail }) => !isDetail));
+  const busy = `The machine was busy (${load?.cpuPercent}% CPU), so these results are noisy.`;
   return [
     '<!doctype html><html lang="en"><head><meta charset="utf-8">',
     '<meta name="viewport" content="width=device-width, initial-scale=1">',
-    `<title>Conclave benchmarks</title><style>${STYLE}</style></head><body>`,
-    `<h1>Conclave benchmarks</h1><p>${escapeXml(where)}<br>${escapeXml(what.join(', '))}</p>`,
-    ...benchmarks.map(section),
+    `<title>Conclave benchmarks</title><style>${STYLE}${PLOT_STYLE}</style></head><body>`,
+    '<h1>Conclave benchmarks</h1>',
+    tag('p', machineLine(machine) + (commit === undefined ? '' : `, commit ${commit}`)),
+    load?.isBusy ? `<p class="warning">${busy}</p>` : '',
+    charts(plots),
+    '<h2>Tables</h2>',
+    // A report without charts would look empty with all its tables collapsed.
+    ...benchmarks.map((report) => section(report, plots.length === 0)),
+    tag('p', software.join(', ')),
     '</body></html>\n',
   ].join('\n');
 }

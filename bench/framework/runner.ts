@@ -1,5 +1,5 @@
 /** Runs one benchmark several times and aggregates the runs into a report. */
-import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './benchmark.js';
+import type { Benchmark, Cell, Comparison, PlotSpec, Row, RunContext } from './benchmark.js';
 import { type Summary, summarise } from './statistics.js';
 
 export interface RunSettings {
@@ -10,13 +10,21 @@ export interface RunSettings {
   readonly options: Readonly<Record<string, number>>;
   /** Overrides the benchmark's own number of measured runs. */
   readonly runs?: number;
+  readonly isDetailed?: boolean;
+  readonly isOverview?: boolean;
   readonly progress: (message: string) => void;
+  /** Called before each run, with the number of finished runs and of all runs. */
+  readonly onRun?: (done: number, total: number) => void;
   readonly signal: AbortSignal;
 }
 
 export interface ReportedRow extends Summary {
   readonly name: string;
   readonly unit: string;
+  /** Undefined for a detail row. */
+  readonly cell?: Cell;
+  readonly samples?: readonly number[];
+  readonly hasHistogram?: boolean;
 }
 
 export interface ReportedComparison extends Comparison, Summary {
@@ -35,6 +43,8 @@ export interface ReportedPlot extends PlotSpec {
 export interface BenchmarkReport {
   readonly name: string;
   readonly description: string;
+  readonly title: string;
+  readonly notes: readonly string[];
   readonly quick: boolean;
   readonly seed: number;
   readonly runs: number;
@@ -54,6 +64,7 @@ export async function runBenchmark(
   const measured: (readonly Row[])[] = [];
   for (let run = first; run <= runs; run++) {
     settings.signal.throwIfAborted();
+    settings.onRun?.(run - first, runs + 1 - first);
     settings.progress(`${benchmark.name}: ${run === 0 ? 'warm-up' : `run ${run} of ${runs}`}`);
     const rows = await benchmark.run(contextFor(benchmark, settings, run));
     // Yield to the event loop, so that Ctrl-C works even if the benchmark never awaits.
@@ -63,22 +74,27 @@ export async function runBenchmark(
   }
   const { name, description } = benchmark;
   const { quick, seed } = settings;
+  const context = contextFor(benchmark, settings, 0);
+  const rows = gatherRows(measured);
   const resolved = <T>(given: readonly T[] | ((context: RunContext) => readonly T[]) = []) =>
-    typeof given === 'function' ? given(contextFor(benchmark, settings, 0)) : given;
+    typeof given === 'function' ? given(context) : given;
   return {
     name,
     description,
+    title: benchmark.title?.(context) ?? description,
+    notes: benchmark.notes?.(context, rows) ?? [],
     quick,
     seed,
     runs,
     configuration: configurationOf(benchmark, settings),
-    rows: gatherRows(measured),
-    comparisons: resolved(benchmark.comparisons).map((each) => compare(each, measured)),
-    plots: resolved(benchmark.plots).map((plot) => gatherPlot(plot, measured)),
+    rows,
+    comparisons: resolved(benchmark.comparisons).flatMap((each) => compare(each, measured)),
+    plots: resolved(benchmark.plots).flatMap((plot) => gatherPlot(plot, measured)),
   };
 }
 
-function contextFor(benchmark: Benchmark, settings: RunSettings, run: number): RunContext {
+/** Returns the context that a benchmark receives in the given run. */
+export function contextFor(benchmark: Benchmark, settings: RunSettings, run: number): RunContext {
   const { quick, seed, against, progress, signal } = settings;
   return {
     run,
@@ -86,6 +102,9 @@ function contextFor(benchmark: Benchmark, settings: RunSettings, run: number): R
     quick,
     against,
     signal,
+    isDetailed: settings.isDetailed ?? false,
+    isOverview: settings.isOverview ?? false,
+    isSet: (name) => settings.options[name] !== undefined,
     progress: (message) => progress(`${benchmark.name}: ${message}`),
     option: (name) => optionValue(benchmark, settings, name),
   };
@@ -113,29 +132,38 @@ function configurationOf(
 }
 
 function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
-  const gathered = new Map<string, { name: string; unit: string; values: number[] }>();
-  for (const { name, unit, value, isOnlyPlotted } of measured.flat()) {
-    if (isOnlyPlotted === true) continue;
-    const known = gathered.get(name);
-    if (known === undefined) gathered.set(name, { name, unit, values: [value] });
-    else if (known.unit === unit) known.values.push(value);
-    else throw new Error(`the row '${name}' has the units ${known.unit} and ${unit}`);
+  const gathered = new Map<string, Row[]>();
+  for (const row of measured.flat()) {
+    if (row.isOnlyPlotted !== true)
+      gathered.set(row.name, [...(gathered.get(row.name) ?? []), row]);
   }
-  return [...gathered.values()].map(({ name, unit, values }) => ({
-    name,
-    unit,
-    ...summarise(values),
-  }));
+  return [...gathered.values()].map((rows) => {
+    const { name, unit, cell, isDetail, hasHistogram } = rows[0] as Row;
+    const other = rows.find((row) => row.unit !== unit);
+    if (other) throw new Error(`the row '${name}' has the units ${unit} and ${other.unit}`);
+    const samples = rows.flatMap((row) => row.samples ?? []);
+    return {
+      name,
+      unit,
+      ...summarise(rows.map(({ value }) => value)),
+      ...(isDetail !== true && { cell: cell ?? { case: name, column: '' } }),
+      ...(samples.length > 0 && { samples }),
+      ...(hasHistogram === true && { hasHistogram }),
+    };
+  });
 }
 
 /** Computes the ratio within each run, because the machine's speed drifts between runs. */
 function compare(
-  comparison: Comparison,
+  { isOptional, ...comparison }: Comparison,
   measured: readonly (readonly Row[])[],
-): ReportedComparison {
-  const ratios = measured.map(
+): ReportedComparison | [] {
+  const hasBoth = (rows: readonly Row[]): boolean =>
+    [comparison.of, comparison.to].every((name) => rows.some((row) => row.name === name));
+  const ratios = (isOptional === true ? measured.filter(hasBoth) : measured).map(
     (rows) => valueOfRow(rows, comparison.of) / valueOfRow(rows, comparison.to),
   );
+  if (ratios.length === 0) return [];
   const summary = summarise(ratios);
   const { atLeast, atMost } = comparison;
   if (atLeast === undefined && atMost === undefined) return { ...comparison, ...summary };
@@ -152,7 +180,7 @@ function valueOfRow(rows: readonly Row[], name: string): number {
   return row.value;
 }
 
-function gatherPlot(spec: PlotSpec, measured: readonly (readonly Row[])[]): ReportedPlot {
+function gatherPlot(spec: PlotSpec, measured: readonly (readonly Row[])[]): ReportedPlot | [] {
   const series = new Map<string, Map<number, number[]>>();
   for (const { plot, value } of measured.flat()) {
     if (plot?.plot !== spec.name) continue;
@@ -160,7 +188,7 @@ function gatherPlot(spec: PlotSpec, measured: readonly (readonly Row[])[]): Repo
     series.set(plot.series, points);
     points.set(plot.x, [...(points.get(plot.x) ?? []), value]);
   }
-  if (series.size === 0) throw new Error(`no row belongs to the plot '${spec.name}'`);
+  if (series.size === 0) return [];
   return {
     ...spec,
     series: [...series].map(([name, points]) => ({

@@ -1,4 +1,4 @@
-/** Summary statistics over the runs of a benchmark: median, minimum and maximum. */
+/** Summary statistics, percentiles, a significance test and number formatting. */
 
 export interface Summary {
   readonly values: readonly number[];
@@ -32,7 +32,47 @@ export function percentile(sorted: readonly number[] | Float64Array, p: number):
   return sorted[Math.min(rank, sorted.length) - 1] as number;
 }
 
-/** Formats with four significant digits and thousands separators: `1,235,000`, `0.1734`. */
+/**
+ * Whether `count` samples support the percentile `p`. At least one sample must lie above the
+ * percentile, so a p99 needs 100 samples and a p99.9 needs 1,000. A median needs only one.
+ */
+export function supports(count: number, p: number): boolean {
+  return count >= (p <= 0.5 ? 1 : Math.round(1 / (1 - p)));
+}
+
+export function mean(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0) / values.length;
+}
+
+/** The two-sided 99% quantiles of Student's t distribution, for 1 to 10 degrees of freedom. */
+const T_99 = [63.66, 9.92, 5.84, 4.6, 4.03, 3.71, 3.5, 3.36, 3.25, 3.17];
+
+/**
+ * Whether two samples, each of at least two values, differ at 99% confidence by a t-test. The test
+ * uses logarithms if it can, because times and rates vary by factors.
+ */
+export function differs(a: readonly number[], b: readonly number[]): boolean {
+  const isPositive = [...a, ...b].every((value) => value > 0);
+  const moments = (sample: readonly number[]) => {
+    const values = isPositive ? sample.map(Math.log) : sample;
+    const centre = mean(values);
+    const variance = mean(values.map((value) => (value - centre) ** 2)) / (values.length - 1);
+    return { centre, variance };
+  };
+  const [first, second] = [moments(a), moments(b)];
+  const freedom = a.length + b.length - 2;
+  const quantile = T_99[freedom - 1] ?? 2.58 + 5.9 / freedom;
+  const standardError = Math.sqrt(first.variance + second.variance);
+  return Math.abs(first.centre - second.centre) > quantile * standardError;
+}
+
+/** Formats with three significant digits and thousands separators: `1,230,000`, `0.170`, `20`. */
 export function formatNumber(value: number): string {
-  return value.toLocaleString('en-US', { maximumSignificantDigits: 4 });
+  const minimumSignificantDigits = Number.isInteger(value) ? 1 : 3;
+  return value.toLocaleString('en-US', { minimumSignificantDigits, maximumSignificantDigits: 3 });
+}
+
+/** Formats a count with its noun: `1 client`, `50 clients`. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }

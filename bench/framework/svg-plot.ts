@@ -1,21 +1,35 @@
 /**
- * Renders line plots and bar plots as SVG text. Colours come from CSS custom properties, so one
- * drawing works in light and dark themes. The common plotting libraries need a canvas or a DOM,
- * which a static report should not require.
+ * Renders a line plot as SVG, for the HTML report and the documentation. The common plotting
+ * libraries need a canvas or a DOM, and would add megabytes to the package.
  */
 import { escapeXml } from '../../src/charts/xml.js';
-import type { PlotPoint, ReportedPlot, ReportedRow } from './runner.js';
+import type { ReportedPlot } from './runner.js';
 import { formatNumber } from './statistics.js';
 
-/** The number of series colours that the report defines, from `--series-0`. */
-export const SERIES_COLOURS = 6;
+/** The styles of all plots. A plot paints its own background, so it is legible on any page. */
+export const PLOT_STYLE = `
+.plot { --ink: #1d2433; --faint: #566072; --grid: #e3e6ec; --paper: #fff; --c0: #1f6feb;
+  --c1: #c2510a; --c2: #1a7f37; --c3: #8250df; --c4: #bf3989; --c5: #0f7f8a;
+  font: 13px system-ui, sans-serif; fill: var(--faint); }
+@media (prefers-color-scheme: dark) { .plot { --ink: #e6e9ef; --faint: #a6b0c0; --grid: #2d3542;
+  --paper: #161b22; --c0: #58a6ff; --c1: #f0883e; --c2: #3fb950; --c3: #bc8cff; --c4: #f778ba;
+  --c5: #39c5cf; } }
+.plot .paper { fill: var(--paper); stroke: var(--grid); }
+.plot .title { fill: var(--ink); font-size: 15px; font-weight: 600; }
+.plot .grid { stroke: var(--grid); }
+.plot .marker { stroke: var(--ink); stroke-dasharray: 4 3; }
+.plot .line { stroke: var(--c); stroke-width: 2; stroke-linejoin: round; fill: none; }
+.plot .dot { fill: var(--c); }
+.plot .ring { stroke: var(--ink); stroke-width: 1.5; fill: var(--paper); }
+`;
 
-const WIDTH = 720;
-const HEIGHT = 380;
-/** The left margin fits the label `10,000,000`, and the right margin fits half of it. */
-const MARGIN = { top: 16, right: 36, bottom: 52, left: 104 };
-const INNER_WIDTH = WIDTH - MARGIN.left - MARGIN.right;
-const INNER_HEIGHT = HEIGHT - MARGIN.top - MARGIN.bottom;
+const COLOURS = 6;
+const WIDTH = 420;
+const HEIGHT = 320;
+const [LEFT, RIGHT, BOTTOM] = [56, WIDTH - 24, HEIGHT - 46];
+const [PADDING, LINE_HEIGHT, CHARACTER_WIDTH] = [14, 18, 7];
+/** A series with more points is drawn as a line without dots. */
+const DOTS_MAX = 12;
 
 interface Scale {
   readonly ticks: readonly number[];
@@ -26,12 +40,11 @@ interface Scale {
 /** A scale from 0 (or the lowest negative value) in steps of 1, 2 or 5 times a power of ten. */
 function linearScale(values: readonly number[]): Scale {
   const low = Math.min(0, ...values);
-  const high = Math.max(...values, low + Number.EPSILON);
-  const rough = (high - low) / 5;
+  const high = Math.max(...values) > low ? Math.max(...values) : low + 1;
+  const rough = (high - low) / 6;
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = power * ([1, 2, 5].find((factor) => factor * power >= rough) ?? 10);
-  const bottom = Math.floor(low / step) * step;
-  const top = Math.ceil(high / step) * step;
+  const [bottom, top] = [Math.floor(low / step) * step, Math.ceil(high / step) * step];
   const count = Math.round((top - bottom) / step);
   return {
     ticks: Array.from({ length: count + 1 }, (_, index) => bottom + index * step),
@@ -39,105 +52,113 @@ function linearScale(values: readonly number[]): Scale {
   };
 }
 
-/** A scale in powers of ten. All values must be positive. */
+/** A logarithmic scale that fits the values, which must be positive. */
 function logScale(values: readonly number[]): Scale {
-  if (Math.min(...values) <= 0) throw new RangeError('a logarithmic scale needs positive values');
-  const bottom = Math.floor(Math.log10(Math.min(...values)));
-  const top = Math.max(bottom + 1, Math.ceil(Math.log10(Math.max(...values))));
-  return {
-    ticks: Array.from({ length: top - bottom + 1 }, (_, index) => 10 ** (bottom + index)),
-    position: (value) => (Math.log10(value) - bottom) / (top - bottom),
-  };
-}
-
-const scaleOf = (kind: 'linear' | 'log' | undefined, values: readonly number[]): Scale =>
-  kind === 'log' ? logScale(values) : linearScale(values);
-
-function text(
-  content: string,
-  at: { readonly x: number; readonly y: number; readonly anchor: string; readonly turn?: boolean },
-): string {
-  const turn = at.turn ? ` transform="rotate(-90 ${at.x} ${at.y})"` : '';
-  const place = `x="${at.x}" y="${at.y}" text-anchor="${at.anchor}"${turn}`;
-  return `<text ${place}>${escapeXml(content)}</text>`;
-}
-
-function axes(plot: ReportedPlot, x: Scale, y: Scale): string[] {
-  const bottom = HEIGHT - MARGIN.bottom;
-  const lines: string[] = [];
-  for (const tick of y.ticks) {
-    const at = bottom - y.position(tick) * INNER_HEIGHT;
-    lines.push(`<path class="grid" d="M${MARGIN.left} ${at}H${WIDTH - MARGIN.right}"/>`);
-    lines.push(text(formatNumber(tick), { x: MARGIN.left - 8, y: at + 4, anchor: 'end' }));
+  const low = Math.log10(Math.min(...values) / 1.3);
+  const high = Math.log10(Math.max(...values) * 1.3);
+  const factors = high - low > 3.2 ? [1] : high - low > 1.8 ? [1, 3] : [1, 2, 5];
+  const ticks: number[] = [];
+  for (let power = Math.floor(low); power <= high; power++) {
+    ticks.push(...factors.map((factor) => factor * 10 ** power));
   }
-  for (const tick of x.ticks) {
-    const at = MARGIN.left + x.position(tick) * INNER_WIDTH;
-    lines.push(`<path class="grid" d="M${at} ${MARGIN.top}V${bottom}"/>`);
-    lines.push(text(formatNumber(tick), { x: at, y: bottom + 18, anchor: 'middle' }));
-  }
-  const middle = MARGIN.top + INNER_HEIGHT / 2;
-  lines.push(text(plot.xLabel, { x: WIDTH / 2, y: HEIGHT - 10, anchor: 'middle' }));
-  lines.push(text(plot.yLabel, { x: 16, y: middle, anchor: 'middle', turn: true }));
-  return lines;
+  const position = (value: number): number => (Math.log10(value) - low) / (high - low);
+  return { ticks: ticks.filter((it) => position(it) >= 0 && position(it) <= 1), position };
 }
 
-/** Returns an SVG with a line per series and a whisker from minimum to maximum at each point. */
+function scaleOf(kind: ReportedPlot['xScale'], values: readonly number[]): Scale {
+  return kind === 'log' && Math.min(...values) > 0 ? logScale(values) : linearScale(values);
+}
+
+function text(content: string, x: number, y: number, attributes = ''): string {
+  return `<text x="${x}" y="${y}"${attributes && ` ${attributes}`}>${escapeXml(content)}</text>`;
+}
+
+function tickLabel(value: number): string {
+  const notation = Math.abs(value) >= 10_000 ? 'compact' : 'standard';
+  return value.toLocaleString('en-US', { notation, maximumSignificantDigits: 3 });
+}
+
+/** A system has the same colour in every plot. */
+const SYSTEMS = ['Conclave', 'etcd', 'Redis'];
+
+function colour(name: string, index: number): string {
+  return `style="--c:var(--c${SYSTEMS.includes(name) ? SYSTEMS.indexOf(name) : index % COLOURS})"`;
+}
+
+const round = (value: number): number => Math.round(10 * value) / 10;
+
+/** Lays out the legend below the title. Returns its elements and the y of its last line. */
+function legendOf({ series, quoted = [] }: ReportedPlot): { parts: string[]; bottom: number } {
+  let [x, y] = [PADDING, 44];
+  const parts = series.map(({ name }, index) => {
+    const width = 30 + CHARACTER_WIDTH * name.length;
+    if (x > PADDING && x + width > WIDTH) [x, y] = [PADDING, y + LINE_HEIGHT];
+    const symbol = quoted.includes(name)
+      ? `<circle class="ring" cx="${x + 7}" cy="${y - 4}" r="4"/>`
+      : `<path class="line" ${colour(name, index)} d="M${x} ${y - 4}h14"/>`;
+    const label = text(name, x + 19, y);
+    x += width;
+    return symbol + label;
+  });
+  return { parts, bottom: y };
+}
+
+/** Returns an `<svg>` element with the title, the legend and a line per series. */
 export function linePlot(plot: ReportedPlot): string {
   const points = plot.series.flatMap((series) => series.points);
-  const x = scaleOf(
-    plot.xScale,
-    points.map((point) => point.x),
-  );
-  const y = scaleOf(
-    plot.yScale,
-    points.flatMap((point) => [point.min, point.max]),
-  );
-  const across = (value: number) => MARGIN.left + x.position(value) * INNER_WIDTH;
-  const up = (value: number) => HEIGHT - MARGIN.bottom - y.position(value) * INNER_HEIGHT;
-  const parts = axes(plot, x, y);
-  for (const [index, series] of plot.series.entries()) {
-    const path = series.points.map((point) => `${across(point.x)} ${up(point.median)}`).join('L');
-    const marks = series.points.map((point) => mark(point, across(point.x), up));
-    const colour = `style="--series:var(--series-${index % SERIES_COLOURS})"`;
-    parts.push(`<g ${colour}><path class="line" d="M${path}"/>${marks.join('')}</g>`);
+  const xs = [...new Set(points.map((point) => point.x))];
+  const ys = points.map((point) => point.median);
+  const [x, y] = [scaleOf(plot.xScale, xs), scaleOf(plot.yScale, ys)];
+  const legend = legendOf(plot);
+  const top = legend.bottom + 38;
+  const across = (value: number) => round(LEFT + x.position(value) * (RIGHT - LEFT));
+  const up = (value: number) => round(BOTTOM - y.position(value) * (BOTTOM - top));
+  const middle = 'text-anchor="middle"';
+  // If only a few x values were measured, such as 1, 3 and 5 replicas, they are the ticks.
+  const isDiscrete = xs.length <= 5 && plot.series.every((it) => it.points.length === xs.length);
+  const parts = [
+    `<rect class="paper" x="0.5" y="0.5" width="${WIDTH - 1}" height="${HEIGHT - 1}" rx="8"/>`,
+    text(plot.title, PADDING, 24, 'class="title"'),
+    ...legend.parts,
+    text(plot.yLabel, PADDING, top - 14),
+    text(plot.xLabel, (LEFT + RIGHT) / 2, HEIGHT - 10, middle),
+    ...y.ticks.flatMap((tick) => [
+      `<path class="grid" d="M${LEFT} ${up(tick)}H${RIGHT}"/>`,
+      text(tickLabel(tick), LEFT - 7, up(tick) + 4, 'text-anchor="end"'),
+    ]),
+    ...(isDiscrete ? xs : x.ticks).flatMap((tick) => [
+      `<path class="grid" d="M${across(tick)} ${top}V${BOTTOM}"/>`,
+      text(
+        isDiscrete ? tick.toLocaleString('en-US') : tickLabel(tick),
+        across(tick),
+        BOTTOM + 17,
+        middle,
+      ),
+    ]),
+  ];
+  if (plot.marker !== undefined) {
+    const at = across(plot.marker.x);
+    parts.push(`<path class="marker" d="M${at} ${top}V${BOTTOM}"/>`);
+    parts.push(text(plot.marker.label, at + 5, top + 13));
   }
-  return svg(parts, { height: HEIGHT, label: plot.title });
+  for (const [index, { name, points }] of plot.series.entries()) {
+    const isQuoted = plot.quoted?.includes(name) === true;
+    const path = points.map((point) => `${across(point.x)} ${up(point.median)}`).join('L');
+    const dots = (points.length > DOTS_MAX ? [] : points).map((point) => {
+      const place = `cx="${across(point.x)}" cy="${up(point.median)}" r="${isQuoted ? 4 : 3.5}"`;
+      const title = `<title>${formatNumber(point.x)}: ${formatNumber(point.median)}</title>`;
+      return `<circle class="${isQuoted ? 'ring' : 'dot'}" ${place}>${title}</circle>`;
+    });
+    const line = isQuoted ? '' : `<path class="line" d="M${path}"/>`;
+    parts.push(`<g ${colour(name, index)}>${line}${dots.join('')}</g>`);
+  }
+  const box = `viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="${escapeXml(plot.title)}"`;
+  return `<svg class="plot" ${box}>${parts.join('')}</svg>`;
 }
 
-function mark(point: PlotPoint, x: number, up: (value: number) => number): string {
-  const title = `<title>${formatNumber(point.x)}: ${formatNumber(point.median)}</title>`;
-  const whisker = `<path class="whisker" d="M${x} ${up(point.min)}V${up(point.max)}"/>`;
-  return `${whisker}<circle cx="${x}" cy="${up(point.median)}" r="4">${title}</circle>`;
-}
-
-/** Returns an SVG with a bar per row up to its median, plus a whisker. The rows share one unit. */
-export function barPlot(rows: readonly ReportedRow[], unit: string): string {
-  const labelWidth = Math.min(440, 24 + 6.5 * Math.max(...rows.map((row) => row.name.length)));
-  const figureWidth = 80;
-  const pitch = 28;
-  const highest = Math.max(...rows.map((row) => row.max), Number.MIN_VALUE);
-  const across = (value: number) =>
-    labelWidth + (Math.max(0, value) / highest) * (WIDTH - labelWidth - figureWidth);
-  const parts = rows.flatMap((row, index) => {
-    const top = index * pitch + 6;
-    const middle = top + 8;
-    const end = across(row.median);
-    return [
-      text(row.name, { x: labelWidth - 8, y: middle + 4, anchor: 'end' }),
-      `<path class="bar" d="M${labelWidth} ${top}H${end}V${top + 16}H${labelWidth}Z"/>`,
-      `<path class="whisker" d="M${across(row.min)} ${middle}H${across(row.max)}"/>`,
-      text(formatNumber(row.median), { x: across(row.max) + 8, y: middle + 4, anchor: 'start' }),
-    ];
-  });
-  const height = rows.length * pitch + 8;
-  return svg([`<g style="--series:var(--series-0)">${parts.join('')}</g>`], {
-    height,
-    label: unit,
-  });
-}
-
-function svg(parts: readonly string[], size: { height: number; label: string }): string {
-  const label = escapeXml(size.label);
-  const box = `viewBox="0 0 ${WIDTH} ${size.height}" role="img" aria-label="${label}"`;
-  return `<svg ${box}>${parts.join('')}</svg>`;
+/** Returns the plot as a complete SVG file. */
+export function plotFile(plot: ReportedPlot): string {
+  const root = `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" `;
+  const styled = linePlot(plot).replace('<rect', `<style>${PLOT_STYLE}</style><rect`);
+  return `${styled.replace('<svg ', root)}\n`;
 }

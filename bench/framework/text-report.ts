@@ -1,33 +1,23 @@
-/** Renders a report as aligned text for a terminal. */
+/** Renders a report for a terminal. */
 import { hanging } from '../../src/cli/hanging.js';
-import type { BenchmarkReport, ReportedComparison } from './runner.js';
-import { formatNumber } from './statistics.js';
+import type { BenchmarkReport, ReportedComparison, ReportedRow } from './runner.js';
+import { counted, formatNumber, type Summary } from './statistics.js';
+import { plainTable, renderTable, type Table, tablesOf } from './table.js';
 
-/** Aligns the columns listed in `left` to the left, and all others to the right. */
-function table(rows: readonly (readonly string[])[], left: readonly number[]): string[] {
-  const widths = (rows[0] ?? []).map((_, column) =>
-    Math.max(...rows.map((row) => (row[column] ?? '').length)),
-  );
-  return rows.map((row) =>
-    row
-      .map((cell, column) => {
-        const width = widths[column] as number;
-        return left.includes(column) ? cell.padEnd(width) : cell.padStart(width);
-      })
-      .join('  ')
-      .trimEnd(),
-  );
+export interface TextOptions {
+  /** Default 100. */
+  readonly columns?: number;
+  /** Lists the settings, every row and every ratio instead of the compact table. */
+  readonly verbose?: boolean;
+  /** Adds the project's performance goals. */
+  readonly check?: boolean;
+  /** Leaves out the histogram and blank lines. */
+  readonly isBrief?: boolean;
 }
 
-/** Returns text such as `at least 3: holds`, or '' if there is no bound. */
-export function describeBound({ atLeast, atMost, holds }: ReportedComparison): string {
-  if (holds === undefined) return '';
-  const bounds = [
-    ...(atLeast === undefined ? [] : [`at least ${formatNumber(atLeast)}`]),
-    ...(atMost === undefined ? [] : [`at most ${formatNumber(atMost)}`]),
-  ];
-  return `${bounds.join(', ')}: ${holds ? 'holds' : 'MISSED'}`;
-}
+const BARS = ' ▁▂▃▄▅▆▇█';
+const BINS_MAX = 60;
+const SKIPPED = 'Skipped, because a program that it needs is missing. --verbose names the program.';
 
 /** Lists the settings with which the benchmark ran. */
 export function factsOf({ runs, seed, quick, configuration }: BenchmarkReport): readonly string[] {
@@ -35,43 +25,90 @@ export function factsOf({ runs, seed, quick, configuration }: BenchmarkReport): 
     // Omit the key if the value already ends with it, as in `70000 events`.
     return `${value}`.endsWith(key) ? `${value}` : `${key} ${value}`;
   });
-  const count = `${runs} ${runs === 1 ? 'run' : 'runs'}`;
-  return [count, `seed ${seed}`, ...(quick ? ['--quick'] : []), ...settings];
+  return [counted(runs, 'run'), `seed ${seed}`, ...(quick ? ['--quick'] : []), ...settings];
 }
 
-/** Wraps prose at `columns`. Tables are never wrapped. */
-export function textReport(report: BenchmarkReport, columns = 100): string {
-  const { name, description } = report;
-  const lines = [
-    hanging(`${name}: `, description, columns),
-    hanging('', factsOf(report).join(', '), columns),
-    '',
-    ...table(
-      [
-        ['', 'median', 'min', 'max', ''],
-        ...report.rows.map((row) => [
-          row.name,
-          formatNumber(row.median),
-          formatNumber(row.min),
-          formatNumber(row.max),
-          row.unit,
-        ]),
-      ],
-      [0, 4],
-    ),
+function rangeOf({ median, min, max }: Summary): string[] {
+  return [median, min, max].map(formatNumber);
+}
+
+/** Returns the tables of `--verbose`: every row and every ratio, with the range of the runs. */
+export function detailTables({ rows, comparisons }: BenchmarkReport): Table[] {
+  const values = rows.map((row) => [row.name, ...rangeOf(row), row.unit]);
+  const ratios = comparisons.map((each) => [`${each.of} / ${each.to}`, ...rangeOf(each)]);
+  return [
+    plainTable(['median', 'min', 'max', 'unit'], values),
+    plainTable(['median ratio', 'min', 'max'], ratios),
+  ].filter(({ lines }) => lines.length > 0);
+}
+
+function goalLines({ comparisons }: BenchmarkReport, columns: number): string[] {
+  const goalOf = ({ atLeast, atMost }: ReportedComparison): string[] => [
+    ...(atLeast === undefined ? [] : [`at least ${atLeast}`]),
+    ...(atMost === undefined ? [] : [`at most ${Number(atMost.toPrecision(3))}`]),
   ];
-  if (report.comparisons.length > 0) {
-    const ratios = report.comparisons.map((each) => [
+  const lines = comparisons
+    .filter(({ holds }) => holds !== undefined)
+    .map((each) => [
       `${each.of} / ${each.to}`,
       formatNumber(each.median),
-      formatNumber(each.min),
-      formatNumber(each.max),
-      describeBound(each),
+      `${goalOf(each).join(', ')}: ${each.holds ? 'holds' : 'MISSED'}`,
     ]);
-    lines.push(
-      '',
-      ...table([['ratio within a run', 'median', 'min', 'max', ''], ...ratios], [0, 4]),
-    );
+  if (lines.length === 0) return ['No goal applies to this run.'];
+  return renderTable(plainTable(['ratio', 'goal'], lines), columns);
+}
+
+/** Draws a one-line histogram per row. All lines share one logarithmic axis. */
+function histogramLines(rows: readonly ReportedRow[], columns: number): string[] {
+  const all = rows.flatMap(({ samples = [] }) => samples).filter((value) => value > 0);
+  if (all.length === 0) return [];
+  const heading = `histogram (${rows[0]?.unit})`;
+  const labels = rows.map(({ cell }) => cell?.case ?? '');
+  const labelWidth = 2 + Math.max(heading.length, ...labels.map(({ length }) => length));
+  // On a narrow terminal, each label gets its own line.
+  const indent = columns - labelWidth >= 30 ? labelWidth : 0;
+  const bins = Math.min(BINS_MAX, columns - indent);
+  const low = Math.log(all.reduce((a, b) => Math.min(a, b)) / 1.2);
+  const high = Math.log(all.reduce((a, b) => Math.max(a, b)) * 1.2);
+  const binOf = (value: number) => Math.floor(((Math.log(value) - low) / (high - low)) * bins);
+  let axis = '';
+  for (let power = -1; power <= 6; power++) {
+    for (const tick of [1, 2, 5].map((factor) => factor * 10 ** power)) {
+      const [bin, text] = [binOf(tick), `╷${tick.toLocaleString('en-US')}`];
+      if (bin >= axis.length && bin + text.length <= bins) axis = `${axis.padEnd(bin)}${text} `;
+    }
   }
-  return lines.join('\n');
+  const bars = rows.map(({ samples = [] }) => {
+    const counts = Array.from({ length: bins }, (_, bin) => {
+      return samples.filter((value) => binOf(value) === bin).length;
+    });
+    const most = Math.max(1, ...counts);
+    return counts.map((count) => BARS[Math.ceil((count / most) * (BARS.length - 1))]).join('');
+  });
+  return [heading, ...labels].flatMap((label, index) => {
+    const drawing = [axis, ...bars][index] as string;
+    if (indent === 0) return [hanging('', label, columns), drawing.trimEnd()];
+    return [(label.padEnd(indent) + drawing).trimEnd()];
+  });
+}
+
+/** Renders the heading, the tables and the notes of one benchmark. */
+export function textReport(report: BenchmarkReport, options: TextOptions = {}): string {
+  const { columns = 100, verbose = false, check = false, isBrief = false } = options;
+  const wrap = (text: string): string => hanging('', text, columns);
+  const runs = report.runs > 1 ? ` (median of ${report.runs} runs)` : '';
+  const tables = verbose ? detailTables(report) : tablesOf(report);
+  const drawn = isBrief ? [] : report.rows.filter(({ hasHistogram }) => hasHistogram);
+  const blocks = [
+    [wrap(`${report.name}: ${report.title}${runs}`)],
+    verbose ? [wrap(factsOf(report).join(', '))] : [],
+    ...tables.map((table) => renderTable(table, columns)),
+    histogramLines(drawn, columns),
+    report.rows.length === 0 ? [wrap(SKIPPED)] : report.notes.map(wrap),
+    check ? goalLines(report, columns) : [],
+  ];
+  return blocks
+    .filter((lines) => lines.length > 0)
+    .map((lines) => lines.join('\n'))
+    .join(isBrief ? '\n' : '\n\n');
 }

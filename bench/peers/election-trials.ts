@@ -1,26 +1,35 @@
 /**
- * Measures elections on worker threads with the method of the Raft paper, §9.3. There are five
- * servers, and two of the four survivors have logs too short to win. The leader crashes at a random
- * point in its heartbeat interval. A trial lasts from the crash until every survivor knows the new
- * leader.
+ * Measures elections on worker threads. The leader crashes at a random point in its heartbeat
+ * interval. A trial lasts from the crash until every survivor knows the new leader.
  *
- * By default, a crash cuts the leader's links and pauses its thread, which the others cannot tell
- * from a real crash. After the trial it resumes as a follower. With `kills`, the thread is killed
- * and later restarted from disk, which slows the other nodes on a two-core machine.
+ * The default is the method of the Raft paper, §9.3: there are five servers, and two of the four
+ * survivors have logs too short to win. A crash cuts the leader's links and pauses its thread,
+ * which the others cannot tell from a real crash. After the trial it resumes as a follower. With
+ * `kills`, the thread is killed and later restarted from disk.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type NodeStateEvent, RaftCluster, type RaftClusterEvent } from '../../src/raft/index.js';
 import { type Prng, stream } from '../../src/random/prng.js';
+import { raftOptions } from '../../src/replicas/options.js';
 import { codeOf } from '../../src/support/errors.js';
+import { type LinkFaults, linkSettings } from '../framework/options.js';
 
 export interface ElectionSetup {
   readonly dataDir: string;
-  /** The election timeout range, in milliseconds. The heartbeat interval is half of `minMs`. */
+  /** The election timeout range, in milliseconds. */
   readonly minMs: number;
   readonly maxMs: number;
   /** Enables pre-vote and check-quorum, which the paper's Raft does not have. */
   readonly isProtected: boolean;
   readonly kills: boolean;
+  /** Uses the Raft options of `conclave serve`, and gives no follower a short log. */
+  readonly isServe?: boolean;
+  /** Followers time out in a fixed order instead of at random, which the paper's Raft lacks. */
+  readonly isStaggered?: boolean;
+  /** Default 5. */
+  readonly nodes?: number;
+  /** The latency always applies. Messages are lost only between the crash and the new leader. */
+  readonly faults?: LinkFaults;
   readonly seed: number;
   readonly signal: AbortSignal;
 }
@@ -38,6 +47,10 @@ export interface Trial {
 
 const NODES = 5;
 const COMMAND = 'x';
+/** How often a wait checks for an abort or a time limit. */
+const POLL_MS = 100;
+
+class OutOfTime extends Error {}
 
 export class ElectionTrials {
   readonly #setup: ElectionSetup;
@@ -48,19 +61,26 @@ export class ElectionTrials {
   #received: NodeStateEvent[] = [];
   #wake: (() => void) | undefined;
   #raft!: RaftCluster;
+  /** The time at which the current trial is given up. */
+  #limitMs = Infinity;
+  #recover: (() => Promise<void>) | undefined;
 
   static async start(setup: ElectionSetup): Promise<ElectionTrials> {
     const trials = new ElectionTrials(setup);
     const { minMs, maxMs, dataDir, isProtected: on, seed } = setup;
+    const electionMs = [minMs, maxMs] as const;
+    const staggeredElections = setup.isStaggered ?? false;
+    const options = { preVote: on, checkQuorum: on, failureHints: false, staggeredElections };
+    const paper = { heartbeatMs: minMs / 2, options };
     trials.#raft = await RaftCluster.start({
-      nodes: NODES,
+      nodes: setup.nodes ?? NODES,
       dataDir,
-      electionMs: [minMs, maxMs],
-      heartbeatMs: minMs / 2,
-      options: { preVote: on, checkQuorum: on, failureHints: false },
+      electionMs,
+      ...(setup.isServe ? { options: raftOptions({ electionMs }, 'sharded') } : paper),
       network: { seed },
       onEvent: (event) => trials.#receive(event),
     });
+    trials.#setLinks(false);
     return trials;
   }
 
@@ -73,20 +93,59 @@ export class ElectionTrials {
     return this.#raft.close();
   }
 
-  /** Runs one trial. The setup is repeated if an election interrupts it. */
+  /** Runs one trial, and brings the crashed leader back. */
   async crash(): Promise<Trial> {
+    const trial = await this.#crash();
+    await this.recover();
+    return trial;
+  }
+
+  /** Runs one trial, or resolves with undefined after `ms`. Call `recover` before the next. */
+  async crashWithin(ms: number): Promise<Trial | undefined> {
+    this.#limitMs = performance.now() + ms;
+    try {
+      return await this.#crash();
+    } catch (error) {
+      if (error instanceof OutOfTime) return undefined;
+      throw error;
+    } finally {
+      this.#limitMs = Infinity;
+    }
+  }
+
+  /** Brings the crashed leader back. */
+  async recover(): Promise<void> {
+    this.#setLinks(false);
+    await this.#recover?.();
+    this.#recover = undefined;
+  }
+
+  /** The preparation is repeated if an election interrupts it. */
+  async #crash(): Promise<Trial> {
+    const { minMs, isServe } = this.#setup;
+    const heartbeatMicros = Math.floor((1000 * minMs) / (isServe ? 3 : 2));
     for (;;) {
       const { leader, term, short } = await this.#prepare();
-      await sleep(this.#random.uniform(0, 500 * this.#setup.minMs) / 1000);
+      await sleep(this.#random.uniform(0, heartbeatMicros) / 1000);
       if (!this.#isSettled(leader, term)) continue;
       this.#received = [];
+      this.#setLinks(true);
       const crashedAt = this.#raft.now();
-      const over = this.#end(leader);
+      this.#recover = this.#end(leader);
       await this.#until(() => this.#successor(leader, term) !== undefined);
-      const trial = this.#measure({ leader, term, short, crashedAt });
-      await over();
-      return trial;
+      return this.#measure({ leader, term, short, crashedAt });
     }
+  }
+
+  #setLinks(isLossy: boolean): void {
+    const { faults } = this.#setup;
+    if (faults === undefined) return;
+    this.#raft.network.setAll(linkSettings(isLossy ? faults : { ...faults, lossPercent: 0 }));
+  }
+
+  #throwIfOver(): void {
+    this.#setup.signal.throwIfAborted();
+    if (performance.now() > this.#limitMs) throw new OutOfTime();
   }
 
   /** Returns the milliseconds from a transfer request until all nodes know the new leader. */
@@ -115,12 +174,12 @@ export class ElectionTrials {
 
   async #until(condition: () => boolean): Promise<void> {
     while (!condition()) {
-      this.#setup.signal.throwIfAborted();
+      this.#throwIfOver();
       await Promise.race([
         new Promise<void>((resolve) => {
           this.#wake = resolve;
         }),
-        sleep(1000),
+        sleep(POLL_MS),
       ]);
     }
   }
@@ -149,10 +208,11 @@ export class ElectionTrials {
   /** Waits until all nodes follow one leader and have logs of the same length. */
   async #settle(): Promise<string> {
     for (;;) {
+      this.#throwIfOver();
       // With a narrow timeout range this can take minutes, longer than the cluster's own timeout.
       await this.#until(() => this.#leading() !== undefined);
       const { node: leader, term } = this.#leading() as NodeStateEvent;
-      const hasRead = await this.#raft.readIndex().then(
+      const hasRead = await this.#raft.readIndex({ timeoutMs: 2 * this.#setup.maxMs }).then(
         () => true,
         (error) => {
           if (codeOf(error) === 'TIMEOUT') return false;
@@ -185,7 +245,7 @@ export class ElectionTrials {
   }
 
   /**
-   * Leaves one follower one entry behind and another two entries behind, then waits for a
+   * Leaves a minority of the nodes behind, each by a different number of entries, then waits for a
    * heartbeat. Their replies are dropped, so the leader cannot bring them up to date.
    */
   async #prepare(): Promise<{ leader: string; term: number; short: readonly string[] }> {
@@ -194,7 +254,9 @@ export class ElectionTrials {
       network.heal();
       const leader = await this.#settle();
       const { term } = this.#states.get(leader) as NodeStateEvent;
-      const [whole = '', , ...short] = this.#random.shuffle(this.#others(leader));
+      if (this.#setup.isServe) return { leader, term, short: [] };
+      const [whole = '', ...others] = this.#random.shuffle(this.#others(leader));
+      const short = others.slice(-Math.floor((this.#raft.nodes.length - 1) / 2));
       for (const node of short) {
         network.cut(leader, node);
         network.cut(node, leader);

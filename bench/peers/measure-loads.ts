@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BenchmarkOption, PlotSpec, Row, RunContext } from '../framework/benchmark.js';
+import { supports } from '../framework/statistics.js';
 import { Clients, type Pipeline } from './closed-loop.js';
 
 /** Pairs of concurrency level and the fraction of `operations` to run at that level. */
@@ -57,7 +58,7 @@ export async function measureLoads(measured: Measured, context: RunContext): Pro
   try {
     for (const [outstanding, share] of loadsOf(context)) {
       context.signal.throwIfAborted();
-      const operations = Math.round(measured.operations * share);
+      const operations = Math.max(outstanding, Math.round(measured.operations * share));
       // Run the same load once unmeasured, for JIT warm-up.
       await clients.run(pipeline, outstanding, operations);
       const seconds = await clients.run(pipeline, outstanding, operations);
@@ -66,7 +67,9 @@ export async function measureLoads(measured: Measured, context: RunContext): Pro
       rows.push({ name: label, unit, value: operations / seconds, plot: point });
       const latencies = clients.latencies();
       for (const [percentile, part] of PERCENTILES) {
-        rows.push({ name: `${label}, ${percentile}`, unit: 'ms', value: latencies.at(part) });
+        if (!supports(operations, part)) continue;
+        const cell = { case: label, column: percentile };
+        rows.push({ name: `${label}, ${percentile}`, unit: 'ms', value: latencies.at(part), cell });
       }
     }
   } finally {
@@ -83,23 +86,26 @@ const PERCENTILES = [
 ] as const;
 
 /** Returns all concurrency levels, or the one that the `clients` option selects. */
-export function loadsOf(context: RunContext): readonly (typeof LOADS)[number][] {
+export function loadsOf(context: RunContext): readonly (readonly [number, number])[] {
   const clients = context.option('clients');
-  return LOADS.filter(([outstanding]) => clients === 0 || outstanding === clients);
+  if (clients === 0) return LOADS;
+  return [[clients, LOADS.find(([outstanding]) => outstanding >= clients)?.[1] ?? 1]];
 }
 
 export const CLIENTS_OPTION: BenchmarkOption = {
   name: 'clients',
   unit: '(0: all)',
   value: 0,
-  choices: [0, ...LOADS.map(([clients]) => clients)],
-  description: `only this many clients: ${LOADS.map(([clients]) => clients).join(', ')}`,
+  range: [0, 4000],
+  description: `only this many clients, instead of ${LOADS.map(([clients]) => clients).join(', ')}`,
 };
 
 export const REPLICAS_OPTION: BenchmarkOption = {
   name: 'replicas',
   unit: 'replicas',
   value: 3,
+  range: [1, 9],
+  flag: 'nodes',
   description: 'number of nodes, all voters',
 };
 

@@ -1,12 +1,6 @@
-/**
- * Generates load with clients written in C, because a Node.js client would be the bottleneck:
- * `redis-benchmark` for the Redis protocol, and `h2load` for etcd's gRPC.
- */
+/** Generates load with `redis-benchmark`, whose CPU use does not disturb the benchmark's thread. */
 import { execFile } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { System } from './port-systems.js';
 
 const run = promisify(execFile);
 
@@ -17,7 +11,7 @@ export interface Load {
   readonly pipeline: number;
   readonly operations: number;
   readonly sizeBytes: number;
-  /** The number of distinct keys. `h2load` always uses one key. */
+  /** The number of distinct keys. */
   readonly keys: number;
 }
 
@@ -29,7 +23,7 @@ export interface LoadResult {
 }
 
 export async function redisLoad(
-  system: Pick<System, 'port'>,
+  system: { readonly port: number },
   load: Load,
   signal: AbortSignal,
 ): Promise<LoadResult> {
@@ -48,81 +42,4 @@ export async function redisLoad(
   if (!(Number(perSecond) > 0))
     throw new Error(`unexpected output from redis-benchmark: '${stdout}'`);
   return { perSecond: perSecond as number, p50: p50 as number, p99: p99 as number };
-}
-
-export async function etcdLoad(
-  system: System,
-  load: Load,
-  directory: string,
-  signal: AbortSignal,
-): Promise<LoadResult> {
-  const body = join(directory, `body-${load.isWrite ? 'put' : 'range'}`);
-  writeFileSync(body, load.isWrite ? putRequest(load.sizeBytes) : rangeRequest());
-  const log = join(directory, 'requests.tsv');
-  const method = load.isWrite ? 'Put' : 'Range';
-  const { stdout } = await run(
-    'h2load',
-    [
-      ...['-n', String(load.operations), '-c', String(load.clients), '-m', String(load.pipeline)],
-      ...[
-        '-t',
-        '1',
-        '--log-file',
-        log,
-        '-d',
-        body,
-        '-H',
-        'content-type: application/grpc',
-        '-H',
-        'te: trailers',
-      ],
-      `http://127.0.0.1:${system.port}/etcdserverpb.KV/${method}`,
-    ],
-    { signal },
-  );
-  const perSecond = Number(/, ([\d.]+) req\/s/.exec(stdout)?.[1]);
-  const failed = Number(/(\d+) failed, /.exec(stdout)?.[1]);
-  if (!(perSecond > 0) || failed > 0) throw new Error(`h2load failed: '${stdout}'`);
-  const latencies = readFileSync(log, 'utf8').trimEnd().split('\n').map(latencyIn).sort(ascending);
-  rmSync(log);
-  const at = (share: number) => latencies[Math.floor(share * latencies.length)] as number;
-  return { perSecond, p50: at(0.5), p99: at(0.99) };
-}
-
-/** Returns the latency in milliseconds. A log line has start time, status and microseconds. */
-function latencyIn(line: string): number {
-  return Number(line.split('\t')[2]) / 1000;
-}
-
-function ascending(a: number, b: number): number {
-  return a - b;
-}
-
-const KEY = Buffer.from('key:000000000001');
-const LENGTH_BYTES = 4;
-
-/** Frames a gRPC message: an "uncompressed" flag, the length, then the protobuf. */
-function framed(fields: readonly Buffer[]): Buffer {
-  const message = Buffer.concat(fields);
-  const head = Buffer.alloc(1 + LENGTH_BYTES);
-  head.writeUInt32BE(message.byteLength, 1);
-  return Buffer.concat([head, message]);
-}
-
-/** Encodes a length-delimited protobuf field. */
-function field(number: number, bytes: Buffer): Buffer {
-  const length: number[] = [];
-  for (let left = bytes.byteLength; ; left >>>= 7) {
-    length.push(left >= 0x80 ? (left & 0x7f) | 0x80 : left);
-    if (left < 0x80) break;
-  }
-  return Buffer.concat([Buffer.from([(number << 3) | 2, ...length]), bytes]);
-}
-
-function putRequest(sizeBytes: number): Buffer {
-  return framed([field(1, KEY), field(2, Buffer.alloc(sizeBytes, 'x'))]);
-}
-
-function rangeRequest(): Buffer {
-  return framed([field(1, KEY)]);
 }

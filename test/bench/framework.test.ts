@@ -48,7 +48,8 @@ test('bench: ratios are taken within each run, and a missed bound is said', asyn
   const report = await runBenchmark(drifting, settings);
   t.same(report.comparisons[0]?.values, [4, 4, 4]);
   t.equal(report.comparisons[0]?.holds, false);
-  t.match(textReport(report), /at least 3, at most 3.5: MISSED/);
+  t.match(textReport(report, { check: true }), /at least 3, at most 3.5: MISSED/);
+  t.notMatch(textReport(report) + textReport(report, { verbose: true }), /MISSED|at least/);
 });
 
 test('bench: plots and bounds may depend on options, and points need not be in the table', async (t) => {
@@ -88,7 +89,9 @@ test('bench: the page draws every row and plot and asks for nothing', async (t) 
   const report = await runBenchmark(drifting, settings);
   const machine = { cpu: 'a <cpu>', cores: 2, memoryGB: 4, system: 'linux' };
   const page = htmlReport({ machine, versions: { node: '20' }, benchmarks: [report] });
-  t.equal(page.match(/<svg/g)?.length, 3, 'one plot, and bars for each of two units');
+  t.equal(page.match(/<svg/g)?.length, 1);
+  t.ok(page.indexOf('<svg') < page.indexOf('<table'), 'the charts come first');
+  t.notMatch(page, '<details open', 'the tables are collapsed');
   t.match(page, 'a &lt;cpu&gt;');
   t.match(page, 'a &amp; b');
   t.notMatch(page, /https?:|<script|<link|<img|@import|url\(/);
@@ -113,7 +116,7 @@ test('bench: the page draws every row and plot and asks for nothing', async (t) 
   for (const [, at, anchor, words = ''] of texts) {
     const [wide, x] = [7 * words.length, Number(at)];
     const left = anchor === 'end' ? x - wide : x - wide / 2;
-    t.ok(left >= 24 && left + wide <= 720, `${words} is whole, and beside the title of its axis`);
+    t.ok(left >= 0 && left + wide <= 420, `${words} is inside the plot`);
   }
 });
 
@@ -144,7 +147,7 @@ test('bench: what was measured is kept when a later benchmark fails', async (t) 
     message: 'no leader within 10000 ms',
   });
   t.match(JSON.parse(written.join('')).benchmarks, [{ name: 'drifting' }]);
-  t.match(readFileSync(page, 'utf8'), '<h2>drifting</h2>');
+  t.match(readFileSync(page, 'utf8'), '<b>drifting</b>');
 });
 
 test('bench: an unknown name, peer or option is refused before anything runs', async (t) => {
@@ -173,5 +176,5 @@ test('bench statistics: even counts, percentiles by rank, and no figure out of n
   t.equal(percentile([1, 2, 3, 4], 0.5), 2);
   t.equal(percentile([1, 2, 3, 4], 0.99), 4);
   t.equal(percentile([1], 0), 1);
-  t.equal(formatNumber(1234567), '1,235,000');
+  t.equal(formatNumber(1234567), '1,230,000');
 });

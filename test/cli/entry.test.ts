@@ -37,7 +37,7 @@ test('bench: lists, and refuses what it does not know before it measures', async
     conclave(['bench', '--list', '--json']),
     conclave(['bench', 'nope']),
     conclave(['bench', 'step', '--option', 'nope=1']),
-    conclave(['bench', 'reads', '--option', 'clients=7']),
+    conclave(['bench', 'reads', '--option', 'clients=7000']),
   ]);
   t.match(list, { code: 0, stderr: '', stdout: /^step +the cost of an event/m });
   t.match(JSON.parse(json.stdout), { benchmarks: [{ name: 'step' }] });
@@ -47,5 +47,9 @@ test('bench: lists, and refuses what it does not know before it measures', async
     stderr: /^error: there is no benchmark 'nope'; there are: /,
   });
   t.match(option, { code: 2, stdout: '', stderr: /^error: there is no option 'nope' here/ });
-  t.match(value, { code: 2, stdout: '', stderr: /^error: clients must be one of 0, 1, .*, not 7/ });
+  t.match(value, {
+    code: 2,
+    stdout: '',
+    stderr: /^error: clients must be .* 0 to 4000 .*, not 7000/,
+  });
 });

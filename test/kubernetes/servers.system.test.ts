@@ -8,7 +8,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
-import { isInstalled } from '../../bench/peers/measure-port.js';
+import { isInstalled } from '../../bench/systems/installed.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import { freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { install, ROOT } from '../libraries/install.js';

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { Cluster } from 'ioredis';
 import { createCluster } from 'redis';
 import { t as file, test } from 'tap';
-import { isInstalled } from '../../bench/peers/measure-port.js';
+import { isInstalled } from '../../bench/systems/installed.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);

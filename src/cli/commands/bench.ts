@@ -1,7 +1,8 @@
 /** `conclave bench`: runs the benchmarks of `bench/`. */
 import { ConclaveError } from '../../support/errors.js';
 import { defineCommand } from '../command.js';
-import { assignments, decimal, integer, text, toggle } from '../options.js';
+import { assignments, integer, text, toggle } from '../options.js';
+import type { ProgressStep } from '../progress.js';
 
 /**
  * The exports of `bench/main.ts`. Code in `src/` must not import from `bench/`, so this file
@@ -16,17 +17,29 @@ interface BenchModule {
       readonly quick: boolean;
       readonly seed: number;
       readonly options: Readonly<Record<string, number>>;
-      readonly html?: string;
-      readonly runs?: number;
-      readonly against?: readonly string[];
+      readonly overview: boolean;
+      readonly verbose: boolean;
+      readonly check: boolean;
+      readonly flags: Readonly<Record<string, string | undefined>>;
+      readonly html: string | undefined;
+      readonly compare: string | undefined;
+      readonly runs: number | undefined;
+      readonly against: readonly string[] | undefined;
     },
     output: {
       readonly write: (text: string) => void;
       readonly columns: number;
       readonly progress: (message: string) => void;
+      readonly bar: (step: ProgressStep) => void;
+      readonly warn: (message: string) => void;
       readonly signal: AbortSignal;
     },
-  ): Promise<void>;
+  ): Promise<boolean>;
+}
+
+/** A flag that sets a benchmark's option. The benchmark parses it, because it knows the unit. */
+function setting(flags: string, help: string) {
+  return text(flags, { text: help, initial: undefined, shown: 'see --list' });
 }
 
 export const bench = defineCommand({
@@ -43,7 +56,23 @@ export const bench = defineCommand({
   ],
   options: {
     list: toggle('--list', 'list the benchmarks and their options'),
+    overview: toggle('--overview', "without a name: run the 90-second summary of 'npm run bench'"),
     quick: toggle('--quick', 'use fewer and smaller runs, which take seconds instead of minutes'),
+    nodes: setting('--nodes <n>', 'number of nodes or replicas'),
+    timeout: setting('--timeout <min-max>', 'election timeout range in ms, such as 50-100'),
+    loss: setting('--loss <percent>', 'share of the messages between nodes to lose, such as 5%'),
+    latency: setting('--latency <time>', 'one-way delay between nodes, such as 10ms'),
+    clients: setting('--clients <n>', 'number of concurrent clients'),
+    rate: setting('--rate <n>', 'writes per second in the fixed-rate case'),
+    size: setting('--size <size>', 'size of a value or of the input, such as 256 or 4KB'),
+    groups: setting('--groups <n>', 'number of replica groups'),
+    duration: setting('--duration <time>', 'time budget of a run, such as 30s or 2m'),
+    compare: text('--compare <file>', {
+      text: 'report the changes beyond noise since this output of --json',
+      initial: undefined,
+      shown: 'none',
+    }),
+    check: toggle('--check', "show the project's performance goals; exit with 1 if one is missed"),
     html: text('--html <file>', {
       text: 'also write a self-contained HTML report with plots',
       initial: undefined,
@@ -62,17 +91,10 @@ export const bench = defineCommand({
       max: 2 ** 32 - 1,
       initial: 1,
     }),
-    size: decimal('--size <n>', {
-      text: 'short for --option size=<n>; --list shows the unit',
-      min: 0,
-      max: 2 ** 40,
-      initial: undefined,
-      shown: 'depends on the benchmark',
-    }),
     against: text('--against <peers>', {
-      text: 'run the same workload on etcd, redis or both (etcd,redis), if installed',
+      text: 'run the same workload on etcd, redis, both (etcd,redis) or none',
       initial: undefined,
-      shown: 'none',
+      shown: 'those installed for failover and --overview, else none',
     }),
     option: assignments('--option <name=value>', {
       text: 'set a benchmark option that --list shows; repeatable',
@@ -80,35 +102,39 @@ export const bench = defineCommand({
     }),
   },
   notes: [
-    'Run benchmarks on an idle machine. Each result shows the median and the spread of the ' +
-      'measured runs.',
+    'Run benchmarks on an idle machine. Each prints a table with a row per case. --verbose lists ' +
+      'every value with its range over the runs.',
   ],
   examples: [
-    { line: 'bench --list', does: 'list the benchmarks' },
-    { line: 'bench step --quick', does: 'run one benchmark in a few seconds' },
-    { line: 'bench --json --html bench.html > bench.json', does: 'save the results' },
+    { line: 'bench --overview', does: 'throughput, election time and failover in 90 s' },
+    { line: 'bench election --quick --loss 5%', does: 'see how packet loss slows elections' },
+    { line: 'bench throughput --quick --against etcd', does: 'compare with etcd' },
+    { line: 'bench step --json > old.json', does: 'save results for --compare' },
   ],
   run: async ({ operands, values, output, signal }) => {
     const { bench } = await loadBenchmarks();
-    const { html, runs, size, option, against, ...rest } = values;
-    await bench(
+    const { list, overview, quick, check, seed, html, compare, runs, option, against } = values;
+    const { nodes, timeout, loss, latency, clients, rate, size, groups, duration } = values;
+    const { json, verbose } = output.settings;
+    const progress = output.progress();
+    const meetsGoals = await bench(
       {
-        ...rest,
+        ...{ list, overview, quick, check, seed, html, compare, runs, json, verbose },
         names: operands,
-        json: output.settings.json,
-        options: size === undefined ? option : { size, ...option },
-        ...(html === undefined ? {} : { html }),
-        ...(runs === undefined ? {} : { runs }),
-        ...(against === undefined ? {} : { against: against.split(',') }),
+        flags: { nodes, timeout, loss, latency, clients, rate, size, groups, duration },
+        options: option,
+        against: against?.split(','),
       },
       {
         write: (text) => output.write(text),
         columns: output.columns,
-        progress: (message) => output.note(message),
+        progress: (message) => output.detail(message),
+        bar: (step) => progress.update(step),
+        warn: (message) => output.warn(message),
         signal,
       },
     );
-    return 0;
+    return meetsGoals ? 0 : 1;
   },
 });
 

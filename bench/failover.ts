@@ -1,0 +1,287 @@
+/**
+ * Measures failover as a client sees it: the longest gap in acknowledged writes after the leader
+ * fails. The servers have default options. The client sends one write every 5 ms through a
+ * follower, without waiting for earlier writes. etcd gets the same faults if it is installed.
+ */
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SENDS_SIGNALS } from '../src/platform/system.js';
+import { stream } from '../src/random/prng.js';
+import { ConclaveError, usage } from '../src/support/errors.js';
+import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
+import { Budget } from './framework/budget.js';
+import { durationOption, TIMEOUT_OPTIONS } from './framework/options.js';
+import { summarise } from './framework/statistics.js';
+import type { Connection } from './load/connection.js';
+import {
+  type Deployment,
+  startCluster,
+  startControlled,
+  startEtcd,
+} from './systems/deployments.js';
+import { Sandbox, stop } from './systems/sandbox.js';
+
+type Fault = 'thread' | 'SIGKILL' | 'SIGTERM' | 'SIGSTOP';
+
+const CASES: Readonly<Record<Fault, string>> = {
+  thread: 'thread dies (one process)',
+  SIGKILL: 'process killed (SIGKILL)',
+  SIGTERM: 'process stopped (SIGTERM)',
+  SIGSTOP: 'process frozen (SIGSTOP)',
+};
+
+const WRITE_EVERY_MS = 5;
+/** The client writes for this long before the fault, and for this long after writes resume. */
+const MARGIN_MS = 400;
+/** The fault comes up to this much later, so that it has a random phase to the heartbeats. */
+const JITTER_MS = 100;
+/** A trial fails if writes have not resumed after this time plus ten election timeouts. */
+const GAP_MS_MAX = 30_000;
+/** Each pending write holds a connection. Above this number, the oldest write is abandoned. */
+const PENDING_MAX = 400;
+const TIMELINE = { fromMs: -400, toMs: 2000, binMs: 100 };
+const VALUE = Buffer.from('v');
+
+/** An acknowledged write. The times are milliseconds since the fault. */
+export interface Acknowledged {
+  readonly sentMs: number;
+  readonly doneMs: number;
+}
+
+/** Returns the longest time without an acknowledgement, from the fault until `endMs`. */
+export function longestGap(writes: readonly Acknowledged[], endMs: number): number {
+  const times = [0, ...writes.map(({ doneMs }) => doneMs).filter((ms) => ms > 0), endMs];
+  return times.reduce((longest, ms, index) => Math.max(longest, ms - (times[index - 1] ?? 0)), 0);
+}
+
+/** Sends writes at a steady rate. A write never waits behind another on the same connection. */
+function startWriter(open: () => Connection) {
+  const writes: Acknowledged[] = [];
+  const idle: Connection[] = [];
+  const pending = new Set<Connection>();
+  const timer = setInterval(() => {
+    if (pending.size >= PENDING_MAX) pending.values().next().value?.close();
+    const connection = idle.pop() ?? open();
+    const sentMs = performance.now();
+    pending.add(connection);
+    connection.send('failover', VALUE, (error) => {
+      pending.delete(connection);
+      if (error !== undefined) return connection.close();
+      writes.push({ sentMs, doneMs: performance.now() });
+      idle.push(connection);
+    });
+  }, WRITE_EVERY_MS);
+  const close = (): void => {
+    clearInterval(timer);
+    for (const connection of [...idle, ...pending]) connection.close();
+  };
+  return { writes, close };
+}
+
+/** One kind of fault on one system. */
+interface Subject {
+  readonly system: 'Conclave' | 'etcd';
+  readonly fault: Fault;
+  readonly deployment: Deployment;
+  readonly gapsMs: number[];
+  /** The writes of the first trial, if the timeline shows them. */
+  timeline?: readonly Acknowledged[];
+}
+
+async function command(child: ChildProcess, word: string, signal: AbortSignal): Promise<void> {
+  const reply = once(child, 'message', { signal });
+  child.send(word);
+  await reply;
+}
+
+/** Resolves once the leader can no longer acknowledge a write. */
+async function inject(fault: Fault, child: ChildProcess, signal: AbortSignal): Promise<void> {
+  if (fault === 'thread') await command(child, 'kill', signal);
+  else if (fault === 'SIGSTOP') child.kill(fault);
+  else await stop(child, fault);
+}
+
+/** Fails the leader and records the gap. Resolves with a function that restarts the leader. */
+async function runTrial(subject: Subject, context: RunContext): Promise<() => Promise<void>> {
+  const { system, fault, deployment, gapsMs } = subject;
+  const { signal, seed, run } = context;
+  const leader = await deployment.ready();
+  const child = deployment.processes[leader] as ChildProcess;
+  const port = deployment.ports[(leader + 1) % deployment.ports.length] as number;
+  const isPlotted = gapsMs.length === 0 && (fault === 'SIGKILL' || fault === 'SIGSTOP');
+  const random = stream(seed, `failover ${run} ${fault} ${gapsMs.length}`);
+  const writer = startWriter(() => deployment.connect(port));
+  try {
+    await sleep(MARGIN_MS + random.below(JITTER_MS), undefined, { signal });
+    // A restarted server can take over the leadership. The fault would then hit a follower.
+    if ((await deployment.ready()) !== leader) return async () => {};
+    const faultMs = performance.now();
+    // The time after which a write cannot have reached the old leader.
+    let downMs = Infinity;
+    const injected = inject(fault, child, signal).then(() => {
+      downMs = performance.now() + WRITE_EVERY_MS;
+    });
+    const limitMs = GAP_MS_MAX + 10 * context.option('to');
+    for (;;) {
+      await Promise.race([
+        sleep(20, undefined, { signal }),
+        ...(downMs < Infinity ? [] : [injected]),
+      ]);
+      const resumedMs = writer.writes.find(({ sentMs }) => sentMs > downMs)?.doneMs ?? Infinity;
+      const nowMs = performance.now();
+      if (nowMs > Math.max(resumedMs + MARGIN_MS, faultMs + (isPlotted ? TIMELINE.toMs : 0))) break;
+      if (nowMs - faultMs < limitMs) continue;
+      const message = `${system} did not resume writes within ${limitMs / 1000} s: ${CASES[fault]}`;
+      throw new ConclaveError('TIMEOUT', `${message}. Try again on an idle machine.`);
+    }
+    const writes = writer.writes.map(({ sentMs, doneMs }) => {
+      return { sentMs: sentMs - faultMs, doneMs: doneMs - faultMs };
+    });
+    gapsMs.push(longestGap(writes, performance.now() - faultMs));
+    if (isPlotted) subject.timeline = writes;
+  } finally {
+    writer.close();
+  }
+  return async () => {
+    if (fault === 'thread') return command(child, 'restart', signal);
+    await stop(child, 'SIGKILL');
+    deployment.restart(leader);
+    await deployment.ready();
+  };
+}
+
+async function startSubjects(sandbox: Sandbox, context: RunContext): Promise<Subject[]> {
+  const { option, against, isOverview } = context;
+  const settings = { replicas: option('nodes'), electionMs: option('from') || undefined };
+  const [single, cluster, etcd] = await Promise.all([
+    isOverview ? undefined : startControlled(sandbox, settings),
+    startCluster(sandbox, settings),
+    against.includes('etcd') ? startEtcd(sandbox, settings) : undefined,
+  ]);
+  const subject = (system: Subject['system'], fault: Fault, deployment?: Deployment): Subject[] =>
+    deployment === undefined ? [] : [{ system, fault, deployment, gapsMs: [] }];
+  const signals: Fault[] =
+    isOverview || !SENDS_SIGNALS ? ['SIGKILL'] : ['SIGKILL', 'SIGTERM', 'SIGSTOP'];
+  return [
+    ...subject('Conclave', 'thread', single),
+    ...signals.flatMap((it) => [...subject('Conclave', it, cluster), ...subject('etcd', it, etcd)]),
+  ];
+}
+
+/** Gives every subject one trial, and then more in turn while they fit in the time budget. */
+async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
+  const trials = context.option('trials');
+  const budget = new Budget(secondsOf(context));
+  context.progress('starting the servers');
+  const subjects = await startSubjects(sandbox, context);
+  const lastTrialMs = new Map<Subject, number>();
+  const isDue = (subject: Subject): boolean =>
+    subject.gapsMs.length === 0 ||
+    (subject.gapsMs.length < trials && (lastTrialMs.get(subject) ?? 0) < budget.remainingMs);
+  while (subjects.some(isDue)) {
+    for (const subject of subjects) {
+      if (!isDue(subject)) continue;
+      context.progress(`${subject.system}, ${subject.fault}, trial ${subject.gapsMs.length + 1}`);
+      const startMs = performance.now();
+      const restart = await runTrial(subject, context);
+      lastTrialMs.set(subject, performance.now() - startMs);
+      if (subjects.some((it) => it.deployment === subject.deployment && isDue(it))) await restart();
+      else lastTrialMs.set(subject, Infinity);
+    }
+  }
+  return subjects.flatMap((subject) => [...gapRows(subject, subjects), ...timelineRows(subject)]);
+}
+
+/** An explicit number of trials runs to the end, unless a duration is set too. */
+function secondsOf({ option, isSet }: RunContext): number {
+  return isSet('trials') && !isSet('duration') ? Infinity : option('duration');
+}
+
+const nameOf = (system: string, fault: string): string => `${system.toLowerCase()}: ${fault}`;
+
+function gapRows({ system, fault, gapsMs }: Subject, subjects: readonly Subject[]): Row[] {
+  const row = (column: string, unit: string, value: number): Row => {
+    const cell = { case: CASES[fault], group: system, column };
+    return { name: `${nameOf(system, fault)}, ${column}`, unit, value, cell };
+  };
+  const { median, max } = summarise(gapsMs);
+  const ours = summarise((subjects.find((it) => it.fault === fault) as Subject).gapsMs);
+  return [
+    row('trials', 'trials', gapsMs.length),
+    { ...row('median', 'ms', median), samples: gapsMs },
+    row('max', 'ms', max),
+    ...(system === 'etcd' ? [row('ratio', '×', median / ours.median)] : []),
+  ];
+}
+
+/** Leaves out late acknowledgements, which would appear as a burst when writes resume. */
+function timelineRows({ system, fault, timeline }: Subject): Row[] {
+  if (timeline === undefined) return [];
+  const { fromMs, toMs, binMs } = TIMELINE;
+  const prompt = timeline.filter(({ sentMs, doneMs }) => doneMs - sentMs < binMs / 4);
+  return Array.from({ length: (toMs - fromMs) / binMs }, (_, bin) => {
+    const startMs = fromMs + bin * binMs;
+    const inBin = prompt.filter(({ doneMs }) => doneMs >= startMs && doneMs < startMs + binMs);
+    const plot = { plot: fault, series: system, x: startMs + binMs / 2 };
+    const value = (1000 * inBin.length) / binMs;
+    const name = `${nameOf(system, fault)}, ${startMs} ms`;
+    return { name, unit: 'writes/s', value, plot, isOnlyPlotted: true };
+  });
+}
+
+function timelinePlot(name: Fault, event: string): PlotSpec {
+  return {
+    name,
+    title: `Throughput when the ${event}`,
+    xLabel: `ms since ${name}`,
+    yLabel: 'writes/s',
+    marker: { x: 0, label: event },
+    caption:
+      'One trial. The client offers up to 200 writes/s, and a write counts if it is acknowledged ' +
+      'within 25 ms. A narrower dip is better.',
+  };
+}
+
+function goal(fault: Fault, atMost: number): Comparison {
+  const [of, to] = [`${nameOf('Conclave', fault)}, median`, `${nameOf('etcd', fault)}, median`];
+  return { of, to, atMost, isOptional: true };
+}
+
+export const failover: Benchmark = {
+  name: 'failover',
+  description: 'longest gap in acknowledged writes when the leader fails, compared with etcd',
+  options: [
+    durationOption(120, 22),
+    {
+      name: 'trials',
+      unit: 'trials',
+      value: 50,
+      range: [1, 10_000],
+      description: 'trials per case',
+    },
+    { name: 'nodes', unit: 'nodes', value: 3, range: [3, 9], description: 'replicas' },
+    ...TIMEOUT_OPTIONS,
+  ],
+  runs: { full: 1, quick: 1 },
+  warmUp: false,
+  seconds: secondsOf,
+  plots: [timelinePlot('SIGKILL', 'leader is killed'), timelinePlot('SIGSTOP', 'leader freezes')],
+  comparisons: [goal('SIGKILL', 1 / 20), goal('SIGTERM', 1), goal('SIGSTOP', 0.6)],
+  validate({ option }) {
+    const [from, to] = [option('from'), option('to')];
+    if (from + to === 0 || (to === 2 * from && Number.isInteger(from) && from >= 50)) return;
+    throw usage(
+      'in failover, --timeout must run from a whole number of at least 50 ms to twice that, ' +
+        'such as 200-400, because servers accept only such ranges',
+    );
+  },
+  title({ option }) {
+    const timeouts = `timeouts of ${option('from')}–${option('to')} ms`;
+    const setup = `${option('nodes')} nodes, ${option('from') > 0 ? timeouts : 'default options'}`;
+    return `longest gap in a client's writes when the leader fails, ${setup}`;
+  },
+  notes: ({ against }) =>
+    against.includes('etcd') ? ["ratio = etcd's median gap ÷ Conclave's."] : [],
+  run: (context) => Sandbox.run(context.signal, (sandbox) => measure(sandbox, context)),
+};

@@ -1,0 +1,62 @@
+/** The options that several benchmarks share. */
+import { type LinkSettings, PLAIN_LINK } from '../../src/router/link-settings.js';
+import type { BenchmarkOption, RunContext } from './benchmark.js';
+
+export const LOSS_OPTION: BenchmarkOption = {
+  name: 'loss',
+  unit: '%',
+  value: 0,
+  range: [0, 99],
+  isFractional: true,
+  description: 'share of the messages between nodes that are lost',
+};
+
+export const LATENCY_OPTION: BenchmarkOption = {
+  name: 'latency',
+  unit: 'ms',
+  value: 0,
+  range: [0, 10_000],
+  isFractional: true,
+  description: 'one-way delay of every message between nodes',
+};
+
+/** `--timeout` sets both. The default 0 selects the benchmark's own timeouts. */
+export const TIMEOUT_OPTIONS: readonly BenchmarkOption[] = ['from', 'to'].map((name) => ({
+  name,
+  unit: 'ms',
+  value: 0,
+  range: [0, 60_000],
+  isFractional: true,
+  flag: 'timeout',
+  description: `${name === 'from' ? 'minimum' : 'maximum'} election timeout; 0 keeps the defaults`,
+}));
+
+export function durationOption(value: number, quick: number): BenchmarkOption {
+  const description = 'time budget of a run, including startup and warm-up';
+  const range = [1, 86_400] as const;
+  return { name: 'duration', unit: 's', value, quick, range, isFractional: true, description };
+}
+
+/** The faults on the links between nodes. */
+export interface LinkFaults {
+  readonly lossPercent: number;
+  readonly latencyMs: number;
+}
+
+export function linkFaultsOf({ option }: RunContext): LinkFaults {
+  return { lossPercent: option('loss'), latencyMs: option('latency') };
+}
+
+/** Returns phrases such as `5% loss`. The list is empty if the links have no faults. */
+export function describeFaults({ lossPercent, latencyMs }: LinkFaults): string[] {
+  return [
+    ...(lossPercent > 0 ? [`${lossPercent}% loss`] : []),
+    ...(latencyMs > 0 ? [`${latencyMs} ms latency`] : []),
+  ];
+}
+
+export function linkSettings({ lossPercent, latencyMs }: LinkFaults): LinkSettings {
+  const micros = Math.round(1000 * latencyMs);
+  const delay = micros > 0 ? ({ kind: 'constant', micros } as const) : PLAIN_LINK.delay;
+  return { ...PLAIN_LINK, dropPpm: Math.round(10_000 * lossPercent), delay };
+}

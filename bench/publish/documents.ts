@@ -1,0 +1,184 @@
+/**
+ * Renders saved results as the Markdown and the charts of the documentation. A document marks each
+ * generated passage with `<!-- results: NAME -->` and `<!-- end -->`.
+ */
+import { hanging } from '../../src/cli/hanging.js';
+import type { BenchmarkDocument } from '../framework/document.js';
+import { machineLine } from '../framework/machine.js';
+import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
+import { formatNumber } from '../framework/statistics.js';
+import { plainTable, type Table, tablesOf } from '../framework/table.js';
+
+/** The results of one step. */
+export interface StepResult extends BenchmarkDocument {
+  readonly step: string;
+  /** The arguments of `conclave bench`. */
+  readonly command: string;
+  /** True if the step ran with the short settings of `--quick`. */
+  readonly isQuick: boolean;
+}
+
+export type Results = ReadonlyMap<string, StepResult>;
+
+const NOT_MEASURED = 'The published run did not measure this.';
+const wrap = (text: string): string => hanging('', text, 100);
+const reportOf = (results: Results, step: string): BenchmarkReport | undefined =>
+  results.get(step)?.benchmarks[0];
+
+function valueIn(results: Results, step: string, row: string): number | undefined {
+  return reportOf(results, step)?.rows.find(({ name }) => name === row)?.median;
+}
+
+/** Renders a table with the padding that the formatter would give it. */
+function markdownTable({ columns, lines }: Table): string {
+  const titles = columns.map(({ group, title }) => {
+    const [, name = group, unit = ''] = /^(.*?)( \(.*\))$/.exec(group) ?? [];
+    return `${name.replace(/^published in the |^measured$/, '')} ${title}${unit}`.trim();
+  });
+  const rows = [['', ...titles], ...lines.map(({ label, cells }) => [label, ...cells])].map((row) =>
+    row.map((cell) => cell.replaceAll('|', '\\|')),
+  );
+  const widths = ['', ...titles].map((_, at) => {
+    return Math.max(3, ...rows.map((row) => row[at]?.length ?? 0));
+  });
+  const [head = [], ...body] = rows.map((row) =>
+    widths.map((width, at) => (row[at] ?? '')[at === 0 ? 'padEnd' : 'padStart'](width)),
+  );
+  const rule = widths.map((width, at) => (at === 0 ? '-' : ':').padStart(width, '-'));
+  return [head, rule, ...body].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
+}
+
+/** Returns the published charts by file name. */
+export function chartsOf(results: Results): Map<string, ReportedPlot> {
+  const names = [...results.keys()].flatMap((step) => chartsOfStep(results, step));
+  return new Map(names);
+}
+
+/** A plot whose series have a single point adds nothing to the table. */
+function isPublished({ isDetail, series }: ReportedPlot): boolean {
+  return isDetail !== true && series.some(({ points }) => points.length > 1);
+}
+
+function chartsOfStep(results: Results, step: string): [string, ReportedPlot][] {
+  const plots = reportOf(results, step)?.plots.filter(isPublished) ?? [];
+  return plots.map((plot) => [`${step}-${plot.name.toLowerCase().replaceAll(' ', '-')}.svg`, plot]);
+}
+
+function stepPassage(results: Results, step: string): string {
+  const report = reportOf(results, step);
+  if (report === undefined || report.rows.length === 0) return NOT_MEASURED;
+  const charts = chartsOfStep(results, step);
+  const captions = new Set(charts.flatMap(([, { caption }]) => caption ?? []));
+  return [
+    `    npm start -- bench ${results.get(step)?.command}`,
+    ...tablesOf(report).map(markdownTable),
+    wrap(report.notes.join(' ')),
+    charts.map(([file, { title }]) => `![${title}](benchmarks/${file})`).join('\n'),
+    wrap([...captions].join(' ')),
+  ]
+    .filter((block) => block !== '')
+    .join('\n\n');
+}
+
+/** Names the source of the results, and warns about a quick run or a busy machine. */
+function provenance(results: Results, isShort: boolean): string {
+  const all = [...results.values()];
+  const [first] = all;
+  if (first === undefined) return NOT_MEASURED;
+  const busy = all.filter(({ load }) => load?.isBusy).map(({ step }) => step);
+  const flaws = [
+    ...(all.some(({ isQuick }) => isQuick) ? ['a quick run'] : []),
+    ...(busy.length > 0 ? ['a busy machine'] : []),
+  ];
+  const warning = flaws.length > 0 ? `**Preliminary results, from ${flaws.join(' on ')}.** ` : '';
+  if (isShort) return wrap(`${warning}Clients and servers shared ${first.machine.cores} cores.`);
+  const commits = [...new Set(all.map(({ commit }) => commit ?? 'unknown'))].join(' and ');
+  const percent = Math.max(...all.map(({ load }) => load?.cpuPercent ?? 0));
+  return wrap(
+    `${warning}Measured at commit ${commits} on ${machineLine(first.machine)}, with Node.js ` +
+      `${first.versions['node']}. The load average was ${first.load?.average.toFixed(2)} at the ` +
+      `start, and other programs used at most ${percent}% of the CPU before each benchmark.`,
+  );
+}
+
+/** Returns the README's table. */
+function summary(results: Results): string {
+  const line = (label: string, step: string, row: string, unit: string): string[] => [
+    label,
+    ...['conclave', 'etcd'].map((system) => {
+      const value = valueIn(results, step, `${system}: ${row}`);
+      return value === undefined ? '–' : `${formatNumber(value)}${unit}`;
+    }),
+  ];
+  const lines = [
+    line('writes/s, 50 clients', 'cluster', 'SET, 50 clients, pipeline 1', ''),
+    line('reads/s, 50 clients', 'cluster', 'GET, 50 clients, pipeline 1', ''),
+    line('median write latency, 1 client', 'cluster', 'SET, 1 client, pipeline 1, p50', ' ms'),
+    line('median failover after `kill -9`', 'failover', 'SIGKILL, median', ' ms'),
+  ];
+  const table = markdownTable(plainTable(['Conclave, 3 servers', 'etcd, 3 members'], lines));
+  const charts = chartsOfStep(results, 'election').map(([file, { title }]) => {
+    return `![${title}](docs/benchmarks/${file})`;
+  });
+  return [table, ...charts, provenance(results, true)].join('\n\n');
+}
+
+/** Returns the detail rows of the `server` step that explain its throughput. */
+function details(results: Results): string {
+  const cell = (row: string): string => {
+    const value = valueIn(results, 'server', row);
+    return value === undefined ? '–' : formatNumber(value);
+  };
+  const loads = ['SET', 'GET'].flatMap((command) =>
+    [1, 16].map((depth) => `${command}, 50 clients, pipeline ${depth}`),
+  );
+  const systems = ['conclave', 'redis alone', 'a Map'];
+  const byLoad = loads.map((load) => [load, ...systems.map((it) => cell(`${it}: ${load}`))]);
+  const layers = [
+    ['threads that only write and sync', 'bare', 'outstanding'],
+    ['Raft', 'raft', 'outstanding'],
+    ['the store as a library', 'kv', 'clients'],
+  ].map(([label = '', name, per]) => {
+    return [label, cell(`${name}, 1 ${per}, p50`), cell(`${name}, 1000 ${per}`)];
+  });
+  return [
+    plainTable(['Conclave ops/s', 'Redis ops/s', '`Map` ops/s'], byLoad),
+    plainTable(['p50 (ms), 1 in flight', 'writes/s, 1,000 in flight'], layers),
+  ]
+    .map(markdownTable)
+    .join('\n\n');
+}
+
+/** Lists every compared case in which the other system is better. */
+function losses(results: Results): string {
+  const lines = ['cluster', 'server', 'failover'].flatMap((step) =>
+    (reportOf(results, step)?.rows ?? []).flatMap(({ unit, median, cell }) => {
+      if (unit !== '×' || median >= 1 || cell === undefined) return [];
+      const label = step === 'failover' ? `failover, ${cell.case}` : cell.case;
+      return [[label, cell.group ?? '', `${formatNumber(median)}×`]];
+    }),
+  );
+  for (const { of, median } of reportOf(results, 'election')?.comparisons ?? []) {
+    if (median <= 1 || !of.endsWith('median')) continue;
+    lines.push([`election time, ${of}`, 'the Raft paper', `${formatNumber(1 / median)}×`]);
+  }
+  if (lines.length === 0) return 'Conclave was ahead in every compared case of this run.';
+  return markdownTable(plainTable(['compared with', "Conclave's relative speed"], lines));
+}
+
+const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {
+  provenance: (results) => provenance(results, false),
+  summary,
+  details,
+  losses,
+};
+
+/** Replaces every marked passage of a document. A marker names a step, or one of `PASSAGES`. */
+export function withResults(markdown: string, results: Results): string {
+  return markdown.replace(
+    /(<!-- results: (\S+) -->\n).*?(<!-- end -->)/gs,
+    (_, open, name, end) => {
+      return `${open}\n${PASSAGES[name]?.(results) ?? stepPassage(results, name)}\n\n${end}`;
+    },
+  );
+}

@@ -1,0 +1,161 @@
+/** Starts the systems that benchmarks compare. Each server is a process on a loopback port. */
+import type { ChildProcess } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import type { LinkFaults } from '../framework/options.js';
+import { type Connect, writeOnce } from '../load/connection.js';
+import { connectGrpc } from '../load/grpc-connection.js';
+import { connectResp } from '../load/resp-connection.js';
+import { ask } from '../peers/resp-ask.js';
+import type { ControlledSetup } from './controlled-server.js';
+import { freePorts, type Sandbox } from './sandbox.js';
+
+const program = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+const MAIN = program('../../src/cli/main.js');
+const STATUS_MS = 5000;
+
+export interface DeploymentSettings {
+  /** The number of copies of the data. A cluster has one process per copy. */
+  readonly replicas: number;
+  /** Default 1. */
+  readonly groups?: number;
+  /** Default: that of `serve`. */
+  readonly shards?: number;
+  /** Default true. */
+  readonly fsync?: boolean;
+  /** The minimum election timeout. The maximum is twice as long. Default: the system's own. */
+  readonly electionMs?: number | undefined;
+}
+
+export interface Deployment {
+  /** The client port of each server. */
+  readonly ports: readonly number[];
+  /** The current process of each server. */
+  readonly processes: readonly ChildProcess[];
+  readonly connect: Connect;
+  /** Waits until every server acknowledges a write. Resolves with the index of the leader. */
+  ready(): Promise<number>;
+  /** Starts a server again, on its data, after its process has exited. */
+  restart(server: number): void;
+}
+
+interface Recipe {
+  readonly name: string;
+  readonly ports: readonly number[];
+  /** The command line of each server. */
+  readonly commands: readonly (readonly (string | number)[])[];
+  readonly connect?: Connect;
+  readonly hasChannel?: boolean;
+  /** Resolves with the leader's index, or with -1 during an election. Default: server 0. */
+  leader?(): Promise<number>;
+}
+
+async function deploy(sandbox: Sandbox, recipe: Recipe): Promise<Deployment> {
+  const { name, ports, commands, connect = connectResp, hasChannel } = recipe;
+  const spawn = (server: number) => sandbox.spawn(commands[server]?.map(String) ?? [], hasChannel);
+  const processes = commands.map((_, server) => spawn(server));
+  const ready = () =>
+    sandbox.until(name, async () => {
+      await Promise.all(ports.map((port) => writeOnce(connect, port)));
+      const leader = (await recipe.leader?.()) ?? 0;
+      if (leader < 0) throw new Error('there is no leader');
+      return leader;
+    });
+  await ready();
+  const restart = (server: number): void => {
+    processes[server] = spawn(server);
+  };
+  return { ports, processes, connect, ready, restart };
+}
+
+function serveCommand(sandbox: Sandbox, port: number, settings: DeploymentSettings) {
+  const { replicas, groups = 1, fsync = true, electionMs, shards } = settings;
+  return [
+    ...[process.execPath, MAIN, 'serve', '--no-http', '--port', port],
+    ...['--data', sandbox.directory(), '--replicas', replicas, '--groups', groups],
+    ...['--fsync', fsync ? 'always' : 'never'],
+    ...(shards === undefined ? [] : ['--shards', shards]),
+    ...(electionMs === undefined ? [] : ['--election', electionMs]),
+  ];
+}
+
+/** Starts one `conclave serve` process that holds all replicas. */
+export async function startServe(sandbox: Sandbox, settings: DeploymentSettings) {
+  const ports = await freePorts(1);
+  const commands = ports.map((port) => serveCommand(sandbox, port, settings));
+  return deploy(sandbox, { name: 'Conclave', ports, commands });
+}
+
+/** Like `startServe`, but runs `controlled-server.ts`. */
+export async function startControlled(
+  sandbox: Sandbox,
+  { replicas, groups = 1, fsync = true, electionMs }: DeploymentSettings,
+  faults?: LinkFaults,
+) {
+  const [port] = (await freePorts(1)) as [number];
+  const times = electionMs !== undefined && { electionMs: [electionMs, 2 * electionMs] as const };
+  const server = { port, dataDir: sandbox.directory(), replicas, groups, fsync, ...times };
+  const setup: ControlledSetup = { server, faults };
+  const commands = [[process.execPath, program('./controlled-server.js'), JSON.stringify(setup)]];
+  return deploy(sandbox, { name: 'Conclave', ports: [port], commands, hasChannel: true });
+}
+
+/** Starts one `conclave serve --join` process per replica. */
+export async function startCluster(sandbox: Sandbox, settings: DeploymentSettings) {
+  const [ports, peerPorts] = [
+    await freePorts(settings.replicas),
+    await freePorts(settings.replicas),
+  ];
+  const members = peerPorts.map((port) => `127.0.0.1:${port}`).join();
+  const commands = ports.map((port, index) => [
+    ...serveCommand(sandbox, port, settings),
+    ...['--join', members, '--name', `s${index}`, '--peer-port', peerPorts[index] as number],
+  ]);
+  const leader = async (): Promise<number> => {
+    const status = await ask(ports[0] as number, ['CONCLAVE.STATUS']);
+    return Number(/"groups":.*?"leader":(?:null|"[^"]*@s(\d+)")/s.exec(status)?.[1] ?? -1);
+  };
+  return deploy(sandbox, { name: 'the Conclave cluster', ports, commands, leader });
+}
+
+/** Starts an etcd cluster with one member per replica. */
+export async function startEtcd(sandbox: Sandbox, settings: DeploymentSettings) {
+  const { replicas, fsync = true, electionMs } = settings;
+  const [ports, peerPorts] = [await freePorts(replicas), await freePorts(replicas)];
+  const url = (port: number | undefined): string => `http://127.0.0.1:${port}`;
+  const members = peerPorts.map((port, index) => `m${index}=${url(port)}`).join();
+  const heartbeatMs = Math.ceil((electionMs ?? 0) / 10);
+  const commands = ports.map((port, index) => [
+    ...['etcd', '--name', `m${index}`, '--data-dir', sandbox.directory()],
+    ...['--listen-client-urls', url(port), '--advertise-client-urls', url(port)],
+    ...['--listen-peer-urls', url(peerPorts[index]), '--initial-cluster', members],
+    ...['--initial-advertise-peer-urls', url(peerPorts[index])],
+    ...['--logger', 'zap', '--log-level', 'error', ...(fsync ? [] : ['--unsafe-no-fsync'])],
+    ...(electionMs ? ['--election-timeout', electionMs, '--heartbeat-interval', heartbeatMs] : []),
+  ]);
+  const isLeader = async (port: number): Promise<boolean> => {
+    const request = { method: 'POST', body: '{}', signal: AbortSignal.timeout(STATUS_MS) };
+    const reply = await fetch(`${url(port)}/v3/maintenance/status`, request);
+    const status = (await reply.json()) as { leader?: string; header: { member_id: string } };
+    return status.leader === status.header.member_id;
+  };
+  const leader = async () => (await Promise.all(ports.map(isLeader))).indexOf(true);
+  return deploy(sandbox, { name: 'etcd', ports, commands, connect: connectGrpc, leader });
+}
+
+/** Starts one Redis server that appends every write to a file. Redis does not replicate. */
+export async function startRedis(sandbox: Sandbox, { fsync = true }: DeploymentSettings) {
+  const ports = await freePorts(1);
+  const commands = ports.map((port) => [
+    ...['redis-server', '--bind', '127.0.0.1', '--port', port, '--dir', sandbox.directory()],
+    ...['--appendonly', 'yes', '--appendfsync', fsync ? 'always' : 'no', '--save', ''],
+  ]);
+  return deploy(sandbox, { name: 'Redis', ports, commands });
+}
+
+/** Starts a Node.js server without a disk, which shows the limit of Node.js on this machine. */
+export async function startBaseline(sandbox: Sandbox, kind: 'bare' | 'map', sizeBytes: number) {
+  const ports = await freePorts(1);
+  const file = program(`../peers/${kind}-port.js`);
+  const commands = ports.map((port) => [process.execPath, file, port, sizeBytes]);
+  return deploy(sandbox, { name: `the ${kind} baseline`, ports, commands });
+}

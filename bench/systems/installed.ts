@@ -1,0 +1,17 @@
+/** Finds the optional programs that benchmarks use. */
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+
+/** The systems that `--against` accepts, each with the name of its program. */
+export const PEERS: Readonly<Record<string, string>> = { etcd: 'etcd', redis: 'redis-server' };
+
+/** Whether the program is on the PATH. */
+export function isInstalled(program: string): boolean {
+  const folders = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => folder !== '');
+  const names = [program, `${program}.exe`];
+  return folders.some((folder) => names.some((name) => existsSync(join(folder, name))));
+}
+
+export function installedPeers(): string[] {
+  return Object.keys(PEERS).filter((peer) => isInstalled(PEERS[peer] as string));
+}

@@ -1,0 +1,145 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { statisticsOf } from '../../bench/election.js';
+import { longestGap } from '../../bench/failover.js';
+import type { Benchmark, Row } from '../../bench/framework/benchmark.js';
+import { changesOf } from '../../bench/framework/compare.js';
+import { type Flags, optionsFor } from '../../bench/framework/flags.js';
+import { runBenchmark } from '../../bench/framework/runner.js';
+import { textReport } from '../../bench/framework/text-report.js';
+import { type BenchRequest, bench } from '../../bench/main.js';
+import { generatedFiles, loadResults, ROOT } from '../../bench/publish/files.js';
+import { STEPS } from '../../bench/publish/steps.js';
+import { BENCHMARKS } from '../../bench/registry.js';
+
+const { signal } = new AbortController();
+
+function reportOf(rows: readonly Row[]) {
+  const runs = { full: 1, quick: 1 };
+  const fixed: Benchmark = { name: 'fixed', description: 'd', options: [], runs, run: () => rows };
+  const settings = { quick: false, seed: 1, against: [], options: {}, progress: () => {}, signal };
+  return runBenchmark(fixed, settings);
+}
+
+test('bench table: a row per case, a column per statistic, three significant digits', async (t) => {
+  const row = (name: string, column: string, unit: string, value: number): Row => {
+    return { name: `${name} ${column}`, unit, value, cell: { case: name, column } };
+  };
+  const report = await reportOf([
+    row('few', '', 'writes/s', 987.65),
+    row('few', 'max', 'ms', 0.5),
+    row('many', '', 'writes/s', 12_345),
+    row('many', 'p99', 'ms', 4.5678),
+    row('many', 'max', 'ms', 20),
+    { name: 'hidden', unit: 'ms', value: 1, isDetail: true },
+  ]);
+  t.same(textReport(report).split('\n').slice(2), [
+    '      writes/s  p99 ms  max (ms)',
+    'few        988       –     0.500',
+    'many    12,300    4.57        20',
+  ]);
+  t.match(textReport(report, { verbose: true }), /^hidden +1 +1 +1 +ms$/m);
+});
+
+test('bench table: real results fit any terminal and keep every value', async (t) => {
+  const numbers = (text: string) => (text.match(/(?<= {2})[\d,.]+×?(?= {2}|$)/gm) ?? []).length;
+  for (const report of [...loadResults().values()].flatMap(({ benchmarks }) => benchmarks)) {
+    const values = report.rows.filter(({ cell }) => cell !== undefined).length;
+    for (const columns of [100, 80, 60, 40]) {
+      const text = textReport(report, { columns });
+      const tooLong = text.split('\n').filter(({ length }) => length > columns);
+      t.ok(tooLong.length === 0 && numbers(text) >= values, `${report.name} in ${columns}`, {
+        text,
+      });
+    }
+  }
+});
+
+test('bench: a percentile is reported only if the sample supports it', async (t) => {
+  const tailOf = (length: number) =>
+    Object.keys(statisticsOf(Array.from({ length }, (_, at) => at))).filter((it) => it[0] === 'p');
+  t.same([9, 20, 99, 100].map(tailOf), [[], ['p90'], ['p90'], ['p90', 'p99']]);
+  t.same([999, 1000].map(tailOf), [
+    ['p90', 'p99'],
+    ['p90', 'p99', 'p99.9'],
+  ]);
+});
+
+test('bench failover: the gap may start at the fault, or after a late reply', async (t) => {
+  const gapOf = (times: number[], endMs: number) =>
+    longestGap(
+      times.map((doneMs) => ({ sentMs: 0, doneMs })),
+      endMs,
+    );
+  t.same([gapOf([-500, 80, 85], 90), gapOf([2, 300], 305), gapOf([5], 400)], [80, 298, 395]);
+});
+
+test('bench --compare: a change must be large and exceed the noise', async (t) => {
+  const verdictOf = async (...sides: [number[], number[]]) => {
+    const [before, after] = sides.map((samples) => {
+      return reportOf([{ name: 'x', unit: 'ms', value: samples[0] as number, samples }]);
+    });
+    return changesOf(await before, await (after as NonNullable<typeof after>))[0]?.verdict;
+  };
+  t.equal(await verdictOf([100, 98, 103], [150, 148, 155]), 'changed');
+  t.equal(await verdictOf([100, 60, 170], [150, 90, 210]), 'noise');
+  t.equal(await verdictOf([100, 100, 100], [103, 103, 103]), 'noise');
+  t.equal(await verdictOf([100], [200, 201]), 'unknown');
+});
+
+test('bench flags: each sets the matching option, in its unit', async (t) => {
+  const optionsOf = (name: string, flags: Flags) =>
+    optionsFor(BENCHMARKS.find((it) => it.name === name) as Benchmark, flags, {});
+  t.same(optionsOf('election', { nodes: '7', timeout: '50-100', loss: '5%', latency: '0.01s' }), {
+    ...{ nodes: 7, from: 50, to: 100, loss: 5, latency: 10 },
+  });
+  t.same(optionsOf('throughput', { nodes: '5', clients: '7', size: '4KB', duration: '2m' }), {
+    ...{ replicas: 5, clients: 7, size: 4096, duration: 120 },
+  });
+  t.same(optionsOf('mapreduce', { size: '1GB' }), { size: 1000 });
+  t.same(optionsOf('soak', { duration: '30' }), { seconds: 30 });
+});
+
+test('bench: bad input is refused before anything runs', async (t) => {
+  const directory = t.testdir({
+    'text.json': 'hello',
+    'foreign.json': '{"benchmarks":[{"name":"election","rows":[{"mean":1}]}]}',
+    'other.json': '{"benchmarks":[{"name":"step","rows":[]}]}',
+  });
+  const cases: [Partial<BenchRequest>, RegExp][] = [
+    [{ flags: { nodes: '0' } }, /--nodes must be a whole number/],
+    [{ flags: { nodes: '2' } }, /at least 3/],
+    [{ flags: { nodes: '99' } }, /--nodes must be .* to 15/],
+    [{ flags: { loss: '200%' } }, /--loss must be a percentage/],
+    [{ flags: { timeout: '100-50' } }, /minimum first/],
+    [{ flags: { latency: 'soon' } }, /--latency must be a time/],
+    [{ flags: { latency: '1s' } }, /no election can finish/],
+    [{ flags: { duration: '0' } }, /--duration must be/],
+    [
+      { flags: { clients: '5' } },
+      /--clients does not apply to election; use it with: .*throughput/,
+    ],
+    [{ names: ['failover'], flags: { timeout: '100-150' } }, /such as 200-400/],
+    [{ names: ['throughput'], flags: { loss: '5' }, options: { servers: 3 } }, /one process/],
+    [{ compare: join(directory, 'missing.json') }, /ENOENT.*--json/],
+    [{ compare: join(directory, 'text.json') }, /not JSON/],
+    [{ compare: join(directory, 'foreign.json') }, /does not contain benchmark results/],
+    [{ compare: join(directory, 'other.json') }, /has results for step/],
+    [{ html: join(directory, 'missing', 'report.html') }, /cannot be written/],
+  ];
+  for (const [request, message] of cases) {
+    const output = { write: t.fail, progress: t.fail, signal };
+    await t.rejects(bench({ names: ['election'], ...request }, output), { message });
+  }
+});
+
+test('bench: the documents show the saved results of every published step', async (t) => {
+  const results = loadResults();
+  const page = readFileSync(join(ROOT, 'docs/benchmarks.md'), 'utf8');
+  for (const { name } of STEPS) t.match(page, `<!-- results: ${name} -->`);
+  for (const [path, text] of generatedFiles(results)) {
+    const message = `${path} is current (npm run bench:publish -- --render)`;
+    t.equal(readFileSync(join(ROOT, path), 'utf8'), text, message);
+  }
+});
