@@ -18,12 +18,13 @@ import {
   type TermCount,
 } from '../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../machines/raft/messages.js';
+import { concatenate } from '../codec/bytes.js';
 import { array, count, flag, MalformedMessage, text } from '../codec/fields.js';
 import type { LogArchive, LogCache } from '../log-cache.js';
 import type { RecordArchive, StoragePort } from '../ports.js';
 import { fromConfiguration, readEntries, toConfiguration } from './entries.js';
 import { headerOf, splitHeader } from './framing.js';
-import { concatenate, type SnapshotStore } from './snapshot-store.js';
+import type { SnapshotStore } from './snapshot-store.js';
 import { toRuns } from './wire.js';
 
 const HARD_STATE = 0;

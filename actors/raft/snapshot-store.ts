@@ -6,6 +6,7 @@
 import type { NodeId } from '../../machines/raft/configuration.js';
 import type { SnapshotMetadata } from '../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../machines/raft/messages.js';
+import { concatenate } from '../codec/bytes.js';
 
 /** Read access to a snapshot in memory or on disk. */
 export interface SnapshotSource {
@@ -228,14 +229,4 @@ export function memorySource(bytes: Uint8Array): SnapshotSource {
     sizeBytes: bytes.byteLength,
     read: (offset, length) => bytes.subarray(offset, offset + length),
   };
-}
-
-export function concatenate(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.byteLength, 0));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.byteLength;
-  }
-  return bytes;
 }

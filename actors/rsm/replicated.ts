@@ -2,11 +2,10 @@
  * The replicated state: log time, the session table and the state machine. It changes only by
  * applying log entries in order. A snapshot contains all three at one index.
  */
-import { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { ByteReader, ByteWriter, concatenate } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { UnitReader } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/backlog.js';
-import { concatenate } from '../raft/snapshot-store.js';
 import { closing } from './closing.js';
 import { afterReading, type LogTime, type WallRelation } from './log-time.js';
 import type { Session, Sessions } from './sessions.js';

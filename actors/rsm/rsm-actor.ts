@@ -4,11 +4,12 @@
  */
 import { raftMachine } from '../../machines/raft/machine.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
+import { concatenate } from '../codec/bytes.js';
 import { type ActorDefinition, defineActor } from '../define-actor.js';
 import { LogCache } from '../log-cache.js';
 import { eventsOf, type SnapshotTaken } from '../raft/inbox.js';
 import { defineRaftActor, type RaftPorts, type RaftSpawnInput } from '../raft/raft-actor.js';
-import { concatenate, SnapshotStore } from '../raft/snapshot-store.js';
+import { SnapshotStore } from '../raft/snapshot-store.js';
 import { Replicated } from './replicated.js';
 import { Rsm, type RsmOptions } from './rsm.js';
 import { Sessions } from './sessions.js';

@@ -3,8 +3,13 @@
  * Jepsen history. The operations may be in any order.
  */
 import { isJepsen, parseJepsen } from './jepsen.js';
-import { HistoryError, malformation, type Operation, type RecordedOperation } from './operation.js';
-import { sinceFirstCall } from './wall-clock.js';
+import {
+  HistoryError,
+  malformation,
+  type Operation,
+  type RecordedOperation,
+  sinceFirstCall,
+} from './operation.js';
 
 type Refuse = ((operation: Operation) => string | undefined) | undefined;
 

@@ -6,8 +6,8 @@
 export type { Limits } from './budget.js';
 export type { Failure, LinearizedStep } from './explain.js';
 export { parseHistory } from './history-lines.js';
-export { withMissing } from './missing.js';
 export type { Model } from './model.js';
+export { withMissing } from './model.js';
 export { models } from './models/index.js';
 export {
   HistoryError,
@@ -16,6 +16,7 @@ export {
   type Outcome,
   outcomeOf,
   type RecordedOperation,
+  sinceFirstCall,
 } from './operation.js';
 export {
   type CheckOptions,
@@ -25,4 +26,3 @@ export {
   type Violation,
   verify,
 } from './verify.js';
-export { sinceFirstCall } from './wall-clock.js';

@@ -5,7 +5,7 @@ import type { MeasuredServer } from '../shards/peers.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import type { Output } from './output.js';
-import { passwordIn } from './password-file.js';
+import { passwordIn } from './input-text.js';
 import { renderTable } from './table.js';
 
 const READ_ONLY: readonly string[] = ['status', 'servers', 'query'];

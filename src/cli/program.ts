@@ -9,7 +9,6 @@ import type { Colours } from './colours.js';
 import type { CommandSpec } from './command.js';
 import type { OptionSpec, OptionTable } from './options.js';
 import type { OutputSettings } from './output.js';
-import { usageErrorOf } from './usage.js';
 
 /** A parsed command line. */
 export type Request =
@@ -249,4 +248,35 @@ function wrapped(paragraph: string): string {
     else lines[lines.length - 1] = line;
   }
   return lines.join('\n');
+}
+
+
+// Turns commander's parse errors into `USAGE` errors. It keeps commander's message (`unknown option
+// '--reduce'`) and suggestion, and adds a pointer to the right help.
+
+
+function usageErrorOf(
+  error: CommanderError,
+  known: { readonly specs: readonly CommandSpec[]; readonly spec: CommandSpec | undefined },
+): ConclaveError {
+  const { spec } = known;
+  const [first = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
+  const [, guesses] = /\(Did you mean (?:one of )?(.*)\?\)/.exec(rest.join(' ')) ?? [];
+  const wrong = error.code === 'commander.help' ? 'no command was given' : first;
+  const parts = [wrong.replace(/\. Expected (\d+) arguments? but got (\d+)\.?$/, ' ($2, not $1)')];
+  if (guesses !== undefined) parts.push(`did you mean ${quoted(guesses)}?`);
+  else if (spec !== undefined) parts.push(`usage: conclave ${spec.name} ${spec.usage}`);
+  else parts.push(`the commands are ${known.specs.map(({ name }) => name).join(', ')}`);
+  const help =
+    spec === undefined
+      ? "'conclave --help' says what each command does"
+      : `'conclave ${spec.name} --help' shows every option`;
+  return new ConclaveError('USAGE', `${parts.join('; ')}\n${help}`);
+}
+
+function quoted(guesses: string): string {
+  return guesses
+    .split(', ')
+    .map((guess) => `'${guess}'`)
+    .join(' or ');
 }

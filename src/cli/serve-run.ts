@@ -22,7 +22,7 @@ import { type HealthPort, openHealthPort } from './health-port.js';
 import { readInputText } from './input-text.js';
 import { longFlag } from './options.js';
 import type { Output } from './output.js';
-import { passwordIn } from './password-file.js';
+import { passwordIn } from './input-text.js';
 import { serveOptions as options, type ServeInvocation } from './serve-options.js';
 
 type Values = ServeInvocation['values'];

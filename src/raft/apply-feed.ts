@@ -5,11 +5,12 @@
  * node nor uses extra memory. If the log is compacted past its position, the consumer gets the
  * snapshot instead, like a lagging Raft follower.
  */
+
+import { concatenate } from '../../actors/codec/bytes.js';
 import type { LogCache } from '../../actors/log-cache.js';
 import { Backlog, type NodeService } from '../../actors/raft/backlog.js';
 import type { RaftService } from '../../actors/raft/raft-actor.js';
 import {
-  concatenate,
   RECORD_SNAPSHOT_BYTES_MAX,
   type SnapshotSource,
   type SnapshotStore,

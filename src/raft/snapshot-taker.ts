@@ -3,9 +3,9 @@
  * does not stall the node.
  */
 
+import { concatenate } from '../../actors/codec/bytes.js';
 import type { SnapshotTaken } from '../../actors/raft/inbox.js';
 import {
-  concatenate,
   RECORD_SNAPSHOT_BYTES_MAX,
   type SnapshotStore,
   type SnapshotWriter,

@@ -9,7 +9,7 @@ import { syncDirectory } from './atomic-file.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { LOG_ID_BYTES } from './log-format.js';
 import { NodeFiles } from './node-files.js';
-import type { SegmentSizes } from './segment-sizes.js';
+import type { SegmentSizes } from './segmented-log.js';
 import { SegmentedLog } from './segmented-log.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from './snapshot-files.js';
 import { syncMarkOf } from './sync-mark.js';

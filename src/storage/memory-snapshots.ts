@@ -3,12 +3,13 @@
  * were written. Joining the chunks and copying them into the log could block the actor for longer
  * than an election timeout.
  */
-import {
-  concatenate,
-  type SnapshotFile,
-  type SnapshotFiles,
-  type SnapshotSource,
-  type SnapshotWriter,
+
+import { concatenate } from '../../actors/codec/bytes.js';
+import type {
+  SnapshotFile,
+  SnapshotFiles,
+  SnapshotSource,
+  SnapshotWriter,
 } from '../../actors/raft/snapshot-store.js';
 
 interface Piece {

@@ -8,36 +8,14 @@
  * relies on each batch being written only after the previous one is synced (`log-format.ts`).
  * Calling `settleSoon()` in between runs the fsync in the background.
  */
-import { ConclaveError } from '../support/errors.js';
-import {
-  type ActorLog,
-  assertRecordBytes,
-  type FsyncPolicy,
-  type LogStats,
-  NO_STATS,
-  recordBytes,
-} from './actor-log.js';
+import { ConclaveError, isDiskFull, messageOf } from '../support/errors.js';
+import { type ActorLog, assertRecordBytes, type FsyncPolicy, type LogStats, NO_STATS, recordBytes } from './actor-log.js';
 import { type BackgroundSyncResult, syncInBackground, syncNow } from './background-sync.js';
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
-import {
-  encodeSegmentHeader,
-  SEGMENT_HEADER_BYTES,
-  type SegmentHeader,
-  sealBatch,
-  segmentSeed,
-} from './log-format.js';
-import {
-  type LogEnd,
-  type OpenSegment,
-  openSegments,
-  recoverRecords,
-  redoLastDeletion,
-  segmentName,
-} from './log-recovery.js';
+import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader, sealBatch, segmentSeed } from './log-format.js';
+import { type LogEnd, type OpenSegment, openSegments, recoverRecords, redoLastDeletion, segmentName } from './log-recovery.js';
 import { PendingBatches } from './pending-batches.js';
-import { SEGMENT_SIZES, type SegmentSizes } from './segment-sizes.js';
-import { storageError } from './storage-error.js';
 import { StoredRecords } from './stored-records.js';
 
 /**
@@ -47,6 +25,21 @@ import { StoredRecords } from './stored-records.js';
 const PREPARE_BELOW_BYTES = 32 * 1024;
 /** Preallocation waits until the segment has this much data, so that it does not slow startup. */
 const PREPARE_FROM_BYTES = 64 * 1024;
+
+// ---- The sizes of a log's segment files.
+
+
+/** Each segment is twice the size of the last, up to `maxBytes`, so small logs use little space. */
+export interface SegmentSizes {
+  readonly firstBytes: number;
+  readonly maxBytes: number;
+}
+
+const SEGMENT_SIZES: SegmentSizes = {
+  firstBytes: 1024 * 1024,
+  maxBytes: 32 * 1024 * 1024,
+};
+
 
 export interface SegmentedLogOptions {
   readonly files: LogFiles;
@@ -401,4 +394,17 @@ export class SegmentedLog implements ActorLog {
       throw this.#failure;
     }
   }
+}
+
+
+// ---- Converts a file error into the error that a log throws.
+
+
+/** Returns a `ConclaveError` such as `DATA_CORRUPT` unchanged, and wraps the rest as `STORAGE`. */
+function storageError(path: string, what: string, cause: unknown): ConclaveError {
+  if (cause instanceof ConclaveError) return cause;
+  const advice = isDiskFull(cause)
+    ? 'the disk is full: free space on it, then restart'
+    : messageOf(cause);
+  return new ConclaveError('STORAGE', `the log in ${path} failed to ${what}: ${advice}`, { cause });
 }

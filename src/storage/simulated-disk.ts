@@ -17,10 +17,8 @@ import { type Crc32, crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { LOG_ID_BYTES } from './log-format.js';
 import { repairLog } from './log-repair.js';
-import type { SegmentSizes } from './segment-sizes.js';
-import { SegmentedLog } from './segmented-log.js';
+import { type SegmentSizes, SegmentedLog } from './segmented-log.js';
 import { Directory, Image } from './simulated-files.js';
-import { Handle, type HandleOwner } from './simulated-handle.js';
 import { StoredSnapshots } from './snapshot-files.js';
 import { type SyncMark, UnsyncedFiles } from './unsynced-files.js';
 
@@ -395,5 +393,60 @@ class IncarnationFiles implements LogFiles, HandleOwner {
 
   #assertAlive(): void {
     if (this.isOver) throw new Error(`a stopped incarnation used the disk ${this.path}`);
+  }
+}
+
+
+// ---- An open file on a simulated disk. Valid until it is closed or its incarnation ends.
+
+
+/** The incarnation that opened the file. */
+interface HandleOwner {
+  openFiles: number;
+  write(image: Image, offset: number, bytes: Uint8Array): void;
+  sync(image: Image): void;
+  /** Reports a programming error and throws. */
+  misused(what: string): void;
+}
+
+class Handle implements SegmentFile {
+  readonly path: string;
+  readonly image: Image;
+  readonly #owner: HandleOwner;
+  #isOpen = true;
+
+  constructor(owner: HandleOwner, path: string, image: Image) {
+    owner.openFiles++;
+    this.#owner = owner;
+    this.path = path;
+    this.image = image;
+  }
+
+  sizeBytes(): number {
+    return this.image.sizeBytes;
+  }
+
+  read(offset: number, length: number): Uint8Array {
+    this.#assertOpen();
+    return this.image.read(offset, length);
+  }
+
+  write(offset: number, bytes: Uint8Array): void {
+    this.#assertOpen();
+    this.#owner.write(this.image, offset, bytes);
+  }
+
+  sync(): void {
+    this.#assertOpen();
+    this.#owner.sync(this.image);
+  }
+
+  close(): void {
+    if (this.#isOpen) this.#owner.openFiles--;
+    this.#isOpen = false;
+  }
+
+  #assertOpen(): void {
+    if (!this.#isOpen) this.#owner.misused(`${this.path} is used after it was closed`);
   }
 }

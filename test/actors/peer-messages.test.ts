@@ -3,6 +3,7 @@
  * rejected as malformed or decode to valid fields (S28, S30). `wire.test.ts` covers MapReduce.
  */
 import { test } from 'tap';
+import { concatenate } from '../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../actors/codec/fields.js';
 import type { Encodable } from '../../actors/codec/positional.js';
 import { packEntries } from '../../actors/log-cache.js';
@@ -10,7 +11,6 @@ import type { MessageKind } from '../../actors/message-kinds.js';
 import * as clients from '../../actors/raft/clients.js';
 import { ownEntry, packCommands } from '../../actors/raft/entries.js';
 import { headerOf } from '../../actors/raft/framing.js';
-import { concatenate } from '../../actors/raft/snapshot-store.js';
 import { decodeMessage, encodeMessage } from '../../actors/raft/wire.js';
 import * as rsm from '../../actors/rsm/wire.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';

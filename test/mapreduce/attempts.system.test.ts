@@ -13,7 +13,7 @@ import type {
   ResultFile,
 } from '../../machines/mapreduce/job-spec.js';
 import { PiscinaTasks } from '../../src/mapreduce/attempt/piscina-tasks.js';
-import { prepareApp } from '../../src/mapreduce/prepare-app.js';
+import { prepareApp } from '../../src/mapreduce/job/job-plan.js';
 import { makeJob, scratchDirectory } from './engine.js';
 
 file.setTimeout(0);

@@ -1,8 +1,12 @@
 /** The demo's sharded store, and the clerks that keep it under load while faults are injected. */
 
-import type { RedisServer } from '../../redis/server/serve-redis.js';
+import { join } from 'node:path';
+import { type RedisServer, startServer } from '../../redis/server/serve-redis.js';
 import { shardOf, slotOf } from '../../redis/store/slots.js';
+import { formatDuration, plural } from '../quantities.js';
 import { DemoClerk, History } from './demo-clerk.js';
+import { atFirstFree } from './ports.js';
+import type { StageContext, StageReport } from './stage.js';
 
 const CLERKS = 6;
 const KEYS = 5;
@@ -66,4 +70,47 @@ export class DemoStore {
       await new Promise((resolve) => setTimeout(resolve, THINK_MS));
     }
   }
+}
+
+// ---- Starts the demo's Redis server: two groups of three replicas and a shard controller.
+
+const GROUPS = 2;
+const REPLICAS = 3;
+const SHARDS = 16;
+
+export const STORE_TITLE = 'Sharded store: each replica has its own thread and log';
+
+interface StoreStage {
+  readonly store: DemoStore;
+  readonly report: StageReport;
+}
+
+/** Starts the store on the first of `ports` that is free. */
+export async function startStage(
+  context: StageContext,
+  ports: readonly number[],
+): Promise<StoreStage> {
+  const { scratch, signal, narrate } = context;
+  const atMs = context.nowMs();
+  const layout = { groups: GROUPS, replicas: REPLICAS, shards: SHARDS };
+  const server = await atFirstFree(ports, (port) =>
+    startServer({ ...layout, dataDir: join(scratch, 'store'), port, signal }),
+  );
+  const durationMs = context.nowMs() - atMs;
+  const { controllers, nodes } = server.store;
+  const replicas = nodes.length - controllers.length;
+  narrate(
+    `${plural(replicas, 'replica')} in ${GROUPS} groups serve ${SHARDS} shards; ` +
+      `${controllers.length} controller replicas assign shards to groups`,
+  );
+  narrate(`every shard accepts writes after ${formatDuration(durationMs)}`);
+  const outcome = `${SHARDS} shards in ${GROUPS} groups of ${REPLICAS}`;
+  return {
+    store: new DemoStore(server),
+    report: {
+      rows: [{ atMs, what: 'store started', outcome, durationMs }],
+      checks: [],
+      facts: { ...layout, readyMs: durationMs },
+    },
+  };
 }

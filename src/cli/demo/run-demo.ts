@@ -17,7 +17,7 @@ import { atFirstFree, portsFrom } from './ports.js';
 import { RAFT_TITLE, raftStage } from './raft-stage.js';
 import { RESULT_TITLE, resultStage } from './result-stage.js';
 import type { StageContext, StageReport } from './stage.js';
-import { STORE_TITLE, startStage } from './store-stage.js';
+import { STORE_TITLE, startStage } from './demo-store.js';
 
 /** The options of `conclave demo`. */
 export interface DemoOptions {

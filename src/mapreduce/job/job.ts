@@ -3,18 +3,15 @@
  * the coordinator, and commits the output once every task has finished. The commit is synchronous,
  * so a signal handler cannot interrupt it.
  */
-
 import { decodeJobStatusResult, encodeClientNews } from '../../../actors/mapreduce/wire.js';
-import type { ClientNews, JobStatusResult } from '../../../machines/mapreduce/messages.js';
+import type { ClientNews, JobStatusResult, PhaseReport as PhaseTotals, TaskCounts } from '../../../machines/mapreduce/messages.js';
 import { ConclaveError } from '../../support/errors.js';
 import { refuseMisspelt } from '../../support/misspelt.js';
 import { performance, setTimeout } from '../../support/timers.js';
-import { JOB_OPTIONS, type MapReduceOptions, type MapReduceReport } from '../options.js';
+import { JOB_OPTIONS, type MapReduceOptions, type MapReduceReport, type PhaseReport, type JobProgress } from '../options.js';
 import { JobActors } from './job-actors.js';
 import { asJobFailed } from './job-failure.js';
 import { type JobPlan, planJob } from './job-plan.js';
-import { JobProgressReporter } from './job-progress.js';
-import { reportOf } from './report.js';
 
 /**
  * The polling interval, which bounds how long the client takes to notice that the job has ended.
@@ -169,4 +166,106 @@ function interruptionOf(
   });
   promise.catch(() => {});
   return { interrupted: promise, end };
+}
+
+
+// ---- Converts the coordinator's report of a successful job to the public `MapReduceReport`.
+
+
+interface ReportInput {
+  readonly plan: JobPlan;
+  readonly status: JobStatusResult;
+  /** The absolute paths of the output files, in order. */
+  readonly files: readonly string[];
+  readonly wallSeconds: number;
+}
+
+function reportOf({ plan, status, files, wallSeconds }: ReportInput): MapReduceReport {
+  const { report } = status;
+  if (report === null) throw new Error('a job that has ended has a report');
+  return {
+    jobId: plan.spec.jobId,
+    app: plan.appName,
+    out: plan.output.out,
+    files,
+    inputs: plan.inputsCount,
+    workers: plan.workersCount,
+    map: phaseOf(report.map),
+    reduce: phaseOf(report.reduce),
+    skippedRecords: report.skipped,
+    wallSeconds,
+  };
+}
+
+function phaseOf(totals: PhaseTotals): PhaseReport {
+  const { tasks, attempts, retries, backups, recordsIn, pairsOut, bytesIn, bytesOut } = totals;
+  return {
+    tasks,
+    attempts,
+    retries,
+    backups,
+    recordsIn,
+    pairsOut,
+    bytesIn,
+    bytesOut,
+    wallSeconds: totals.wallMicros / 1_000_000,
+    cpuSeconds: totals.cpuMicros / 1_000_000,
+  };
+}
+
+
+// ---- Reports a job's progress to the caller, at a limited rate and at the end of each phase.
+
+
+const INTERVAL_MILLIS = 100;
+
+class JobProgressReporter {
+  readonly #options: Pick<MapReduceOptions, 'onProgress' | 'onEvent'>;
+  readonly #bytesTotal: number;
+  #reportedAt = Number.NEGATIVE_INFINITY;
+  #isMapReported = false;
+  #isReduceReported = false;
+  #notesSeen = 0;
+
+  constructor(
+    options: Pick<MapReduceOptions, 'onProgress' | 'onEvent'>,
+    maps: readonly { readonly bytes: number }[],
+  ) {
+    this.#options = options;
+    this.#bytesTotal = maps.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  report(status: JobStatusResult): void {
+    this.#reportNotes(status);
+    const isMapDone = status.maps.done === status.maps.total;
+    const isReduceDone = isMapDone && status.reduces.done === status.reduces.total;
+    if (isMapDone && !this.#isMapReported) this.#send('map', status.maps, status.bytesDone);
+    if (isReduceDone && !this.#isReduceReported) this.#send('reduce', status.reduces, 0);
+    this.#isMapReported ||= isMapDone;
+    this.#isReduceReported ||= isReduceDone;
+    if (isReduceDone || performance.now() - this.#reportedAt < INTERVAL_MILLIS) return;
+    if (isMapDone) this.#send('reduce', status.reduces, 0);
+    else this.#send('map', status.maps, status.bytesDone);
+  }
+
+  #send(phase: JobProgress['phase'], tasks: TaskCounts, bytesDone: number): void {
+    this.#reportedAt = performance.now();
+    this.#options.onProgress?.({
+      phase,
+      tasksDone: tasks.done,
+      tasksTotal: tasks.total,
+      // A retried attempt reads its input again.
+      bytesDone: Math.min(bytesDone, this.#bytesTotal),
+      bytesTotal: this.#bytesTotal,
+    });
+  }
+
+  #reportNotes({ notes, notesCount }: JobStatusResult): void {
+    const unseen = Math.min(notes.length, notesCount - this.#notesSeen);
+    this.#notesSeen = notesCount;
+    if (unseen <= 0) return;
+    for (const { level, message } of notes.slice(-unseen)) {
+      this.#options.onEvent?.({ level, message });
+    }
+  }
 }

@@ -4,9 +4,9 @@
  * script's steps, memory and call depth are all limited.
  */
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
-import { asModuleFunctions } from './host-functions.js';
 import { COLLECT, GLOBALS, type LuaApi, type State, TYPE } from './lua-api.js';
-import { isTrap, type WasmFunction, type WasmModule } from './webassembly.js';
+import { I32, name, SECTION, section, unsigned, vector } from './module-bytes.js';
+import { compileModule, isTrap, type WasmFunction, type WasmModule } from './webassembly.js';
 
 /** The memory is allocated up front and never grows, so views of it stay valid. */
 const MEMORY_BYTES = 64 * 1024 * 1024;
@@ -398,4 +398,34 @@ export class Lua {
     this.api.lua_pushvalue(this.state, -1);
     this.setField(GLOBALS, name);
   }
+}
+
+// Converts JavaScript functions to WebAssembly functions. A function table accepts only functions
+// that a module exports, so a small generated module imports and re-exports them.
+
+const MAGIC = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
+const FUNCTION = 0;
+const FUNCTION_TYPE = 0x60;
+
+/** Each function must have the signature `(i32) -> i32`. */
+function asModuleFunctions(functions: readonly WasmFunction[]): readonly WasmFunction[] {
+  const names = functions.map((_, at) => `f${at}`);
+  const takesAndGives = [FUNCTION_TYPE, ...vector([[I32]]), ...vector([[I32]])];
+  const module = compileModule(
+    Uint8Array.from([
+      ...MAGIC,
+      ...section(SECTION.type, vector([takesAndGives])),
+      ...section(
+        SECTION.import,
+        vector(names.map((it) => [...name('host'), ...name(it), FUNCTION, 0])),
+      ),
+      ...section(
+        SECTION.export,
+        vector(names.map((it, at) => [...name(it), FUNCTION, ...unsigned(at)])),
+      ),
+    ]),
+  );
+  const host = Object.fromEntries(functions.map((it, at) => [names[at], it]));
+  const exported = module.instantiate({ host }) as Readonly<Record<string, WasmFunction>>;
+  return names.map((it) => exported[it] as WasmFunction);
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { ByteWriter } from '../../../actors/codec/bytes.js';
+import { ByteWriter, concatenate } from '../../../actors/codec/bytes.js';
 import {
   type Bytes,
   decodeAcquired,
@@ -25,7 +25,6 @@ import {
 } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { LOCK_WAITERS_MAX } from '../../../actors/kv/locks.js';
-import { concatenate } from '../../../actors/raft/snapshot-store.js';
 
 const bytes = (text: string): Bytes => new TextEncoder().encode(text);
 const textOf = (value: Bytes): string => new TextDecoder().decode(value);

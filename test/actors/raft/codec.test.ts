@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { test } from 'tap';
+import { concatenate } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { encode } from '../../../actors/codec/positional.js';
 import { LogCache, packEntries } from '../../../actors/log-cache.js';
@@ -11,7 +12,7 @@ import {
   recover,
   writeSnapshot,
 } from '../../../actors/raft/records.js';
-import { concatenate, SnapshotStore } from '../../../actors/raft/snapshot-store.js';
+import { SnapshotStore } from '../../../actors/raft/snapshot-store.js';
 import { appendHeader, decodeMessage, encodeMessage, KIND_OF } from '../../../actors/raft/wire.js';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import { appendTo, logAfter } from '../../../machines/raft/log-metadata.js';

@@ -1,11 +1,12 @@
 import { test } from 'tap';
 import { Actor } from '../../../actors/actor.js';
+import { concatenate } from '../../../actors/codec/bytes.js';
 import { LogCache } from '../../../actors/log-cache.js';
 import type { ActorPorts } from '../../../actors/ports.js';
 import { packCommands } from '../../../actors/raft/entries.js';
 import { type RaftPorts, type RaftSpawnInput, raftActor } from '../../../actors/raft/raft-actor.js';
 import { recover } from '../../../actors/raft/records.js';
-import { concatenate, SnapshotStore } from '../../../actors/raft/snapshot-store.js';
+import { SnapshotStore } from '../../../actors/raft/snapshot-store.js';
 import { appendHeader } from '../../../actors/raft/wire.js';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import { logAfter } from '../../../machines/raft/log-metadata.js';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { test } from 'tap';
+import { concatenate } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { encodeAcquire, encodePut } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
-import { concatenate } from '../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';

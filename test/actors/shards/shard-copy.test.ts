@@ -1,7 +1,7 @@
 import { test } from 'tap';
+import { concatenate } from '../../../actors/codec/bytes.js';
 import { encodeAppend } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
-import { concatenate } from '../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import { ShardCopy } from '../../../actors/shards/shard-copy.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { concatenate } from '../../../actors/raft/snapshot-store.js';
+import { concatenate } from '../../../actors/codec/bytes.js';
 import { ShardDatabases } from '../../../src/redis/store/databases.js';
 import { dumpOf } from '../../../src/redis/store/keys/dump-format.js';
 import { decodeReply, type Reply } from '../../../src/redis/store/reply.js';

@@ -3,7 +3,7 @@
  * byte, the encoded string, the RDB version and a checksum.
  */
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
-import { concatenate } from '../../../../actors/raft/snapshot-store.js';
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { crc64 } from './crc64.js';
 
 const STRING = 0;

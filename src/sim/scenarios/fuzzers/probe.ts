@@ -1,7 +1,6 @@
 /** A state machine for fuzzers. It reports its inputs, and its state is a hash of them. */
-import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
+import { ByteReader, ByteWriter, concatenate } from '../../../../actors/codec/bytes.js';
 import type { Input, Outgoing } from '../../../../actors/ports.js';
-import { concatenate } from '../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type {

@@ -1,11 +1,13 @@
 /** Checks the state that a node recovers from a set of records, for the `records` fuzzer. */
+
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
 import { LogCache } from '../../../../actors/log-cache.js';
 import { packCommands } from '../../../../actors/raft/entries.js';
 import { headerOf } from '../../../../actors/raft/framing.js';
 import { type RaftPorts, raftActor } from '../../../../actors/raft/raft-actor.js';
 import { entriesHeader, entriesIn, recover } from '../../../../actors/raft/records.js';
-import { concatenate, SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
+import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import type { LogMetadata } from '../../../../machines/raft/log-metadata.js';
 import { DEFAULT_OPTIONS } from '../../../../machines/raft/state.js';
 import { bytesOf, termOf } from '../raft/steps/step.js';

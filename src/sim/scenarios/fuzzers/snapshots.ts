@@ -3,8 +3,9 @@
  * it is the latest or is being sent. It must exist exactly as long as the log or a follower may
  * need it.
  */
+
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import {
-  concatenate,
   memorySource,
   type SnapshotFiles,
   SnapshotStore,

@@ -2,16 +2,14 @@
  * Wraps a replica's service with checkers, for any state machine. The Raft checker sees what it
  * applies and restores, and its replies are checked as they are sent.
  */
+
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { decode, encode } from '../../../../actors/codec/positional.js';
 import type { LogCache } from '../../../../actors/log-cache.js';
 import type { Input, Outgoing, RouterPort } from '../../../../actors/ports.js';
 import type { RestoreSink } from '../../../../actors/raft/backlog.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
-import {
-  concatenate,
-  memorySource,
-  type SnapshotSource,
-} from '../../../../actors/raft/snapshot-store.js';
+import { memorySource, type SnapshotSource } from '../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Rsm, type RsmHost, type RsmOptions, type RsmParts } from '../../../../actors/rsm/rsm.js';
 import type { Sessions } from '../../../../actors/rsm/sessions.js';

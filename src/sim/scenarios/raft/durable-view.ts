@@ -2,10 +2,11 @@
  * Tracks a node's disk contents as each record becomes durable. This is the checker's ground truth,
  * independent of the node's own state and of its recovery code.
  */
+
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { array } from '../../../../actors/codec/fields.js';
 import { forEachPacked } from '../../../../actors/log-cache.js';
 import { splitHeader } from '../../../../actors/raft/framing.js';
-import { concatenate } from '../../../../actors/raft/snapshot-store.js';
 import { hashBytes } from './state-hash.js';
 
 export interface DurableEntry {

@@ -2,15 +2,13 @@
  * The state machine of the Raft scenarios. Its state is a hash of all applied entries. It takes
  * periodic snapshots and reports everything to the checker.
  */
+
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { decode, encode } from '../../../../actors/codec/positional.js';
 import { Backlog } from '../../../../actors/raft/backlog.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
 import type { RaftService } from '../../../../actors/raft/raft-actor.js';
-import {
-  concatenate,
-  SnapshotStore,
-  type StoredSnapshot,
-} from '../../../../actors/raft/snapshot-store.js';
+import { SnapshotStore, type StoredSnapshot } from '../../../../actors/raft/snapshot-store.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { smallLog } from '../small-log.js';
 import type { RaftChecker } from './checker.js';

@@ -1,8 +1,8 @@
 /** Injected bugs for the `redis` scenario. Each replaces the state machine with a faulty one. */
 
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import type { RestoreSink } from '../../../../actors/raft/backlog.js';
-import { concatenate } from '../../../../actors/raft/snapshot-store.js';
 import { closing } from '../../../../actors/rsm/closing.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import {

@@ -4,7 +4,7 @@
  * semantics are covered by the differential test against Redis and by the client checks.
  */
 
-import { concatenate } from '../../../../actors/raft/snapshot-store.js';
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';

@@ -4,7 +4,8 @@
  */
 
 import type { ClientHost } from '../../../../actors/client/host.js';
-import { concatenate, SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
+import { concatenate } from '../../../../actors/codec/bytes.js';
+import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import type { Pace, RsmHost, RsmOptions } from '../../../../actors/rsm/rsm.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';

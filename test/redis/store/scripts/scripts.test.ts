@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { concatenate } from '../../../../actors/raft/snapshot-store.js';
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { stream } from '../../../../src/random/prng.js';
 import { newEngine } from '../../../../src/redis/script-engine.js';
 import { RandomScripts } from '../../differential/random-scripts.js';
