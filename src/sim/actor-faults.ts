@@ -1,8 +1,8 @@
 /** The fault classes that affect actors: crashes, pauses, clocks, timers, mailboxes and disks. */
 import type { Address } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
-import type { Crash } from '../storage/simulated-disk.js';
 import type { FaultTools } from './fault-tools.js';
+import type { Crash } from './simulated-disk.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;

@@ -7,6 +7,10 @@ import type { RecordArchive } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
 import type { LogFiles } from '../storage/log-files.js';
+import type { StoredSnapshots } from '../storage/snapshot-files.js';
+import type { SyncMeter } from '../storage/sync-meter.js';
+import { ConclaveError, isDiskFull, messageOf } from '../support/errors.js';
+import type { Kernel, ScheduledEvent } from './kernel.js';
 import {
   type Crash,
   type Failure,
@@ -14,11 +18,7 @@ import {
   SimulatedDisk,
   type SimulatedLog,
   type DiskFaults as StorageFaults,
-} from '../storage/simulated-disk.js';
-import type { StoredSnapshots } from '../storage/snapshot-files.js';
-import type { SyncMeter } from '../storage/sync-meter.js';
-import { ConclaveError, isDiskFull, messageOf } from '../support/errors.js';
-import type { Kernel, ScheduledEvent } from './kernel.js';
+} from './simulated-disk.js';
 import { SyncTimer } from './sync-timer.js';
 import { NOTHING_SYNCED, type SyncedCopy, SyncedRecords } from './synced-records.js';
 

@@ -6,7 +6,6 @@ import type { Address, DropReason, Envelope, Micros } from '../../actors/ports.j
 import type { ActorBinding } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
-import type { Crash } from '../storage/simulated-disk.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import type { ActorRecording } from '../trace/actor-recording.js';
 import type { ExitReason } from '../trace/record.js';
@@ -14,6 +13,7 @@ import { SimClock } from './clock.js';
 import { type DiskOwner, SimDisk, type SimDiskOptions } from './disk.js';
 import { Incarnation, type IncarnationLimits, type IncarnationOptions } from './incarnation.js';
 import type { Kernel } from './kernel.js';
+import type { Crash } from './simulated-disk.js';
 import type { Receiver, Wire } from './wire.js';
 
 /**

@@ -6,11 +6,11 @@ import { type LinkSettings, PLAIN_LINK } from '../router/link-settings.js';
 import type { Network } from '../router/network.js';
 import { PendingRequests } from '../router/pending-requests.js';
 import type { Crc32 } from '../storage/crc32.js';
-import type { Crash } from '../storage/simulated-disk.js';
 import { type NamesOf, warnOfUnknownOptions } from '../support/misspelt.js';
 import type { SimDisk } from './disk.js';
 import { type Invariant, Kernel, type KernelOptions, type Violation } from './kernel.js';
 import { SimActor, type SimHost, type SpawnOptions } from './sim-actor.js';
+import type { Crash } from './simulated-disk.js';
 import { type Flight, type LaneOf, Wire, type WireOptions } from './wire.js';
 
 /**

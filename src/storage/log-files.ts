@@ -1,6 +1,7 @@
 /**
  * The interface between a segmented log and its disk: a directory of segment files. `node-files.ts`
- * implements it for real disks and `simulated-disk.ts` with faults, so both run the same log code.
+ * implements it for real disks and `../sim/simulated-disk.ts` with faults, so both run the same log
+ * code.
  */
 
 export interface SegmentFile {

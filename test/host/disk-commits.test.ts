@@ -2,9 +2,9 @@ import { test } from 'tap';
 import { DiskCommits } from '../../src/host/disk-commits.js';
 import { livenessTicks } from '../../src/host/liveness-ticks.js';
 import { stream } from '../../src/random/prng.js';
+import { SimulatedDisk } from '../../src/sim/simulated-disk.js';
 import type { LogFiles, SegmentFile } from '../../src/storage/log-files.js';
 import { MemoryLog } from '../../src/storage/memory-log.js';
-import { SimulatedDisk } from '../../src/storage/simulated-disk.js';
 import { TICK_MICROS } from '../../src/storage/sync-meter.js';
 
 const MILLI = 1000;

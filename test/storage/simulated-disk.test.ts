@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { test } from 'tap';
 import { stream } from '../../src/random/prng.js';
+import { type Crash, SimulatedDisk, type SimulatedLog } from '../../src/sim/simulated-disk.js';
 import { SEGMENT_HEADER_BYTES } from '../../src/storage/log-format.js';
-import { type Crash, SimulatedDisk, type SimulatedLog } from '../../src/storage/simulated-disk.js';
 import type { ConclaveError } from '../../src/support/errors.js';
 
 const SIZES = { firstBytes: 2048, maxBytes: 4096 };

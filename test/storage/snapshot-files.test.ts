@@ -14,9 +14,9 @@ import { test } from 'tap';
 import type { SnapshotFile } from '../../actors/raft/snapshot-store.js';
 import { SYNCS_DIRECTORIES } from '../../src/platform/system.js';
 import { Prng } from '../../src/random/prng.js';
+import { SimulatedDisk } from '../../src/sim/simulated-disk.js';
 import { openDiskSnapshots } from '../../src/storage/disk-log.js';
 import { NodeFiles } from '../../src/storage/node-files.js';
-import { SimulatedDisk } from '../../src/storage/simulated-disk.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from '../../src/storage/snapshot-files.js';
 import type { ConclaveError } from '../../src/support/errors.js';
 

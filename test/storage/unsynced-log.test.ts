@@ -2,10 +2,10 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { stream } from '../../src/random/prng.js';
+import { SimulatedDisk, type SimulatedLog } from '../../src/sim/simulated-disk.js';
 import type { FsyncPolicy } from '../../src/storage/actor-log.js';
 import { openDiskLog } from '../../src/storage/disk-log.js';
 import { repairIfInDoubt } from '../../src/storage/disk-repair.js';
-import { SimulatedDisk, type SimulatedLog } from '../../src/storage/simulated-disk.js';
 import { SYNC_MARK } from '../../src/storage/sync-mark.js';
 
 const SEEDS = 150;

@@ -12,15 +12,15 @@
  */
 import type { Micros } from '../../actors/ports.js';
 import type { Prng } from '../random/prng.js';
-import type { FsyncPolicy } from './actor-log.js';
-import { type Crc32, crc32 } from './crc32.js';
-import type { LogFiles, SegmentFile } from './log-files.js';
-import { LOG_ID_BYTES } from './log-format.js';
-import { repairLog } from './log-repair.js';
-import { type SegmentSizes, SegmentedLog } from './segmented-log.js';
+import type { FsyncPolicy } from '../storage/actor-log.js';
+import { type Crc32, crc32 } from '../storage/crc32.js';
+import type { LogFiles, SegmentFile } from '../storage/log-files.js';
+import { LOG_ID_BYTES } from '../storage/log-format.js';
+import { repairLog } from '../storage/log-repair.js';
+import { SegmentedLog, type SegmentSizes } from '../storage/segmented-log.js';
+import { StoredSnapshots } from '../storage/snapshot-files.js';
+import { type SyncMark, UnsyncedFiles } from '../storage/unsynced-files.js';
 import { Directory, Image } from './simulated-files.js';
-import { StoredSnapshots } from './snapshot-files.js';
-import { type SyncMark, UnsyncedFiles } from './unsynced-files.js';
 
 /**
  * The disk's latency and random faults. Probabilities are in millionths. May change at any time.
@@ -396,9 +396,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
   }
 }
 
-
 // ---- An open file on a simulated disk. Valid until it is closed or its incarnation ends.
-
 
 /** The incarnation that opened the file. */
 interface HandleOwner {

@@ -3,7 +3,7 @@
  * cache to the platter, and only the platter survives a power failure.
  */
 import type { Prng } from '../random/prng.js';
-import { SECTOR_BYTES } from './log-format.js';
+import { SECTOR_BYTES } from '../storage/log-format.js';
 
 /** A directory's entries, in the cache and on the platter. */
 export class Directory {
