@@ -223,7 +223,7 @@ export class ByteReader {
   }
 }
 
-
+/** Copies the parts into one new array. */
 export function concatenate(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.byteLength, 0));
   let at = 0;

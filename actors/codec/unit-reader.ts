@@ -1,5 +1,5 @@
 /** Reads units (groups of binary fields) from a stream whose chunks may split a unit anywhere. */
-import { ByteReader } from './bytes.js';
+import { ByteReader, concatenate } from './bytes.js';
 import { FieldCutOff } from './fields.js';
 
 /**
@@ -20,7 +20,7 @@ export class UnitReader {
 
   /** The unread bytes: the start of an incomplete unit, or the data after the last unit read. */
   get rest(): Uint8Array {
-    if (this.#pieces.length > 0) this.#begun = joinChunks([this.#begun, ...this.#pieces]);
+    if (this.#pieces.length > 0) this.#begun = concatenate([this.#begun, ...this.#pieces]);
     this.#pieces = [];
     return this.#begun;
   }
@@ -39,7 +39,7 @@ export class UnitReader {
     let [at, isMore] = [0, true];
     const seamBytes = Math.max(SEAM_BYTES, this.#missingBytes);
     for (let seam = seamBytes; isMore && at < begun.length; seam *= 4) {
-      const bytes = joinChunks([begun, piece.subarray(0, seam)]);
+      const bytes = concatenate([begun, piece.subarray(0, seam)]);
       const isWhole = seam >= piece.length;
       const limit = isWhole ? bytes.length : begun.length;
       [at, isMore] = this.#readUnits(bytes, at, limit, read);
@@ -51,7 +51,7 @@ export class UnitReader {
     if (isMore) {
       const [end] = this.#readUnits(piece, at - begun.length, piece.length, read);
       this.#begun = piece.subarray(end);
-    } else this.#begun = joinChunks([begun, piece]).subarray(at);
+    } else this.#begun = concatenate([begun, piece]).subarray(at);
   }
 
   /**
@@ -78,14 +78,4 @@ export class UnitReader {
     }
     return [at, true];
   }
-}
-
-function joinChunks(pieces: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.length;
-  }
-  return bytes;
 }

@@ -195,7 +195,8 @@ function repairTail(
   return { tornBytes, isClosed };
 }
 
-function clear(file: SegmentFile, from: number, length: number): void {
+/** Overwrites part of a file with zeros. */
+export function clear(file: SegmentFile, from: number, length: number): void {
   const zeros = new Uint8Array(Math.min(length, ZEROS_BYTES));
   for (let done = 0; done < length; done += zeros.length) {
     file.write(from + done, zeros.subarray(0, Math.min(zeros.length, length - done)));

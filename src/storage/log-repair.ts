@@ -10,14 +10,12 @@
  */
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
-import { CorruptLogError } from './log-recovery.js';
+import { CorruptLogError, clear } from './log-recovery.js';
 import { SegmentedLog } from './segmented-log.js';
 
 /** The warning for the operator. The position of the truncation is appended to it. */
 export const CUT_LOG =
   'a power failure lost part of the log because fsync was off; the log was truncated at';
-
-const ZEROS_BYTES = 1024 * 1024;
 
 export interface RepairOptions {
   /** Called for each attempt, because a log closes its files. */
@@ -89,11 +87,7 @@ function cut(files: LogFiles, { path, offset }: CorruptLogError): void {
     return;
   }
   withFile(files, damaged, (file) => {
-    const end = file.sizeBytes();
-    const zeros = new Uint8Array(Math.min(ZEROS_BYTES, end - offset));
-    for (let from = offset; from < end; from += zeros.length) {
-      file.write(from, zeros.subarray(0, Math.min(zeros.length, end - from)));
-    }
+    clear(file, offset, file.sizeBytes() - offset);
     file.sync();
   });
 }

@@ -2,6 +2,7 @@
  * The log in memory, with the same byte counts as the labs' persister. To keep it across a restart,
  * the owner passes `survivors()` to the next incarnation. Records that were not synced are lost.
  */
+import { concatenate } from '../../actors/codec/bytes.js';
 import { type ActorLog, assertRecordBytes, type LogStats, recordBytes } from './actor-log.js';
 
 /** The records that one incarnation passes to the next. */
@@ -43,13 +44,8 @@ export class MemoryLog implements ActorLog {
 
   append(record: Uint8Array | readonly Uint8Array[], token: number): number {
     if (this.#isClosed) throw new Error('the log is closed');
-    const whole = new Uint8Array(recordBytes(record));
-    assertRecordBytes(whole.length);
-    let at = 0;
-    for (const part of record instanceof Uint8Array ? [record] : record) {
-      whole.set(part, at);
-      at += part.length;
-    }
+    assertRecordBytes(recordBytes(record));
+    const whole = concatenate(record instanceof Uint8Array ? [record] : record);
     this.#records.push(whole);
     this.#bytes += whole.length;
     this.#appended = token;

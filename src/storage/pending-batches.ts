@@ -3,26 +3,30 @@
  * During a slow background sync more may arrive than one batch can hold, and the batches then queue
  * up.
  */
-import { BATCH_HEADER_BYTES, BODY_BYTES_MAX, batchBytes, RECORD_HEADER_BYTES } from './log-format.js';
-
-// Collects the records of one batch in a reusable buffer, leaving space for the header and trailer
-// that `sealBatch` adds.
-
+import {
+  BATCH_HEADER_BYTES,
+  BODY_BYTES_MAX,
+  batchBytes,
+  RECORD_HEADER_BYTES,
+} from './log-format.js';
 
 const BUFFER_BYTES_FIRST = 64 * 1024;
 /** A buffer that has grown beyond this size is released after its batch is written. */
 const BUFFER_BYTES_KEPT = 4 * 1024 * 1024;
 
-class BatchBuffer {
+/**
+ * Collects the records of one batch in a reusable buffer, leaving space for the header and trailer
+ * that `sealBatch` adds.
+ */
+export class PendingBatch {
+  firstSequence = 0;
+  recordCount = 0;
+  /** The token of the batch's last record. */
+  upTo = 0;
   #buffer = new Uint8Array(BUFFER_BYTES_FIRST);
   #view = new DataView(this.#buffer.buffer);
   /** The offset of the next record. */
   #at = BATCH_HEADER_BYTES;
-  #count = 0;
-
-  get recordCount(): number {
-    return this.#count;
-  }
 
   /** The size of the records, including their headers. */
   get recordsBytes(): number {
@@ -34,24 +38,26 @@ class BatchBuffer {
     return this.recordsBytes + RECORD_HEADER_BYTES + length <= BODY_BYTES_MAX;
   }
 
-  /** `length` is the total of all parts. The caller must have checked that the record fits. */
-  append(record: Uint8Array | readonly Uint8Array[], length: number): void {
+  /** See `ActorLog.append`. `length` is the total of all parts, and the record must fit. */
+  append(record: Uint8Array | readonly Uint8Array[], length: number, token: number): number {
     this.#reserve(RECORD_HEADER_BYTES + length);
     this.#view.setUint32(this.#at, length, true);
     this.#at += RECORD_HEADER_BYTES;
     if (record instanceof Uint8Array) this.#put(record);
     else for (const part of record) this.#put(part);
-    this.#count++;
+    this.upTo = token;
+    return this.firstSequence + this.recordCount++;
   }
 
   /** The whole batch, not yet sealed. Valid until the next `append`. */
-  bytes(): Uint8Array {
+  get bytes(): Uint8Array {
     return this.#buffer.subarray(0, batchBytes(this.recordsBytes));
   }
 
   clear(): void {
     this.#at = BATCH_HEADER_BYTES;
-    this.#count = 0;
+    this.firstSequence += this.recordCount;
+    this.recordCount = 0;
     if (this.#buffer.length > BUFFER_BYTES_KEPT) this.#resize(BUFFER_BYTES_FIRST);
   }
 
@@ -75,72 +81,27 @@ class BatchBuffer {
   }
 }
 
-
-/** A batch that is ready to be written. */
-export interface PendingBatch {
-  readonly recordCount: number;
-  /** The size of the records, including their headers. */
-  readonly recordsBytes: number;
-  readonly firstSequence: number;
-  /** The token of the batch's last record. */
-  readonly upTo: number;
-  /** The whole batch, not yet sealed. Valid until the next `append` or `drop`. */
-  readonly bytes: Uint8Array;
-}
-
-interface Full {
-  readonly batch: BatchBuffer;
-  readonly endSequence: number;
-  readonly upTo: number;
-}
-
 export class PendingBatches {
-  #batch = new BatchBuffer();
-  #nextSequence = 0;
-  #appended = 0;
+  #batch = new PendingBatch();
   /** Full batches, oldest first. All of them precede `#batch`. */
-  readonly #full: Full[] = [];
+  readonly #full: PendingBatch[] = [];
 
-  /** Sets the sequence number of the next record. */
-  begin(sequence: number): void {
-    this.#nextSequence = sequence;
-  }
-
-  get isEmpty(): boolean {
-    return this.#full.length === 0 && this.#batch.recordCount === 0;
-  }
-
-  /** Whether a record of this length fits in the newest batch. */
-  hasRoomFor(length: number): boolean {
-    return this.#batch.hasRoomFor(length);
-  }
-
-  /** Ends the newest batch and starts another. */
-  cut(): void {
-    const endSequence = this.#nextSequence;
-    this.#full.push({ batch: this.#batch, endSequence, upTo: this.#appended });
-    this.#batch = new BatchBuffer();
-  }
-
-  /** See `ActorLog.append`. `length` is the total of all parts. */
-  append(record: Uint8Array | readonly Uint8Array[], length: number, token: number): number {
-    this.#batch.append(record, length);
-    this.#appended = token;
-    return this.#nextSequence++;
+  /** The batch that receives new records. */
+  get newest(): PendingBatch {
+    return this.#batch;
   }
 
   /** The next batch to write. It may be empty. */
   get oldest(): PendingBatch {
-    const [full] = this.#full;
-    const batch = full?.batch ?? this.#batch;
-    const { recordCount, recordsBytes } = batch;
-    return {
-      recordCount,
-      recordsBytes,
-      firstSequence: (full?.endSequence ?? this.#nextSequence) - recordCount,
-      upTo: full?.upTo ?? this.#appended,
-      bytes: batch.bytes(),
-    };
+    return this.#full[0] ?? this.#batch;
+  }
+
+  /** Ends the newest batch and starts another. */
+  cut(): void {
+    const full = this.#batch;
+    this.#full.push(full);
+    this.#batch = new PendingBatch();
+    this.#batch.firstSequence = full.firstSequence + full.recordCount;
   }
 
   /** Discards the oldest batch after it has been written. */

@@ -54,39 +54,31 @@ export function isLockName(name: string): boolean {
  * running process holds the lock, including this one.
  */
 export async function holdDirectory(directory: string): Promise<() => void> {
-  if (EXCLUSIVE_OPEN !== undefined) return holdExclusively(directory, EXCLUSIVE_OPEN);
-  const about = JSON.stringify({ ...ownerOf(process.pid), host: hostname() });
-  const closeSocket = await lockBySocket(directory, about).catch((error: unknown) => {
-    throw error instanceof HeldError ? lockedError(directory, holderOf(error)) : error;
-  });
+  const unlock = await lockInKernel(directory);
   try {
-    const withdraw = lockDirectory(directory, closeSocket !== undefined);
+    // With a kernel lock, the lock file supplies the pid for other processes' error messages.
+    const withdraw = lockDirectory(directory, unlock !== undefined);
     return () => {
       withdraw();
-      closeSocket?.();
+      unlock?.();
     };
   } catch (error) {
-    closeSocket?.();
+    unlock?.();
     throw error;
   }
 }
 
-/**
- * The kernel holds the lock. The lock file supplies the pid for other processes' error messages.
- */
-function holdExclusively(directory: string, flag: number): () => void {
-  const unlock = lockExclusively(directory, flag);
-  if (unlock === undefined) throw lockedError(directory, newestHolder(directory));
-  try {
-    const withdraw = lockDirectory(directory, true);
-    return () => {
-      withdraw();
-      unlock();
-    };
-  } catch (error) {
-    unlock();
-    throw error;
+/** Returns a release function, or undefined if the directory supports no kernel lock. */
+async function lockInKernel(directory: string): Promise<(() => void) | undefined> {
+  if (EXCLUSIVE_OPEN !== undefined) {
+    const unlock = lockExclusively(directory, EXCLUSIVE_OPEN);
+    if (unlock === undefined) throw lockedError(directory, newestHolder(directory));
+    return unlock;
   }
+  const about = JSON.stringify({ ...ownerOf(process.pid), host: hostname() });
+  return lockBySocket(directory, about).catch((error: unknown) => {
+    throw error instanceof HeldError ? lockedError(directory, holderOf(error)) : error;
+  });
 }
 
 function newestHolder(directory: string): string {

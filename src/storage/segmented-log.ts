@@ -9,12 +9,31 @@
  * Calling `settleSoon()` in between runs the fsync in the background.
  */
 import { ConclaveError, isDiskFull, messageOf } from '../support/errors.js';
-import { type ActorLog, assertRecordBytes, type FsyncPolicy, type LogStats, NO_STATS, recordBytes } from './actor-log.js';
-import { type BackgroundSyncResult, syncInBackground, syncNow } from './background-sync.js';
+import {
+  type ActorLog,
+  assertRecordBytes,
+  type FsyncPolicy,
+  type LogStats,
+  NO_STATS,
+  recordBytes,
+} from './actor-log.js';
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
-import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader, sealBatch, segmentSeed } from './log-format.js';
-import { type LogEnd, type OpenSegment, openSegments, recoverRecords, redoLastDeletion, segmentName } from './log-recovery.js';
+import {
+  encodeSegmentHeader,
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+  sealBatch,
+  segmentSeed,
+} from './log-format.js';
+import {
+  type LogEnd,
+  type OpenSegment,
+  openSegments,
+  recoverRecords,
+  redoLastDeletion,
+  segmentName,
+} from './log-recovery.js';
 import { PendingBatches } from './pending-batches.js';
 import { StoredRecords } from './stored-records.js';
 
@@ -25,9 +44,6 @@ import { StoredRecords } from './stored-records.js';
 const PREPARE_BELOW_BYTES = 32 * 1024;
 /** Preallocation waits until the segment has this much data, so that it does not slow startup. */
 const PREPARE_FROM_BYTES = 64 * 1024;
-
-// ---- The sizes of a log's segment files.
-
 
 /** Each segment is twice the size of the last, up to `maxBytes`, so small logs use little space. */
 export interface SegmentSizes {
@@ -40,7 +56,6 @@ const SEGMENT_SIZES: SegmentSizes = {
   maxBytes: 32 * 1024 * 1024,
 };
 
-
 export interface SegmentedLogOptions {
   readonly files: LogFiles;
   readonly crc: Crc32;
@@ -50,6 +65,14 @@ export interface SegmentedLogOptions {
   readonly fsync?: FsyncPolicy;
   /** Default `SEGMENT_SIZES`. */
   readonly segmentSizes?: SegmentSizes;
+}
+
+interface BackgroundSyncResult {
+  readonly error: Error | null;
+  /** The duration of the sync. */
+  readonly micros: number;
+  /** The file was also renamed to its final name. The rename is durable unless `error` is set. */
+  readonly isPublished: boolean;
 }
 
 export class SegmentedLog implements ActorLog {
@@ -121,12 +144,12 @@ export class SegmentedLog implements ActorLog {
     const length = recordBytes(record);
     assertRecordBytes(length);
     // Split a turn that overflows a batch. A record never spans two batches.
-    if (!this.#pending.hasRoomFor(length)) {
+    if (!this.#pending.newest.hasRoomFor(length)) {
       if (this.#backgroundSync === undefined) this.sync();
       else this.#pending.cut();
     }
     this.#stats.recordCount++;
-    return this.archive.appended(this.#pending.append(record, length, token));
+    return this.archive.appended(this.#pending.newest.append(record, length, token));
   }
 
   sync(): number {
@@ -141,7 +164,7 @@ export class SegmentedLog implements ActorLog {
    */
   flush(): boolean {
     this.#ready();
-    if (this.#inFlight || this.#pending.isEmpty) return false;
+    if (this.#inFlight || this.#pending.oldest.recordCount === 0) return false;
     const bytes = this.#sealed();
     this.#attempt('write', () => this.#write(bytes));
     this.#inFlight = true;
@@ -155,16 +178,29 @@ export class SegmentedLog implements ActorLog {
 
   /**
    * Syncs the flushed batch in the background and calls `done` once. After that, and not earlier,
-   * `settle()` returns the result without blocking.
+   * `settle()` returns the result without blocking. If there is nothing to wait for, `done` is
+   * called immediately.
    */
   settleSoon(done: () => void): void {
     this.#assertUsable();
     this.#backgroundSync = 'syncing';
     const file = this.#unpublished?.file ?? (this.#file as SegmentFile);
     const name = this.#unpublished?.segment.name;
-    syncInBackground(this.#files, { file, name, isDurable: this.#durable }, (synced) => {
-      this.#backgroundSync = synced;
+    const files = this.#files;
+    const started = files.nowMicros();
+    let micros = 0;
+    const end = (error: Error | null, isPublished: boolean): void => {
+      this.#backgroundSync = { error, micros, isPublished };
       done();
+    };
+    if (!this.#durable || file.syncSoon === undefined) {
+      end(null, false);
+      return;
+    }
+    file.syncSoon((error) => {
+      micros = files.nowMicros() - started;
+      if (error !== null || name === undefined || !files.publishSoon) end(error, false);
+      else files.publishSoon(file, name, (failure) => end(failure, true));
     });
   }
 
@@ -269,7 +305,7 @@ export class SegmentedLog implements ActorLog {
     if (result.done !== true) return this.archive.given(result);
     this.#recovery = undefined;
     const end = result.value;
-    this.#pending.begin(end.nextSequence);
+    this.#pending.newest.firstSequence = end.nextSequence;
     this.archive.recovered(end.nextSequence);
     this.#offset = end.offset;
     this.#lastOffset = end.lastOffset;
@@ -354,7 +390,11 @@ export class SegmentedLog implements ActorLog {
     const file = this.#unpublished?.file ?? (this.#file as SegmentFile);
     const background = this.#backgroundSync as BackgroundSyncResult | undefined;
     if (background?.error != null) throw background.error;
-    if (this.#durable) this.#noteSync(background?.micros ?? syncNow(this.#files, file));
+    if (this.#durable) {
+      const started = this.#files.nowMicros();
+      if (background === undefined) file.sync();
+      this.#noteSync(background?.micros ?? this.#files.nowMicros() - started);
+    }
     if (this.#unpublished === undefined) {
       this.#lastOffset = this.#offset - this.#flushedBytes;
       const isFirst = this.#lastOffset < PREPARE_FROM_BYTES && this.#offset >= PREPARE_FROM_BYTES;
@@ -395,10 +435,6 @@ export class SegmentedLog implements ActorLog {
     }
   }
 }
-
-
-// ---- Converts a file error into the error that a log throws.
-
 
 /** Returns a `ConclaveError` such as `DATA_CORRUPT` unchanged, and wraps the rest as `STORAGE`. */
 function storageError(path: string, what: string, cause: unknown): ConclaveError {

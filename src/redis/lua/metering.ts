@@ -7,6 +7,7 @@
  * pattern match can take arbitrarily long. Both counters are WebAssembly globals that scripts
  * cannot access.
  */
+import { concatenate } from '../../../actors/codec/bytes.js';
 import {
   EMPTY,
   I32,
@@ -76,7 +77,7 @@ export function metered(module: Uint8Array, depthMax: number): Uint8Array {
     const content = changed.get(id) ?? [module.subarray(start, end)];
     parts.push(Uint8Array.of(id, ...unsigned(sizeOf(content))), ...content);
   }
-  return concatSections(parts);
+  return concatenate(parts);
 }
 
 /** A mutable i32 global with the initial value 0. */
@@ -85,16 +86,6 @@ const EXPORTED_GLOBAL = 3;
 
 function sizeOf(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, { byteLength }) => sum + byteLength, 0);
-}
-
-function concatSections(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(sizeOf(parts));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.byteLength;
-  }
-  return bytes;
 }
 
 /** Returns the contents of a vector section with `items` appended. */

@@ -19,6 +19,6 @@ export function hostIn(address: string): string {
 }
 
 /** Formats `host:port`, with brackets around an IPv6 address. */
-export function hostAndPort(host: string, port: number): string {
+export function hostAndPort(host = '', port = 0): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }

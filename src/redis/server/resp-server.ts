@@ -15,6 +15,7 @@ import { LOCAL_COMMANDS } from '../commands/local-commands.js';
 import { ClientState } from '../connection/client-state.js';
 import { Connection } from '../connection/connection.js';
 import { Execution } from '../dispatch/execution.js';
+import { hostAndPort } from './addresses.js';
 import { listenAt, portOf } from './listening.js';
 import type { PortServices } from './port-services.js';
 
@@ -93,8 +94,8 @@ export class RespServer {
     }
     const state = new ClientState({
       id: this.#services.nextClientId(),
-      address: addressOf(socket.remoteAddress, socket.remotePort),
-      localAddress: addressOf(socket.localAddress, socket.localPort),
+      address: hostAndPort(socket.remoteAddress, socket.remotePort),
+      localAddress: hostAndPort(socket.localAddress, socket.localPort),
       gid: this.#gid,
       isAuthenticated: input.passwordDigest === undefined,
     });
@@ -127,8 +128,4 @@ export class RespServer {
       if (connection.check(nowMs)) this.#services.counters.cutConnections++;
     }
   }
-}
-
-function addressOf(host = '', port = 0): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
