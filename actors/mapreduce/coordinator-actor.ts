@@ -56,24 +56,12 @@ function eventsOf(input: Input, now: number, logger: LoggerPort): readonly JobEv
 
 /** Decodes a message to the coordinator into events. Throws `MalformedMessage`. */
 export function eventsOfRequest(envelope: Envelope, now: number): readonly JobEvent[] {
-  switch (envelope.rpc) {
-    case 'request':
-      return eventsOfCall(envelope, now);
-    case 'none':
-      return eventsOfNotification(envelope, now);
-    case 'reply':
-      return [];
+  const { rpc, kind, payload, from, correlation } = envelope;
+  // This is the only one-way message, which gets no reply.
+  if (rpc === 'none' && kind === 'workerLost') {
+    return [{ type: 'workerLost', now, worker: decodeWorkerLost(payload) }];
   }
-}
-
-/** Decodes a one-way message, which gets no reply. */
-function eventsOfNotification({ kind, payload }: Envelope, now: number): readonly JobEvent[] {
-  if (kind !== 'workerLost') return [];
-  return [{ type: 'workerLost', now, worker: decodeWorkerLost(payload) }];
-}
-
-function eventsOfCall(envelope: Envelope, now: number): readonly JobEvent[] {
-  const { kind, payload, from, correlation } = envelope;
+  if (rpc !== 'request') return [];
   const asked = { now, replyTo: { address: from, correlation } };
   switch (kind) {
     case 'workerConfig':

@@ -69,7 +69,10 @@ export class AttemptPool implements AttemptRunner {
 
   run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt {
     const heap = heapMebibytes(attempt.job, attempt);
-    if (heap > this.#heapMebibytes) this.#replace(heap);
+    if (heap > this.#heapMebibytes) {
+      this.#heapMebibytes = heap;
+      void this.close();
+    }
     const pool = this.#open();
     const { port1, port2 } = new MessageChannel();
     const closed = closeOf(port1);
@@ -111,11 +114,6 @@ export class AttemptPool implements AttemptRunner {
     if (result.type === 'failed' || result.type === 'notStarted') await this.close();
     await closed;
     return result;
-  }
-
-  #replace(heap: number): void {
-    this.#heapMebibytes = heap;
-    void this.close();
   }
 
   #open(): Pool {

@@ -3,7 +3,7 @@
  * order of the keys' bytes, and writes the output file.
  */
 import type { ReduceAttempt } from '../../../machines/mapreduce/job-spec.js';
-import { type App, valueKind } from '../app.js';
+import { valueKind } from '../app.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
 import { AtomicFile } from '../sort/run-writer.js';
@@ -57,7 +57,7 @@ async function reduceAll(
     const key = groups.keyText;
     // With `combine = 'sum'`, combine once more, so that `reduce` receives only the total.
     const values = isSumming ? [String(groups.sum())] : groups.values(onMany);
-    const result = callReduce(app, key, values);
+    const result = app.reduce(key, values);
     const value = typeof result === 'string' ? result : await result;
     output.write(
       groups,
@@ -68,10 +68,6 @@ async function reduceAll(
     progress.addPair();
     progress.addRecords(1);
   }
-}
-
-function callReduce(app: App, key: string, values: string[]): string | Promise<string> {
-  return app.reduce(key, values);
 }
 
 class LineWriter {

@@ -108,7 +108,10 @@ async function prepare(options: FilterOptions): Promise<{ job: JobSpec; app: App
     ...(encoding !== undefined && { encoding: requireEncoding(encoding) }),
   };
   const reference = findApp(options.app, appOptions);
-  const app = await loadOrThrow(() => loadApp(reference, appOptions));
+  const app = await loadApp(reference, appOptions).catch((cause: unknown) => {
+    const code = cause instanceof WrongExportsError ? 'USAGE' : 'APP';
+    throw new ConclaveError(code, messageOf(cause), { cause });
+  });
   const { combines, splittable } = traitsOf(app);
   if (options.combine === true && !combines) {
     throw new ConclaveError('USAGE', `${options.app} has no combiner: remove --combine`);
@@ -129,15 +132,6 @@ async function prepare(options: FilterOptions): Promise<{ job: JobSpec; app: App
     directory: '',
   };
   return { job, app };
-}
-
-async function loadOrThrow(load: () => Promise<App>): Promise<App> {
-  try {
-    return await load();
-  } catch (cause) {
-    const code = cause instanceof WrongExportsError ? 'USAGE' : 'APP';
-    throw new ConclaveError(code, messageOf(cause), { cause });
-  }
 }
 
 /** Reports an exception from the app as an `APP` error. */

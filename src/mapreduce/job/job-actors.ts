@@ -23,6 +23,7 @@ type OnEvent = NonNullable<MapReduceOptions['onEvent']>;
 export class JobActors implements JobControl {
   readonly system: ActorSystem;
   readonly client: Endpoint;
+  readonly coordinator: Address = COORDINATOR;
   /** Rejects if the job cannot continue because the coordinator or all workers have died. */
   readonly lost: Promise<never>;
   readonly #alive = new Set<Address>();
@@ -66,10 +67,6 @@ export class JobActors implements JobControl {
     });
     // Prevent an unhandled rejection before the caller awaits the promise.
     this.lost.catch(() => {});
-  }
-
-  get coordinator(): Address {
-    return COORDINATOR;
   }
 
   // These are arrow functions so that a caller can destructure the control object.

@@ -175,16 +175,11 @@ function requireTraits(
 /** The timeout for loading a module. */
 const LOAD_MILLIS_MAX = 30_000;
 
-interface PreparedApp {
-  readonly reference: AppReference;
-  readonly traits: AppTraits;
-}
-
 /**
  * Throws `USAGE` for an unknown app, a module with missing or invalid exports, or `grep` without a
  * pattern. Throws `APP` if the module throws while it loads.
  */
-export async function prepareApp(app: string | URL, options: AppOptions): Promise<PreparedApp> {
+export async function prepareApp(app: string | URL, options: AppOptions): Promise<{ reference: AppReference; traits: AppTraits }> {
   const reference = findApp(app, options);
   if (reference.type === 'builtin') {
     return { reference, traits: traitsOf(await loadApp(reference, options)) };

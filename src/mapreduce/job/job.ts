@@ -3,12 +3,25 @@
  * the coordinator, and commits the output once every task has finished. The commit is synchronous,
  * so a signal handler cannot interrupt it.
  */
+
 import { decodeJobStatusResult, encodeClientNews } from '../../../actors/mapreduce/wire.js';
-import type { ClientNews, JobStatusResult, PhaseReport as PhaseTotals, TaskCounts } from '../../../machines/mapreduce/messages.js';
+import type {
+  ClientNews,
+  JobStatusResult,
+  PhaseReport as PhaseTotals,
+  TaskCounts,
+} from '../../../machines/mapreduce/messages.js';
+import { onAbort } from '../../support/aborted.js';
 import { ConclaveError } from '../../support/errors.js';
 import { refuseMisspelt } from '../../support/misspelt.js';
-import { performance, setTimeout } from '../../support/timers.js';
-import { JOB_OPTIONS, type MapReduceOptions, type MapReduceReport, type PhaseReport, type JobProgress } from '../options.js';
+import { performance, sleep } from '../../support/timers.js';
+import {
+  JOB_OPTIONS,
+  type JobProgress,
+  type MapReduceOptions,
+  type MapReduceReport,
+  type PhaseReport,
+} from '../options.js';
 import { JobActors } from './job-actors.js';
 import { asJobFailed } from './job-failure.js';
 import { type JobPlan, planJob } from './job-plan.js';
@@ -54,16 +67,35 @@ async function runJob(
   const input = { spec: plan.spec, plan: plan.tasks };
   const actors = await JobActors.start(input, plan.workersCount, options);
   const client = new JobClient(plan, actors, new JobProgressReporter(options, plan.tasks));
-  // An abort after the commit has no effect.
-  const interruption = interruptionOf(options.signal, () => !client.isCommitted);
+  let stopListening = (): void => {};
+  const interruption = new Promise<never>((_, reject) => {
+    const abort = (): void => {
+      // An abort after the commit has no effect.
+      if (!client.isCommitted) reject(interrupted(options.signal));
+    };
+    stopListening = onAbort(options.signal, abort);
+    if (options.signal?.aborted) abort();
+  });
+  interruption.catch(() => {});
   try {
     options.onStart?.(actors);
-    await Promise.race([client.run(), actors.lost, interruption.interrupted]);
-    const { status, files } = client.outcome();
-    const wallSeconds = (performance.now() - startedAt) / 1000;
-    return reportOf({ plan, status, files, wallSeconds });
+    const [status, files] = await Promise.race([client.run(), actors.lost, interruption]);
+    const { phase, failure, report } = status;
+    if (phase !== 'succeeded' || report === null) throw asJobFailed(failure);
+    return {
+      jobId: plan.spec.jobId,
+      app: plan.appName,
+      out: plan.output.out,
+      files,
+      inputs: plan.inputsCount,
+      workers: plan.workersCount,
+      map: phaseOf(report.map),
+      reduce: phaseOf(report.reduce),
+      skippedRecords: report.skipped,
+      wallSeconds: (performance.now() - startedAt) / 1000,
+    };
   } finally {
-    interruption.end();
+    stopListening();
     client.stop();
     await actors.close();
   }
@@ -74,8 +106,6 @@ class JobClient {
   readonly #actors: JobActors;
   readonly #progress: JobProgressReporter;
   #news: ClientNews = { type: 'none' };
-  #files: readonly string[] = [];
-  #status: JobStatusResult | undefined;
   #isStopped = false;
 
   constructor(plan: JobPlan, actors: JobActors, progress: JobProgressReporter) {
@@ -93,30 +123,27 @@ class JobClient {
     this.#isStopped = true;
   }
 
-  /** Polls until the job has ended, and commits the output when it is ready. */
-  async run(): Promise<void> {
+  /**
+   * Polls until the job has ended, and commits the output when it is ready. Resolves with the final
+   * status and the paths of the output files. Rejects if the client is stopped first.
+   */
+  async run(): Promise<readonly [JobStatusResult, readonly string[]]> {
+    let files: readonly string[] = [];
     while (!this.#isStopped) {
       const status = await this.#requestStatus();
-      if (this.#isStopped) return;
+      if (this.#isStopped) break;
       if (status !== undefined) {
-        this.#status = status;
         this.#progress.report(status);
-        if (status.report !== null) return;
+        if (status.report !== null) return [status, files];
         if (status.phase === 'commit' && this.#news.type === 'none') {
-          this.#files = this.#plan.output.commit(status.results);
+          files = this.#plan.output.commit(status.results);
           this.#news = { type: 'committed' };
           continue;
         }
       }
-      await new Promise((resolve) => setTimeout(resolve, POLL_MILLIS));
+      await sleep(POLL_MILLIS);
     }
-  }
-
-  /** Returns the result of a successful job, or throws its failure. */
-  outcome(): { status: JobStatusResult; files: readonly string[] } {
-    if (this.#status === undefined) throw new Error('the job has not ended');
-    if (this.#status.phase === 'succeeded') return { status: this.#status, files: this.#files };
-    throw asJobFailed(this.#status.failure);
+    throw interrupted(undefined);
   }
 
   /** Returns undefined if the request or its reply was lost. The caller retries. */
@@ -140,61 +167,10 @@ function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw interrupted(signal);
 }
 
-function interrupted(signal: AbortSignal): ConclaveError {
+function interrupted(signal: AbortSignal | undefined): ConclaveError {
   return new ConclaveError('INTERRUPTED', 'the job was interrupted; no output was written', {
-    cause: signal.reason,
+    cause: signal?.reason,
   });
-}
-
-/** Returns a promise that rejects when the signal aborts, and a function that stops listening. */
-function interruptionOf(
-  signal: AbortSignal | undefined,
-  isWanted: () => boolean,
-): {
-  readonly interrupted: Promise<never>;
-  end(): void;
-} {
-  let end = () => {};
-  const promise = new Promise<never>((_, reject) => {
-    if (signal === undefined) return;
-    const abort = () => {
-      if (isWanted()) reject(interrupted(signal));
-    };
-    signal.addEventListener('abort', abort, { once: true });
-    end = () => signal.removeEventListener('abort', abort);
-    if (signal.aborted) abort();
-  });
-  promise.catch(() => {});
-  return { interrupted: promise, end };
-}
-
-
-// ---- Converts the coordinator's report of a successful job to the public `MapReduceReport`.
-
-
-interface ReportInput {
-  readonly plan: JobPlan;
-  readonly status: JobStatusResult;
-  /** The absolute paths of the output files, in order. */
-  readonly files: readonly string[];
-  readonly wallSeconds: number;
-}
-
-function reportOf({ plan, status, files, wallSeconds }: ReportInput): MapReduceReport {
-  const { report } = status;
-  if (report === null) throw new Error('a job that has ended has a report');
-  return {
-    jobId: plan.spec.jobId,
-    app: plan.appName,
-    out: plan.output.out,
-    files,
-    inputs: plan.inputsCount,
-    workers: plan.workersCount,
-    map: phaseOf(report.map),
-    reduce: phaseOf(report.reduce),
-    skippedRecords: report.skipped,
-    wallSeconds,
-  };
 }
 
 function phaseOf(totals: PhaseTotals): PhaseReport {
@@ -213,9 +189,7 @@ function phaseOf(totals: PhaseTotals): PhaseReport {
   };
 }
 
-
 // ---- Reports a job's progress to the caller, at a limited rate and at the end of each phase.
-
 
 const INTERVAL_MILLIS = 100;
 

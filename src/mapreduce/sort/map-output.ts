@@ -122,7 +122,7 @@ export class MapOutput {
       } else if (this.#isSumming && this.#spills.length > 0) {
         this.#writeSums(new Groups(stream, 'counts'), writer);
       } else {
-        writeAll(stream, writer);
+        writer.writeAll(stream);
       }
       sections.push(writer.endSection(partition));
     }
@@ -166,7 +166,7 @@ export class MapOutput {
     const sorted = this.#sorted();
     const sections: ResultFile[] = [];
     for (let partition = 0; partition < job.reduces; partition++) {
-      writeAll(sorted.stream(partition), writer);
+      writer.writeAll(sorted.stream(partition));
       sections.push(writer.endSection(partition));
     }
     writer.commit();
@@ -239,13 +239,6 @@ function requireCount(count: number, key: string): void {
     `map emitted ${count} for the key ${JSON.stringify(key)}; with combine = 'sum' every value ` +
       'must be an integer',
   );
-}
-
-function writeAll(stream: RecordStream, writer: RunWriter): void {
-  while (stream.next()) {
-    const { bytes } = stream;
-    writer.write(bytes, stream.keyStart, stream.keyEnd, bytes, stream.valueStart, stream.valueEnd);
-  }
 }
 
 async function writeCombined(

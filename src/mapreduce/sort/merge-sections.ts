@@ -56,18 +56,7 @@ function mergePass(
     }
     const path = join(options.scratch, `merge-${options.pass}-${merged.length}.run`);
     const writer = new RunWriter(path);
-    const stream = openMerge(group, options);
-    while (stream.next()) {
-      const { bytes } = stream;
-      writer.write(
-        bytes,
-        stream.keyStart,
-        stream.keyEnd,
-        bytes,
-        stream.valueStart,
-        stream.valueEnd,
-      );
-    }
+    writer.writeAll(openMerge(group, options));
     const file = writer.endSection(first.file.partition);
     writer.commit();
     merged.push({ file, writer: first.writer });
@@ -78,14 +67,6 @@ function mergePass(
 function openMerge(sections: readonly Section[], options: MergeOptions): RecordStream {
   const share = Math.floor(options.memoryBytes / Math.max(1, sections.length));
   const bufferBytes = Math.max(READ_BYTES_MIN, Math.min(READ_BYTES_MAX, share));
-  return new Merge(
-    sections.map(
-      ({ file, writer }) =>
-        new SectionReader({ file, writer, bufferBytes, ...progressOption(options) }),
-    ),
-  );
-}
-
-function progressOption(options: MergeOptions): { onBytes?: (bytes: number) => void } {
-  return options.onBytes === undefined ? {} : { onBytes: options.onBytes };
+  const { onBytes } = options;
+  return new Merge(sections.map((it) => new SectionReader({ ...it, bufferBytes, onBytes })));
 }

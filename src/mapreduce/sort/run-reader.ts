@@ -12,7 +12,7 @@ export interface SectionOptions {
   /** The size of the read buffer, which grows if a pair is larger. */
   readonly bufferBytes: number;
   /** Called with the number of bytes after each read. */
-  readonly onBytes?: (bytes: number) => void;
+  readonly onBytes?: ((bytes: number) => void) | undefined;
 }
 
 /** Opens the file on the first read, and closes it at the end of the section or on `close`. */

@@ -9,7 +9,7 @@ import type { ResultFile } from '../../../machines/mapreduce/job-spec.js';
 import { renameFile } from '../../storage/held-files.js';
 import { messageOf } from '../../support/errors.js';
 import { IoError } from '../attempt/attempt-errors.js';
-import { VARINT_BYTES_MAX, writeVarint } from './record-stream.js';
+import { type RecordStream, VARINT_BYTES_MAX, writeVarint } from './record-stream.js';
 
 const BUFFER_BYTES = 1 << 18;
 
@@ -124,6 +124,14 @@ export class RunWriter {
     at = copy(valueBytes, valueStart, valueEnd, buffer, at);
     this.#file.advance(at);
     this.#records++;
+  }
+
+  /** Appends the remaining pairs of a stream. */
+  writeAll(stream: RecordStream): void {
+    while (stream.next()) {
+      const { bytes } = stream;
+      this.write(bytes, stream.keyStart, stream.keyEnd, bytes, stream.valueStart, stream.valueEnd);
+    }
   }
 
   /** Ends a section, which may be empty. */
