@@ -4,8 +4,8 @@ import { parseAdminRequest } from '../redis/admin/admin-request.js';
 import type { MeasuredServer } from '../shards/peers.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
-import type { Output } from './output.js';
 import { passwordIn } from './input-text.js';
+import type { Output } from './output.js';
 import { renderTable } from './table.js';
 
 const READ_ONLY: readonly string[] = ['status', 'servers', 'query'];
@@ -64,13 +64,13 @@ function showStatus(output: Output, status: Status): void {
       at === 0 ? rangesOf(shards) : '',
     ]),
   );
-  const columns = [
-    { title: 'group', align: 'right' },
-    { title: 'replica', align: 'left' },
-    { title: 'state', align: 'left' },
-    { title: 'committed', align: 'right' },
-    { title: 'shards', align: 'left' },
-  ] as const;
+  const columns = {
+    group: 'right',
+    replica: 'left',
+    state: 'left',
+    committed: 'right',
+    shards: 'left',
+  } as const;
   output.print(renderTable(columns, rows, output.colours));
   output.print(`configuration ${configuration ?? 'unknown: the controller is not responding'}`);
   for (const { group, replicas } of groups) {
@@ -94,14 +94,14 @@ function showStatus(output: Output, status: Status): void {
 }
 
 function showServers(output: Output, servers: readonly MeasuredServer[]): void {
-  const columns = [
-    { title: 'server', align: 'left' },
-    { title: 'address', align: 'left' },
-    { title: 'state', align: 'left' },
-    { title: 'round trip', align: 'right' },
-    { title: 'clock offset', align: 'right' },
-    { title: 'replicas', align: 'left' },
-  ] as const;
+  const columns = {
+    server: 'left',
+    address: 'left',
+    state: 'left',
+    'round trip': 'right',
+    'clock offset': 'right',
+    replicas: 'left',
+  } as const;
   const ms = (value: number | null) => (value === null ? '' : `${value.toFixed(1)} ms`);
   const rows = servers.map(({ server, place, isConnected, isLeaving, ...it }) => {
     const state = isConnected ? (isLeaving ? 'draining' : 'up') : 'unreachable';
@@ -117,10 +117,14 @@ function showServers(output: Output, servers: readonly MeasuredServer[]): void {
 }
 
 function showLanes(output: Output, servers: readonly MeasuredServer[]): void {
-  const columns = [
-    ...['to', 'lane', 'state'].map((title) => ({ title, align: 'left' }) as const),
-    ...['sent', 'dropped', 'bytes queued'].map((title) => ({ title, align: 'right' }) as const),
-  ];
+  const columns = {
+    to: 'left',
+    lane: 'left',
+    state: 'left',
+    sent: 'right',
+    dropped: 'right',
+    'bytes queued': 'right',
+  } as const;
   const rows = servers.flatMap(({ server, lanes }) =>
     Object.entries(lanes ?? {}).map(([lane, it], at) => {
       const counts = [it.sentCount, it.droppedCount, it.waitingBytes].map(String);
@@ -138,10 +142,7 @@ interface Configuration {
 
 function showConfiguration(output: Output, { number, isComplete, groups }: Configuration): void {
   output.print(`configuration ${number}${isComplete ? '' : ', shards are still moving'}`);
-  const columns = [
-    { title: 'group', align: 'right' },
-    { title: 'shards', align: 'left' },
-  ] as const;
+  const columns = { group: 'right', shards: 'left' } as const;
   const rows = groups.map(({ group, shards }) => [String(group), rangesOf(shards)]);
   output.print(renderTable(columns, rows, output.colours));
 }

@@ -3,7 +3,7 @@ import { describeOperation } from '../checker/describe.js';
 import type { Failure, LinearizedStep, Operation } from '../checker/public.js';
 import type { Output } from './output.js';
 import { plural } from './quantities.js';
-import { type Column, renderTable } from './table.js';
+import { type Columns, renderTable } from './table.js';
 
 /** Longer tables show only the rows around the failing operation. */
 const ROWS_MAX = 60;
@@ -33,12 +33,12 @@ export function printFailure(failure: Failure, output: Output): void {
   if (more > 0) output.print(`  … and ${more} more`);
 }
 
-const COLUMNS: readonly Column[] = [
-  { title: '  call ns', align: 'right' },
-  { title: 'return ns', align: 'right' },
-  { title: 'client', align: 'left' },
-  { title: 'operation', align: 'left' },
-];
+const COLUMNS: Columns = {
+  '  call ns': 'right',
+  'return ns': 'right',
+  client: 'left',
+  operation: 'left',
+};
 
 function operationTable(
   operations: readonly Operation[],

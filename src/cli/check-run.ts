@@ -10,7 +10,7 @@ import { requireEncoding } from '../text/text-encoding.js';
 import { printFailure } from './check-report.js';
 import type { ExitCode } from './command.js';
 import type { CheckInvocation, CheckValues } from './commands/check.js';
-import { readInputText } from './input-text.js';
+import { readInputText, writeOutputText } from './input-text.js';
 import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
@@ -55,7 +55,7 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   if (values.html !== undefined) {
     const title = `History ${basename(file)}`;
     const page = historyPage({ title, model, examination, budget: explainBudget(limits) });
-    writePage(values.html, page);
+    writeOutputText('HTML report', values.html, page);
     output.note(`wrote ${values.html}`);
   }
   return EXIT_CODES[result.verdict];
@@ -69,15 +69,6 @@ function readHistory(file: string, model: Model<never>, encoding?: string): Oper
   } catch (cause) {
     if (!(cause instanceof HistoryError)) throw cause;
     throw new ConclaveError('INPUT', `${file}: ${cause.message}`, { cause });
-  }
-}
-
-function writePage(file: string, page: string): void {
-  try {
-    writeFileSync(file, page);
-  } catch (cause) {
-    const message = `cannot write the HTML report '${file}': ${messageOf(cause)}`;
-    throw new ConclaveError('OUTPUT', message, { cause });
   }
 }
 

@@ -1,5 +1,5 @@
-/** Reads a whole input file as text. */
-import { fstatSync, readFileSync, statSync } from 'node:fs';
+/** Reads and writes the files that the user names on the command line. */
+import { fstatSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { decodeText } from '../text/text-encoding.js';
 
@@ -25,13 +25,19 @@ export function readInputText(what: string, file: string, encoding?: string): st
   }
 }
 
-
-// ---- Reads a server's password from a file, which keeps it out of the process list.
-
+/** Writes `file`, or throws an `OUTPUT` error. `what` names the file in that error. */
+export function writeOutputText(what: string, file: string, text: string): void {
+  try {
+    writeFileSync(file, text);
+  } catch (cause) {
+    const message = `cannot write the ${what} '${file}': ${messageOf(cause)}`;
+    throw new ConclaveError('OUTPUT', message, { cause });
+  }
+}
 
 /**
- * Returns the first line of the file. Throws `INPUT` if the file cannot be read, and `USAGE` if the
- * line is empty or ends in whitespace.
+ * Reads a password from the first line of a file, which keeps it out of the process list. Throws
+ * `INPUT` if the file cannot be read, and `USAGE` if the line is empty or ends in whitespace.
  */
 export function passwordIn(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;

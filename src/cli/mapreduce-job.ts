@@ -11,7 +11,7 @@ import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 import type { Output } from './output.js';
 import { formatBytes, formatCount, formatDuration, plural } from './quantities.js';
-import { type Column, renderTable } from './table.js';
+import { type Columns, renderTable } from './table.js';
 
 export async function runMapReduce(invocation: MapReduceInvocation): Promise<ExitCode> {
   const { operands, output, signal } = invocation;
@@ -100,17 +100,17 @@ async function printManifest(
   return 0;
 }
 
-const COLUMNS: readonly Column[] = [
-  { title: 'phase', align: 'left' },
-  { title: 'tasks', align: 'right' },
-  { title: 'attempts', align: 'right' },
-  { title: 'retries', align: 'right' },
-  { title: 'records', align: 'right' },
-  { title: 'read', align: 'right' },
-  { title: 'written', align: 'right' },
-  { title: 'wall', align: 'right' },
-  { title: 'cpu', align: 'right' },
-];
+const COLUMNS: Columns = {
+  phase: 'left',
+  tasks: 'right',
+  attempts: 'right',
+  retries: 'right',
+  records: 'right',
+  read: 'right',
+  written: 'right',
+  wall: 'right',
+  cpu: 'right',
+};
 
 function summaryOf(report: MapReduceReport, output: Output): string {
   const { map, reduce, inputs, files, out, workers } = report;

@@ -49,68 +49,55 @@ export function choiceOfTwo(
   name: string,
   options: { text: string; shown: string },
 ): OptionSpec<boolean | undefined> {
-  return {
-    flags: [`--${name}`, `--no-${name}`],
-    text: options.text,
-    shown: options.shown,
-    initial: undefined,
-  };
+  return { flags: [`--${name}`, `--no-${name}`], ...options, initial: undefined };
 }
 
-interface NumberOptions<T> {
+interface ValueOptions<T> {
   readonly text: string;
-  readonly min: number;
-  readonly max: number;
-  readonly initial: T;
+  /** The value when the option is not given. Defaults to undefined. */
+  readonly initial?: T;
   /** The default as shown in the help. Defaults to `initial`. */
   readonly shown?: string;
 }
 
+interface NumberOptions<T> extends ValueOptions<T> {
+  readonly min: number;
+  readonly max: number;
+}
+
 /** An integer from `min` to `max`, inclusive. */
-export function integer<T extends number | undefined>(
+export function integer<T extends number | undefined = undefined>(
   flags: string,
   options: NumberOptions<T>,
 ): OptionSpec<number | T> {
-  const range = `a whole number from ${options.min} to ${options.max}`;
-  const parse = (text: string): number => {
-    const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN;
-    if (value >= options.min && value <= options.max) return value;
-    throw refused({ flags, wanted: range, text });
-  };
-  return numeric(flags, { ...options, parse });
+  const wanted = `a whole number from ${options.min} to ${options.max}`;
+  return numeric(flags, options, wanted, (text) => Number(/^[+-]?\d+$/.exec(text)?.[0]));
 }
 
 /** A decimal number from `min` to `max`, inclusive. */
-export function decimal<T extends number | undefined>(
+export function decimal<T extends number | undefined = undefined>(
   flags: string,
   options: NumberOptions<T>,
 ): OptionSpec<number | T> {
-  const range = `a number from ${options.min} to ${options.max}`;
-  const parse = (text: string): number => {
-    const value = /^[+-]?(\d+\.?\d*|\.\d+)$/.test(text) ? Number(text) : Number.NaN;
-    if (value >= options.min && value <= options.max) return value;
-    throw refused({ flags, wanted: range, text });
-  };
-  return numeric(flags, { ...options, parse });
+  const wanted = `a number from ${options.min} to ${options.max}`;
+  return numeric(flags, options, wanted, (text) => Number(DECIMAL.exec(text)?.[0]));
 }
 
+const DECIMAL = /^[+-]?(\d+\.?\d*|\.\d+)$/;
 const UNITS: Readonly<Record<string, number>> = { '': 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
 /** A size in bytes; a suffix K, M or G (also KiB, MB, …) multiplies by 1024, 1024², 1024³. */
-export function bytes<T extends number | undefined>(
+export function bytes<T extends number | undefined = undefined>(
   flags: string,
   options: NumberOptions<T>,
 ): OptionSpec<number | T> {
   const range = `from ${compactBytes(options.min)} to ${compactBytes(options.max)}`;
   const wanted = `a size in bytes ${range}, such as 1048576 or 64M`;
-  const parse = (text: string): number => {
+  return numeric(flags, options, wanted, (text) => {
     const [, digits, unit] = /^(\d+(?:\.\d+)?)\s*([kmg]?)(?:i?b)?$/i.exec(text) ?? [];
-    const factor = UNITS[(unit ?? '?').toLowerCase()] ?? Number.NaN;
-    const value = Number(digits) * factor;
-    if (Number.isInteger(value) && value >= options.min && value <= options.max) return value;
-    throw refused({ flags, wanted, text });
-  };
-  return numeric(flags, { ...options, parse });
+    const value = Number(digits) * (UNITS[(unit ?? '?').toLowerCase()] ?? Number.NaN);
+    return Number.isInteger(value) ? value : Number.NaN;
+  });
 }
 
 /** Formats a size with the largest suffix that represents it exactly. */
@@ -122,54 +109,50 @@ function compactBytes(size: number): string {
   return String(size);
 }
 
+/** `read` returns NaN for text that is not a number. */
 function numeric<T extends number | undefined>(
   flags: string,
-  options: NumberOptions<T> & { parse: (text: string) => number },
+  options: NumberOptions<T>,
+  wanted: string,
+  read: (text: string) => number,
 ): OptionSpec<number | T> {
-  const shown =
-    options.shown ?? (options.initial === undefined ? undefined : String(options.initial));
-  return {
-    flags: [flags],
-    text: options.text,
-    shown,
-    initial: options.initial,
-    parse: options.parse,
+  return parsed(flags, options, wanted, (text) => {
+    const value = read(text);
+    return value >= options.min && value <= options.max ? value : undefined;
+  });
+}
+
+/** An option with an argument. `read` returns undefined unless the argument is as `wanted`. */
+function parsed<V, T extends string | number | undefined>(
+  flags: string,
+  { text, initial, shown = initial?.toString() }: ValueOptions<T>,
+  wanted: string,
+  read: (text: string) => V | undefined,
+): OptionSpec<V | T> {
+  const parse = (argument: string): V => {
+    const value = read(argument);
+    if (value === undefined) throw refused({ flags, wanted, text: argument });
+    return value;
   };
+  return { flags: [flags], text, shown, initial: initial as T, parse };
 }
 
 /** A string. The empty string is accepted only if `mayBeEmpty` is set. */
-export function text<T extends string | undefined>(
+export function text<T extends string | undefined = undefined>(
   flags: string,
-  options: { text: string; initial: T; shown?: string; mayBeEmpty?: boolean },
+  options: ValueOptions<T> & { mayBeEmpty?: boolean },
 ): OptionSpec<string | T> {
-  return {
-    flags: [flags],
-    text: options.text,
-    shown: options.shown ?? options.initial,
-    initial: options.initial,
-    parse: (value) => {
-      if (value !== '' || options.mayBeEmpty === true) return value;
-      throw refused({ flags, wanted: 'a non-empty string', text: value });
-    },
-  };
+  const read = (value: string) => (value !== '' || options.mayBeEmpty ? value : undefined);
+  return parsed(flags, options, 'a non-empty string', read);
 }
 
 /** One word from a fixed list. */
-export function oneOf<const W extends string, T extends W | undefined>(
+export function oneOf<const W extends string, T extends W | undefined = undefined>(
   flags: string,
-  options: { text: string; words: readonly W[]; initial: T; shown?: string },
+  options: ValueOptions<T> & { words: readonly W[] },
 ): OptionSpec<W | T> {
-  return {
-    flags: [flags],
-    text: options.text,
-    shown: options.shown ?? options.initial,
-    initial: options.initial,
-    parse: (value) => {
-      const word = options.words.find((candidate) => candidate === value);
-      if (word !== undefined) return word;
-      throw refused({ flags, wanted: `one of ${options.words.join(', ')}`, text: value });
-    },
-  };
+  const read = (value: string) => options.words.find((word) => word === value);
+  return parsed(flags, options, `one of ${options.words.join(', ')}`, read);
 }
 
 /** A repeatable string option. */

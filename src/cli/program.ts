@@ -3,6 +3,7 @@
  * it handles POSIX and GNU syntax, generates the help and suggests corrections. (Version 15 needs a
  * newer Node.js, and `util.parseArgs` has neither help nor subcommands.)
  */
+import { hanging } from './hanging.js';
 import { Command, CommanderError, Option } from 'commander';
 import { ConclaveError } from '../support/errors.js';
 import type { Colours } from './colours.js';
@@ -229,7 +230,7 @@ function sentence(summary: string): string {
 }
 
 function afterHelp(spec: CommandSpec): string {
-  const notes = spec.notes.map((note) => `\n${isTable(note) ? note : wrapped(note)}`).join('\n');
+  const notes = spec.notes.map((note) => `\n${isTable(note) ? note : hanging('', note, NOTE_COLUMNS)}`).join('\n');
   const examples = spec.examples.map(({ line, does }) => `  # ${does}\n  conclave ${line}`);
   return `${notes}\n\nExamples:\n${examples.join('\n')}`;
 }
@@ -237,17 +238,6 @@ function afterHelp(spec: CommandSpec): string {
 /** A note with indented lines is a table, and is printed without wrapping. */
 function isTable(note: string): boolean {
   return note.includes('\n  ');
-}
-
-/** Wraps a paragraph to `NOTE_COLUMNS`. */
-function wrapped(paragraph: string): string {
-  const lines = [''];
-  for (const word of paragraph.split(/\s+/)) {
-    const line = `${lines.at(-1)} ${word}`.trimStart();
-    if (line.length > NOTE_COLUMNS) lines.push(word);
-    else lines[lines.length - 1] = line;
-  }
-  return lines.join('\n');
 }
 
 

@@ -1,4 +1,5 @@
 /** Runs a server for `conclave serve` until a signal or an admin command stops it. */
+
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
@@ -16,13 +17,13 @@ import {
   startServer,
 } from '../redis/server/serve-redis.js';
 import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../replicas/options.js';
+import { untilAborted } from '../support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import { type HealthPort, openHealthPort } from './health-port.js';
-import { readInputText } from './input-text.js';
+import { passwordIn, readInputText } from './input-text.js';
 import { longFlag } from './options.js';
 import type { Output } from './output.js';
-import { passwordIn } from './input-text.js';
 import { serveOptions as options, type ServeInvocation } from './serve-options.js';
 
 type Values = ServeInvocation['values'];
@@ -61,7 +62,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       ...(health !== undefined && { health: health.address }),
     };
     output.write(readyLine(addresses, output.settings.json));
-    await Promise.race([stopped(signal), server.stopped, server.lost, watch.lost]);
+    await Promise.race([untilAborted(signal), server.stopped, server.lost, watch.lost]);
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
@@ -217,13 +218,6 @@ function readConfig(file: string): Record<string, unknown> {
     return document as Record<string, unknown>;
   }
   throw usage(`'${file}' is not a JSON object of options`);
-}
-
-function stopped(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve());
-  });
 }
 
 /** Prints log events and thread failures. */

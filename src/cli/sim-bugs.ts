@@ -77,10 +77,14 @@ export async function runAllBugs(
     const seen = invariant ?? `not caught in ${plural(seeds, 'seed')}`;
     return [bug, name, expected.join(' ') || 'any', seen, invariant === null ? '' : String(seeds)];
   });
-  const titles = ['bug', 'scenario', 'expected invariants', 'caught by'];
-  const columns = titles.map((title) => ({ title, align: 'left' }) as const);
-  const counted = [...columns, { title: 'seeds', align: 'right' } as const];
-  output.print(renderTable(counted, rows, output.colours));
+  const columns = {
+    bug: 'left',
+    scenario: 'left',
+    'expected invariants': 'left',
+    'caught by': 'left',
+    seeds: 'right',
+  } as const;
+  output.print(renderTable(columns, rows, output.colours));
   output.print(`${kills.length - survivors.length} of ${plural(kills.length, 'bug')} caught`);
   return survivors.length === 0 ? 0 : 1;
 }

@@ -119,3 +119,8 @@ export function aborted(signal: AbortSignal | undefined): Promise<never> {
     else onAbort(signal, abort);
   });
 }
+
+/** Resolves when the signal is aborted. */
+export function untilAborted(signal: AbortSignal): Promise<void> {
+  return aborted(signal).catch(() => {});
+}

@@ -215,10 +215,7 @@ test('output: quantities and tables read well', (t) => {
   t.same([0, 999, 1000, 1_234_567].map(formatCount), ['0', '999', '1,000', '1,234,567']);
   t.same([plural(1, 'file'), plural(2, 'file')], ['1 file', '2 files']);
   const table = renderTable(
-    [
-      { title: 'phase', align: 'left' },
-      { title: 'tasks', align: 'right' },
-    ],
+    { phase: 'left', tasks: 'right' },
     [
       ['map', '8'],
       ['reduce', '10'],

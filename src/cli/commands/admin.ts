@@ -13,7 +13,6 @@ const options = {
   }),
   passwordFile: text('--password-file <file>', {
     text: "a file whose first line is the password; not needed by the server's own OS user",
-    initial: undefined,
     shown: 'no password',
   }),
 };

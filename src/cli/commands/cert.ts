@@ -11,7 +11,6 @@ const options = {
     text: 'validity period in days, 1 to 36500',
     min: 1,
     max: 36_500,
-    initial: undefined,
     shown: '3650 for a CA, 365 for a server',
   }),
 };

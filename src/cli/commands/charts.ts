@@ -12,12 +12,10 @@ const options = {
   view: oneOf('--view <view>', {
     text: 'for svg: overview, expanded (no collapsed states) or full (guards and actions)',
     words: ['overview', 'expanded', 'full'],
-    initial: undefined,
     shown: 'overview',
   }),
   out: text('--out <dir>', {
     text: 'output directory; without it, a single named chart goes to standard output',
-    initial: undefined,
     shown: './charts',
   }),
 };

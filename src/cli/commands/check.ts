@@ -10,7 +10,6 @@ const options = {
   }),
   missing: text('--missing <text>', {
     text: "the value that your store returns for a missing key, such as ''",
-    initial: undefined,
     shown: 'null',
     mayBeEmpty: true,
   }),
@@ -22,12 +21,10 @@ const options = {
   }),
   encoding: text('--encoding <name>', {
     text: 'encoding of a file without a byte order mark, such as windows-1252 or utf-16le',
-    initial: undefined,
     shown: 'UTF-8',
   }),
   html: text('--html <file>', {
     text: 'also write a self-contained HTML timeline of the history',
-    initial: undefined,
     shown: 'none',
   }),
 };

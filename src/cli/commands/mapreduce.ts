@@ -23,7 +23,6 @@ const options = {
     text: 'number of workers, each on its own thread, 1 to 64',
     min: 1,
     max: 64,
-    initial: undefined,
     shown: 'one per core',
   }),
   taskTimeoutMs: integer('--task-timeout <ms>', {
@@ -50,14 +49,12 @@ const options = {
     text: 'input bytes per map task',
     min: 1,
     max: 2 ** 40,
-    initial: undefined,
     shown: '4M to 64M, by input size',
   }),
   memoryBytes: bytes('--memory <bytes>', {
     text: 'total buffer memory of all workers, which spill to disk beyond it',
     min: 2 ** 20,
     max: 2 ** 40,
-    initial: undefined,
     shown: '64M per worker',
   }),
   format: oneOf('--format <format>', {
@@ -67,14 +64,12 @@ const options = {
   }),
   pattern: text('--pattern <expression>', {
     text: "the JavaScript regular expression (flag u) that 'grep' searches for",
-    initial: undefined,
     shown: 'none; required for grep',
     // The empty expression matches every line.
     mayBeEmpty: true,
   }),
   encoding: text('--encoding <name>', {
     text: 'encoding of files without a byte order mark, such as windows-1252 or utf-16le',
-    initial: undefined,
     shown: 'UTF-8; invalid files are rejected',
   }),
   replicatedCoordinator: toggle(
@@ -99,19 +94,16 @@ const options = {
   task: oneOf('--task <phase>', {
     text: 'run a single map or reduce task of the job that is planned in --out',
     words: ['map', 'reduce'],
-    initial: undefined,
     shown: 'none',
   }),
   number: integer('--number <n>', {
     text: 'with --task: the number of the task, starting at 0',
     min: 0,
     max: 10_000_000,
-    initial: undefined,
     shown: 'the index in the array job',
   }),
   job: text('--job <id>', {
     text: "with --task: the job's id; waits for its plan to appear on a shared file system",
-    initial: undefined,
     shown: 'the job in --out',
   }),
 };

@@ -16,7 +16,6 @@ const options = {
   quick: toggle('--quick', 'run only 12 seeds and every tenth injected bug'),
   out: text('--out <file>', {
     text: 'write the Markdown report to this file',
-    initial: undefined,
     shown: 'standard output',
   }),
   jobs: seedJobs,

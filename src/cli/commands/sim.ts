@@ -59,7 +59,6 @@ const options = {
     text: `run this one seed, 0 to ${SEED_MAX}`,
     min: 0,
     max: SEED_MAX,
-    initial: undefined,
     shown: 'random, printed first',
   }),
   seeds: seedRange('--seeds <a..b>', {
@@ -71,7 +70,6 @@ const options = {
     text: 'number of simulated nodes, 1 to 64',
     min: 1,
     max: 64,
-    initial: undefined,
     shown: '5; for raft, 1 to 7 depending on the seed',
   }),
   durationSeconds: decimal('--duration <seconds>', {
@@ -82,22 +80,18 @@ const options = {
   }),
   trace: text('--trace <file>', {
     text: 'write every event of the run as JSON lines; needs a single seed',
-    initial: undefined,
     shown: 'none',
   }),
   history: text('--history <file>', {
     text: "write the client history for 'conclave check'; needs a single seed of a store scenario",
-    initial: undefined,
     shown: 'none',
   }),
   bug: text('--bug <bug>', {
     text: "inject a bug to see it caught; 'all' tries each bug and prints a table",
-    initial: undefined,
     shown: 'none',
   }),
   zoo: text('--zoo <bug>', {
     text: 'alias of --bug',
-    initial: undefined,
     shown: 'none',
   }),
   coverage: toggle(

@@ -5,29 +5,24 @@ import { choiceOfTwo, integer, text, type ValuesOf } from '../options.js';
 const options = {
   scenario: text('--scenario <name>', {
     text: 'the simulator scenario to run in the browser, with faults chosen by the seed',
-    initial: undefined,
     shown: 'raft-lab, which has no faults',
   }),
   seed: integer('--seed <n>', {
     text: `the seed of the run, 0 to ${Number.MAX_SAFE_INTEGER}`,
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
-    initial: undefined,
     shown: '7',
   }),
   live: text('--live <url>', {
     text: 'open the visualizer of a running server, at the http address that serve printed',
-    initial: undefined,
     shown: 'none',
   }),
   replay: text('--replay <file>', {
     text: 'show a trace saved by sim --trace or by the visualizer',
-    initial: undefined,
     shown: 'none',
   }),
   export: text('--export <file>', {
     text: 'write the visualizer to a self-contained HTML file and exit',
-    initial: undefined,
     shown: 'none',
   }),
   port: integer('--port <p>', {

@@ -1,4 +1,5 @@
 /** Runs the stages of the demo in order and prints the results. */
+
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,18 +7,19 @@ import { DEFAULT_HTTP_PORT, LivePage } from '../../live/live-page.js';
 import { exhibitOf } from '../../live/redis-exhibit.js';
 import { DEFAULT_PORT, type RedisServer } from '../../redis/server/serve-redis.js';
 import { removeTree } from '../../storage/held-files.js';
+import { aborted, untilAborted } from '../../support/aborted.js';
 import { ConclaveError } from '../../support/errors.js';
 import type { ExitCode, Invocation } from '../command.js';
 import type { Output } from '../output.js';
 import { formatDuration, plural } from '../quantities.js';
-import { type Column, renderTable } from '../table.js';
+import { type Columns, renderTable } from '../table.js';
 import type { DemoStore } from './demo-store.js';
+import { STORE_TITLE, startStage } from './demo-store.js';
 import { indexAgain, indexStage, MAPREDUCE_TITLE } from './mapreduce-stage.js';
 import { atFirstFree, portsFrom } from './ports.js';
 import { RAFT_TITLE, raftStage } from './raft-stage.js';
 import { RESULT_TITLE, resultStage } from './result-stage.js';
 import type { StageContext, StageReport } from './stage.js';
-import { STORE_TITLE, startStage } from './demo-store.js';
 
 /** The options of `conclave demo`. */
 export interface DemoOptions {
@@ -58,7 +60,8 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
       page = await openPage(started.store.server, context, values.httpPort);
       context.narrate(`watch it live in the visualizer: ${page.address}`);
     }
-    const reports = await interruptible(signal, runStages(context, started.store, page));
+    // After an abort, closing the store ends the pending work.
+    const reports = await Promise.race([runStages(context, started.store, page), aborted(signal)]);
     const addresses = page === undefined ? {} : addressesOf(started.store.server, page);
     conclude({ raft, store: started.report, ...reports }, addresses, context);
     if (page !== undefined) await stayUp(addresses, context);
@@ -100,10 +103,7 @@ async function stayUp({ resp = '', http = '' }: Addresses, context: StageContext
       `  redis-cli -p ${port} get worker\n` +
       `  ${http}   watch the store and inject faults`,
   );
-  await new Promise<void>((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
-  });
+  await untilAborted(signal);
 }
 
 async function runStages(
@@ -122,17 +122,6 @@ async function runStages(
   return { mapreduce, result };
 }
 
-/** Rejects as soon as `signal` aborts. Closing the store later ends the pending work. */
-async function interruptible<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
-  const aborted = new Promise<never>((_, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    else signal.addEventListener('abort', abort, { once: true });
-  });
-  work.catch(() => {});
-  return Promise.race([work, aborted]);
-}
-
 /** Prints the table of results. Throws an `INVARIANT` error if a check failed. */
 function conclude(reports: Reports, addresses: Addresses, { output, nowMs }: StageContext): void {
   output.print(tableOf(Object.values(reports), output));
@@ -146,12 +135,7 @@ function conclude(reports: Reports, addresses: Addresses, { output, nowMs }: Sta
   output.report({ ok: true, wallSeconds: nowMs() / 1000, stages, ...addresses });
 }
 
-const COLUMNS: readonly Column[] = [
-  { title: 'at', align: 'right' },
-  { title: 'what', align: 'left' },
-  { title: 'took', align: 'right' },
-  { title: 'outcome', align: 'left' },
-];
+const COLUMNS: Columns = { at: 'right', what: 'left', took: 'right', outcome: 'left' };
 
 function tableOf(reports: readonly StageReport[], output: Output): string {
   const rows = reports.flatMap((report) => report.rows).sort((a, b) => a.atMs - b.atMs);

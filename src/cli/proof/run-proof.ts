@@ -1,22 +1,22 @@
 /**
  * Runs `conclave proof`: reads earlier results, measures the missing parts and writes the report.
  */
-import { writeFileSync } from 'node:fs';
-import { ConclaveError, messageOf } from '../../support/errors.js';
+
+import { findScenario } from '../../sim/index.js';
 import type { ExitCode } from '../command.js';
 import type { ProofInvocation } from '../commands/proof.js';
-import { plural } from '../quantities.js';
-import { readDocuments } from './documents.js';
-import type { Evidence, Coverage, Failed, Runs } from './evidence.js';
-import { originOf } from './origin.js';
-import { proofPage } from './page.js';
-import { findScenario } from '../../sim/index.js';
 import type { SeedRange } from '../commands/sim.js';
+import { writeOutputText } from '../input-text.js';
+import { plural } from '../quantities.js';
 import { SeedPool } from '../seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from '../seed-runs.js';
 import { BUG_SEEDS, type BugResult, tryAllBugs } from '../sim-bugs.js';
 import { SimCoverage } from '../sim-coverage.js';
 import type { SeedOutcome, SeedTask } from '../sim-worker.js';
+import { readDocuments } from './documents.js';
+import type { Coverage, Evidence, Failed, Runs } from './evidence.js';
+import { originOf } from './origin.js';
+import { proofPage } from './page.js';
 
 export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   const { operands, values, output } = invocation;
@@ -32,7 +32,7 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   };
   output.close();
   const page = proofPage(evidence);
-  if (out !== undefined) write(out, page);
+  if (out !== undefined) writeOutputText('report', out, page);
   output.report(evidence);
   if (out === undefined) output.print(page.trimEnd());
   const { failures } = evidence.runs;
@@ -42,18 +42,7 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   return failures.length === 0 && survivors.length === 0 ? 0 : 1;
 }
 
-function write(file: string, page: string): void {
-  try {
-    writeFileSync(file, page);
-  } catch (cause) {
-    const message = `cannot write the report '${file}': ${messageOf(cause)}`;
-    throw new ConclaveError('OUTPUT', message, { cause });
-  }
-}
-
-
 // ---- Runs the measurements for the proof report: timed seeds, injected bugs and coverage.
-
 
 /** The reduced workload for `--quick`. */
 const QUICK = { seeds: { first: 1, last: 12 }, bugsStep: 10 };

@@ -1,4 +1,5 @@
 /** Runs `conclave viz`: serves the visualizer and opens a browser, or exports it to a file. */
+import { untilAborted } from '../../support/aborted.js';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -35,7 +36,7 @@ export async function runViz({ values, output, signal }: VizInvocation): Promise
   output.print(address);
   output.note('Press Ctrl-C to stop.');
   if (values.open ?? hasDisplay()) openBrowser(address);
-  await stopped(signal);
+  await untilAborted(signal);
   await server.close();
   return 0;
 }
@@ -126,11 +127,4 @@ function openBrowser(address: string): void {
   const child = spawn(command, words, { stdio: 'ignore', detached: true });
   child.on('error', () => {});
   child.unref();
-}
-
-function stopped(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
-  });
 }
