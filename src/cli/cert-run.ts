@@ -1,7 +1,7 @@
 /** Runs `conclave cert`: creates a CA or a server certificate, and prints the next step. */
 import { join } from 'node:path';
 import { makeAuthority, makeServerCertificate } from '../gateway/make-certificates.js';
-import { ConclaveError } from '../support/errors.js';
+import { usage } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import type { CertInvocation } from './commands/cert.js';
 
@@ -19,10 +19,7 @@ export async function runCert({ operands, values, output }: CertInvocation): Pro
   }
   const [host] = hosts;
   if (what !== 'server' || host === undefined) {
-    throw new ConclaveError(
-      'USAGE',
-      `invalid arguments '${operands.join(' ')}': use 'cert ca' or 'cert server HOST'`,
-    );
+    throw usage(`invalid arguments '${operands.join(' ')}': use 'cert ca' or 'cert server HOST'`);
   }
   const folder = join(dir, host.replace(/[^\w.-]/g, '_'));
   await makeServerCertificate(dir, folder, { hosts, days: days ?? SERVER_DAYS });

@@ -1,11 +1,20 @@
 /** Runs `conclave check`: reads a history, checks it for linearizability and prints the verdict. */
-import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
+import { describeOperation } from '../checker/describe.js';
 import { type Model, outcomeIn } from '../checker/model.js';
 import { historyPage } from '../checker/page/history-page.js';
-import { type CheckResult, HistoryError, models, type Operation, parseHistory, withMissing, checkLinearizable, type Failure } from '../checker/public.js';
+import {
+  type CheckResult,
+  checkLinearizable,
+  type Failure,
+  HistoryError,
+  models,
+  type Operation,
+  parseHistory,
+  withMissing,
+} from '../checker/public.js';
 import { examine, explainBudget } from '../checker/verify.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, usage } from '../support/errors.js';
 import { requireEncoding } from '../text/text-encoding.js';
 import { printFailure } from './check-report.js';
 import type { ExitCode } from './command.js';
@@ -14,17 +23,13 @@ import { readInputText, writeOutputText } from './input-text.js';
 import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
-import { describeOperation } from '../checker/describe.js';
 
 const EXIT_CODES = { linearizable: 0, violation: 1, unknown: 3 } as const;
 
 export function runCheck({ operands, values, output }: CheckInvocation): ExitCode {
   const file = operands[0] as string;
   if (values.html !== undefined && isSameFile(values.html, file)) {
-    throw new ConclaveError(
-      'USAGE',
-      `--html would overwrite the history '${file}'; choose another file`,
-    );
+    throw usage(`--html would overwrite the history '${file}'; choose another file`);
   }
   const { missing } = values;
   const plain = models[values.model] as Model<never>;
@@ -119,9 +124,7 @@ function nothingChecked({ operations, keys }: CheckResult): string {
   return ` (nothing was checked: ${reason})`;
 }
 
-
 // ---- Detects violations that may come from how a history was recorded, not from the store.
-
 
 const LIMITS = { timeoutMs: 1000, explain: false } as const;
 

@@ -3,7 +3,7 @@
  * The parser rejects bad values with a message that says what is accepted. `program.ts` passes the
  * options to commander, and the types of a command's values are inferred from its option table.
  */
-import { ConclaveError } from '../support/errors.js';
+import { type ConclaveError, usage } from '../support/errors.js';
 
 export interface OptionSpec<T> {
   /**
@@ -184,8 +184,5 @@ export function assignments(
 
 /** Returns the `USAGE` error for an invalid option value. */
 export function refused(options: { flags: string; wanted: string; text: string }): ConclaveError {
-  return new ConclaveError(
-    'USAGE',
-    `${longFlag(options.flags)} must be ${options.wanted}, not '${options.text}'`,
-  );
+  return usage(`${longFlag(options.flags)} must be ${options.wanted}, not '${options.text}'`);
 }

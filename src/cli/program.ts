@@ -5,7 +5,7 @@
  */
 import { hanging } from './hanging.js';
 import { Command, CommanderError, Option } from 'commander';
-import { ConclaveError } from '../support/errors.js';
+import { ConclaveError, usage } from '../support/errors.js';
 import type { Colours } from './colours.js';
 import type { CommandSpec } from './command.js';
 import type { OptionSpec, OptionTable } from './options.js';
@@ -212,9 +212,7 @@ function attributeOf(spec: OptionSpec<unknown>): string {
 function settingsOf(command: Command): OutputSettings {
   const given = command.optsWithGlobals<Record<string, unknown>>();
   if (given['quiet'] === true && given['verbose'] === true) {
-    throw new ConclaveError(
-      'USAGE',
-      '--quiet and --verbose cannot be combined; pass only one of them',
+    throw usage(      '--quiet and --verbose cannot be combined; pass only one of them',
     );
   }
   return {
@@ -261,7 +259,7 @@ function usageErrorOf(
     spec === undefined
       ? "'conclave --help' says what each command does"
       : `'conclave ${spec.name} --help' shows every option`;
-  return new ConclaveError('USAGE', `${parts.join('; ')}\n${help}`);
+  return usage(`${parts.join('; ')}\n${help}`);
 }
 
 function quoted(guesses: string): string {

@@ -4,7 +4,7 @@ import { accessSync, constants, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { TraceHash } from '../trace/hash.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
@@ -30,7 +30,7 @@ const SEEDS_TO_REACH_ALL = 1000;
 export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const { zoo, bug } = given.values;
   if (zoo !== undefined && bug !== undefined) {
-    throw new ConclaveError('USAGE', '--zoo is an alias of --bug; pass only one of them');
+    throw usage('--zoo is an alias of --bug; pass only one of them');
   }
   const invocation = { ...given, values: { ...given.values, zoo: zoo ?? bug } };
   const { values, output, signal } = invocation;
@@ -44,16 +44,10 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   }
   const { trace, history } = values;
   if (trace !== undefined && history !== undefined && isSameFile(trace, history)) {
-    throw new ConclaveError(
-      'USAGE',
-      '--trace and --history name the same file; use different files',
-    );
+    throw usage('--trace and --history name the same file; use different files');
   }
   if (values.coverage && isAllBugs) {
-    throw new ConclaveError(
-      'USAGE',
-      '--coverage cannot be combined with --bug all; pass only one of them',
-    );
+    throw usage('--coverage cannot be combined with --bug all; pass only one of them');
   }
   const run = new SimRun(scenario, { first, last }, invocation);
   const worker = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
@@ -253,16 +247,13 @@ function scenarioFor({ scenario, zoo }: SimValues): string {
   const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, zoo));
   if (owner !== undefined) return owner.name;
   const known = candidates.flatMap(({ bugs }) => Object.keys(bugs)).join(', ') || 'none';
-  throw new ConclaveError('USAGE', `unknown bug '${zoo}'; the available bugs are: ${known}`);
+  throw usage(`unknown bug '${zoo}'; the available bugs are: ${known}`);
 }
 
 function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRange {
   const { seed, seeds } = values;
   if (seed !== undefined && seeds !== undefined) {
-    throw new ConclaveError(
-      'USAGE',
-      '--seed and --seeds cannot be combined; pass only one of them',
-    );
+    throw usage('--seed and --seeds cannot be combined; pass only one of them');
   }
   if (seeds !== undefined) return seeds;
   if (seed !== undefined) return { first: seed, last: seed };
@@ -275,7 +266,7 @@ function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRang
 /** Checks an output file before the run, so that a bad path does not waste the run. */
 function checkFile(kind: 'trace' | 'history', file: string, isOneSeed: boolean): void {
   if (!isOneSeed) {
-    throw new ConclaveError('USAGE', `--${kind} needs one seed; pass it with --seed`);
+    throw usage(`--${kind} needs one seed; pass it with --seed`);
   }
   try {
     accessSync(dirname(file), constants.W_OK);
@@ -291,7 +282,7 @@ function writeHistories(file: string, { histories = {}, result }: SeedOutcome, o
   const [first, ...others] = Object.entries(histories);
   if (first === undefined) {
     const message = `the scenario '${result.scenario}' records no history; try 'kv'`;
-    throw new ConclaveError('USAGE', `--history: ${message}`);
+    throw usage(`--history: ${message}`);
   }
   writeFile('history', file, first[1]);
   const { dir, name, ext } = parse(file);

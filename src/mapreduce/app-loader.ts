@@ -7,7 +7,7 @@ import { existsSync, statSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { AppOptions, AppReference } from '../../machines/mapreduce/job-spec.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { localPath, moduleUrl, UserModule } from '../support/user-module.js';
 import type { App, Combine, MapBytesFunction, MapFunction, ReduceFunction } from './app.js';
 import { makeGrep } from './apps/grep.js';
@@ -31,11 +31,10 @@ export function findApp(app: string | URL, options: AppOptions): AppReference {
   }
   const path = pathOf(app);
   if (path !== undefined && !existsSync(path)) {
-    throw new ConclaveError('USAGE', `there is no module ${path} for the app '${String(app)}'`);
+    throw usage(`there is no module ${path} for the app '${String(app)}'`);
   }
   if (path === undefined || !statSync(path).isFile()) {
-    throw new ConclaveError(
-      'USAGE',
+    throw usage(
       `unknown app '${String(app)}': use one of ${BUILTIN_APPS.join(', ')}, or the path of a ` +
         'module (.js, .mjs, .cjs or .ts) that exports map and reduce',
     );
@@ -54,10 +53,7 @@ function pathOf(app: string | URL): string | undefined {
 function requirePattern(options: AppOptions): string {
   const { pattern } = options;
   if (typeof pattern !== 'string') {
-    throw new ConclaveError(
-      'USAGE',
-      "grep needs --pattern, a JavaScript regular expression: --pattern 'error|fail'",
-    );
+    throw usage("grep needs --pattern, a JavaScript regular expression: --pattern 'error|fail'");
   }
   try {
     new RegExp(pattern, 'u');

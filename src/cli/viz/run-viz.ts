@@ -1,5 +1,5 @@
 /** Runs `conclave viz`: serves the visualizer and opens a browser, or exports it to a file. */
-import { untilAborted } from '../../support/aborted.js';
+
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -8,7 +8,8 @@ import { readPage } from '../../live/page-file.js';
 import { type Content, PageServer } from '../../live/page-server.js';
 import { browserCommand, hasDisplay } from '../../platform/system.js';
 import { findScenario, LABS, usualNodes } from '../../sim/index.js';
-import { ConclaveError, messageOf } from '../../support/errors.js';
+import { untilAborted } from '../../support/aborted.js';
+import { ConclaveError, messageOf, usage } from '../../support/errors.js';
 import { readTrace } from '../../trace/trace-file.js';
 import type { ExitCode } from '../command.js';
 import type { VizInvocation } from '../commands/viz.js';
@@ -47,7 +48,7 @@ type Asked = Pick<VizInvocation, 'values' | 'output' | 'signal'>;
 function exportPage(file: string, { values, output }: Asked): ExitCode {
   if (values.live !== undefined || values.replay !== undefined) {
     const message = '--export cannot be combined with --live or --replay; remove one of them';
-    throw new ConclaveError('USAGE', message);
+    throw usage(message);
   }
   const hash = hashOf(values);
   const { body } = readPage();
@@ -70,14 +71,11 @@ function exportPage(file: string, { values, output }: Asked): ExitCode {
 async function openLive(address: string, { values, output }: Asked): Promise<ExitCode> {
   const { scenario, seed, replay, open = hasDisplay() } = values;
   if ([scenario, seed, replay].some((it) => it !== undefined)) {
-    throw new ConclaveError(
-      'USAGE',
-      '--live cannot be combined with --scenario, --seed or --replay; remove them',
-    );
+    throw usage('--live cannot be combined with --scenario, --seed or --replay; remove them');
   }
   if (!/^http:\/\/(127\.0\.0\.1|localhost):\d+\/#t=[0-9a-f]{32}$/.test(address)) {
     const how = "pass the whole http address that 'conclave serve' printed, in quotes";
-    throw new ConclaveError('USAGE', `'${address}' is not a live visualizer address: ${how}`);
+    throw usage(`'${address}' is not a live visualizer address: ${how}`);
   }
   await fetch(address).catch((cause: unknown) => {
     const message = `no server answers at ${address}: is 'conclave serve' still running?`;
@@ -93,10 +91,7 @@ async function openLive(address: string, { values, output }: Asked): Promise<Exi
 function hashOf({ scenario, seed, replay }: VizInvocation['values']): string {
   if (scenario === undefined && seed === undefined) return '';
   if (replay !== undefined) {
-    throw new ConclaveError(
-      'USAGE',
-      '--replay cannot be combined with --scenario or --seed; remove them',
-    );
+    throw usage('--replay cannot be combined with --scenario or --seed; remove them');
   }
   const { name } = findScenario(scenario ?? 'raft-lab');
   const parts = new URLSearchParams({ scenario: name, seed: String(seed ?? 7) });

@@ -6,7 +6,7 @@
  * is not splittable.
  */
 import type { MapTask, Split } from '../../../machines/mapreduce/job-spec.js';
-import { ConclaveError } from '../../support/errors.js';
+import { usage } from '../../support/errors.js';
 import type { InputFile } from './inputs.js';
 
 const MEBIBYTE = 1 << 20;
@@ -55,8 +55,7 @@ export function planMapTasks(inputs: readonly InputFile[], options: SplitOptions
 function requireFewTasks(totalBytes: number, splitBytes: number): void {
   const tasks = Math.ceil(totalBytes / splitBytes);
   if (tasks <= TASKS_MAX) return;
-  throw new ConclaveError(
-    'USAGE',
+  throw usage(
     `--split-size ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, but ` +
       `the limit is ${TASKS_MAX}; use at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
   );

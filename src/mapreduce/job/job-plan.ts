@@ -5,10 +5,18 @@
  */
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type { AppOptions, JobSpec, MapTask, Partitioning, AppReference } from '../../../machines/mapreduce/job-spec.js';
-import { ConclaveError } from '../../support/errors.js';
+import type {
+  AppOptions,
+  AppReference,
+  JobSpec,
+  MapTask,
+  Partitioning,
+} from '../../../machines/mapreduce/job-spec.js';
+import { ConclaveError, usage } from '../../support/errors.js';
 import { requireEncoding } from '../../text/text-encoding.js';
 import { type AppTraits, traitsOf } from '../app.js';
+import { findApp, loadApp } from '../app-loader.js';
+import { ProcessPool } from '../attempt/process-pool.js';
 import { textsOf } from '../input/input-texts.js';
 import { findInputs, type InputFile } from '../input/inputs.js';
 import { sampleBounds } from '../input/sample.js';
@@ -16,8 +24,6 @@ import { planMapTasks } from '../input/splits.js';
 import { requireWholeTexts } from '../input/text-limit.js';
 import type { MapReduceOptions } from '../options.js';
 import { newJobId, OutputDirectory } from './output-directory.js';
-import { findApp, loadApp } from '../app-loader.js';
-import { ProcessPool } from '../attempt/process-pool.js';
 
 const DEFAULT_OUT = './mr-out';
 const DEFAULT_REDUCES = 10;
@@ -111,13 +117,13 @@ function partitioningOf(
 /** Checks the option types for callers in plain JavaScript. */
 function requireTypes({ inputs, out, format }: MapReduceOptions): void {
   if (!Array.isArray(inputs) || inputs.some((input) => typeof input !== 'string')) {
-    throw new ConclaveError('USAGE', 'inputs must be an array of paths or globs, all strings');
+    throw usage('inputs must be an array of paths or globs, all strings');
   }
   if (out !== undefined && (typeof out !== 'string' || out === '')) {
-    throw new ConclaveError('USAGE', `out must be the path of a directory, not '${String(out)}'`);
+    throw usage(`out must be the path of a directory, not '${String(out)}'`);
   }
   if (format !== undefined && format !== 'text' && format !== 'jsonl') {
-    throw new ConclaveError('USAGE', `format must be 'text' or 'jsonl', not '${String(format)}'`);
+    throw usage(`format must be 'text' or 'jsonl', not '${String(format)}'`);
   }
 }
 
@@ -147,7 +153,7 @@ function readNumbers(options: MapReduceOptions) {
 function requireInteger(name: string, value: number, min: number, max: number): number {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
-  throw new ConclaveError('USAGE', `${name} must be a whole number ${range}, not ${value}`);
+  throw usage(`${name} must be a whole number ${range}, not ${value}`);
 }
 
 function requireTraits(
@@ -156,21 +162,18 @@ function requireTraits(
   traits: AppTraits,
 ): void {
   if (options.combine === true && !traits.combines) {
-    throw new ConclaveError('USAGE', `${name} has no combiner: remove --combine`);
+    throw usage(`${name} has no combiner: remove --combine`);
   }
   if (options.skipBadRecords === true && !traits.splittable) {
     const remedy = isModule ? ', or export splittable from the module' : '';
-    throw new ConclaveError(
-      'USAGE',
+    throw usage(
       `${name} takes whole files, so it cannot skip records: remove --skip-bad-records${remedy}`,
     );
   }
 }
 
-
 // Finds an app and determines its traits before a job starts. A user module is loaded in a child
 // process, so it cannot exit, block or modify the calling process.
-
 
 /** The timeout for loading a module. */
 const LOAD_MILLIS_MAX = 30_000;
@@ -179,7 +182,10 @@ const LOAD_MILLIS_MAX = 30_000;
  * Throws `USAGE` for an unknown app, a module with missing or invalid exports, or `grep` without a
  * pattern. Throws `APP` if the module throws while it loads.
  */
-export async function prepareApp(app: string | URL, options: AppOptions): Promise<{ reference: AppReference; traits: AppTraits }> {
+export async function prepareApp(
+  app: string | URL,
+  options: AppOptions,
+): Promise<{ reference: AppReference; traits: AppTraits }> {
   const reference = findApp(app, options);
   if (reference.type === 'builtin') {
     return { reference, traits: traitsOf(await loadApp(reference, options)) };
@@ -193,7 +199,7 @@ async function inspectModule(reference: AppReference, options: AppOptions): Prom
   try {
     const reply = await pool.inspect({ type: 'inspect', app: reference, options }, timeout);
     if (reply.type === 'traits') return reply.traits;
-    if (reply.type === 'wrongExports') throw new ConclaveError('USAGE', reply.message);
+    if (reply.type === 'wrongExports') throw usage(reply.message);
     const reason = timeout.aborted
       ? `did not finish loading within ${LOAD_MILLIS_MAX / 1000} s`
       : reply.type === 'failed'
