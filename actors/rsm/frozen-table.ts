@@ -56,16 +56,6 @@ export class FrozenTable<V> {
     return this.#slots.heapBytes;
   }
 
-  /** How full each block is; for the simulator. */
-  get fill(): readonly (readonly [count: number, slots: number])[] {
-    return [...this.#blocks.values()].map(({ count, entries }) => [count, entries.length]);
-  }
-
-  /** The number of old entries saved for iterators; for the simulator. */
-  get keptCount(): number {
-    return this.#walks.reduce((sum, { kept }) => sum + kept.size, 0);
-  }
-
   get(key: string): V | undefined {
     const slot = this.#slots.get(key);
     return slot === undefined ? undefined : this.#entryAt(slot)?.[1];

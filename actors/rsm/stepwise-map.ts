@@ -36,11 +36,6 @@ export class StepwiseMap<V> {
     return this.#keyBytes + ENTRY_HEAP_BYTES * this.#size;
   }
 
-  /** For the simulator. */
-  get partSizes(): readonly number[] {
-    return this.#parts.map(({ size }) => size);
-  }
-
   get(key: string): V | undefined {
     return this.#partOf(key).get(key);
   }

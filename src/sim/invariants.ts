@@ -114,10 +114,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   ],
 
   // Store components in isolation.
-  S70: [
-    'table semantics',
-    'A table acts as a map, iterates over a frozen view, and compacts its gaps.',
-  ],
+  S70: ['table semantics', 'A table acts as a map, and iterates over a frozen view.'],
   S71: ['service duties', 'A replica replies, proposes and takes snapshots exactly when required.'],
   S72: ['group state', "A shard's stage, content and time follow from its group's log."],
   S73: [

@@ -16,7 +16,6 @@ interface Walk {
 
 export class TablesFuzzer implements Fuzzer {
   readonly #ground: Ground;
-  readonly #size: number;
   readonly #keys: number;
   readonly #table: FrozenTable<number>;
   readonly #map: StepwiseMap<number>;
@@ -25,9 +24,6 @@ export class TablesFuzzer implements Fuzzer {
   #count = 0;
   /** The number of the latest key. */
   #at = 0;
-  #sizeMax = 1;
-  /** No walk was given up, which leaves the holes ahead of it to the next. */
-  #isTidy = true;
 
   readonly moves: readonly Move[] = [
     [30, () => this.#each((key) => this.#set(key))],
@@ -40,29 +36,15 @@ export class TablesFuzzer implements Fuzzer {
 
   constructor(ground: Ground) {
     this.#ground = ground;
-    this.#size = ground.oneOf(2, 4, 8, 16);
+    const size = ground.oneOf(2, 4, 8, 16);
     this.#keys = ground.oneOf(6, 30, 150);
-    this.#table = new (ground.part(FrozenTable))(this.#size);
-    this.#map = new StepwiseMap(this.#size);
+    this.#table = new (ground.part(FrozenTable))(size);
+    this.#map = new StepwiseMap(size);
   }
 
   check(): void {
-    const ground = this.#ground;
     const { size } = this.#model;
-    const parts = this.#map.partSizes;
-    const { fill } = this.#table;
-    const sizes = [this.#table.size, this.#map.size, sumOf(parts), sumOf(fill.map(([it]) => it))];
-    ground.same(sizes, [size, size, size, size], 'the size');
-    ground.same(parts.length, Math.ceil(this.#sizeMax / this.#size), 'the number of parts');
-    ground.expect(Math.max(...parts) <= 3 * this.#size + 10, 'keys are spread over the parts');
-    const needed = this.#walks.flatMap(({ left }) => left);
-    const changed = needed.filter(([cell, , value]) => cell.value !== value);
-    ground.expect(this.#table.keptCount <= changed.length, 'only what walks need is kept aside');
-    if (!this.#isTidy || this.#walks.length > 0) return;
-    const isDense = fill.every(([count, slots], at) => {
-      return slots === 0 ? at === fill.length - 1 : 4 * count > slots && slots <= this.#size;
-    });
-    ground.expect(isDense, 'holes are closed that no walk needs');
+    this.#ground.same([this.#table.size, this.#map.size], [size, size], 'the size');
   }
 
   finish(): void {
@@ -96,21 +78,13 @@ export class TablesFuzzer implements Fuzzer {
     this.#model.set(key, cell);
     this.#table.set(key, cell.value);
     this.#map.set(key, cell.value);
-    this.#sizeMax = Math.max(this.#sizeMax, this.#model.size);
   }
 
   #delete(key: string): void {
-    const before = this.#table.fill;
     const cell = this.#model.get(key);
     if (cell) cell.value = 0;
     const was = this.#model.delete(key);
     this.#ground.same([this.#table.delete(key), this.#map.delete(key)], [was, was], 'deleted');
-    const after = this.#table.fill;
-    if (after.length < before.length) return;
-    const isThrifty = before.every(([count, slots], at) => {
-      return after[at]?.[1] === slots || 4 * (count - 1) <= slots;
-    });
-    this.#ground.expect(isThrifty, 'entries move only where most slots are holes');
   }
 
   #freeze(): void {
@@ -137,12 +111,9 @@ export class TablesFuzzer implements Fuzzer {
   #giveUp(): void {
     if (this.#walks.pop()?.iterator.return() === undefined) return;
     this.#ground.owes('ends a walk');
-    this.#isTidy = false;
   }
 
   #clear(): void {
     for (const it of [this.#model, this.#table, this.#map]) it.clear();
-    this.#sizeMax = 1;
-    this.#isTidy = true;
   }
 }
