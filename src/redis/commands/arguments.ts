@@ -34,28 +34,6 @@ export function bySubcommand<C extends { readonly argv: Argv }, R>(
   return (call) => (table[wordAt(call.argv, 1).toLowerCase()] as (call: C) => R)(call);
 }
 
-/** Matches a glob that supports only `*` and `?`, in O(pattern length × name length). */
-export function matches(pattern: string, name: string): boolean {
-  let at = 0;
-  let from = 0;
-  let star = -1;
-  let resume = 0;
-  while (from < name.length) {
-    if (pattern[at] === '*') {
-      star = at++;
-      resume = from;
-    } else if (at < pattern.length && (pattern[at] === '?' || pattern[at] === name[from])) {
-      at++;
-      from++;
-    } else if (star >= 0) {
-      at = star + 1;
-      from = ++resume;
-    } else return false;
-  }
-  while (pattern[at] === '*') at++;
-  return at === pattern.length;
-}
-
 const HIDDEN = bulk('(redacted)');
 
 export function withoutPassword({ name }: CommandSpec, argv: Argv): Argv {

@@ -2,8 +2,9 @@
 
 import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { COMMANDS, type CommandSpec, commandOf, hasArity, keysOf } from '../store/commands.js';
+import { matches } from '../store/glob.js';
 import type { Reply } from '../store/reply.js';
-import { bulk, bySubcommand, matches, refusal, wordAt } from './arguments.js';
+import { bulk, bySubcommand, refusal, wordAt } from './arguments.js';
 import type { LocalCommand } from './local-command.js';
 
 function infoOf(spec: CommandSpec): Reply {
@@ -78,8 +79,9 @@ const list: LocalCommand = ({ argv }) => {
   if (argv.length !== 5 || wordAt(argv, 2).toLowerCase() !== 'filterby') {
     return refusal('ERR syntax error');
   }
+  const pattern = bulk(what.toLowerCase());
   if (by === 'module') return [];
-  if (by === 'pattern') return names.filter((name) => matches(what.toLowerCase(), name)).map(bulk);
+  if (by === 'pattern') return names.map(bulk).filter((name) => matches(pattern, name));
   if (by !== 'aclcat') return refusal('ERR syntax error');
   const category = what.toLowerCase();
   return all.flatMap((spec) => {

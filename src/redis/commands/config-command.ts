@@ -4,10 +4,11 @@ import { bytesIn, parseOutputLimit, textOfOutputLimit } from '../connection/outp
 import { OUTPUT_BYTES_HIGH, VALUE_BYTES_MAX } from '../protocol/limits.js';
 import type { PortServices } from '../server/port-services.js';
 import { wrongArity } from '../store/errors.js';
+import { matches } from '../store/glob.js';
 import { EVENT_LETTERS, parseEvents, textOfEvents } from '../store/key-events.js';
 import type { ErrorReply, Reply } from '../store/reply.js';
 import { DATABASES } from '../store/request.js';
-import { bulk, bySubcommand, matches, refusal, wordAt } from './arguments.js';
+import { bulk, bySubcommand, refusal, wordAt } from './arguments.js';
 import type { LocalCommand } from './local-command.js';
 import { SLOW_LOG_ENTRIES_MAX } from './slow-log.js';
 
@@ -43,9 +44,10 @@ function parameters(services: PortServices): ReadonlyMap<string, string> {
 
 const get: LocalCommand = ({ argv, services }) => {
   const found: (readonly [Reply, Reply])[] = [];
-  const patterns = argv.slice(2).map((_, at) => wordAt(argv, at + 2).toLowerCase());
+  const patterns = argv.slice(2).map((_, at) => bulk(wordAt(argv, at + 2).toLowerCase()));
   for (const [name, value] of parameters(services)) {
-    if (patterns.some((pattern) => matches(pattern, name))) found.push([bulk(name), bulk(value)]);
+    const word = bulk(name);
+    if (patterns.some((pattern) => matches(pattern, word))) found.push([word, bulk(value)]);
   }
   return { map: found };
 };

@@ -94,7 +94,6 @@ export interface LuaApi {
   luaL_loadbuffer(L: State, text: number, length: number, name: number): number;
   /** These two functions raise an error and never return. */
   luaL_argerror(L: State, argument: number, words: number): number;
-  luaL_typerror(L: State, argument: number, type: number): number;
   luaL_checktype(L: State, argument: number, type: number): void;
   luaL_checknumber(L: State, argument: number): number;
   luaL_checkinteger(L: State, argument: number): number;

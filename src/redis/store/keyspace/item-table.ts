@@ -126,11 +126,6 @@ export class ItemTable {
     this.#lastCreationNumber = Math.max(this.#lastCreationNumber, creationNumber);
   }
 
-  /** Restarts creation numbers at 1. The table must be empty. */
-  resetCreationNumbers(): void {
-    this.#lastCreationNumber = 0;
-  }
-
   /**
    * Removes all items. Creation numbers are not reset, and running walks still see the old items.
    */
