@@ -23,13 +23,6 @@ export interface Invocation<Values> {
   readonly signal: AbortSignal;
 }
 
-export interface OperandSpec {
-  readonly name: string;
-  readonly text: string;
-  readonly isRequired: boolean;
-  readonly isVariadic: boolean;
-}
-
 /** The data from which the parser and the help text of a command are built. */
 export interface CommandHelp {
   readonly name: string;
@@ -39,7 +32,8 @@ export interface CommandHelp {
   readonly first?: string;
   /** The operands as the usage line shows them. */
   readonly usage: string;
-  readonly operands: readonly OperandSpec[];
+  /** The description of each operand, by its form: `<required>`, `[optional]`, `[many...]`. */
+  readonly operands: Readonly<Record<string, string>>;
   readonly options: OptionTable;
   /** Paragraphs that the help prints below the options. */
   readonly notes: readonly string[];

@@ -3,11 +3,12 @@
  * it handles POSIX and GNU syntax, generates the help and suggests corrections. (Version 15 needs a
  * newer Node.js, and `util.parseArgs` has neither help nor subcommands.)
  */
-import { hanging } from './hanging.js';
+
 import { Command, CommanderError, Option } from 'commander';
-import { ConclaveError, usage } from '../support/errors.js';
+import { type ConclaveError, usage } from '../support/errors.js';
 import type { Colours } from './colours.js';
 import type { CommandSpec } from './command.js';
+import { hanging } from './hanging.js';
 import type { OptionSpec, OptionTable } from './options.js';
 import type { OutputSettings } from './output.js';
 
@@ -152,10 +153,7 @@ function commandOf(
     .summary(spec.summary)
     .usage(spec.usage)
     .helpOption('-h, --help', 'print this help');
-  for (const operand of spec.operands) {
-    const name = operand.isVariadic ? `${operand.name}...` : operand.name;
-    command.argument(operand.isRequired ? `<${name}>` : `[${name}]`, operand.text);
-  }
+  for (const [form, text] of Object.entries(spec.operands)) command.argument(form, text);
   for (const option of optionsOf(spec.options)) command.addOption(option);
   addSharedOptions(command);
   command.addHelpText('after', afterHelp(spec));
@@ -212,8 +210,7 @@ function attributeOf(spec: OptionSpec<unknown>): string {
 function settingsOf(command: Command): OutputSettings {
   const given = command.optsWithGlobals<Record<string, unknown>>();
   if (given['quiet'] === true && given['verbose'] === true) {
-    throw usage(      '--quiet and --verbose cannot be combined; pass only one of them',
-    );
+    throw usage('--quiet and --verbose cannot be combined; pass only one of them');
   }
   return {
     json: given['json'] === true,
@@ -228,7 +225,9 @@ function sentence(summary: string): string {
 }
 
 function afterHelp(spec: CommandSpec): string {
-  const notes = spec.notes.map((note) => `\n${isTable(note) ? note : hanging('', note, NOTE_COLUMNS)}`).join('\n');
+  const notes = spec.notes
+    .map((note) => `\n${isTable(note) ? note : hanging('', note, NOTE_COLUMNS)}`)
+    .join('\n');
   const examples = spec.examples.map(({ line, does }) => `  # ${does}\n  conclave ${line}`);
   return `${notes}\n\nExamples:\n${examples.join('\n')}`;
 }
@@ -238,10 +237,8 @@ function isTable(note: string): boolean {
   return note.includes('\n  ');
 }
 
-
 // Turns commander's parse errors into `USAGE` errors. It keeps commander's message (`unknown option
 // '--reduce'`) and suggestion, and adds a pointer to the right help.
-
 
 function usageErrorOf(
   error: CommanderError,

@@ -16,10 +16,7 @@ const weigh = defineCommand({
   name: 'weigh',
   summary: 'weigh things',
   usage: '<thing> [more…] [options]',
-  operands: [
-    { name: 'thing', text: 'what to weigh', isRequired: true, isVariadic: false },
-    { name: 'more', text: 'and what else', isRequired: false, isVariadic: true },
-  ],
+  operands: { '<thing>': 'what to weigh', '[more...]': 'and what else' },
   options: {
     count: integer('--count <n>', { text: 'how many', min: 1, max: 100, initial: 10 }),
     share: decimal('--share <x>', { text: 'how much', min: 0, max: 1, initial: 0.5 }),
@@ -119,7 +116,7 @@ test('command line: what is unknown is named, with what was probably meant', (t)
   t.match(refusalOf('--nope'), /unknown option '--nope'/);
   t.match(refusalOf('weigh'), /missing required argument 'thing'; usage: conclave weigh <thing>/);
   t.match(refusalOf('weigh a --quiet --verbose'), /cannot be combined/);
-  const strict = { ...weigh, operands: weigh.operands.slice(0, 1) };
+  const strict = { ...weigh, operands: { '<thing>': 'what to weigh' } };
   t.throws(() => parse('weigh a b c', [strict]), {
     code: 'USAGE',
     message: /^too many arguments for 'weigh' \(3, not 1\); usage: conclave weigh/,

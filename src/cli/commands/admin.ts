@@ -32,10 +32,7 @@ export const admin = {
   name: 'admin',
   summary: 'inspect or change the groups, replicas, shards and servers of a running store',
   usage: '[options] <verb> [words…]',
-  operands: [
-    { name: 'verb', text: 'the command to run; see below', isRequired: true, isVariadic: false },
-    { name: 'words', text: "the verb's arguments", isRequired: false, isVariadic: true },
-  ],
+  operands: { '<verb>': 'the command to run; see below', '[words...]': "the verb's arguments" },
   options,
   notes: [
     `Verbs:\n${verbs.join('\n')}`,

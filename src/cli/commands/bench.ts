@@ -46,14 +46,7 @@ export const bench = defineCommand({
   name: 'bench',
   summary: 'benchmark throughput, latency and election time',
   usage: '[name…] [options]',
-  operands: [
-    {
-      name: 'name',
-      text: 'the benchmarks to run (default: all)',
-      isRequired: false,
-      isVariadic: true,
-    },
-  ],
+  operands: { '[name...]': 'the benchmarks to run (default: all)' },
   options: {
     list: toggle('--list', 'list the benchmarks and their options'),
     overview: toggle('--overview', "without a name: run the 90-second summary of 'npm run bench'"),

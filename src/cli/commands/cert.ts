@@ -21,20 +21,10 @@ export const cert = {
   name: 'cert',
   summary: 'create the TLS certificates that servers use to authenticate each other',
   usage: '[options] ca | server <host…>',
-  operands: [
-    {
-      name: 'what',
-      text: 'ca: create a certificate authority; server: create a server certificate',
-      isRequired: true,
-      isVariadic: false,
-    },
-    {
-      name: 'hosts',
-      text: 'the host names and IP addresses at which other servers reach this server',
-      isRequired: false,
-      isVariadic: true,
-    },
-  ],
+  operands: {
+    '<what>': 'ca: create a certificate authority; server: create a server certificate',
+    '[hosts...]': 'the host names and IP addresses at which other servers reach this server',
+  },
   options,
   notes: [
     'Create one CA for the whole cluster. Keep ca.key secret, because anyone who has it can add ' +

@@ -26,14 +26,9 @@ export const charts = {
   name: 'charts',
   summary: "draw the system's statecharts, or your own XState machines",
   usage: '[name…] [options]',
-  operands: [
-    {
-      name: 'name',
-      text: 'built-in charts, or modules that export machines (default: all built-in charts)',
-      isRequired: false,
-      isVariadic: true,
-    },
-  ],
+  operands: {
+    '[name...]': 'built-in charts, or modules that export machines (default: all built-in charts)',
+  },
   options,
   notes: [
     'Files are named after their charts: raft.svg, raft.mmd, raft.scxml, raft.json, raft.dot.',

@@ -36,16 +36,11 @@ export const check = {
   name: 'check',
   summary: 'check whether a history of operations is linearizable',
   usage: '<history> [options]',
-  operands: [
-    {
-      name: 'history',
-      text:
-        'a file of operations in any order (JSON lines or a JSON array), or a Jepsen ' +
-        'history; - reads standard input',
-      isRequired: true,
-      isVariadic: false,
-    },
-  ],
+  operands: {
+    '<history>':
+      'a file of operations in any order (JSON lines or a JSON array), or a Jepsen ' +
+      'history; - reads standard input',
+  },
   options,
   notes: [
     'Example lines: {"client": "c1", "op": "put", "key": "k", "value": "v", ' +

@@ -8,7 +8,7 @@ export const demo = {
   name: 'demo',
   summary: 'run Raft, the sharded store and MapReduce under faults, and check the results',
   usage: '[options]',
-  operands: [],
+  operands: {},
   options: {
     keep: toggle(
       '--keep',

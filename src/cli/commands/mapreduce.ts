@@ -115,22 +115,12 @@ export const mapreduce = {
   summary: 'run a MapReduce job over files on worker threads',
   first: "reduce receives strings: after emit(word, 1) it gets '1', not 1.",
   usage: '<app> <input…> [options]',
-  operands: [
-    {
-      name: 'app',
-      text: 'wc, indexer, grep, sort, or the path of a module (.js, .mjs, .cjs, .ts)',
-      // `--task` takes no app.
-      isRequired: false,
-      isVariadic: false,
-    },
+  operands: {
+    // `--task` takes no app.
+    '[app]': 'wc, indexer, grep, sort, or the path of a module (.js, .mjs, .cjs, .ts)',
     // Optional here, so that missing input is reported as an INPUT error instead of a usage error.
-    {
-      name: 'input',
-      text: 'files, directories (recursively, without dot-files) or globs',
-      isRequired: false,
-      isVariadic: true,
-    },
-  ],
+    '[input...]': 'files, directories (recursively, without dot-files) or globs',
+  },
   options,
   notes: [
     'Sizes are in bytes, with an optional suffix: 64K is 65536, 16M is 16777216, 1G is ' +

@@ -28,14 +28,10 @@ export const proof = {
   name: 'proof',
   summary: 'run the simulator and write a report of results and coverage',
   usage: '[file…] [options]',
-  operands: [
-    {
-      name: 'file',
-      text: 'results of earlier runs: the output of sim --json or of npm run mutants -- --json',
-      isRequired: false,
-      isVariadic: true,
-    },
-  ],
+  operands: {
+    '[file...]':
+      'results of earlier runs: the output of sim --json or of npm run mutants -- --json',
+  },
   options,
   notes: [
     'The report lists the seeds that ran and their speed, every invariant, every injected ' +

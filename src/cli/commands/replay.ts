@@ -5,14 +5,7 @@ export const replay = {
   name: 'replay',
   summary: 'rerun a recorded simulator trace and compare the events',
   usage: '<file>',
-  operands: [
-    {
-      name: 'file',
-      text: 'a trace file written by sim --trace',
-      isRequired: true,
-      isVariadic: false,
-    },
-  ],
+  operands: { '<file>': 'a trace file written by sim --trace' },
   options: {},
   notes: [
     'The exit code is 0 if the events are identical and all invariants hold. It is 1 if the ' +

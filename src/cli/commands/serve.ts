@@ -6,7 +6,7 @@ export const serve = {
   name: 'serve',
   summary: 'run the sharded, replicated store as a Redis-compatible server',
   usage: '[options]',
-  operands: [],
+  operands: {},
   options,
   notes: [
     'When the store accepts writes, the server prints: ready resp=HOST:PORT http=ADDRESS. SIGINT ' +

@@ -108,7 +108,7 @@ export const sim = {
   name: 'sim',
   summary: 'run the system in the deterministic simulator, with faults',
   usage: '[options]',
-  operands: [],
+  operands: {},
   options,
   notes: [
     'The same seed and options reproduce the same run, with the same trace hash, on any ' +

@@ -43,7 +43,7 @@ export const viz = {
   name: 'viz',
   summary: 'open the visualizer: step through the messages, logs and statecharts of a cluster',
   usage: '[options]',
-  operands: [],
+  operands: {},
   options,
   notes: [
     'The simulator runs in the browser. This command only serves the HTML file, until you ' +
