@@ -7,10 +7,10 @@ import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { Certificates, certificateNames } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
-import { checkedName } from '../gateway/servers.js';
 import { ConclaveError, usage } from '../support/errors.js';
 import type { NamesOf } from '../support/misspelt.js';
 import { unixMs } from '../support/timers.js';
+import { checkedName } from '../system/servers.js';
 
 /** The options that make a server part of a cluster. */
 export interface JoinOptions {

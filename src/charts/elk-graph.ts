@@ -5,9 +5,9 @@
 import elkjs, { type ElkExtendedEdge, type ElkNode } from 'elkjs/lib/elk.bundled.js';
 import { type Box, boxOf, type Label, labelOf } from './boxes.js';
 import type { Point, Size } from './geometry.js';
-import type { ChartLayout, PlacedEdge } from './layout.js';
 import { type StateModel, statesOf, type TransitionModel, targetsOf } from './model.js';
 import { isInside } from './paths.js';
+import type { ChartLayout, PlacedEdge } from './placed.js';
 
 /** A set of layout options. No set suits every chart, so `layout.ts` tries several. */
 export interface Variant {

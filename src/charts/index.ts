@@ -7,7 +7,7 @@ export { type DrawOptions, drawMachine } from './draw.js';
 export { chartModel } from './extract.js';
 export { toGallery } from './gallery.js';
 export { toConfig, toJson } from './json.js';
-export { type ChartLayout, layoutChart } from './layout.js';
+export { layoutChart } from './layout.js';
 export { toMermaid } from './mermaid.js';
 export {
   type ChartModel,
@@ -20,5 +20,6 @@ export { layoutOutline } from './outline.js';
 export { type Overview, overviewOf } from './overview.js';
 export { layoutOverview, type OverviewLayout } from './overview-layout.js';
 export { overviewSvg } from './overview-svg.js';
+export type { ChartLayout } from './placed.js';
 export { scxmlIds, toScxml } from './scxml.js';
 export { toSvg } from './svg.js';

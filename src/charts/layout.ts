@@ -1,49 +1,10 @@
 /** Lays out the full view of a chart. It tries several variants and picks the most compact. */
-import { type Box, boxOf, type Label } from './boxes.js';
+import { boxOf } from './boxes.js';
 import { type Placed, placeState, type Variant } from './elk-graph.js';
-import type { Point, Size } from './geometry.js';
-import {
-  type ChartModel,
-  type StateModel,
-  statesOf,
-  type TransitionModel,
-  targetsOf,
-} from './model.js';
+import type { Point } from './geometry.js';
+import { type ChartModel, type StateModel, statesOf, targetsOf } from './model.js';
 import { isInside } from './paths.js';
-
-export interface PlacedState extends Point, Size {
-  readonly state: StateModel;
-  readonly box: Box;
-  /** The offset of the state's text from its top border. */
-  readonly wordsY: number;
-}
-
-export interface PlacedEdge {
-  /** The path of the source state. Undefined for the arrow to an initial state. */
-  readonly from: string | undefined;
-  readonly to: string;
-  readonly transitions: readonly TransitionModel[];
-  readonly points: readonly Point[];
-  readonly label: (Label & Point) | undefined;
-}
-
-/**
- * The positions and sizes of everything in a chart, as plain data in pixels. Parents come before
- * their children in `states`.
- *
- * @example
- * const layout: ChartLayout = await layoutChart(model);
- * for (const { state, x, y } of layout.states) console.log(state.path, x, y);
- */
-export interface ChartLayout extends Size {
-  readonly name: string;
-  readonly states: readonly PlacedState[];
-  readonly edges: readonly PlacedEdge[];
-  /** The dots from which the arrows to initial states start. */
-  readonly dots: readonly Point[];
-  /** The "any state" markers. Their edges apply in every child of the enclosing state. */
-  readonly anyStates: readonly (Point & Size)[];
-}
+import type { ChartLayout, PlacedState } from './placed.js';
 
 /** The widest drawing that is readable at the width of a documentation page. */
 const PAGE_WIDTH = 880;

@@ -4,8 +4,9 @@
  */
 import type { Chart } from '../../machines/chart.js';
 import { chartModel } from './extract.js';
-import { type ChartLayout, layoutChart } from './layout.js';
+import { layoutChart } from './layout.js';
 import { type StateModel, statesOf, type TransitionModel } from './model.js';
+import type { ChartLayout } from './placed.js';
 
 /** A blank line that reserves space in each state for the visualizer's actor badges. */
 const BADGE_SPACE = '\u00a0'.repeat(19);

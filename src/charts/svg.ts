@@ -5,8 +5,8 @@
  */
 import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
 import { n, type Point, roundedPath, type Size } from './geometry.js';
-import type { ChartLayout, PlacedEdge, PlacedState } from './layout.js';
 import type { StateModel } from './model.js';
+import type { ChartLayout, PlacedEdge, PlacedState } from './placed.js';
 import { DARK_STYLE, look } from './styles.js';
 import { buttonAttributes, drawTip } from './svg-parts.js';
 import { escapeXml } from './xml.js';

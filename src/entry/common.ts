@@ -10,8 +10,6 @@ export {
   type OperationResult,
 } from '../checker/public.js';
 export type { GatewayStats } from '../gateway/gateway.js';
-export type { Servers } from '../gateway/servers.js';
-export { ActorSystem } from '../host/actor-system.js';
 export type { ResourceLimits } from '../host/actor-thread-pool.js';
 export type {
   ActorBinding,
@@ -29,7 +27,6 @@ export type {
   SystemEvent,
   ThreadOptions,
 } from '../host/system-options.js';
-export { writeTrace } from '../host/trace-writer.js';
 export type {
   Clerk,
   KvServer,
@@ -63,4 +60,7 @@ export { Network, type NetworkTotals } from '../router/network.js';
 export { PRESETS, type PresetName } from '../router/presets.js';
 export type { SimulateOptions, SimulationResult } from '../sim/index.js';
 export { ConclaveError, ERROR_CODES, type ErrorCode } from '../support/errors.js';
+export { ActorSystem } from '../system/actor-system.js';
+export type { Servers } from '../system/servers.js';
+export { writeTrace } from '../system/trace-writer.js';
 export type { StateValue, TraceBody, TraceEvent } from '../trace/record.js';

@@ -8,7 +8,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
 import type { Address, Envelope, Micros, RecordArchive } from '../../actors/ports.js';
 import type { SnapshotFiles } from '../../actors/raft/snapshot-store.js';
-import type { ClusterClock } from './directory.js';
+import type { ClusterClock } from '../router/thread-directory.js';
 import type { Endpoint } from './endpoint.js';
 import type { NoticeBoard } from './notices.js';
 

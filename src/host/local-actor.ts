@@ -16,6 +16,7 @@ import type {
 } from '../../actors/ports.js';
 import { stream } from '../random/prng.js';
 import { PendingRequests } from '../router/pending-requests.js';
+import type { ClusterClock } from '../router/thread-directory.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
@@ -27,7 +28,6 @@ import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding } from './binding.js';
 import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';
-import type { ClusterClock } from './directory.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
 import type { NoticeBoard } from './notices.js';

@@ -5,8 +5,14 @@
  */
 import type { Address } from '../../actors/ports.js';
 import { GENERATIONS, generationOf, idOfSlot, slotOf } from '../router/address-id.js';
+import {
+  Directory,
+  directoryBuffer,
+  encodeName,
+  NAMES_MAX_DEFAULT,
+  NOWHERE,
+} from '../router/thread-directory.js';
 import { ConclaveError } from '../support/errors.js';
-import { Directory, directoryBuffer, encodeName, NAMES_MAX_DEFAULT, NOWHERE } from './directory.js';
 
 /** How many evicted names keep their exact incarnation number; see `#lastIncarnationOf`. */
 const FORGOTTEN_MAX = 16_384;

@@ -8,6 +8,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { Address, Envelope } from '../../actors/ports.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
+import { Directory } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskLog } from '../storage/disk-log.js';
@@ -35,7 +36,6 @@ import {
   type ToThread,
   UNTAKEN_FLAG,
 } from './control-protocol.js';
-import { Directory } from './directory.js';
 import { Endpoint } from './endpoint.js';
 import { describeFailure } from './failure.js';
 import { LocalActor } from './local-actor.js';

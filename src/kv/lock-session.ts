@@ -3,8 +3,8 @@
  * released and the waiters leave their queues, so that other clients need not wait for an expiry.
  */
 import { stringOf } from '../../actors/codec/byte-strings.js';
-import type { ActorSystem } from '../host/actor-system.js';
 import { performance, sleep } from '../support/timers.js';
+import type { ActorSystem } from '../system/actor-system.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
 const RELEASE_MS_MAX = 2_000;

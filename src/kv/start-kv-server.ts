@@ -4,13 +4,13 @@
  */
 
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
-import { ActorSystem } from '../host/actor-system.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import type { Network } from '../router/network.js';
 import { RsmEndpoint } from '../rsm/rsm-endpoint.js';
 import { abortableStart, signalOf } from '../support/aborted.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { unixMs } from '../support/timers.js';
+import { ActorSystem } from '../system/actor-system.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
 import { groupRouter } from './key-router.js';
 import type { SingleInput } from './kv-single.js';

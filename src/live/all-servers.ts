@@ -5,13 +5,13 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Micros } from '../../actors/ports.js';
-import type { ActorSystem } from '../host/actor-system.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { BatchListener } from '../host/observation.js';
 import { serverAddress } from '../router/server-address.js';
 import type { Peers, ServerReport } from '../shards/peers.js';
 import type { SimAction } from '../sim/actions.js';
 import { clearInterval, setInterval } from '../support/timers.js';
+import type { ActorSystem } from '../system/actor-system.js';
 import { batchOf, firstMessageOf, type Interest, type UnplacedEvent } from '../trace/event-ring.js';
 import { REAL_LINKS } from '../viz/live/protocol.js';
 import {

@@ -7,15 +7,15 @@
 import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:net';
 import { Worker } from 'node:worker_threads';
-import type { ActorSystem } from '../host/actor-system.js';
 import { startFailure } from '../host/start-failure.js';
-import { threadsHeader } from '../host/trace-writer.js';
 import { bundle } from '../platform/bundle.js';
 import { HAS_SOCKET_FILES } from '../platform/system.js';
 import { listenAt } from '../redis/server/listening.js';
 import type { SimAction } from '../sim/actions.js';
 import { ConclaveError, codeOf, messageOf, usage } from '../support/errors.js';
 import { setTimeout } from '../support/timers.js';
+import type { ActorSystem } from '../system/actor-system.js';
+import { threadsHeader } from '../system/trace-writer.js';
 import {
   type EventBatch,
   firstMessageOf,

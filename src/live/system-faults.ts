@@ -1,9 +1,9 @@
 /** Applies the visualizer's faults to a running system. Only that system's actors are affected. */
 import type { Address } from '../../actors/ports.js';
-import type { ActorSystem } from '../host/actor-system.js';
 import { type LinkSettings, PLAIN_LINK } from '../router/link-settings.js';
 import type { Network } from '../router/network.js';
 import { EVERYBODY, type SimAction } from '../sim/actions.js';
+import type { ActorSystem } from '../system/actor-system.js';
 import type { TraceBody } from '../trace/record.js';
 
 /** The actors that may be killed, and the operations that kill and restart them. */

@@ -1,7 +1,8 @@
 /** Serves the live visualizer for any actor system. */
-import type { ActorSystem } from '../host/actor-system.js';
+
 import { usage } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
+import type { ActorSystem } from '../system/actor-system.js';
 import type { Lives } from './system-faults.js';
 
 /**

@@ -3,9 +3,9 @@
  * types are in `machines/mapreduce/job-spec.ts`.
  */
 import type { RecordId, TaskKind } from '../../machines/mapreduce/job-spec.js';
-import type { ActorSystem } from '../host/actor-system.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import type { NamesOf } from '../support/misspelt.js';
+import type { ActorSystem } from '../system/actor-system.js';
 
 /**
  * The options of `mapReduce()`. The defaults are the same as on the command line.

@@ -17,7 +17,6 @@ import {
 import type { Membership } from '../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
 import type { ThreadStats } from '../host/control-protocol.js';
-import { NETWORK_OPTIONS } from '../host/system-names.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { SingleGroupLayout } from '../replicas/group-layout.js';
 import { nodeNames } from '../replicas/options.js';
@@ -35,6 +34,7 @@ import {
 import { ConclaveError, usage } from '../support/errors.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
 import { queueMicrotask } from '../support/timers.js';
+import { NETWORK_OPTIONS } from '../system/system-names.js';
 import { retryAdminRequest } from './admin-retry.js';
 import { ApplyStream } from './apply-stream.js';
 import {

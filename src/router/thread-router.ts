@@ -6,13 +6,13 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, DropReason, Envelope, Micros, Outgoing } from '../../actors/ports.js';
-import { type Directory, NOWHERE } from '../host/directory.js';
 import { type FrameHeader, unpackFrames } from './frame.js';
 import { type Frame, HeldFrames } from './held-frames.js';
 import type { LinkPolicy } from './link-policy.js';
 import { payloadBytes, payloadCopy } from './payload.js';
 import { fullAddresses, splitAddress } from './server-address.js';
 import { ThreadChannels } from './thread-channels.js';
+import { type Directory, NOWHERE } from './thread-directory.js';
 
 /** A mailbox on this thread. The router calls it between turns. */
 export interface Mailbox {

@@ -8,7 +8,7 @@
 import { uptime } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
 import type { ClockReading } from '../../actors/rsm/time-keeper.js';
-import type { ClusterClock } from '../host/directory.js';
+import type { ClusterClock } from '../router/thread-directory.js';
 import { clearInterval, setInterval } from '../support/timers.js';
 
 export interface ClockWatchOptions {

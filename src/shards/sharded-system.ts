@@ -17,7 +17,6 @@ import {
   type StoreLayout,
 } from '../../machines/topology/layout.js';
 import { isRepairing } from '../../machines/topology/repair.js';
-import type { ActorSystem } from '../host/actor-system.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { ServerEvent, SystemEvent } from '../host/system-options.js';
 import type { CapacityMonitor } from '../replicas/capacity.js';
@@ -31,6 +30,7 @@ import { aborted } from '../support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../support/errors.js';
 import { THREAD_LOOP } from '../support/event-loop.js';
 import { clearInterval, setImmediate, setInterval, unixMs } from '../support/timers.js';
+import type { ActorSystem } from '../system/actor-system.js';
 import {
   type ClusterMember,
   removalNotice,

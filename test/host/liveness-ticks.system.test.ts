@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { test } from 'tap';
-import { ActorSystem } from '../../src/host/actor-system.js';
+import { ActorSystem } from '../../src/system/actor-system.js';
 
 const MODULE = new URL('../../src/host/liveness-ticks.js', import.meta.url).href;
 

@@ -3,8 +3,8 @@ import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { t as file, test } from 'tap';
-import { ActorSystem } from '../../src/host/actor-system.js';
 import { DataDirectory } from '../../src/storage/data-directory.js';
+import { ActorSystem } from '../../src/system/actor-system.js';
 import { rejection, scene, UNRULY } from './host-actors.js';
 import { killWriter, lastWrites } from './writer-kills.js';
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { ActorSystem } from '../../src/host/actor-system.js';
 import { clientBinding, serverBinding } from '../../src/sim/scenarios/ledger.js';
+import { ActorSystem } from '../../src/system/actor-system.js';
 import { replay } from '../../src/trace/actor-recording.js';
 import { decodeRecording } from '../../src/trace/recording-codec.js';
 

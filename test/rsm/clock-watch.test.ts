@@ -1,5 +1,5 @@
 import { type Test, test } from 'tap';
-import type { ClusterClock } from '../../src/host/directory.js';
+import type { ClusterClock } from '../../src/router/thread-directory.js';
 import { ClockWatch } from '../../src/rsm/clock-watch.js';
 
 const SECOND = 1_000_000;

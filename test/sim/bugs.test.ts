@@ -11,7 +11,7 @@ const DIST = fileURLToPath(new URL('../..', import.meta.url));
 const PRODUCTION = [
   'actors/index.js',
   'machines/index.js',
-  'src/host/actor-system.js',
+  'src/system/actor-system.js',
   'src/host/worker-entry.js',
   'src/mapreduce/index.js',
   'src/raft/index.js',

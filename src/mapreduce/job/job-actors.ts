@@ -7,10 +7,10 @@ import type { CoordinatorInput } from '../../../actors/mapreduce/coordinator-act
 import type { MrWorkerSpawn } from '../../../actors/mapreduce/mr-worker-actor.js';
 import { encodeWorkerLost } from '../../../actors/mapreduce/wire.js';
 import type { Address } from '../../../actors/ports.js';
-import { ActorSystem } from '../../host/actor-system.js';
 import type { Endpoint } from '../../host/endpoint.js';
 import type { SystemEvent } from '../../host/system-options.js';
 import { ConclaveError, messageOf } from '../../support/errors.js';
+import { ActorSystem } from '../../system/actor-system.js';
 import type { JobControl, MapReduceOptions } from '../options.js';
 import { ReplicatedCoordinator } from './replicated-coordinator.js';
 

@@ -6,11 +6,11 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../../actors/ports.js';
-import type { ActorSystem } from '../../host/actor-system.js';
 import type { SystemEvent } from '../../host/system-options.js';
 import type { DiskSpace, MemorySpace } from '../../replicas/shortage.js';
 import { ConclaveError, messageOf } from '../../support/errors.js';
 import { setImmediate, setTimeout } from '../../support/timers.js';
+import type { ActorSystem } from '../../system/actor-system.js';
 import { listenError } from './listening.js';
 import type {
   Administered,

@@ -7,7 +7,6 @@ import { createHash } from 'node:crypto';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../bootstrap/join-check.js';
 import { joinCluster } from '../../bootstrap/join-cluster.js';
-import type { ActorSystem } from '../../host/actor-system.js';
 import type { SystemEvent } from '../../host/system-options.js';
 import { packageVersion } from '../../platform/package-version.js';
 import { GROUP_OPTIONS } from '../../replicas/options.js';
@@ -19,6 +18,7 @@ import { type Abortable, abortableCall, aborted } from '../../support/aborted.js
 import { messageOf, usage } from '../../support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../support/misspelt.js';
 import { setImmediate } from '../../support/timers.js';
+import type { ActorSystem } from '../../system/actor-system.js';
 import { type AdminToken, createAdminToken, removeAdminToken } from '../admin/admin-token.js';
 import { ServerAdmin } from '../admin/server-admin.js';
 import type { Announced } from '../cluster/announced.js';

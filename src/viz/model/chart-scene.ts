@@ -1,12 +1,13 @@
 /** Collects everything that the chart pane shows at one moment, apart from the drawing itself. */
 import type { Address } from '../../../actors/ports.js';
 import type { StateValue } from '../../trace/record.js';
-import { builtInChart, type ChartSource, chartOfActor } from './chart-source.js';
+import { builtInChart, chartOfActor } from './chart-source.js';
 import { stateText } from './describe.js';
 import { groupPrefix, groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
 import { copyName, type Move, type Moves } from './moves.js';
 import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
 import type { Moment } from './reach.js';
+import type { ChartSource } from './recording.js';
 import { isCoordinator, shortTaskName, tasksOf } from './tasks.js';
 
 /** The actor, task or shard whose chart is shown. */

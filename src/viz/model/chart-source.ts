@@ -5,15 +5,8 @@ import { CHARTS } from '../../../machines/charts.js';
 import { chartModel } from '../../charts/extract.js';
 import { isRaftValue } from './raft-node.js';
 import type { Moment } from './reach.js';
+import type { ChartSource } from './recording.js';
 import { isCoordinator, isWorker } from './tasks.js';
-
-/** Identifies a chart. Two sources of the same chart are the same object. */
-export interface ChartSource {
-  /** The id of the machine. */
-  readonly id: string;
-  /** The `ChartModel` as JSON text. Undefined for the built-in chart with this id. */
-  readonly text: string | undefined;
-}
 
 const BUILT_IN: ReadonlyMap<string, ChartSource> = new Map(
   CHARTS.map(({ machine: { id } }) => [id, { id, text: undefined }]),

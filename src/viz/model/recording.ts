@@ -11,7 +11,6 @@ import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import type { Simulation } from '../../sim/index.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../trace/record.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
-import type { ChartSource } from './chart-source.js';
 import { violationText } from './describe.js';
 import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
@@ -415,3 +414,11 @@ export class Recording implements Recorder {
 }
 
 type MarkKindOf = Parameters<Marks['add']>[0]['kind'];
+
+/** Identifies a chart. Two sources of the same chart are the same object. */
+export interface ChartSource {
+  /** The id of the machine. */
+  readonly id: string;
+  /** The `ChartModel` as JSON text. Undefined for the built-in chart with this id. */
+  readonly text: string | undefined;
+}

@@ -7,7 +7,7 @@ import type { ChartModel } from '../../charts/model.js';
 import { type Overview, overviewOf } from '../../charts/overview.js';
 import { overviewSvg } from '../../charts/overview-svg.js';
 import { toSvg } from '../../charts/svg.js';
-import type { ChartSource } from '../model/chart-source.js';
+import type { ChartSource } from '../model/recording.js';
 import { badgeAreaOf } from './badge-layout.js';
 
 /** The full view, or the overview with these collapsed states opened. */

@@ -7,10 +7,30 @@
 import { stat } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
-import { Servers } from '../gateway/servers.js';
+import { ActorThread, type ThreadDeath } from '../host/actor-thread.js';
+import { ActorThreadPool } from '../host/actor-thread-pool.js';
+import { Cell, type CellOwner } from '../host/cell.js';
+import { processMicros, SystemClock } from '../host/clock.js';
+import { FLAG_WORDS, type ThreadStats } from '../host/control-protocol.js';
+import { Endpoint } from '../host/endpoint.js';
+import type { EventListener } from '../host/event-hub.js';
+import { livenessTicks } from '../host/liveness-ticks.js';
+import { type Notice, NoticeBoard } from '../host/notices.js';
+import { type BatchListener, Observation } from '../host/observation.js';
+import { Registrar } from '../host/registrar.js';
+import {
+  type ActorSpec,
+  type ActorSystemOptions,
+  assertPlain,
+  type SystemEvent,
+  seatOf,
+  type ThreadOptions,
+} from '../host/system-options.js';
+import { ThreadHost } from '../host/thread-host.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Network } from '../router/network.js';
+import { NOWHERE } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
 import { DataDirectory } from '../storage/data-directory.js';
 import {
@@ -25,28 +45,8 @@ import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { setImmediate } from '../support/timers.js';
 import type { Interest } from '../trace/event-ring.js';
-import { ActorThread, type ThreadDeath } from './actor-thread.js';
-import { ActorThreadPool } from './actor-thread-pool.js';
-import { Cell, type CellOwner } from './cell.js';
-import { processMicros, SystemClock } from './clock.js';
-import { FLAG_WORDS, type ThreadStats } from './control-protocol.js';
-import { NOWHERE } from './directory.js';
-import { Endpoint } from './endpoint.js';
-import type { EventListener } from './event-hub.js';
-import { livenessTicks } from './liveness-ticks.js';
-import { type Notice, NoticeBoard } from './notices.js';
-import { type BatchListener, Observation } from './observation.js';
-import { Registrar } from './registrar.js';
+import { Servers } from './servers.js';
 import { assertSpelt, checkThreadOptions, SPEC_OPTIONS, THREAD_OPTIONS } from './system-names.js';
-import {
-  type ActorSpec,
-  type ActorSystemOptions,
-  assertPlain,
-  type SystemEvent,
-  seatOf,
-  type ThreadOptions,
-} from './system-options.js';
-import { ThreadHost } from './thread-host.js';
 
 /** The thread that started the system. */
 const MAIN_THREAD = 0;

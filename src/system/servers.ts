@@ -4,20 +4,20 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
-import type { ActorSystem } from '../host/actor-system.js';
+import type { ActorSystem } from './actor-system.js';
 import type { ActorThread } from '../host/actor-thread.js';
 import type { Registrar } from '../host/registrar.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import { serverAddress } from '../router/server-address.js';
 import { type Abortable, abortableCall } from '../support/aborted.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
-import type { GatewayStats } from './gateway.js';
-import type { FromGateway, ToGateway } from './gateway-protocol.js';
-import { IdentityFile } from './identity-file.js';
-import type { ClockSample } from './majority-clock.js';
-import { isLoopback, PEER_PORT, parsePlace } from './place.js';
-import type { Answerer } from './questions.js';
-import type { Place } from './transport.js';
+import type { GatewayStats } from '../gateway/gateway.js';
+import type { FromGateway, ToGateway } from '../gateway/gateway-protocol.js';
+import { IdentityFile } from '../gateway/identity-file.js';
+import type { ClockSample } from '../gateway/majority-clock.js';
+import { isLoopback, PEER_PORT, parsePlace } from '../gateway/place.js';
+import type { Answerer } from '../gateway/questions.js';
+import type { Place } from '../gateway/transport.js';
 
 export type ServerOptions = Pick<
   ActorSystemOptions,
@@ -35,7 +35,7 @@ interface Waiter<Value> {
 }
 
 /** The module that the gateway's thread runs. */
-const GATEWAY = new URL('./gateway-entry.js', import.meta.url);
+const GATEWAY = new URL('../gateway/gateway-entry.js', import.meta.url);
 const DEAD = new ConclaveError('ACTOR_FAILED', 'the gateway to other servers has died');
 const PORT_ONLY = /^:(\d{1,5})$/;
 const SERVER_NAME = /^[\w-][\w.-]{0,62}$/;

@@ -7,9 +7,9 @@
  * new id last. A reader that sees the same id before and after its read has consistent data.
  */
 import type { Address } from '../../actors/ports.js';
-import { SLOTS_MAX, slotOf } from '../router/address-id.js';
-import { isServerAddress } from '../router/server-address.js';
-import { PostCounts } from '../router/thread-posts.js';
+import { SLOTS_MAX, slotOf } from './address-id.js';
+import { isServerAddress } from './server-address.js';
+import { PostCounts } from './thread-posts.js';
 
 /** The default of the `namesMax` option. */
 export const NAMES_MAX_DEFAULT = 1024;

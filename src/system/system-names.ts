@@ -1,8 +1,9 @@
 /** The option names of an actor system, used to detect misspellings. */
+
+import type { ResourceLimits } from '../host/actor-thread-pool.js';
+import { DEFAULT_SUPERVISION } from '../host/supervision.js';
+import type { ActorSpec, ActorSystemOptions, ThreadOptions } from '../host/system-options.js';
 import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
-import type { ResourceLimits } from './actor-thread-pool.js';
-import { DEFAULT_SUPERVISION } from './supervision.js';
-import type { ActorSpec, ActorSystemOptions, ThreadOptions } from './system-options.js';
 
 const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   network: 0,
