@@ -16,6 +16,14 @@ const NOT_PURE =
 const PORT =
   '^src/(support/(aborted|event-loop|misspelt|timers)|gateway/majority-clock|redis/[a-z]+/(addresses|announced|arguments|backpressure|client-(socket|state)|command-observers|connection(-commands)?|cross-shard-hint|deferred-reply|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|output-limit|placement|port-services|pushes|reply-writer|request-builder|request-parser|resource-checks|run|scan-shards|script-texts|send-single|settings|shard-batch|slow-scripts|spread|store|store-request|subscriptions|tracking(-commands)?|upload)|rsm/(asker|disk-time|gathering|rsm-endpoint)|replicas/shortage|shards/(pending-request|reconciler|shard-endpoint))[.]';
 
+/** Folders of src/, each with the folders above it that it must not import. */
+const UPWARD = [
+  ['router', 'host|trace|gateway|system'],
+  ['host', 'gateway|system'],
+  ['gateway', 'system'],
+  ['shards', 'bootstrap'],
+];
+
 module.exports = {
   forbidden: [
     {
@@ -95,11 +103,18 @@ module.exports = {
     },
     {
       name: 'no-cycles',
-      comment: 'Types may refer to each other; modules that run may not.',
+      comment: 'No module may import itself through others, not even for types.',
       severity: 'error',
       from: {},
-      to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
+      to: { circular: true },
     },
+    ...UPWARD.map(([lower, upper]) => ({
+      name: `${lower}-does-not-import-upward`,
+      comment: 'These folders build on it. Move the shared declaration down.',
+      severity: 'error',
+      from: { path: `^src/${lower}/` },
+      to: { path: `^src/(${upper})/` },
+    })),
     {
       name: 'no-orphans',
       comment: 'A module that nothing imports and that imports nothing is dead.',

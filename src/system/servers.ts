@@ -4,13 +4,6 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Micros } from '../../actors/ports.js';
-import type { ActorSystem } from './actor-system.js';
-import type { ActorThread } from '../host/actor-thread.js';
-import type { Registrar } from '../host/registrar.js';
-import type { ActorSystemOptions } from '../host/system-options.js';
-import { serverAddress } from '../router/server-address.js';
-import { type Abortable, abortableCall } from '../support/aborted.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
 import type { GatewayStats } from '../gateway/gateway.js';
 import type { FromGateway, ToGateway } from '../gateway/gateway-protocol.js';
 import { IdentityFile } from '../gateway/identity-file.js';
@@ -18,6 +11,12 @@ import type { ClockSample } from '../gateway/majority-clock.js';
 import { isLoopback, PEER_PORT, parsePlace } from '../gateway/place.js';
 import type { Answerer } from '../gateway/questions.js';
 import type { Place } from '../gateway/transport.js';
+import type { ActorThread } from '../host/actor-thread.js';
+import type { Registrar } from '../host/registrar.js';
+import type { ActorSpec, ActorSystemOptions } from '../host/system-options.js';
+import { serverAddress } from '../router/server-address.js';
+import { type Abortable, abortableCall } from '../support/aborted.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
 
 export type ServerOptions = Pick<
   ActorSystemOptions,
@@ -27,6 +26,12 @@ export type ServerOptions = Pick<
 interface ServersOptions extends ServerOptions {
   readonly server: string;
   readonly directory: Registrar;
+}
+
+/** The actor system, which runs the gateway as one of its actors. */
+interface GatewayOwner {
+  spawn(spec: ActorSpec): Promise<unknown>;
+  close(): Promise<void>;
 }
 
 interface Waiter<Value> {
@@ -178,7 +183,7 @@ export class Servers {
    * Starts the gateway and resolves when it is listening. On failure, closes the system and rejects
    * with `LISTEN`, or with `INPUT` if the certificates cannot be read.
    */
-  async open(system: Pick<ActorSystem, 'spawn' | 'close'>): Promise<void> {
+  async open(system: GatewayOwner): Promise<void> {
     const listening = new Promise<void>((resolve, reject) => {
       this.#opening = { resolve, reject };
     });
