@@ -15,8 +15,12 @@ import {
 } from './peers/measure-loads.js';
 
 const WAYS = [
-  { name: 'read index', share: 1, make: kvClerks() },
-  { name: 'read index, endpoints', share: 0.4, make: kvClerks({ ownEndpoint: true }) },
+  { name: 'read index', share: 1, make: kvClerks({ raft: { leaseReads: false } }) },
+  {
+    name: 'read index, endpoints',
+    share: 0.4,
+    make: kvClerks({ ownEndpoint: true, raft: { leaseReads: false } }),
+  },
   { name: 'lease', share: 1, make: kvClerks({ raft: { leaseReads: true } }) },
   { name: 'through the log', share: 0.4, make: kvClerks({ reads: 'log' }) },
 ] as const;

@@ -41,7 +41,7 @@ export interface RaftOptions {
   readonly reserveMicros: Micros;
   /**
    * Serve reads under a leader lease, without a heartbeat round. Needs `checkQuorum` (thesis
-   * §6.4.1).
+   * §6.4.1). A store or replicated state machine in one process turns it on.
    */
   readonly leaseReads: boolean;
   /** The maximum drift of any node's clock, in parts per million. Only leases depend on it. */

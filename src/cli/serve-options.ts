@@ -1,6 +1,15 @@
 /** The options of `conclave serve`, for both the command line and the `--config` file. */
 import type { Invocation } from './command.js';
-import { bytes, integer, type OptionSpec, oneOf, text, toggle, type ValuesOf } from './options.js';
+import {
+  bytes,
+  choiceOfTwo,
+  integer,
+  type OptionSpec,
+  oneOf,
+  text,
+  toggle,
+  type ValuesOf,
+} from './options.js';
 
 const PORT_MAX = 65_535;
 
@@ -124,7 +133,7 @@ export const serveOptions = {
     shown: 'its entry in --join, or the host name',
   }),
   election: integer('--election <ms>', {
-    text: 'election timeout: followers wait a random time between this value and twice it',
+    text: 'election timeout: followers wait between this value and twice it',
     min: 50,
     max: 60_000,
     shown: '300, or 600 with --join',
@@ -134,6 +143,10 @@ export const serveOptions = {
     min: 5,
     max: 20_000,
     shown: 'a third of --election, at most 100 with --join',
+  }),
+  leaseReads: choiceOfTwo('lease-reads', {
+    text: 'serve reads under a leader lease; use the same setting on all servers',
+    shown: 'on, or off with --join',
   }),
   config: text('--config <file>', {
     text: 'a JSON file of these options, keyed by their long names, such as {"port": 6381}',

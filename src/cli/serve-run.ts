@@ -110,6 +110,10 @@ function serverOptions(values: Values): RedisServerOptions {
   if (heartbeat !== undefined && heartbeat >= electionMs) {
     throw usage(`--heartbeat must be shorter than --election (${electionMs}); use a third or less`);
   }
+  const options = {
+    ...(heartbeat !== undefined && { heartbeatMicros: 1000 * heartbeat }),
+    ...(values.leaseReads !== undefined && { leaseReads: values.leaseReads }),
+  };
   const password = passwordIn(values.passwordFile);
   const dataDir = memory ? undefined : (data ?? DATA);
   return {
@@ -131,7 +135,7 @@ function serverOptions(values: Values): RedisServerOptions {
     ...(values.sentinelNames !== undefined && { sentinelNames: values.sentinelNames.split(',') }),
     ...(advertise !== undefined && { advertise }),
     ...(election !== undefined && { electionMs: [election, 2 * election] }),
-    ...(heartbeat !== undefined && { options: { heartbeatMicros: 1000 * heartbeat } }),
+    ...(Object.keys(options).length > 0 && { options }),
     ...(dataDir === undefined ? { memory: true } : { dataDir }),
     fsync: fsync === 'always',
   };
@@ -171,7 +175,7 @@ export function withFile(values: Values, given: ReadonlySet<string>): Values {
     }
     const [key, spec] = entry;
     const where = `${config}: ${name}`;
-    const parsed = optionValue(where, spec, value);
+    const parsed = optionValue(where, spec, value, name.startsWith('no-'));
     const fromFile = PATHS.has(key) ? pathValue(where, String(parsed)) : parsed;
     const isOverridden = [key, ...(EXCLUDED[key] ?? [])].some((it) => given.has(it));
     if (!isOverridden) merged[key] = fromFile;
@@ -181,10 +185,10 @@ export function withFile(values: Values, given: ReadonlySet<string>): Values {
 
 type AnyOption = (typeof options)[keyof typeof options];
 
-function optionValue(where: string, spec: AnyOption, value: unknown): unknown {
+function optionValue(where: string, spec: AnyOption, value: unknown, isNegated: boolean): unknown {
   if (spec.parse === undefined) {
     if (typeof value !== 'boolean') throw usage(`${where} must be true or false`);
-    return typeof spec.initial === 'boolean' && spec.initial ? !value : value;
+    return isNegated ? !value : value;
   }
   if (typeof value !== 'string' && typeof value !== 'number') {
     throw usage(`${where} must be a string or a number`);

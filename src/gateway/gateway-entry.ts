@@ -61,7 +61,7 @@ class Questions {
 }
 
 function open(
-  { cluster, server, place, certs, disk }: Extract<ToGateway, { type: 'open' }>,
+  { cluster, settings, server, place, certs, disk }: Extract<ToGateway, { type: 'open' }>,
   relay: Relay,
   context: EndpointContext,
   port: MessagePort,
@@ -81,7 +81,7 @@ function open(
   try {
     const certificates = certs === undefined ? undefined : new Certificates(certs);
     const gateway = new Gateway({
-      self: { cluster, server, instance: randomUUID(), disk },
+      self: { cluster, settings, server, instance: randomUUID(), disk },
       transport: new SocketTransport(certificates),
       relay,
       now: context.now,

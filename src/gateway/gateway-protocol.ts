@@ -12,6 +12,7 @@ export type ToGateway =
   | {
       readonly type: 'open';
       readonly cluster: string;
+      readonly settings: string;
       readonly server: string;
       readonly place: Place;
       /** The directory of certificates. Without it, only servers on this machine can connect. */

@@ -14,6 +14,8 @@ const PROTOCOL = 2;
 export interface Identity {
   /** The cluster's name, shared by all its servers. */
   readonly cluster: string;
+  /** The settings that all servers must share. Empty or absent if there are none. */
+  readonly settings?: string;
   readonly server: string;
   /**
    * A random id, generated at each start. It is used to detect a server that connects to itself,
@@ -83,6 +85,10 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
   if (cluster !== self.cluster) {
     const remedy = `correct the address or the 'cluster' option`;
     return `it belongs to cluster '${self.cluster}', not '${cluster}': ${remedy}`;
+  }
+  if ((hello.settings ?? '') !== (self.settings ?? '')) {
+    const [its, ours] = [self, hello].map((it) => (it.settings ? `'${it.settings}'` : 'defaults'));
+    return `it runs with ${its} and this server with ${ours}: give all servers the same options`;
   }
   if (server === self.server) {
     return `it is also named '${server}': give each server a unique name`;

@@ -27,8 +27,8 @@ const BULK_BYTES_PER_TICK = Math.floor((8 * 1024 * 1024 * TICK_MS) / 1000);
 /** The reconnect backoff in ticks, indexed by the number of attempts. The last value repeats. */
 const BACKOFF_TICKS = [0, 0, 1, 2, 3];
 /**
- * After the control lane loses its connection, it redials with these delays before it falls back to
- * the backoff. A dying process may still accept the first attempt.
+ * After a lane loses its connection, it redials with these delays before it falls back to the
+ * backoff. A dying process may still accept the first attempt.
  */
 const PROBE_DELAYS_MS = [0, 4, 8, 16, 32, 64, 128];
 /** Queued messages are dropped once the peer has been unreachable for more ticks than this. */
@@ -331,7 +331,7 @@ export class OutgoingLane {
     const why = this.#reason ?? reason ?? (this.#isUp ? ENDED : UNANSWERED);
     // A message may have been sent in part, so the rest of the queue cannot be reused.
     if (this.#isUp) this.#dropQueue();
-    if (this.#isUp && this.#options.lane === 'control') this.#probeCount = 0;
+    if (this.#isUp) this.#probeCount = 0;
     this.#isUp = false;
     if (this.#isClosed) {
       this.#onClosed();
@@ -347,6 +347,8 @@ export class OutgoingLane {
     if (reason === REFUSED) this.#options.onRefused?.();
     const delayMs = PROBE_DELAYS_MS[this.#probeCount++];
     clearTimeout(this.#probeTimer);
+    // The quick redials do not count toward the backoff.
+    this.#attempts = 0;
     if (delayMs === undefined) this.#probeCount = undefined;
     else this.#probeTimer = setTimeout(() => this.dialNow(), delayMs);
   }

@@ -60,7 +60,7 @@ export class Peer {
         lane: name,
         onChange: (_, reason) => this.#changed(reason),
         onRefused: () => {
-          if (this.#incoming.size === 0) options.onDown();
+          if (name === 'control' && this.#incoming.size === 0) options.onDown();
         },
       });
     this.#lanes = { control: lane('control'), log: lane('log'), bulk: lane('bulk') };

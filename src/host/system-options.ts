@@ -48,6 +48,8 @@ export interface ActorSystemOptions {
   readonly certs?: string;
   /** The cluster's name. Peers with a different one are refused. Default `conclave`. */
   readonly cluster?: string;
+  /** Settings that all servers must share. Peers with others are refused. Default: none. */
+  readonly settings?: string;
   /** Called when a peer connects or disconnects, and when the reason for a failure changes. */
   readonly onServer?: (event: ServerEvent) => void;
   /** Called when an actor starts, exits or logs a line. */

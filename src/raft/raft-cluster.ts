@@ -120,7 +120,13 @@ export class RaftCluster {
     const { seed } = given.network ?? {};
     const network = seed === undefined ? {} : { seed };
     const replicas = await Replicas.open(
-      { ...given, network, onEvent, operator: 'raft-owner' },
+      {
+        ...given,
+        options: { leaseReads: false, ...given.options },
+        network,
+        onEvent,
+        operator: 'raft-owner',
+      },
       () => new SingleGroupLayout(given.dataDir, names, 'raft'),
     );
     try {

@@ -37,11 +37,11 @@ export interface ReplicaGroupOptions {
   /** Whether to fsync writes; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
   /**
-   * The range of the randomized election timeout, in milliseconds; default 150 to 300, or 300 to
+   * The range of the election timeout, in milliseconds; default 150 to 300, or 300 to
    * 600 in a sharded store, or 600 to 1,200 with `join`.
    */
   readonly electionMs?: readonly [min: number, max: number];
-  /** Other Raft options (`RaftOptions`). */
+  /** Other Raft options (`RaftOptions`). Here `leaseReads` is on unless `join` is set. */
   readonly options?: Partial<RaftOptions>;
   /** The initial settings of all links, including those of clients. */
   readonly network?: {
@@ -132,13 +132,24 @@ export function raftOptions(given: TimingOptions, deployment: Deployment): RaftO
         `minimum election timeout (${min} µs)`,
     );
   }
-  const timed = { ...options, electionMinMicros: min, electionMaxMicros: max, heartbeatMicros };
+  // Replicas in one process share a monotonic clock, so a lease needs no assumption about drift.
+  const leaseReads = given.options?.leaseReads ?? deployment !== 'cluster';
+  const timings = { electionMinMicros: min, electionMaxMicros: max, heartbeatMicros };
+  const timed = { ...options, ...timings, leaseReads };
   if (deployment === 'group') return timed;
   const reserveMicros = Math.min(
     RESERVE_MICROS,
     Math.ceil(heartbeatMicros / RESERVES_PER_HEARTBEAT),
   );
   return { ...timed, reserveMicros: given.options?.reserveMicros ?? reserveMicros };
+}
+
+/**
+ * The Raft settings that all servers of a cluster must share. A leader's lease is safe only if each
+ * follower knows of it and refuses votes for at least as long.
+ */
+export function sharedSettings({ leaseReads, electionMinMicros }: RaftOptions): string {
+  return leaseReads ? `--lease-reads --election ${electionMinMicros / 1000}` : '';
 }
 
 /** Validates the storage and session options, and converts their units. Throws `USAGE`. */

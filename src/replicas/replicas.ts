@@ -38,6 +38,7 @@ import {
   type ReplicaGroupOptions,
   raftOptions,
   rsmOptions,
+  sharedSettings,
   type TimingOptions,
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
@@ -149,6 +150,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       ...(dataDir !== undefined && { dataDir }),
       ...(network !== undefined && { network }),
       ...given.gateway,
+      settings: sharedSettings(raftOptions(given, given.deployment ?? 'group')),
       onEvent: (event) => (made ? made.handleEvent(event) : given.onEvent?.(event)),
       fsync,
     });

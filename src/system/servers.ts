@@ -20,7 +20,15 @@ import { ConclaveError, messageOf } from '../support/errors.js';
 
 export type ServerOptions = Pick<
   ActorSystemOptions,
-  'server' | 'cluster' | 'listen' | 'peers' | 'certs' | 'dataDir' | 'onServer' | 'onEvent'
+  | 'server'
+  | 'cluster'
+  | 'settings'
+  | 'listen'
+  | 'peers'
+  | 'certs'
+  | 'dataDir'
+  | 'onServer'
+  | 'onEvent'
 >;
 
 interface ServersOptions extends ServerOptions {
@@ -201,7 +209,7 @@ export class Servers {
    */
   lived(thread: ActorThread): void {
     if (!thread.seats.some(({ name }) => name === this.address)) return;
-    const { directory, cluster = 'conclave', server, certs } = this.#options;
+    const { directory, cluster = 'conclave', settings = '', server, certs } = this.#options;
     this.#thread = thread;
     const gateway = thread.channel(this.address);
     this.#gateway = gateway;
@@ -209,7 +217,7 @@ export class Servers {
     gateway.on('message', (message: FromGateway) => this.#handle(message));
     gateway.once('close', () => this.#ended(gateway));
     const disk = this.#identity?.identity;
-    this.#post({ type: 'open', cluster, server, place: this.#place, certs, disk });
+    this.#post({ type: 'open', cluster, settings, server, place: this.#place, certs, disk });
     for (const [peer, known] of Object.entries(this.#identity?.known ?? {})) {
       this.#post({ type: 'know', server: peer, disk: known });
     }

@@ -17,6 +17,7 @@ const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   listen: 0,
   certs: 0,
   cluster: 0,
+  settings: 0,
   onServer: 0,
   onEvent: 0,
   signal: 0,

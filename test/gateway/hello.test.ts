@@ -24,6 +24,7 @@ test('gateway: whoever belongs to the cluster is welcome, all others hear why no
   t.match(judge({ cluster: 'test' }), /cluster 'shop', not 'test'/);
   t.match(judge({ instance: '2', server: 'b' }), /address of this server itself/);
   t.match(judge({ server: 'b' }), /also named 'b'/);
+  t.match(judge({ settings: '--lease-reads' }), /defaults and this server with '--lease-reads'/);
   t.match(judge({ to: 'c' }), /named 'b', not 'c'/);
   t.match(judge({ server: 'd' }), /does not list 'd' as a member/);
   t.match(judge({ protocol: 99 }), /version \d+ .* not 99/);

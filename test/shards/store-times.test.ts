@@ -14,3 +14,14 @@ test('store times: the reserve waits a fifth of a heartbeat, 20 ms at most, or a
   t.same(millisOf({ options: { reserveMicros: 0 } }, 'sharded'), [300, 100, 0]);
   t.end();
 });
+
+test('store options: lease reads are the default only where the replicas share a clock', (t) => {
+  const defaults = (['group', 'sharded', 'cluster'] as const).map((it) => raftOptions({}, it));
+  t.same(
+    defaults.map((it) => it.leaseReads),
+    [true, true, false],
+  );
+  t.equal(raftOptions({ options: { leaseReads: false } }, 'group').leaseReads, false);
+  t.equal(raftOptions({ options: { leaseReads: true } }, 'cluster').leaseReads, true);
+  t.end();
+});

@@ -1,0 +1,24 @@
+/** Failure hints and lease reads between real server processes. */
+import { t as file, test } from 'tap';
+import { ask, Fleet } from './fleet.js';
+import { allLed, checkResets, leadersOf, NAMES } from './resets.js';
+
+file.setTimeout(240_000);
+
+// The election timeout is long, so that a stall of a busy machine does not cause an election.
+test('failover: connection resets under load cause no election', (t) =>
+  checkResets(t, 4, '--election', '3000'));
+
+test('failover: the leaders of a killed server are replaced without a timeout', async (t) => {
+  const fleet = await Fleet.of(t, NAMES, '--election', '30000', '--heartbeat', '100');
+  await fleet.startAll();
+  await ask(fleet.get('a').port, 'SET', 'k', 'before');
+  const [group] = await leadersOf(fleet.get('a').port);
+  const killed = NAMES.find((name) => group?.leader?.endsWith(`@${name}`)) as string;
+  const { port } = fleet.get(killed === 'a' ? 'b' : 'a');
+  const killedAt = performance.now();
+  await fleet.get(killed).end('SIGKILL');
+  await allLed(port);
+  t.ok(performance.now() - killedAt < 29_000, 'no election timeout has expired');
+  t.equal(await ask(port, 'GETSET', 'k', 'after'), 'before');
+});
