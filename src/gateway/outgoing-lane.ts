@@ -30,7 +30,7 @@ const BACKOFF_TICKS = [0, 0, 1, 2, 3];
  * After a lane loses its connection, it redials with these delays before it falls back to the
  * backoff. A dying process may still accept the first attempt.
  */
-const PROBE_DELAYS_MS = [0, 4, 8, 16, 32, 64, 128];
+const PROBE_DELAYS_MS = [0, 5, 40, 80, 160];
 /** Queued messages are dropped once the peer has been unreachable for more ticks than this. */
 const QUEUE_TIMEOUT_TICKS = 5;
 /** The timeout for connecting and the handshake, about 5 s. */
@@ -345,7 +345,9 @@ export class OutgoingLane {
   #probe(reason: string): void {
     if (this.#probeCount === undefined) return;
     if (reason === REFUSED) this.#options.onRefused?.();
-    const delayMs = PROBE_DELAYS_MS[this.#probeCount++];
+    // One lane is enough to watch a closed port. The others redial when the peer connects again.
+    const isWatching = reason !== REFUSED || this.#options.lane === 'control';
+    const delayMs = isWatching ? PROBE_DELAYS_MS[this.#probeCount++] : undefined;
     clearTimeout(this.#probeTimer);
     // The quick redials do not count toward the backoff.
     this.#attempts = 0;
