@@ -15,6 +15,8 @@ const SHAPE = { platform: 'node', format: 'cjs', target: 'node20' };
 
 /** Modules that export an actor and never load user code. */
 const ACTORS = [
+  'durable/durable-group',
+  'durable/durable-replica',
   'kv/kv-group',
   'kv/kv-replica',
   'raft/plain-node',

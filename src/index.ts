@@ -4,6 +4,7 @@
  *
  * TypeScript and bundlers read this file. Node.js loads the equivalent `entry/lazy.ts`.
  */
+export { startDurable } from './durable/index.js';
 export * from './entry/common.js';
 export { startKvServer, startReplicated, startStore } from './kv/index.js';
 export { mapReduce } from './mapreduce/job/job.js';

@@ -9,6 +9,7 @@ export {
   type Operation,
   type OperationResult,
 } from '../checker/public.js';
+export type { Durable, DurableOptions, DurableRef } from '../durable/index.js';
 export type { GatewayStats } from '../gateway/gateway.js';
 export type { ResourceLimits } from '../host/actor-thread-pool.js';
 export type {

@@ -31,3 +31,6 @@ export const simulate: typeof Conclave.simulate = (options) => {
   );
   return simulator.simulate(options);
 };
+
+export const startDurable: typeof Conclave.startDurable = async (options) =>
+  (await import('../durable/index.js')).startDurable(options);

@@ -5,6 +5,7 @@ import { joinCluster } from '../bootstrap/join-cluster.js';
 import type { CapacityMonitor } from '../replicas/capacity.js';
 import {
   type CapacityOptions,
+  type Content,
   GROUP_OPTIONS,
   type ReplicaGroupOptions,
 } from '../replicas/options.js';
@@ -21,8 +22,10 @@ import { Clerk, type ClerkOptions } from './clerk.js';
 import { groupRouter, type KeyRouter, shardRouter } from './key-router.js';
 import { LockHub } from './lock-session.js';
 
-const UNSHARDED = { name: 'kv', module: new URL('./kv-replica.js', import.meta.url) };
-const SHARDED = { name: 'kv', module: new URL('./kv-group.js', import.meta.url) };
+const CONTENTS = {
+  unsharded: { name: 'kv', module: new URL('./kv-replica.js', import.meta.url) },
+  sharded: { name: 'kv', module: new URL('./kv-group.js', import.meta.url) },
+};
 
 /** The options of `startStore`. */
 export interface StoreOptions
@@ -45,7 +48,7 @@ export interface StoreOptions
   readonly balanceMs?: number;
 }
 
-const OPTIONS: NamesOf<StoreOptions> = {
+export const STORE_OPTIONS: NamesOf<StoreOptions> = {
   ...GROUP_OPTIONS,
   groups: 0,
   shards: 0,
@@ -69,27 +72,36 @@ const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0 };
  * await store.close();
  */
 export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
-  refuseMisspelt('startStore', options, OPTIONS);
+  refuseMisspelt('startStore', options, STORE_OPTIONS);
   return abortableStart('startStore', signalOf(options), () => start(options));
 }
 
 async function start(options: StoreOptions): Promise<KvStore> {
+  const { replicas, sharded } = await openStore(CONTENTS, options);
+  const store = new KvStore(replicas, sharded);
+  void sharded?.removed.then(() => store.close()).catch(() => {});
+  return store;
+}
+
+/** Starts one group, or a sharded store if the options or the data directory ask for one. */
+export async function openStore(
+  contents: { readonly unsharded: Content; readonly sharded: Content },
+  options: StoreOptions,
+): Promise<{ readonly replicas: Replicas; readonly sharded: ShardedSystem | undefined }> {
   const { replicas, ...rest } = options;
   const { groups, shards, join, dataDir, balanceMs, certs, peerPort, name, advertise } = rest;
   const isAsked = (groups ?? shards ?? join) !== undefined;
   if (!isAsked && (dataDir === undefined || !hasLayout(dataDir, 'shards'))) {
     const unused = { balanceMs, certs, peerPort, name, advertise };
     warnOfUnknownOptions('a store without groups, shards or join', unused as object, GROUP_OPTIONS);
-    return new KvStore(await startGroup(UNSHARDED, options), undefined);
+    return { replicas: await startGroup(contents.unsharded, options), sharded: undefined };
   }
   if (replicas !== undefined && typeof replicas !== 'number') {
     throw usage('in a sharded store, replicas must be a number, not a list of names');
   }
-  const given = { ...rest, ...(replicas !== undefined && { replicas }), content: SHARDED };
+  const given = { ...rest, ...(replicas !== undefined && { replicas }), content: contents.sharded };
   const sharded = await ShardedSystem.start({ ...given, member: await joinCluster(given) });
-  const store = new KvStore(sharded.replicas, sharded);
-  void sharded.removed.then(() => store.close()).catch(() => {});
-  return store;
+  return { replicas: sharded.replicas, sharded };
 }
 
 /** The options of `KvStore.clerk`. */

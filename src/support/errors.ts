@@ -37,6 +37,12 @@ export const ERROR_CODES = {
   MEMORY_FULL: 'The data has reached the memory limit, so writes that add data are refused.',
   STORAGE: 'A disk write or sync failed. Unacknowledged writes may be lost.',
   INTERRUPTED: 'A process signal or an AbortSignal stopped the operation.',
+  NOT_FOUND: 'The durable instance does not exist.',
+  STEP_FAILED:
+    'A durable machine threw, looped or made a state that cannot be stored. See `cause`.',
+  INCOMPATIBLE: 'A stored instance does not fit the deployed machine. Its record is kept.',
+  FINISHED: 'The durable instance finished without reaching the awaited state.',
+  LIMIT: 'A limit of durable statecharts was reached. The call had no effect.',
   INVARIANT: 'An internal consistency check failed. This is a bug.',
   INTERNAL: 'The command line hit an unexpected error. This is a bug.',
 } as const;

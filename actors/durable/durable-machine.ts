@@ -1,0 +1,425 @@
+/**
+ * The replicated state of one shard of durable statecharts. The shard stores records that it cannot
+ * decode, checks their versions, and hands out the work that is due. It never runs a statechart.
+ * docs/inside/durable.md describes the protocol.
+ */
+import { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { MalformedMessage } from '../codec/fields.js';
+import { amount, list, struct } from '../codec/schema.js';
+import { UnitReader } from '../codec/unit-reader.js';
+import type { RestoreSink } from '../raft/backlog.js';
+import { closing } from '../rsm/closing.js';
+import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
+import { FINISHED, getOrAdd, InstanceTable, ROW, type Row } from './instance-table.js';
+import { bytesOfView, LEASE, Leases } from './leases.js';
+import { LANE, Outbox, prefixOf } from './outbox.js';
+import {
+  COMMIT,
+  COUNT,
+  DELIVER,
+  IDEMPOTENCY_KEYS_MAX,
+  LEAVE,
+  LIST,
+  type Operation,
+  POLL,
+  READ,
+  type ReplyOf,
+  type RequestOf,
+  SYNC,
+  type Transfer,
+  type View,
+  WATCH,
+} from './protocol.js';
+
+type Commit = RequestOf<typeof COMMIT>;
+
+const SNAPSHOT_VERSION = 1;
+/** A snapshot is its version, this head, and then the rows. */
+const HEAD = struct({
+  counter: amount,
+  leases: list(LEASE),
+  lanes: list(LANE),
+  received: list(struct({ from: amount, next: amount })),
+  rows: amount,
+});
+const CHUNK_BYTES = 64 * 1024;
+
+/** While all inboxes together exceed this size, messages wait in their senders' outboxes. */
+const INBOXES_BYTES_MAX = 64 * 1024 * 1024;
+/** The approximate size of the inbox in a view, and of the views in a reply. */
+const VIEW_INBOX_BYTES = 16 * 1024;
+const REPLY_BYTES = 512 * 1024;
+/** The most rows that one `LIST` examines, and that one entry deletes because they expired. */
+const SCAN_ROWS_MAX = 2_000;
+/** After this many conflicts in a row, an instance is reserved for the host that lost them. */
+const CONFLICTS_MAX = 2;
+const RESERVATION_MICROS = 500_000;
+
+const NOT_UNDERSTOOD = new Uint8Array(0);
+const NONE: readonly never[] = [];
+const REFUSED = { version: 0, nowMicros: 0, isOwner: false, dueInMicros: Infinity, views: NONE };
+
+export class DurableMachine implements StateMachine {
+  readonly #shard: number;
+  readonly #notify: (host: string) => void;
+  #table = new InstanceTable();
+  #outbox = new Outbox();
+  #leases = new Leases(() => ++this.#counter);
+  /** The last number that was used as a version or for a notice. */
+  #counter = 0;
+  /** For each sending shard, the sequence number of the next message. */
+  #received = new Map<number, number>();
+  /** The time of the last entry. Only `dueMicros` uses it between entries. */
+  #nowMicros = 0;
+
+  /** `notify` is called when a host has a new notice. It must not change the state. */
+  constructor(shard: number, notify: (host: string) => void) {
+    this.#shard = shard;
+    this.#notify = notify;
+  }
+
+  apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    this.advance(context);
+    switch (command[0]) {
+      case COMMIT.code:
+        return serve(COMMIT, command, (request) => this.#commit(request));
+      case WATCH.code:
+        return serve(WATCH, command, (request) => this.#watch(request));
+      case SYNC.code:
+        return serve(SYNC, command, (request) => this.#sync(request));
+      case DELIVER.code:
+        return serve(DELIVER, command, (request) => this.#deliver(request));
+      case LEAVE.code:
+        return serve(LEAVE, command, ({ host }) => this.#endLease(host));
+      default:
+        return NOT_UNDERSTOOD;
+    }
+  }
+
+  read(query: Uint8Array, { nowMicros }: ReadContext): Uint8Array {
+    switch (query[0]) {
+      case READ.code:
+        return serve(READ, query, ({ key, host }) => this.#view(key, host, nowMicros));
+      case POLL.code:
+        return serve(POLL, query, (request) => this.#dueIn(request, nowMicros));
+      case LIST.code:
+        return serve(LIST, query, (request) => this.#list(request, nowMicros));
+      case COUNT.code:
+        return serve(COUNT, query, ({ machine }) => this.#table.counts(machine));
+      default:
+        return NOT_UNDERSTOOD;
+    }
+  }
+
+  /** Deletes the finished instances that have expired. */
+  advance({ timeMicros }: ApplyContext): void {
+    this.#nowMicros = timeMicros;
+    for (let left = SCAN_ROWS_MAX; left > 0; left--) {
+      const row = this.#table.earliest(FINISHED);
+      if (row === undefined || row.wakeMicros > timeMicros) return;
+      this.#table.delete(row);
+    }
+  }
+
+  /** Overdue timers are left out: they wait for a host, and more time entries would not help. */
+  dueMicros(): number | undefined {
+    let due = Infinity;
+    for (const queue of this.#table.queues) {
+      const wakeMicros = this.#table.earliest(queue)?.wakeMicros ?? Infinity;
+      if (queue === FINISHED || wakeMicros > this.#nowMicros) due = Math.min(due, wakeMicros);
+    }
+    return due === Infinity ? undefined : due;
+  }
+
+  memoryUse(): MemoryUse {
+    const { size, heapBytes } = this.#table;
+    return { keys: size, heapBytes: heapBytes + this.#outbox.sizeBytes, bufferBytes: 0 };
+  }
+
+  snapshot(): Iterable<Uint8Array> {
+    const head = new ByteWriter().u8(SNAPSHOT_VERSION);
+    HEAD.write(head, {
+      counter: this.#counter,
+      leases: this.#leases.stored,
+      lanes: this.#outbox.lanes,
+      received: [...this.#received].map(([from, next]) => ({ from, next })),
+      rows: this.#table.size,
+    });
+    const rows = this.#table.freeze();
+    return closing(chunksOf(head, rows), () => rows.return());
+  }
+
+  restore(bytes: Uint8Array): void {
+    const sink = this.beginRestore();
+    sink.take(bytes);
+    sink.end();
+  }
+
+  beginRestore(): RestoreSink {
+    const table = new InstanceTable();
+    this.#table = table;
+    const units = new UnitReader();
+    let left: number | undefined;
+    const read = (reader: ByteReader): boolean => {
+      if (left === undefined) left = this.#readHead(reader);
+      else {
+        table.set(ROW.read(reader));
+        left--;
+      }
+      return left > 0;
+    };
+    return {
+      take: (bytes) => {
+        if (left !== 0) units.take(bytes, read);
+      },
+      end: () => {
+        if (left !== 0) throw new MalformedMessage('the snapshot is truncated');
+      },
+    };
+  }
+
+  /** Returns the number of rows that follow. */
+  #readHead(reader: ByteReader): number {
+    const version = reader.u8();
+    if (version !== SNAPSHOT_VERSION) {
+      throw new MalformedMessage(`unsupported snapshot version ${version}`);
+    }
+    const head = HEAD.read(reader);
+    this.#counter = head.counter;
+    this.#leases = new Leases(() => ++this.#counter, head.leases);
+    this.#outbox = new Outbox(head.lanes);
+    this.#received = new Map(head.received.map(({ from, next }) => [from, next]));
+    return head.rows;
+  }
+
+  #commit(commit: Commit): ReplyOf<typeof COMMIT> {
+    const { key, host, messages } = commit;
+    const nowMicros = this.#nowMicros;
+    const before = this.#table.get(key);
+    if (commit.jobs !== 'none') this.#leases.renew(host, nowMicros + commit.leaseMicros);
+    if (!this.#admits(commit, before)) {
+      return { ...REFUSED, status: 'conflict', views: [this.#view(key, host, nowMicros)] };
+    }
+    if (commit.isRefusable && messages.length > 0 && this.#outbox.isFull) {
+      return { ...REFUSED, status: 'full' };
+    }
+    const version = ++this.#counter;
+    const row = commit.record === '' ? undefined : rowAfter(before, commit, version, nowMicros);
+    if (row !== undefined) this.#table.set(row);
+    else if (before !== undefined) this.#table.delete(before);
+    for (const message of messages) this.#outbox.add(message, nowMicros);
+    for (const lease of this.#leases.all()) {
+      if (lease.host === host) continue;
+      if (lease.host !== before?.owner && !lease.watched.has(key)) continue;
+      this.#leases.addNotice(lease, this.#view(key, lease.host, nowMicros), commit.events);
+      this.#notify(lease.host);
+    }
+    const wakeMicros = row === undefined || row.isFinished ? Infinity : row.wakeMicros;
+    const dueInMicros = messages.length > 0 ? 0 : Math.max(0, wakeMicros - nowMicros);
+    const isOwner = row?.owner === host;
+    return { status: 'done', version, nowMicros, isOwner, dueInMicros, views: NONE };
+  }
+
+  /** The version check. Reservations keep a host near the leader from starving the other hosts. */
+  #admits({ host, expected, conflicts }: Commit, row: Row | undefined): boolean {
+    if (row === undefined) return expected === 0;
+    if (row.reservedMicros > this.#nowMicros && row.reservedFor !== host) return false;
+    if (row.version === expected) return true;
+    if (conflicts >= CONFLICTS_MAX) {
+      const reservedMicros = this.#nowMicros + RESERVATION_MICROS;
+      this.#table.set({ ...row, reservedFor: host, reservedMicros });
+    }
+    return false;
+  }
+
+  #watch({ host, leaseMicros, key, isOn }: RequestOf<typeof WATCH>): View {
+    const { watched } = this.#leases.renew(host, this.#nowMicros + leaseMicros);
+    if (isOn) watched.add(key);
+    else watched.delete(key);
+    return this.#view(key, host, this.#nowMicros);
+  }
+
+  #sync(request: RequestOf<typeof SYNC>): ReplyOf<typeof SYNC> {
+    const nowMicros = this.#nowMicros;
+    const untilMicros = nowMicros + request.leaseMicros;
+    const lease = this.#leases.renew(request.host, untilMicros);
+    for (const other of this.#leases.all()) {
+      if (other !== lease && other.untilMicros <= nowMicros) this.#endLease(other.host);
+    }
+    this.#leases.confirmNotices(lease, request.lastNotice);
+    for (const { to, next } of request.delivered) this.#outbox.confirm(to, next, nowMicros);
+    return {
+      notices: lease.notices,
+      claims: this.#claim(request, untilMicros),
+      transfers: this.#outbox.claim(this.#shard, nowMicros, untilMicros),
+      dueInMicros: this.#dueIn(request, nowMicros),
+    };
+  }
+
+  /** Hands out instances that are due. If the host commits nothing, they become due again. */
+  #claim({ host, machines, claimsMax }: RequestOf<typeof SYNC>, untilMicros: number): View[] {
+    const claims: View[] = [];
+    for (let bytes = 0; claims.length < claimsMax && bytes < REPLY_BYTES; ) {
+      const row = this.#earliest(machines);
+      if (row === undefined || row.wakeMicros > this.#nowMicros) break;
+      const needsStep = row.timerMicros <= this.#nowMicros || row.inbox.length > 0;
+      this.#table.set({
+        ...row,
+        wakeMicros: needsStep ? untilMicros : row.timerMicros,
+        owner: row.hasJobs ? row.owner || host : '',
+      });
+      const view = this.#view(row.key, host, this.#nowMicros);
+      claims.push(view);
+      bytes += bytesOfView(view);
+    }
+    return claims;
+  }
+
+  #earliest(machines: readonly string[]): Row | undefined {
+    let earliest: Row | undefined;
+    for (const machine of machines) {
+      const row = this.#table.earliest(machine);
+      if (row !== undefined && row.wakeMicros < (earliest?.wakeMicros ?? Infinity)) earliest = row;
+    }
+    return earliest;
+  }
+
+  #dueIn({ host, machines }: RequestOf<typeof POLL>, nowMicros: number): number {
+    let due = Math.min(this.#outbox.wakeMicros, this.#earliest(machines)?.wakeMicros ?? Infinity);
+    for (const lease of this.#leases.all()) {
+      const isUsed = lease.watched.size > 0 || this.#table.ownedBy(lease.host) !== undefined;
+      if (isUsed && lease.host !== host) due = Math.min(due, lease.untilMicros);
+    }
+    return Math.max(0, due - nowMicros);
+  }
+
+  /** Makes the host's instances due, so that another host claims their jobs. */
+  #endLease(host: string): boolean {
+    this.#leases.end(host);
+    for (const key of [...(this.#table.ownedBy(host) ?? [])]) {
+      this.#table.set({ ...(this.#table.get(key) as Row), owner: '', wakeMicros: this.#nowMicros });
+    }
+    return true;
+  }
+
+  #deliver({ from, first, messages }: Transfer): ReplyOf<typeof DELIVER> {
+    const next = this.#received.get(from) ?? 0;
+    if (first > next || this.#table.inboxBytes >= INBOXES_BYTES_MAX) return { next, missing: NONE };
+    const bodies = new Map<string, string[]>();
+    const fresh = messages.slice(next - first);
+    for (const { key, body } of fresh) getOrAdd(bodies, key, () => []).push(body);
+    const missing: string[] = [];
+    for (const [key, added] of bodies) {
+      const row = this.#table.get(key);
+      if (row === undefined) missing.push(key);
+      // A finished instance ignores events, as it does in XState.
+      if (row === undefined || row.isFinished) continue;
+      // If the inbox is not empty, the instance is due already, or a host has claimed it.
+      const wakeMicros = Math.min(
+        row.wakeMicros,
+        row.inbox.length > 0 ? Infinity : this.#nowMicros,
+      );
+      this.#table.set({ ...row, inbox: row.inbox.concat(added), wakeMicros });
+    }
+    this.#received.set(from, next + fresh.length);
+    return { next: next + fresh.length, missing };
+  }
+
+  #list(request: RequestOf<typeof LIST>, nowMicros: number): ReplyOf<typeof LIST> {
+    const views: View[] = [];
+    let [scanned, bytes] = [0, 0];
+    for (const row of this.#table.createdAfter(request.machine, request.cursor)) {
+      if (request.states.every((state) => isIn(row, state))) {
+        const view = { ...row, nowMicros, isOwner: false, inbox: NONE, idempotencyKeys: NONE };
+        views.push(view);
+        bytes += bytesOfView(view);
+      }
+      if (++scanned === SCAN_ROWS_MAX || bytes >= REPLY_BYTES)
+        return { views, cursor: row.created };
+    }
+    return { views, cursor: Infinity };
+  }
+
+  #view(key: string, host: string, nowMicros: number): View {
+    const row = this.#table.get(key);
+    return {
+      key,
+      version: row?.version ?? this.#counter,
+      record: row?.record ?? '',
+      committedMicros: row?.committedMicros ?? 0,
+      nowMicros,
+      idempotencyKeys: row?.idempotencyKeys ?? NONE,
+      inbox: prefixOf(row?.inbox ?? NONE, VIEW_INBOX_BYTES, (body) => body.length),
+      isOwner: row?.owner === host,
+    };
+  }
+}
+
+function rowAfter(before: Row | undefined, commit: Commit, version: number, now: number): Row {
+  const { isFinished, jobs, consumed } = commit;
+  // A commit to a finished instance does not postpone the expiry.
+  const expiryMicros = before?.isFinished ? before.timerMicros : Infinity;
+  const timerMicros = Math.min(commit.timerAtMicros, now + commit.timerInMicros, expiryMicros);
+  const waiting = isFinished || before === undefined ? NONE : before.inbox;
+  const inbox = consumed === 0 ? waiting : waiting.slice(consumed);
+  return {
+    key: commit.key,
+    created: before?.created ?? version,
+    version,
+    record: commit.record,
+    state: commit.state,
+    committedMicros: now,
+    timerMicros,
+    wakeMicros: inbox.length > 0 ? Math.min(now, timerMicros) : timerMicros,
+    isFinished,
+    hasJobs: jobs !== 'none',
+    owner: jobs === 'none' ? '' : (jobs === 'kept' && before?.owner) || commit.host,
+    reservedFor: '',
+    reservedMicros: 0,
+    idempotencyKeys: withKeys(before?.idempotencyKeys ?? NONE, commit.idempotencyKeys),
+    inbox,
+  };
+}
+
+/** The idempotency keys that an instance remembers after a commit. */
+export function withKeys(before: readonly string[], added: readonly string[]): readonly string[] {
+  return added.length === 0 ? before : before.concat(added).slice(-IDEMPOTENCY_KEYS_MAX);
+}
+
+/** Whether the state with this path is active. */
+function isIn({ state }: Row, path: string): boolean {
+  return state.split('\n').some((leaf) => leaf === path || leaf.startsWith(`${path}.`));
+}
+
+/** Decodes the whole request before `handle` runs, so a malformed request changes nothing. */
+function serve<Request, Reply>(
+  operation: Operation<Request, Reply>,
+  bytes: Uint8Array,
+  handle: (request: Request) => Reply,
+): Uint8Array {
+  const reader = new ByteReader(bytes);
+  let request: Request;
+  try {
+    reader.u8();
+    request = operation.request.read(reader);
+  } catch (error) {
+    if (error instanceof MalformedMessage) return NOT_UNDERSTOOD;
+    throw error;
+  }
+  const writer = new ByteWriter(64);
+  operation.reply.write(writer, handle(request));
+  return writer.finish();
+}
+
+function* chunksOf(
+  head: ByteWriter,
+  rows: Iterable<readonly [key: string, row: Row]>,
+): Generator<Uint8Array, void, Uint8Array | undefined> {
+  let writer = head;
+  for (const [, row] of rows) {
+    ROW.write(writer, row);
+    if (writer.sizeBytes < CHUNK_BYTES) continue;
+    writer = ByteWriter.in(yield writer.finishInPlace(), 1.25 * CHUNK_BYTES);
+  }
+  yield writer.finishInPlace();
+}

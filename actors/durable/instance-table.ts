@@ -1,0 +1,213 @@
+/** The instances of one shard, with indexes by deadline, state, owner and order of creation. */
+import { BinaryHeap } from '../binary-heap.js';
+import { amount, blob, flag, list, struct, text, type ValueOf } from '../codec/schema.js';
+import type { ClosingIterator } from '../rsm/closing.js';
+import { FrozenTable } from '../rsm/frozen-table.js';
+import { machineOf } from './protocol.js';
+
+/** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
+export const ROW = struct({
+  key: text,
+  /** The version of the first commit. */
+  created: amount,
+  version: amount,
+  record: blob,
+  state: text,
+  committedMicros: amount,
+  /** The deadline of the earliest timer. */
+  timerMicros: amount,
+  /** When a host may claim the instance or, if it is finished, when the instance is deleted. */
+  wakeMicros: amount,
+  isFinished: flag,
+  hasJobs: flag,
+  /** The host that runs the jobs, or an empty string. */
+  owner: text,
+  /** Until `reservedMicros`, only this host may commit. It has lost several conflicts in a row. */
+  reservedFor: text,
+  reservedMicros: amount,
+  idempotencyKeys: list(text),
+  inbox: list(blob),
+});
+export type Row = ValueOf<typeof ROW>;
+
+interface Deadline {
+  readonly atMicros: number;
+  readonly key: string;
+}
+
+/** The name of the deadline queue of finished instances. No machine has this name. */
+export const FINISHED = '';
+/** The approximate heap size of a row and its index entries, without its strings. */
+const ROW_BYTES = 320;
+const STRING_BYTES = 24;
+/** An index is rebuilt when it has this many entries more than twice the number of rows. */
+const STALE_ENTRIES_MIN = 1024;
+
+/** The instances of one machine. */
+class MachineIndex {
+  size = 0;
+  /** Each entry also holds the one copy of the string that all rows in this state share. */
+  readonly states = new Map<string, { readonly state: string; count: number }>();
+  /** Parallel arrays in ascending order of `Row.created`. They may include deleted rows. */
+  created: number[] = [];
+  keys: string[] = [];
+}
+
+export class InstanceTable {
+  readonly #rows = new FrozenTable<Row>();
+  readonly #machines = new Map<string, MachineIndex>();
+  /** A queue for each machine. An entry is stale if its row has another `wakeMicros` by now. */
+  readonly #deadlines = new Map<string, BinaryHeap<Deadline>>();
+  readonly #owned = new Map<string, Set<string>>();
+  #rowBytes = 0;
+  #inboxBytes = 0;
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  get inboxBytes(): number {
+    return this.#inboxBytes;
+  }
+
+  get heapBytes(): number {
+    return this.#rows.heapBytes + this.#rowBytes + this.#inboxBytes;
+  }
+
+  /** The names of the deadline queues. */
+  get queues(): Iterable<string> {
+    return this.#deadlines.keys();
+  }
+
+  get(key: string): Row | undefined {
+    return this.#rows.get(key);
+  }
+
+  freeze(): ClosingIterator<readonly [key: string, row: Row]> {
+    return this.#rows.freeze();
+  }
+
+  set(given: Row): void {
+    const before = this.#rows.get(given.key);
+    const key = before?.key ?? given.key;
+    const index = this.#indexOf(key);
+    const counter = index.states.get(given.state) ?? { state: given.state, count: 0 };
+    if (counter.count++ === 0) index.states.set(counter.state, counter);
+    const row = { ...given, key, state: counter.state };
+    this.#rows.set(key, row);
+    this.#account(index, before, row);
+    if (before === undefined) {
+      index.size++;
+      index.created.push(row.created);
+      index.keys.push(key);
+    }
+    const isQueued = before?.wakeMicros === row.wakeMicros && before.isFinished === row.isFinished;
+    if (!isQueued && row.wakeMicros !== Infinity) this.#enqueue(row);
+  }
+
+  delete(row: Row): void {
+    const index = this.#indexOf(row.key);
+    this.#rows.delete(row.key);
+    this.#account(index, row, undefined);
+    if (index.keys.length <= 2 * --index.size + STALE_ENTRIES_MIN) return;
+    const isLive = index.keys.map((key, at) => this.get(key)?.created === index.created[at]);
+    index.keys = index.keys.filter((_, at) => isLive[at]);
+    index.created = index.created.filter((_, at) => isLive[at]);
+  }
+
+  /** The row with the earliest `wakeMicros` in a machine's queue, or in the queue `FINISHED`. */
+  earliest(queue: string): Row | undefined {
+    const deadlines = this.#deadlines.get(queue);
+    for (let next = deadlines?.peek(); next !== undefined; next = deadlines?.peek()) {
+      const row = this.#rowOf(queue, next);
+      if (row !== undefined) return row;
+      deadlines?.pop();
+    }
+    return undefined;
+  }
+
+  ownedBy(host: string): ReadonlySet<string> | undefined {
+    return this.#owned.get(host);
+  }
+
+  counts(machine: string): readonly { readonly state: string; readonly count: number }[] {
+    return [...(this.#machines.get(machine)?.states.values() ?? [])];
+  }
+
+  /** The rows of a machine whose `created` is greater than `cursor`, in ascending order. */
+  *createdAfter(machine: string, cursor: number): Generator<Row> {
+    const { created, keys } = this.#machines.get(machine) ?? new MachineIndex();
+    let [low, high] = [0, created.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((created[middle] as number) > cursor) high = middle;
+      else low = middle + 1;
+    }
+    for (let at = low; at < keys.length; at++) {
+      const row = this.get(keys[at] as string);
+      if (row !== undefined && row.created === created[at]) yield row;
+    }
+  }
+
+  #indexOf(key: string): MachineIndex {
+    return getOrAdd(this.#machines, machineOf(key), () => new MachineIndex());
+  }
+
+  /** Updates the sizes and the owners, and removes the previous row from its state's count. */
+  #account(index: MachineIndex, before: Row | undefined, after: Row | undefined): void {
+    const counter = before && index.states.get(before.state);
+    if (counter !== undefined && --counter.count === 0) index.states.delete(counter.state);
+    this.#rowBytes += bytesOfRow(after) - bytesOfRow(before);
+    if (before?.inbox !== after?.inbox) {
+      this.#inboxBytes += bytesOfAll(after?.inbox) - bytesOfAll(before?.inbox);
+    }
+    if (before?.owner === after?.owner) return;
+    if (after?.owner) getOrAdd(this.#owned, after.owner, () => new Set()).add(after.key);
+    if (!before?.owner) return;
+    const owned = this.#owned.get(before.owner);
+    if (owned?.delete(before.key) && owned.size === 0) this.#owned.delete(before.owner);
+  }
+
+  #enqueue(row: Row): void {
+    const queue = row.isFinished ? FINISHED : machineOf(row.key);
+    const deadlines = getOrAdd(this.#deadlines, queue, () => new BinaryHeap(isEarlier));
+    deadlines.push({ atMicros: row.wakeMicros, key: row.key });
+    if (deadlines.size <= 2 * this.size + STALE_ENTRIES_MIN) return;
+    // A row that returns to an earlier deadline has two valid entries. Keep one.
+    const kept = new Set<string>();
+    deadlines.filter((it) => {
+      return this.#rowOf(queue, it) !== undefined && kept.size < kept.add(it.key).size;
+    });
+  }
+
+  #rowOf(queue: string, { key, atMicros }: Deadline): Row | undefined {
+    const row = this.get(key);
+    return row?.wakeMicros === atMicros && row.isFinished === (queue === FINISHED)
+      ? row
+      : undefined;
+  }
+}
+
+/** A total order, so that a replica that restored a snapshot picks the same rows as the others. */
+function isEarlier(a: Deadline, b: Deadline): boolean {
+  return a.atMicros < b.atMicros || (a.atMicros === b.atMicros && a.key < b.key);
+}
+
+function bytesOfRow(row: Row | undefined): number {
+  return row === undefined ? 0 : ROW_BYTES + row.record.length + bytesOfAll(row.idempotencyKeys);
+}
+
+export function bytesOfAll(strings: readonly string[] = []): number {
+  let bytes = 0;
+  for (const { length } of strings) bytes += STRING_BYTES + length;
+  return bytes;
+}
+
+export function getOrAdd<K, V>(map: Map<K, V>, key: K, create: () => V): V {
+  let value = map.get(key);
+  if (value === undefined) {
+    value = create();
+    map.set(key, value);
+  }
+  return value;
+}

@@ -1,0 +1,102 @@
+/**
+ * The messages that a shard's instances have sent and that their recipients' shards have not yet
+ * confirmed. Each destination has one lane, whose messages have consecutive sequence numbers.
+ */
+import { amount, list, struct, type ValueOf } from '../codec/schema.js';
+import { getOrAdd } from './instance-table.js';
+import { MESSAGE, type Message, type Transfer } from './protocol.js';
+
+export const LANE = struct({
+  to: amount,
+  /** The sequence number of the first message. */
+  first: amount,
+  /** When a host may claim the lane. */
+  wakeMicros: amount,
+  messages: list(MESSAGE),
+});
+type StoredLane = ValueOf<typeof LANE>;
+
+interface Lane {
+  readonly to: number;
+  first: number;
+  wakeMicros: number;
+  readonly messages: Message[];
+}
+
+/** Above this size, calls that send messages are refused. */
+const OUTBOX_BYTES_MAX = 16 * 1024 * 1024;
+/** A transfer ends with the message that reaches this size. */
+const TRANSFER_BYTES = 64 * 1024;
+const MESSAGE_BYTES = 96;
+
+export class Outbox {
+  readonly #lanes = new Map<number, Lane>();
+  #sizeBytes = 0;
+
+  constructor(lanes: readonly StoredLane[] = []) {
+    for (const lane of lanes) {
+      this.#lanes.set(lane.to, { ...lane, messages: [...lane.messages] });
+      for (const message of lane.messages) this.#sizeBytes += bytesOf(message);
+    }
+  }
+
+  get lanes(): readonly StoredLane[] {
+    return [...this.#lanes.values()];
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  get isFull(): boolean {
+    return this.#sizeBytes >= OUTBOX_BYTES_MAX;
+  }
+
+  get wakeMicros(): number {
+    return this.lanes.reduce((earliest, lane) => Math.min(earliest, lane.wakeMicros), Infinity);
+  }
+
+  add(message: Message, nowMicros: number): void {
+    const to = message.shard;
+    const lane = getOrAdd(this.#lanes, to, () => ({ to, first: 0, wakeMicros: 0, messages: [] }));
+    if (lane.messages.push(message) === 1) lane.wakeMicros = nowMicros;
+    this.#sizeBytes += bytesOf(message);
+  }
+
+  /** Returns the first messages of each lane that is due, and postpones those lanes. */
+  claim(from: number, nowMicros: number, untilMicros: number): readonly Transfer[] {
+    const due = [...this.#lanes.values()].filter((lane) => lane.wakeMicros <= nowMicros);
+    return due.map((lane) => {
+      lane.wakeMicros = untilMicros;
+      const messages = prefixOf(lane.messages, TRANSFER_BYTES, bytesOf);
+      return { from, to: lane.to, first: lane.first, messages };
+    });
+  }
+
+  /** Removes the messages before the sequence number `next`. */
+  confirm(to: number, next: number, nowMicros: number): void {
+    const lane = this.#lanes.get(to);
+    if (lane === undefined || next <= lane.first) return;
+    const confirmed = lane.messages.splice(0, next - lane.first);
+    for (const message of confirmed) this.#sizeBytes -= bytesOf(message);
+    lane.first += confirmed.length;
+    lane.wakeMicros = lane.messages.length > 0 ? nowMicros : Infinity;
+  }
+}
+
+function bytesOf({ key, body }: Message): number {
+  return MESSAGE_BYTES + key.length + body.length;
+}
+
+/** The first items, up to and including the item that reaches `bytes`. */
+export function prefixOf<T>(
+  items: readonly T[],
+  bytes: number,
+  sizeOf: (item: T) => number,
+): readonly T[] {
+  let count = 0;
+  for (let left = bytes; left > 0 && count < items.length; count++) {
+    left -= sizeOf(items[count] as T);
+  }
+  return count === items.length ? items : items.slice(0, count);
+}

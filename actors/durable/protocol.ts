@@ -1,0 +1,217 @@
+/**
+ * The commands and queries that hosts send to a shard of durable statecharts, and the replies.
+ * Commands are stored in logs: never change the fields of an operation, but add a new operation.
+ *
+ * Times are in microseconds on the shard's clock. Infinity means never.
+ */
+import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
+import {
+  amount,
+  blob,
+  flag,
+  list,
+  oneOf,
+  type Schema,
+  struct,
+  text,
+  type ValueOf,
+} from '../codec/schema.js';
+
+/** The number of idempotency keys that an instance remembers. The oldest are forgotten first. */
+export const IDEMPOTENCY_KEYS_MAX = 1_000;
+
+/** The key of an instance. A machine's name contains no slash. */
+export function keyOf(machine: string, id: string): string {
+  return `${machine}/${id}`;
+}
+
+export function machineOf(key: string): string {
+  return key.slice(0, key.indexOf('/'));
+}
+
+export function idOf(key: string): string {
+  return key.slice(key.indexOf('/') + 1);
+}
+
+/** FNV-1a. Stored data depends on this function, so it must never change. */
+export function shardOf(key: string, shards: number): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
+  return ((hash ^ (hash >>> 16)) >>> 0) % shards;
+}
+
+/** An instance as one host sees it. */
+const VIEW = struct({
+  key: text,
+  /** Grows with every commit, and is never reused after a delete. */
+  version: amount,
+  /** Empty if the instance does not exist. Only hosts can decode a record. */
+  record: blob,
+  /** The time of the last commit. The timers that the commit added count from this time. */
+  committedMicros: amount,
+  nowMicros: amount,
+  idempotencyKeys: list(text),
+  /** The oldest messages from other instances that this version has not consumed. */
+  inbox: list(blob),
+  /** Whether the host that receives this view must run the instance's jobs. */
+  isOwner: flag,
+});
+export type View = ValueOf<typeof VIEW>;
+
+/** Tells a host about another host's commit. A notice without a view reports lost notices. */
+export const NOTICE = struct({ number: amount, views: list(VIEW), events: list(blob) });
+export type Notice = ValueOf<typeof NOTICE>;
+
+/** A message to the instance `key`, which is stored in `shard`. */
+export const MESSAGE = struct({ shard: amount, key: text, body: blob });
+export type Message = ValueOf<typeof MESSAGE>;
+
+/** Consecutive messages from one shard to another. `first` is the sequence number of the first. */
+const TRANSFER = struct({ from: amount, to: amount, first: amount, messages: list(MESSAGE) });
+export type Transfer = ValueOf<typeof TRANSFER>;
+
+/** Identifies the host. `host` is its network address, a space, and a random suffix. */
+const LEASE = { host: text, leaseMicros: amount };
+
+export interface Operation<Request, Reply> {
+  readonly code: number;
+  readonly isQuery: boolean;
+  readonly request: Schema<Request>;
+  readonly reply: Schema<Reply>;
+}
+
+export type RequestOf<O extends Operation<unknown, unknown>> = ValueOf<O['request']>;
+export type ReplyOf<O extends Operation<unknown, unknown>> = ValueOf<O['reply']>;
+
+/** Replaces or deletes a record, if the instance is still at the expected version. */
+export const COMMIT = {
+  code: 1,
+  isQuery: false,
+  request: struct({
+    ...LEASE,
+    key: text,
+    /** 0 if the instance must not exist. */
+    expected: amount,
+    /** The number of times in a row that this commit has lost to other hosts. */
+    conflicts: amount,
+    /** Empty to delete the instance. */
+    record: blob,
+    /** The paths of the active leaf states, one per line. */
+    state: text,
+    /** `kept`: a job of the previous version continues, so the owner stays. */
+    jobs: oneOf('none', 'kept', 'new'),
+    /** The earliest deadline of the earlier timers, and the shortest delay of the new timers. */
+    timerAtMicros: amount,
+    timerInMicros: amount,
+    /** A finished instance has no timers. It is deleted after `timerInMicros`. */
+    isFinished: flag,
+    idempotencyKeys: list(text),
+    /** The number of messages to remove from the inbox. */
+    consumed: amount,
+    messages: list(MESSAGE),
+    /** Whether a full outbox refuses the commit. */
+    isRefusable: flag,
+    /** Emitted events and events for jobs, which the shard passes to other hosts in notices. */
+    events: list(blob),
+  }),
+  reply: struct({
+    status: oneOf('done', 'conflict', 'full'),
+    version: amount,
+    nowMicros: amount,
+    isOwner: flag,
+    /** When the commit's earliest timer or message needs a `SYNC`. */
+    dueInMicros: amount,
+    /** The current view, after a conflict. */
+    views: list(VIEW),
+  }),
+};
+
+/** Starts or stops notices about an instance. */
+export const WATCH = {
+  code: 2,
+  isQuery: false,
+  request: struct({ ...LEASE, key: text, isOn: flag }),
+  reply: VIEW,
+};
+
+/** Renews a host's lease, fetches its notices, and claims the work that is due. */
+export const SYNC = {
+  code: 3,
+  isQuery: false,
+  request: struct({
+    ...LEASE,
+    /** The machines that the host can run. */
+    machines: list(text),
+    claimsMax: amount,
+    /** The number of the last notice that the host has received. */
+    lastNotice: amount,
+    /** For each shard `to`, the sequence number of the first message that it lacks. */
+    delivered: list(struct({ to: amount, next: amount })),
+  }),
+  reply: struct({
+    notices: list(NOTICE),
+    claims: list(VIEW),
+    transfers: list(TRANSFER),
+    dueInMicros: amount,
+  }),
+};
+
+/** Appends messages to inboxes, skipping the messages that were delivered before. */
+export const DELIVER = {
+  code: 4,
+  isQuery: false,
+  request: TRANSFER,
+  /** `missing` lists the recipients that do not exist. Their messages were dropped. */
+  reply: struct({ next: amount, missing: list(text) }),
+};
+
+/** Ends a host's lease, so that other hosts take over its jobs at once. */
+export const LEAVE = { code: 5, isQuery: false, request: struct({ host: text }), reply: flag };
+
+export const READ = {
+  code: 6,
+  isQuery: true,
+  request: struct({ host: text, key: text }),
+  reply: VIEW,
+};
+
+/** Returns the time until a `SYNC` would find work. */
+export const POLL = {
+  code: 7,
+  isQuery: true,
+  request: struct({ host: text, machines: list(text) }),
+  reply: amount,
+};
+
+/** Returns a page of the instances that are in all of `states`, in the order of creation. */
+export const LIST = {
+  code: 8,
+  isQuery: true,
+  request: struct({ machine: text, states: list(text), cursor: amount }),
+  /** The cursor is Infinity after the last page. */
+  reply: struct({ views: list(VIEW), cursor: amount }),
+};
+
+/** Returns the number of instances for each value of the commits' `state`. */
+export const COUNT = {
+  code: 9,
+  isQuery: true,
+  request: struct({ machine: text }),
+  reply: list(struct({ state: text, count: amount })),
+};
+
+const INITIAL_BYTES = 512;
+
+export function encodeRequest<Request>(
+  { code, request }: Operation<Request, unknown>,
+  value: Request,
+): Uint8Array {
+  const writer = new ByteWriter(briefBytes(INITIAL_BYTES)).u8(code);
+  request.write(writer, value);
+  return writer.finishInPlace();
+}
+
+/** Throws `MalformedMessage` for the empty reply of a shard that did not understand the request. */
+export function decodeReply<Reply>({ reply }: Operation<unknown, Reply>, bytes: Uint8Array): Reply {
+  return reply.read(new ByteReader(bytes));
+}

@@ -1,0 +1,98 @@
+/** The types that connect a user's machines, the XState adapter and the host. */
+import type { AnyActorLogic, AnyEventObject, AnyStateMachine, StateValue } from 'xstate';
+
+/**
+ * The stored state of a machine that has changed, as `migrate` receives it.
+ *
+ * @example
+ * const migrate = ({ value, context }: StoredState) => {
+ *   return { value: value === 'waiting' ? 'unpaid' : value, context };
+ * };
+ */
+export interface StoredState {
+  /** The id of the instance. */
+  readonly id: string;
+  /** Empty for the instance's own machine. For a child machine, the actor ids that lead to it. */
+  readonly path: readonly string[];
+  /** The `version` in the configuration of the machine that created or last migrated the state. */
+  readonly version: string | undefined;
+  readonly value: StateValue;
+  // biome-ignore lint/suspicious/noExplicitAny: the context has the type of an earlier release.
+  readonly context: any;
+  /** Why the state does not fit the machine. Undefined if only the version differs. */
+  readonly problem: string | undefined;
+}
+
+/**
+ * Converts a stored state for a changed machine. Returning undefined refuses the instance.
+ *
+ * @example
+ * const migrate: Migrate = ({ value, context }) => ({ value, context: { tax: 0, ...context } });
+ */
+export type Migrate = (
+  stored: StoredState,
+) => { readonly value: StateValue; readonly context: unknown } | undefined;
+
+export interface Definition {
+  readonly machine: AnyStateMachine;
+  readonly migrate: Migrate | undefined;
+  /** Names for the actor logic that no `setup()` names. */
+  readonly actors: ReadonlyMap<string, AnyActorLogic>;
+}
+
+/** An event for an actor that arises outside a step: from a job, or from a plain action. */
+export interface Signal {
+  /** Distinguishes an instance from an earlier one with the same id. Undefined matches any. */
+  readonly incarnation: string | undefined;
+  /** The numbers of the recipient and, if a job sent the event, of that job. */
+  readonly to: number;
+  readonly from?: number;
+  readonly event: AnyEventObject;
+  /** The event carries a job's result, so it must not be dropped. */
+  readonly isResult?: boolean;
+}
+
+/** Work that a step asks for. It takes place only if the step is committed. */
+export type Effect =
+  | { readonly type: 'action'; readonly run: () => void }
+  | { readonly type: 'message'; readonly key: string; readonly body: string }
+  | LocalEvent;
+
+/** An event for the job with the idempotency key `job` or, if that is empty, an emitted event. */
+export interface LocalEvent {
+  readonly type: 'event';
+  readonly job: string;
+  readonly event: AnyEventObject;
+}
+
+/** An invoked or spawned promise, callback or observable. It runs outside the steps. */
+export interface Job {
+  readonly idempotencyKey: string;
+  /** The job's number in its instance. Later jobs have higher numbers. */
+  readonly number: number;
+  /** The actor's id, and the name of its logic. */
+  readonly id: string;
+  readonly src: string;
+  readonly input: unknown;
+  readonly isPromise: boolean;
+  /** Runs the user's logic, which reports through the three functions below. */
+  start(): RunningJob;
+  resolve(output: unknown): void;
+  reject(error: unknown): void;
+  sendBack(event: AnyEventObject): void;
+}
+
+export interface RunningJob {
+  send(event: AnyEventObject): void;
+  /** Aborts a promise's signal, or runs a callback's cleanup. */
+  stop(): void;
+}
+
+/** The paths of the active leaf states, such as `shipping.packed`. */
+export function leavesOf(value: StateValue): readonly string[] {
+  if (typeof value === 'string') return [value];
+  return Object.entries(value).flatMap(([name, inner]) => {
+    const leaves = leavesOf(inner ?? {});
+    return leaves.length === 0 ? [name] : leaves.map((leaf) => `${name}.${leaf}`);
+  });
+}

@@ -1,0 +1,275 @@
+/** `startDurable()`: starts the replicas on worker threads, and a host in the calling thread. */
+import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
+import { stringOf } from '../../actors/codec/byte-strings.js';
+import { COUNT, idOf, LIST } from '../../actors/durable/protocol.js';
+import { KvStore, openStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
+import type { Replicas } from '../replicas/replicas.js';
+import type { RequestOptions } from '../rsm/asker.js';
+import { groupClient } from '../rsm/replica-group.js';
+import type { ShardedSystem } from '../shards/sharded-system.js';
+import { abortableStart, signalOf } from '../support/aborted.js';
+import { type ConclaveError, messageOf, usage } from '../support/errors.js';
+import { THREAD_LOOP } from '../support/event-loop.js';
+import { refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
+import { sleep } from '../support/timers.js';
+import { leavesOf } from './definition.js';
+import {
+  type Backend,
+  CALL_OPTIONS,
+  call,
+  checkTimeout,
+  DurableRef,
+  query,
+} from './durable-ref.js';
+import { Host } from './host.js';
+import {
+  checkedKey,
+  MACHINE_OPTIONS,
+  type MachineOptions,
+  type Machines,
+  settingsOf,
+} from './options.js';
+import type { HostPorts, HostSettings } from './ports.js';
+import { copyOf } from './values.js';
+
+const CONTENTS = {
+  unsharded: { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) },
+  sharded: { name: 'durable', module: new URL('./durable-group.js', import.meta.url) },
+};
+const ENDPOINT = 'durable-host';
+/** `close()` waits this long for the store to end the leases. After that, they expire. */
+const LEAVE_MS_MAX = 2_000;
+/** The default `onError` remembers this many messages, and does not repeat them. */
+const WARNINGS_MAX = 1_000;
+
+/** The options of `startDurable`. The options of `startStore` configure the replicas. */
+export interface DurableOptions<M extends Machines = Machines>
+  extends MachineOptions<M>,
+    StoreOptions {
+  /** Calls other than `waitFor` reject with `TIMEOUT` after this long; default: no limit. */
+  readonly timeoutMs?: number;
+}
+
+/** The options of `Durable.create`. `input` is required if the machine requires an input. */
+export type CreateOptions<Machine extends AnyStateMachine> = RequestOptions &
+  (undefined extends InputFrom<Machine>
+    ? { readonly input?: InputFrom<Machine> }
+    : { readonly input: InputFrom<Machine> });
+
+type CreateArguments<Machine extends AnyStateMachine> =
+  undefined extends InputFrom<Machine>
+    ? [options?: CreateOptions<Machine>]
+    : [options: CreateOptions<Machine>];
+
+/** The options of `Durable.list`. The timeout applies to each page. */
+export interface ListOptions<Machine extends AnyStateMachine> extends RequestOptions {
+  /** Lists only the instances whose snapshot `matches` this state; default: all instances. */
+  readonly state?: SnapshotFrom<Machine> extends { matches(state: infer State): boolean }
+    ? State
+    : StateValue;
+}
+
+/**
+ * The number of instances of a machine.
+ *
+ * @example
+ * const { total, states }: InstanceCounts = await durable.count('order');
+ * console.log(`${states['paying'] ?? 0} of ${total} orders are being paid`);
+ */
+export interface InstanceCounts {
+  readonly total: number;
+  /** By the path of each active state, such as `shipping` and `shipping.packed`. */
+  readonly states: Readonly<Record<string, number>>;
+}
+
+/**
+ * Runs XState machines whose instances are replicated and survive crashes. Rejects with the errors
+ * of `startStore`.
+ *
+ * @example
+ * const durable = await startDurable({ machines: { order }, dataDir: './orders' });
+ * const ref = await durable.create('order', '42', { input: { cents: 1999 } });
+ * await ref.send({ type: 'pay' });
+ * await ref.waitFor((snapshot) => snapshot.matches('paid'));
+ * await durable.close();
+ */
+export async function startDurable<M extends Machines>(
+  options: DurableOptions<M>,
+): Promise<Durable<M>> {
+  const given = (options ?? {}) as DurableOptions;
+  refuseMisspelt('startDurable', given, { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0 });
+  const settings = settingsOf(given);
+  checkTimeout(given.timeoutMs);
+  const forStore = Object.entries(given).filter(([name]) => Object.hasOwn(STORE_OPTIONS, name));
+  return abortableStart('startDurable', signalOf(given), async () => {
+    const { replicas, sharded } = await openStore(CONTENTS, Object.fromEntries(forStore));
+    const durable = new Durable(replicas, sharded, settings, options);
+    void sharded?.removed.then(() => durable.close()).catch(() => {});
+    return durable;
+  });
+}
+
+/**
+ * The instances of some machines, and the replicas that store them.
+ *
+ * @example
+ * const durable = await startDurable({ machines: { order } });
+ * await durable.store.kill(durable.store.leader()); // the other replicas elect a new leader
+ * for await (const { id } of durable.list('order', { state: 'paying' })) console.log(id);
+ */
+export class Durable<M extends Machines = Machines> {
+  /** The machines that this process runs. */
+  readonly machines: M;
+  /** Controls the replicas, like the result of `startStore`. */
+  readonly store: Pick<KvStore, 'nodes' | 'network' | 'admin' | 'leader' | 'kill' | 'restart'>;
+  readonly #backend: Backend;
+  readonly #closeStore: () => Promise<void>;
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    replicas: Replicas,
+    sharded: ShardedSystem | undefined,
+    settings: HostSettings,
+    { machines, timeoutMs, onError }: DurableOptions<M>,
+  ) {
+    const store = new KvStore(replicas, sharded);
+    const client = sharded?.client() ?? groupClient(replicas);
+    const endpoint = replicas.system.endpoint(ENDPOINT);
+    const ports: HostPorts = {
+      loop: THREAD_LOOP,
+      address: replicas.system.addressOf(ENDPOINT),
+      shards: sharded?.shards ?? 1,
+      request: (shard, kind, bytes, done) => {
+        (sharded ? client.shard(shard) : client).requestWithin(kind, bytes, undefined, done);
+      },
+      startJob: (job) => job.start(),
+      onError: errorReporter(onError),
+    };
+    const host = new Host(ports, settings);
+    endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
+    this.machines = machines;
+    this.store = store;
+    this.#backend = { host, timeoutMs, assertCapacity: () => replicas.capacity?.assert() };
+    this.#closeStore = () => {
+      client.close();
+      return store.close();
+    };
+  }
+
+  /** Creates an instance and resolves once it is stored. An existing instance stays as it is. */
+  async create<Name extends keyof M & string>(
+    machine: Name,
+    id: string,
+    ...[options]: CreateArguments<M[Name]>
+  ): Promise<DurableRef<M[Name]>> {
+    const ref = this.get(machine, id);
+    const given = options as (RequestOptions & { readonly input?: unknown }) | undefined;
+    warnOfUnknownOptions('create', given, { ...CALL_OPTIONS, input: 0 });
+    await call(this.#backend, checkedKey(machine, id), given, () => {
+      this.#backend.assertCapacity();
+      return { type: 'create', input: copyOf(given?.input) };
+    });
+    return ref;
+  }
+
+  /** Returns the handle of an instance. Calls to a missing instance reject with `NOT_FOUND`. */
+  get<Name extends keyof M & string>(machine: Name, id: string): DurableRef<M[Name]> {
+    this.#checkMachine(machine);
+    return new DurableRef(this.#backend, checkedKey(machine, id));
+  }
+
+  /**
+   * Iterates over the instances of a machine, in no particular order. An instance that exists and
+   * matches during the whole iteration appears exactly once.
+   */
+  async *list<Name extends keyof M & string>(
+    machine: Name,
+    options?: ListOptions<M[Name]>,
+  ): AsyncGenerator<{ readonly id: string; readonly snapshot: SnapshotFrom<M[Name]> }, void> {
+    this.#checkMachine(machine);
+    warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0 });
+    const { host } = this.#backend;
+    const state: unknown = options?.state ?? {};
+    if (typeof state !== 'string' && typeof state !== 'object') {
+      throw usage(`state must be a state value, such as 'paying', not ${String(state)}`);
+    }
+    const states = leavesOf(state as StateValue);
+    for (const shard of host.links.keys()) {
+      for (let cursor = 0; cursor !== Infinity; ) {
+        const page = await query(this.#backend, shard, LIST, { machine, states, cursor }, options);
+        cursor = page.cursor;
+        for (const view of page.views) {
+          yield { id: idOf(view.key), snapshot: host.load(view).snapshot as SnapshotFrom<M[Name]> };
+        }
+      }
+    }
+  }
+
+  /** Counts the instances in each state. The cost does not depend on the number of instances. */
+  async count(machine: keyof M & string, options?: RequestOptions): Promise<InstanceCounts> {
+    this.#checkMachine(machine);
+    warnOfUnknownOptions('count', options, CALL_OPTIONS);
+    const replies = await Promise.all(
+      this.#backend.host.links.map((_, at) =>
+        query(this.#backend, at, COUNT, { machine }, options),
+      ),
+    );
+    const states = new Map<string, number>();
+    let total = 0;
+    for (const { state, count } of replies.flat()) {
+      total += count;
+      const paths = state.split('\n').flatMap((leaf) => {
+        return leaf.split('.').map((_, at, names) => names.slice(0, at + 1).join('.'));
+      });
+      for (const path of new Set(paths)) states.set(path, (states.get(path) ?? 0) + count);
+    }
+    states.delete('');
+    return { total, states: Object.fromEntries(states) };
+  }
+
+  /**
+   * Stops this process's jobs and replicas. Pending calls reject with `CLOSED`. Another process, or
+   * the next start, runs the unfinished jobs again.
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
+    const left = new AbortController();
+    this.#backend.host.close(() => left.abort());
+    await sleep(LEAVE_MS_MAX, left);
+    await this.#closeStore();
+  }
+
+  #checkMachine(machine: string): void {
+    const { machines } = this.#backend.host;
+    if (machines.includes(machine)) return;
+    throw usage(
+      `there is no machine '${String(machine)}'; the machines are: ${machines.join(', ')}`,
+    );
+  }
+}
+
+/** Wraps the user's `onError`, so that an error in that function cannot stop the host. */
+function errorReporter(onError: DurableOptions['onError']): HostPorts['onError'] {
+  const warned = new Set<string>();
+  const warn = ({ code, message }: Pick<ConclaveError, 'code' | 'message'>): void => {
+    if (warned.has(message)) return;
+    if (warned.size === WARNINGS_MAX) warned.clear();
+    warned.add(message);
+    process.emitWarning(message, { type: 'ConclaveWarning', code: `CONCLAVE_${code}` });
+  };
+  return (error) => {
+    try {
+      (onError ?? warn)(error);
+    } catch (thrown) {
+      warn({ code: 'APP', message: `onError threw: ${messageOf(thrown)}` });
+    }
+  };
+}

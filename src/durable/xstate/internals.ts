@@ -1,0 +1,151 @@
+/**
+ * The parts of XState 5 that are not public, and the helpers that inspect actor logic. This folder
+ * is the XState adapter: no other code depends on XState's internals. A machine may come from the
+ * user's own copy of XState, so the adapter never uses `instanceof` on XState's classes.
+ */
+import {
+  type AnyActorLogic,
+  type AnyEventObject,
+  type AnyMachineSnapshot,
+  type AnyStateMachine,
+  type AnyStateNode,
+  createActor,
+} from 'xstate';
+import type { ADDRESS, Address } from '../values.js';
+
+export const RUNNING = 1;
+export const STOPPED = 2;
+
+export interface Snapshot {
+  readonly status: string;
+  readonly output?: unknown;
+  readonly error?: unknown;
+  readonly input?: unknown;
+}
+
+export interface Action {
+  readonly type: string;
+  readonly info: unknown;
+  readonly params: unknown;
+  readonly exec: ((info: unknown, params: unknown) => void) | undefined;
+}
+
+export interface Actor {
+  id: string;
+  sessionId: string;
+  src: string | AnyActorLogic;
+  logic: AnyActorLogic;
+  readonly systemId: string | undefined;
+  readonly system: System;
+  readonly mailbox: { start(): void };
+  readonly _parent: Actor | undefined;
+  readonly _syncSnapshot: boolean | undefined;
+  readonly _actorScope: { actionExecutor(action: Action): void };
+  _snapshot: Snapshot;
+  _processingStatus: number;
+  _initState(): void;
+  _send(event: AnyEventObject): void;
+  _stop(): void;
+  start(): void;
+  send(event: AnyEventObject): void;
+  on(type: '*', listener: (event: AnyEventObject) => void): void;
+  subscribe(observer: { next?(snapshot: Snapshot): void; error(error: unknown): void }): void;
+  getPersistedSnapshot(): Snapshot;
+
+  // The adapter adds the remaining fields.
+  [ADDRESS]: Address;
+  /** The real logic of a job. `logic` is then a placeholder without side effects. */
+  jobLogic?: AnyActorLogic;
+  /** See `StoredState.version`. */
+  machineVersion?: string | undefined;
+  /** Set on the actor that runs a job's real logic. */
+  idempotencyKey?: string;
+}
+
+export interface Inspection {
+  readonly type: string;
+  readonly actorRef: Actor;
+}
+
+export interface System {
+  get(systemId: string): Actor | undefined;
+  _bookId(): string;
+  _sendInspectionEvent(inspection: Inspection): void;
+  _relay(source: Actor | undefined, target: Actor, event: AnyEventObject): void;
+  scheduler: {
+    schedule(source: Actor, target: Actor, event: AnyEventObject, ms: number, id?: string): void;
+    cancel(source: Actor, id: string): void;
+    cancelAll(source: Actor): void;
+  };
+}
+
+export interface ActorOptions {
+  readonly id: string;
+  readonly input?: unknown;
+  readonly src?: string;
+  readonly parent?: Actor | undefined;
+  readonly systemId?: string | undefined;
+  readonly syncSnapshot?: boolean;
+  readonly inspect?: (inspection: Inspection) => void;
+}
+
+export const newActor = createActor as unknown as (
+  logic: AnyActorLogic,
+  options: ActorOptions,
+) => Actor;
+
+export function isMachine(logic: unknown): logic is AnyStateMachine {
+  const { resolveState, getInitialSnapshot } = (logic ?? {}) as Partial<AnyStateMachine>;
+  return typeof resolveState === 'function' && typeof getInitialSnapshot === 'function';
+}
+
+/** Promises, callbacks and observables have side effects in `start`. Reducers have no `start`. */
+export function kindOf(logic: AnyActorLogic): 'machine' | 'job' | 'reducer' {
+  if (isMachine(logic)) return 'machine';
+  return logic.start === undefined ? 'reducer' : 'job';
+}
+
+export function isRunning(actor: Actor): boolean {
+  return actor._processingStatus === RUNNING;
+}
+
+export function machineSnapshotOf(actor: Actor): AnyMachineSnapshot {
+  return actor._snapshot as AnyMachineSnapshot;
+}
+
+export function childrenOf(actor: Actor): Record<string, Actor | undefined> {
+  return machineSnapshotOf(actor).children;
+}
+
+export function nodesOf(machine: AnyStateMachine): ReadonlyMap<string, AnyStateNode> {
+  return (machine as unknown as { readonly idMap: Map<string, AnyStateNode> }).idMap;
+}
+
+const catalogs = new WeakMap<AnyStateMachine, ReadonlyMap<string, AnyActorLogic>>();
+
+/** The actor logic that a machine's definition contains, by a name that survives a restart. */
+export function catalogOf(machine: AnyStateMachine): ReadonlyMap<string, AnyActorLogic> {
+  const known = catalogs.get(machine);
+  if (known !== undefined) return known;
+  const catalog = new Map(
+    Object.entries(machine.implementations.actors as Record<string, AnyActorLogic>),
+  );
+  const addSpawned = (place: string, actions: readonly unknown[]): void => {
+    const sources = actions.map((action) => (action as { readonly src?: unknown }).src);
+    for (const [at, logic] of sources.filter((it) => typeof it === 'object').entries()) {
+      catalog.set(`xstate.spawn.${at}.${place}`, logic as AnyActorLogic);
+    }
+  };
+  for (const [name, action] of Object.entries(machine.implementations.actions)) {
+    addSpawned(name, [action ?? {}]);
+  }
+  for (const node of nodesOf(machine).values()) {
+    for (const [at, config] of [node.config.invoke ?? []].flat().entries()) {
+      if (typeof config.src !== 'string') catalog.set(String(node.invoke[at]?.src), config.src);
+    }
+    const transitions = [...node.transitions.values(), node.always ?? []].flat();
+    addSpawned(node.id, [...node.entry, ...node.exit, ...transitions.flatMap((it) => it.actions)]);
+  }
+  catalogs.set(machine, catalog);
+  return catalog;
+}

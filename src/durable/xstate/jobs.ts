@@ -1,0 +1,128 @@
+/**
+ * Promises, callbacks and observables. In an instance's actor tree, a placeholder represents each
+ * such job. The real logic runs in a separate actor after the commit, and reports through signals.
+ */
+import type { AnyActorLogic, AnyEventObject } from 'xstate';
+import type { Job, RunningJob, Signal } from '../definition.js';
+import { ADDRESS } from '../values.js';
+import { type Actor, newActor, type Snapshot, type System } from './internals.js';
+
+/** The event that copies the real actor's snapshot to the placeholder. */
+export const JOB_UPDATE = 'xstate.durable.update';
+
+/** The logic of a placeholder. `forward` receives the events that are meant for the real actor. */
+export function placeholderFor(
+  logic: AnyActorLogic,
+  forward: (event: AnyEventObject) => void,
+): AnyActorLogic {
+  return {
+    getInitialSnapshot: (scope, input) => ({ ...logic.getInitialSnapshot(scope, input), input }),
+    getPersistedSnapshot: (snapshot) => snapshot,
+    transition: (snapshot, event) => {
+      if (event.type === 'xstate.stop') return { ...snapshot, status: 'stopped', input: undefined };
+      if (event.type !== JOB_UPDATE) {
+        forward(event);
+        return snapshot;
+      }
+      const input = event.snapshot.status === 'active' ? snapshot.input : undefined;
+      return { ...snapshot, ...event.snapshot, input };
+    },
+  };
+}
+
+export class PlaceholderJob implements Job {
+  readonly idempotencyKey: string;
+  readonly number: number;
+  readonly id: string;
+  readonly src: string;
+  readonly input: unknown;
+  readonly #placeholder: Actor;
+  readonly #post: (signal: Omit<Signal, 'incarnation'>) => void;
+
+  constructor(
+    placeholder: Actor,
+    idempotencyKey: string,
+    post: (signal: Omit<Signal, 'incarnation'>) => void,
+  ) {
+    this.idempotencyKey = idempotencyKey;
+    this.number = placeholder[ADDRESS].actor;
+    this.id = placeholder.id;
+    this.src = typeof placeholder.src === 'string' ? placeholder.src : placeholder.id;
+    this.input = placeholder._snapshot.input;
+    this.#placeholder = placeholder;
+    this.#post = post;
+  }
+
+  /** Only promise logic finishes on this event. The probe runs no user code of built-in logic. */
+  get isPromise(): boolean {
+    const event = { type: 'xstate.promise.resolve' };
+    try {
+      const after = this.#logic.transition({ status: 'active' }, event, { self: {} } as never);
+      return after.status === 'done';
+    } catch {
+      return false;
+    }
+  }
+
+  resolve(output: unknown): void {
+    this.#update({ status: 'done', output });
+  }
+
+  reject(error: unknown): void {
+    this.#update({ status: 'error', error });
+  }
+
+  sendBack(event: AnyEventObject): void {
+    const to = (this.#placeholder._parent as Actor)[ADDRESS].actor;
+    this.#post({ to, from: this.number, event });
+  }
+
+  start(): RunningJob {
+    const { id, input } = this;
+    const placeholder = this.#placeholder;
+    let isStopped = false;
+    const system: System = {
+      ...placeholder.system,
+      ...{ _register: () => {}, _unregister: () => {} },
+      _bookId: () => placeholder.sessionId,
+      _sendInspectionEvent: () => {},
+      scheduler: { schedule: () => {}, cancel: () => {}, cancelAll: () => {} },
+      _relay: (_source, target, event) => {
+        if (target === actor) actor._send(event);
+        // The placeholder reports the result to the parent, so drop the real actor's report.
+        else if (!isStopped && actor._snapshot.status === 'active') this.sendBack(event);
+      },
+    };
+    const parent = Object.create(placeholder._parent as Actor, { system: { value: system } });
+    const actor = newActor(this.#logic, { id, input, parent });
+    actor.idempotencyKey = this.idempotencyKey;
+    actor[ADDRESS] = placeholder[ADDRESS];
+    let last = actor._snapshot;
+    actor.subscribe({
+      next: (snapshot) => {
+        if (!isStopped && snapshot !== last) this.#update(actor.getPersistedSnapshot());
+        last = snapshot;
+      },
+      error: (error) => {
+        if (!isStopped) this.reject(error);
+      },
+    });
+    actor.start();
+    return {
+      send: (event) => actor._send(event),
+      stop: () => {
+        isStopped = true;
+        actor._stop();
+      },
+    };
+  }
+
+  get #logic(): AnyActorLogic {
+    return this.#placeholder.jobLogic as AnyActorLogic;
+  }
+
+  #update(snapshot: Snapshot): void {
+    const isResult = snapshot.status !== 'active';
+    this.#post({ to: this.number, event: { type: JOB_UPDATE, snapshot }, isResult });
+  }
+}
