@@ -7,6 +7,8 @@ import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
 import { build, transform } from 'esbuild';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
@@ -78,6 +80,7 @@ async function make(name, contents, plugins = []) {
   });
   await writeFile(file, `${code}//# sourceMappingURL=${name}.code.cjs.map\n`);
   await writeFile(`${file}.map`, map);
+  await writeFile(`${file}.gz`, await promisify(gzip)(code));
   const run = `require('../src/platform/compiled.cjs')(module, require('node:path').join(__dirname, '${name}'));\n`;
   await writeFile(join(OUT, `${name}.cjs`), run);
 }

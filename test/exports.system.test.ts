@@ -89,7 +89,7 @@ console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
   await t.test('the main entry point loads the simulator only when it is called', async (t) => {
     const program = `import * as conclave from 'conclave';
       console.log(Object.keys(conclave).join());
-      await (await conclave.startKvServer()).close();
+      await (await conclave.startStore()).close();
       console.log(conclave.simulate({ scenario: 'raft', seed: 1, durationMicros: 1e5 }).scenario);`;
     const start = () =>
       run(process.execPath, ['--input-type=module', '-e', program], { cwd: folder });

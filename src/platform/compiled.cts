@@ -8,12 +8,23 @@
  */
 const { existsSync, readFileSync, statSync } = require('node:fs');
 const { Script } = require('node:vm');
-const { crc32 } = require('node:zlib');
+const { crc32, gunzipSync } = require('node:zlib');
+
+/** Node.js, Bun and Deno all run the source of a CommonJS module through this method. */
+interface Compiler {
+  _compile(source: string, filename: string): void;
+}
 
 /** Loads a bundle as `module`. `name` is the path of the bundle's files without their suffixes. */
 module.exports = (module: NodeJS.Module, name: string): void => {
   const code = `${name}.code.cjs`;
   const cache = `${name}.cache`;
+  if (!existsSync(code)) {
+    // The package ships only a compressed copy, which is a quarter of the size.
+    const text = gunzipSync(readFileSync(`${code}.gz`)).toString('latin1');
+    (module as NodeJS.Module & Compiler)._compile(text, code);
+    return;
+  }
   const isNode = process.versions['bun'] === undefined && !('Deno' in globalThis);
   const source = isNode && existsSync(cache) ? readFileSync(code) : undefined;
   const cachedData = source === undefined ? undefined : readCache(cache, source);
