@@ -31,6 +31,7 @@ import {
 } from './options.js';
 import type { HostPorts, HostSettings } from './ports.js';
 import { copyOf } from './values.js';
+import { type DurableVisualizer, openVisualizer } from './visualizer.js';
 
 const CONTENTS = {
   unsharded: { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) },
@@ -48,6 +49,8 @@ export interface DurableOptions<M extends Machines = Machines>
     StoreOptions {
   /** Calls other than `waitFor` reject with `TIMEOUT` after this long; default: no limit. */
   readonly timeoutMs?: number;
+  /** Serves the visualizer on 127.0.0.1, at `port` or else at a free port; default false. */
+  readonly visualize?: boolean | { readonly port?: number };
 }
 
 /** The options of `Durable.create`. `input` is required if the machine requires an input. */
@@ -97,13 +100,20 @@ export async function startDurable<M extends Machines>(
   options: DurableOptions<M>,
 ): Promise<Durable<M>> {
   const given = (options ?? {}) as DurableOptions;
-  refuseMisspelt('startDurable', given, { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0 });
+  const names = { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
+  refuseMisspelt('startDurable', given, names);
   const settings = settingsOf(given);
   checkTimeout(given.timeoutMs);
   const forStore = Object.entries(given).filter(([name]) => Object.hasOwn(STORE_OPTIONS, name));
   return abortableStart('startDurable', signalOf(given), async () => {
-    const { replicas, sharded } = await openStore(CONTENTS, Object.fromEntries(forStore));
-    const durable = new Durable(replicas, sharded, settings, options);
+    // Open the port first, so that a port in use fails the start before it creates any files.
+    const visualizer = await openVisualizer(given.visualize);
+    const opened = openStore(CONTENTS, Object.fromEntries(forStore));
+    const { replicas, sharded } = await opened.catch(async (error) => {
+      await visualizer?.close();
+      throw error;
+    });
+    const durable = new Durable(replicas, sharded, settings, options, visualizer);
     void sharded?.removed.then(() => durable.close()).catch(() => {});
     return durable;
   });
@@ -122,6 +132,8 @@ export class Durable<M extends Machines = Machines> {
   readonly machines: M;
   /** Controls the replicas, like the result of `startStore`. */
   readonly store: Pick<KvStore, 'nodes' | 'network' | 'admin' | 'leader' | 'kill' | 'restart'>;
+  /** The URL of the visualizer, with the option `visualize`. It contains a secret token. */
+  readonly visualizerAddress: string | undefined;
   readonly #backend: Backend;
   readonly #closeStore: () => Promise<void>;
   #closing: Promise<void> | undefined;
@@ -131,6 +143,7 @@ export class Durable<M extends Machines = Machines> {
     sharded: ShardedSystem | undefined,
     settings: HostSettings,
     { machines, timeoutMs, onError }: DurableOptions<M>,
+    visualizer: DurableVisualizer | undefined,
   ) {
     const store = new KvStore(replicas, sharded);
     const client = sharded?.client() ?? groupClient(replicas);
@@ -150,9 +163,11 @@ export class Durable<M extends Machines = Machines> {
     this.machines = machines;
     this.store = store;
     this.#backend = { host, timeoutMs, assertCapacity: () => replicas.capacity?.assert() };
-    this.#closeStore = () => {
+    this.visualizerAddress = visualizer?.address;
+    visualizer?.show(this as Durable<Machines>);
+    this.#closeStore = async () => {
       client.close();
-      return store.close();
+      await Promise.all([store.close(), visualizer?.close()]);
     };
   }
 

@@ -5,7 +5,7 @@
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { WebSocket } from 'ws';
+import { type ServerOptions, WebSocket } from 'ws';
 import type { HistoryOperation } from '../sim/history.js';
 import {
   clearInterval,
@@ -15,7 +15,12 @@ import {
   setTimeout,
 } from '../support/timers.js';
 import type { TraceEvent } from '../trace/record.js';
-import { type BrowserRequest, readFromPage, type ToPage } from '../viz/live/protocol.js';
+import {
+  type BrowserRequest,
+  MESSAGE_BYTES_MAX,
+  readFromPage,
+  type ToPage,
+} from '../viz/live/protocol.js';
 
 const TOKEN_MS = 5_000;
 const PING_MS = 15_000;
@@ -30,6 +35,16 @@ const UNREAD_ANSWERS_BYTES_MAX = 16 * UNREAD_BYTES_MAX;
 const REQUESTS_PER_SECOND_MAX = 50;
 /** WebSocket close codes, from the range reserved for applications. */
 export const CLOSED_FOR = { token: 4401, nonsense: 4400, late: 4408 } as const;
+
+/** The limits of a server that accepts the WebSockets of browsers. */
+export const SOCKET_OPTIONS: ServerOptions = {
+  noServer: true,
+  maxPayload: MESSAGE_BYTES_MAX,
+  maxFragments: 16,
+  maxBufferedChunks: 1024,
+  perMessageDeflate: false,
+  clientTracking: false,
+};
 
 export interface BrowserOptions {
   readonly socket: WebSocket;

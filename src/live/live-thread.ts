@@ -13,13 +13,8 @@ import { messageOf } from '../support/errors.js';
 import { setTimeout } from '../support/timers.js';
 import type { TraceEvent } from '../trace/record.js';
 import { OperationLog } from '../viz/live/operation-log.js';
-import {
-  type BrowserRequest,
-  LIVE_PATH,
-  MESSAGE_BYTES_MAX,
-  type ToPage,
-} from '../viz/live/protocol.js';
-import { Browser } from './browser.js';
+import { type BrowserRequest, LIVE_PATH, type ToPage } from '../viz/live/protocol.js';
+import { Browser, SOCKET_OPTIONS } from './browser.js';
 import { CommandClient } from './command-client.js';
 import type { Exhibit, FromLive, LiveBoot, ToLive } from './live-protocol.js';
 import { readPage } from './page-file.js';
@@ -28,7 +23,6 @@ import { commandFor } from './requests.js';
 import { Roster } from './roster.js';
 import { TEST_CLIENTS, TestClients } from './test-clients.js';
 
-const FRAGMENTS_MAX = 16;
 /** A new browser gets the known state after this long, even if some actors have not reported. */
 const KNOWN_AFTER_MS = 3_000;
 const NO_FAULTS = 'Faults are off. Start the server with --allow-faults to inject them from here.';
@@ -47,14 +41,7 @@ class LiveThread {
   readonly #owner: MessagePort;
   readonly #browsers = new Map<number, Browser>();
   readonly #roster = new Roster();
-  readonly #sockets = new WebSocketServer({
-    noServer: true,
-    maxPayload: MESSAGE_BYTES_MAX,
-    maxFragments: FRAGMENTS_MAX,
-    maxBufferedChunks: 1024,
-    perMessageDeflate: false,
-    clientTracking: false,
-  });
+  readonly #sockets = new WebSocketServer(SOCKET_OPTIONS);
   #server: PageServer | undefined;
   #exhibit: Exhibit | undefined;
   #clock: SystemClock | undefined;

@@ -9,6 +9,7 @@ import { ChartView } from './chart-view.js';
 import { ClusterView } from './cluster-view.js';
 import { CommandLine } from './command-line.js';
 import { button, byId, h } from './dom.js';
+import { DurableView } from './durable-view.js';
 import { EventsView } from './events-view.js';
 import { GanttView } from './gantt-view.js';
 import { Inspector } from './inspector.js';
@@ -116,8 +117,14 @@ function start(): void {
   }
   // Expose the app for the browser console and for tests.
   Object.assign(window, { conclave: app });
-  document.documentElement.dataset['ready'] = 'true';
-  performance.mark('ready');
 }
 
-start();
+const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
+if (durableToken === undefined) start();
+else {
+  new DurableView(durableToken);
+  // A restarted application has a new token, which the user may paste into the same tab.
+  window.addEventListener('hashchange', () => location.reload());
+}
+document.documentElement.dataset['ready'] = 'true';
+performance.mark('ready');

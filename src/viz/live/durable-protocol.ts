@@ -1,0 +1,50 @@
+/**
+ * The queries with which the visualizer reads durable statecharts. They use the WebSocket protocol
+ * of a live system: a query is the JSON line of a `command`, and its result is the JSON text of the
+ * `answer`. No query changes an instance.
+ */
+
+/** The most instances that the visualizer lists. Any other instance can be opened by its id. */
+export const LISTED_MAX = 50;
+
+export interface DurableQueries {
+  readonly machines: { readonly query: object; readonly result: readonly string[] };
+  /** The result is the overview as SVG. */
+  readonly chart: {
+    readonly query: { readonly machine: string; readonly isNarrow: boolean };
+    readonly result: string;
+  };
+  readonly count: { readonly query: { readonly machine: string }; readonly result: StateCounts };
+  /** An empty `state` lists the instances in all states. */
+  readonly list: {
+    readonly query: { readonly machine: string; readonly state: string };
+    readonly result: readonly ListedInstance[];
+  };
+  readonly instance: {
+    readonly query: { readonly machine: string; readonly id: string };
+    readonly result: ShownInstance;
+  };
+}
+
+export type QueryType = keyof DurableQueries;
+export type QueryOf<Type extends QueryType> = DurableQueries[Type]['query'];
+export type ResultOf<Type extends QueryType> = DurableQueries[Type]['result'];
+
+export interface StateCounts {
+  readonly total: number;
+  /** By the path of each active state. */
+  readonly states: Readonly<Record<string, number>>;
+}
+
+export interface ListedInstance {
+  readonly id: string;
+  /** The paths of the active leaf states. */
+  readonly leaves: readonly string[];
+}
+
+export interface ShownInstance extends ListedInstance {
+  readonly status: string;
+  /** The context, formatted for reading. */
+  readonly context: string;
+  readonly timers: readonly { readonly event: string; readonly remainingMs: number }[];
+}

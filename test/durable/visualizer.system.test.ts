@@ -1,0 +1,94 @@
+import { t as file, test } from 'tap';
+import { createMachine } from 'xstate';
+import { startDurable } from '../../src/durable/index.js';
+import type { ToPage } from '../../src/viz/live/protocol.js';
+import { ask, BrowserLine } from '../live/browser-line.js';
+import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
+import { order } from './machines.js';
+
+file.setTimeout(0);
+
+const MARKUP = '<img src=x onerror=alert(1)>';
+const marked = createMachine({
+  context: { note: MARKUP, sizes: new Map([['big', 10n]]) },
+  initial: 'outer',
+  states: { outer: { initial: MARKUP, states: { [MARKUP]: {} } } },
+});
+
+test('visualizer: shows the counts, and follows an instance', inChromium, async (t) => {
+  const durable = await startDurable({ machines: { order, marked }, visualize: true });
+  t.teardown(() => durable.close());
+  const input = { cents: 1999 };
+  for (const id of ['a', 'b', 'c']) await durable.create('order', id, { input });
+  await durable.get('order', 'c').send({ type: 'cancel' });
+  await durable.create('marked', MARKUP);
+  const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
+  const shown = async (selector: string, hasText: string | RegExp): Promise<void> => {
+    await page.locator(selector, { hasText }).waitFor();
+    t.pass(`${selector} shows ${hasText}`);
+  };
+  await shown('[data-state="unpaid"] .instances', /^2$/);
+  await shown('[data-state="cancelled"] .instances', /^1$/);
+
+  await page.click('[data-state="unpaid"]');
+  await page.locator('[data-id="c"]').waitFor({ state: 'detached' });
+  await page.click('[data-id="b"]');
+  await shown('.durable-details pre', '"cents": 1999');
+  await shown('.durable-timers', /after timeout.*in (29|30) d/);
+  await durable.get('order', 'b').send({ type: 'pay' });
+  await shown('.durable-details pre', '"receipt": "paid 1999"');
+  await shown('.durable-timers', 'None');
+  await shown('[data-state="paid"].active .instances', /^1$/);
+
+  await page.getByLabel('Instance id').fill('missing');
+  await page.keyboard.press('Enter');
+  await shown('.empty', 'order/missing does not exist');
+
+  await page.getByRole('button', { name: 'marked', exact: true }).click();
+  await shown('[data-state="outer"] .instances', /^1$/);
+  await shown('.durable-chart .title', MARKUP);
+  await page.locator('.durable-list button', { hasText: MARKUP }).click();
+  await shown('.durable-details pre', /<img src=x.*"10n"/s);
+  t.equal(await page.locator('img').count(), 0, "the user's text is not parsed as HTML");
+  await page.close();
+});
+
+test('visualizer: needs the token, only reads, and closes with the store', async (t) => {
+  const durable = await startDurable({ machines: { order }, visualize: { port: 0 } });
+  t.teardown(() => durable.close());
+  const address = new URL(durable.visualizerAddress as string);
+  t.equal(address.hostname, '127.0.0.1');
+  t.match((await ask(address, '/')).text, "default-src 'none'");
+  t.match(await ask(address, '/', { headers: { host: 'example.test' } }), { status: 403 });
+  await t.rejects(new BrowserLine(address, { origin: 'http://example.test' }).opened());
+
+  const request = (line: string) => ({ type: 'do', id: 1, deed: { type: 'command', line } });
+  const unauthenticated = new BrowserLine(address);
+  await unauthenticated.opened();
+  unauthenticated.say(request('{"type":"machines"}'));
+  t.same([await unauthenticated.closed, unauthenticated.heard], [4401, []]);
+
+  const browser = new BrowserLine(address);
+  await browser.opened();
+  browser.say({ type: 'token', token: address.hash.split('=')[1] });
+  const answerTo = (message: object): Promise<ToPage> => {
+    browser.say(message);
+    return new Promise((resolve) => {
+      browser.socket.once('message', (data) => resolve(JSON.parse(String(data))));
+    });
+  };
+  const malformed = ['', 'null', '{"type":"count","machine":"constructor"}'];
+  for (const line of [...malformed, '{"type":"delete","machine":"order","id":"a"}']) {
+    t.match(await answerTo(request(line)), { isError: true }, `refuses '${line}'`);
+  }
+  t.match(await answerTo(request('{"type":"machines"}')), { isError: false, text: '["order"]' });
+
+  const machines = { order };
+  const taken = { port: Number(address.port) };
+  await t.rejects(startDurable({ machines, visualize: taken }), { code: 'LISTEN' });
+  for (const visualize of [8080, 'yes', null, { port: -1 }, { port: '80' }]) {
+    await t.rejects(startDurable({ machines, visualize: visualize as never }), { code: 'USAGE' });
+  }
+  await durable.close();
+  await browser.closed;
+});
