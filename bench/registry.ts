@@ -1,6 +1,7 @@
 /** All benchmarks, in the order in which `conclave bench` lists and runs them. */
 import { checkerBenchmark } from './checker.js';
 import { diskLog } from './disk-log.js';
+import { durableBenchmark } from './durable.js';
 import { election } from './election.js';
 import { failover } from './failover.js';
 import type { Benchmark } from './framework/benchmark.js';
@@ -34,6 +35,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   scaling,
   scriptsBenchmark,
   reads,
+  durableBenchmark,
   recovery,
   restart,
   soak,

@@ -1,0 +1,194 @@
+/**
+ * Measures durable statecharts on three replicas that sync their logs: `send` compared with the
+ * store's own `put`, and the cost of idle instances that each have a pending timer.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createMachine } from 'xstate';
+import { startDurable } from '../src/durable/index.js';
+import { startStore } from '../src/kv/index.js';
+import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { durationOption } from './framework/options.js';
+import { workerHeapBytes } from './peers/worker-heaps.js';
+import { Sandbox } from './systems/sandbox.js';
+
+const REPLICAS = 3;
+const INSTANCES = 1_000;
+const SENDERS = 50;
+/** `put` and `send` take turns, so that a change in the machine's speed affects both. */
+const ROUNDS = 5;
+/** About the size of a stored instance of `light`. */
+const VALUE = new Uint8Array(100);
+const CREATORS = 2_000;
+const CPU_SAMPLES = 5;
+const CPU_SAMPLE_MS = 400;
+/** A long timeout, so that a disk stall does not trigger an election during the measurement. */
+const ELECTION_MS = [2_000, 4_000] as const;
+const MONTH_MS = 30 * 86_400_000;
+
+const light = createMachine({
+  initial: 'green',
+  states: {
+    green: { on: { next: 'yellow' } },
+    yellow: { on: { next: 'red' } },
+    red: { on: { next: 'green' } },
+  },
+});
+
+const trial = createMachine({
+  initial: 'running',
+  states: { running: { after: { [MONTH_MS]: 'expired' } }, expired: { type: 'final' } },
+});
+
+type Operation = (number: number) => Promise<unknown>;
+
+/** Runs closed-loop senders, which number their operations from 0, while `goesOn` is true. */
+async function drive(
+  senders: number,
+  goesOn: (number: number) => boolean,
+  operation: Operation,
+): Promise<void> {
+  let next = 0;
+  const sender = async (): Promise<void> => {
+    while (goesOn(next)) await operation(next++);
+  };
+  await Promise.all(Array.from({ length: senders }, sender));
+}
+
+async function timed(operation: Operation, senders: number, ms: number) {
+  const latenciesMs: number[] = [];
+  const startMs = performance.now();
+  const goesOn = (): boolean => performance.now() < startMs + ms;
+  await drive(senders, goesOn, async (number) => {
+    const sentMs = performance.now();
+    await operation(number % INSTANCES);
+    latenciesMs.push(performance.now() - sentMs);
+  });
+  const perSecond = (1000 * latenciesMs.length) / (performance.now() - startMs);
+  return { perSecond, medianMs: median(latenciesMs) };
+}
+
+function median(values: readonly number[]): number {
+  return Float64Array.from(values).sort()[values.length >> 1] as number;
+}
+
+function optionsIn(sandbox: Sandbox) {
+  return { dataDir: sandbox.directory(), replicas: REPLICAS, electionMs: ELECTION_MS };
+}
+
+async function compare(operations: Record<string, Operation>, context: RunContext): Promise<Row[]> {
+  const ms = (1000 * context.option('duration')) / (4 * (ROUNDS + 1));
+  const results = Object.entries(operations).map(([name, operation]) => {
+    return { name, operation, rates: [] as number[], mediansMs: [] as number[] };
+  });
+  for (let round = 0; round <= ROUNDS; round++) {
+    context.progress(round === 0 ? 'warm-up' : `put and send, round ${round} of ${ROUNDS}`);
+    for (const { operation, rates, mediansMs } of results) {
+      context.signal.throwIfAborted();
+      const { perSecond } = await timed(operation, SENDERS, ms);
+      const { medianMs } = await timed(operation, 1, ms);
+      if (round === 0) continue;
+      rates.push(perSecond);
+      mediansMs.push(medianMs);
+    }
+  }
+  return results.flatMap(({ name, rates, mediansMs }) => {
+    const row = (column: string, unit: string, samples: readonly number[]): Row => {
+      const cell = { case: name, column };
+      return { name: `${name}, ${column}`, unit, value: median(samples), samples, cell };
+    };
+    return [row('50 senders', 'writes/s', rates), row('1 sender, p50', 'ms', mediansMs)];
+  });
+}
+
+async function measureSends(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
+  const store = await startStore(optionsIn(sandbox));
+  try {
+    const durable = await startDurable({ machines: { light }, ...optionsIn(sandbox) });
+    try {
+      const ids = Array.from({ length: INSTANCES }, (_, at) => `light-${at}`);
+      const clerk = store.clerk();
+      await Promise.all(ids.flatMap((id) => [durable.create('light', id), clerk.put(id, VALUE)]));
+      const put: Operation = (at) => clerk.put(ids[at] as string, VALUE);
+      const send: Operation = (at) =>
+        durable.get('light', ids[at] as string).send({ type: 'next' });
+      return await compare({ put, send }, context);
+    } finally {
+      await durable.close();
+    }
+  } finally {
+    await store.close();
+  }
+}
+
+/** The CPU use of the whole process, in percent of one core. */
+async function idlePercent(signal: AbortSignal): Promise<number> {
+  const samples: number[] = [];
+  while (samples.length < CPU_SAMPLES) {
+    const [before, startMs] = [process.cpuUsage(), performance.now()];
+    await sleep(CPU_SAMPLE_MS, undefined, { signal });
+    const { user, system } = process.cpuUsage(before);
+    samples.push((user + system) / (10 * (performance.now() - startMs)));
+  }
+  return median(samples);
+}
+
+async function measureIdle(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
+  const { option, progress, signal } = context;
+  const count = option('idle');
+  const durable = await startDurable({ machines: { trial }, ...optionsIn(sandbox) });
+  try {
+    await durable.count('trial');
+    const emptyBytes = await workerHeapBytes(signal);
+    const emptyPercent = await idlePercent(signal);
+    progress(`creating ${count} instances`);
+    const goesOn = (number: number): boolean => number < count && !signal.aborted;
+    await drive(CREATORS, goesOn, (number) => durable.create('trial', `trial-${number}`));
+    progress('measuring the idle instances');
+    // The followers apply the last entries during the CPU samples.
+    const percent = await idlePercent(signal);
+    const bytes = ((await workerHeapBytes(signal)) - emptyBytes) / REPLICAS / count;
+    const row = (name: string, column: string, unit: string, value: number): Row => {
+      return { name: `${name}, ${column}`, unit, value, cell: { case: name, column } };
+    };
+    return [
+      row('no instances', 'CPU', '%', emptyPercent),
+      row('idle instances', 'CPU', '%', percent),
+      row('idle instances', 'memory each', 'bytes', bytes),
+    ];
+  } finally {
+    await durable.close();
+  }
+}
+
+export const durableBenchmark: Benchmark = {
+  name: 'durable',
+  description: 'durable statecharts: send compared with put, and the cost of idle instances',
+  options: [
+    { ...durationOption(12, 5), description: 'time for comparing send with put' },
+    {
+      name: 'idle',
+      unit: 'instances',
+      value: 1_000_000,
+      quick: 50_000,
+      range: [1_000, 10_000_000],
+      description: 'idle instances, each with a timer',
+    },
+  ],
+  runs: { full: 1, quick: 1 },
+  warmUp: false,
+  comparisons: [
+    { of: 'send, 50 senders', to: 'put, 50 senders', atLeast: 0.5 },
+    { of: 'send, 1 sender, p50', to: 'put, 1 sender, p50', atMost: 1.3 },
+  ],
+  notes: ({ option }) => [
+    "Memory is one replica's heap and buffers after garbage collection, divided by the " +
+      `${option('idle').toLocaleString('en-US')} instances; the goal is under 1,000 bytes. CPU ` +
+      "is the whole process's share of one core; the goal is the same as with no instances.",
+  ],
+  run: (context) => {
+    return Sandbox.run(context.signal, async (sandbox) => [
+      ...(await measureSends(sandbox, context)),
+      ...(await measureIdle(sandbox, context)),
+    ]);
+  },
+};
