@@ -43,8 +43,8 @@ test('demo: npm start runs it: a job and its store lose threads, and nothing els
   t.equal(page, 200, 'the visualiser was up');
   t.match(entry, /^\$\d+\r\n\d+ \S+\r\n$/, 'and the store, with the index');
   const report = JSON.parse(ended.stdout);
-  t.match(report, { ok: true, stages: { length: 4 } });
-  const [raft, store, mapreduce, result] = report.stages;
+  t.match(report, { ok: true, stages: { length: 5 } });
+  const [raft, store, mapreduce, result, workflow] = report.stages;
   t.match(raft, { name: 'raft', facts: { nodes: 5, gapMs: Number }, checks: { length: 1 } });
   t.match(store, { name: 'store', facts: { groups: 2, replicas: 3, shards: 16 } });
   t.match(mapreduce, { name: 'mapreduce', checks: { length: 4 } });
@@ -55,6 +55,7 @@ test('demo: npm start runs it: a job and its store lose threads, and nothing els
   t.match(result, { name: 'result', checks: { length: 2 } });
   t.match(result.facts, { words, missing: 0, verdict: 'linearizable' });
   t.ok(result.facts.operations > 2 * words, 'others used the store, too');
+  t.match(workflow, { name: 'workflow', facts: { state: 'shipped' }, checks: [{ holds: true }] });
   t.same(readdirSync(folder), [], 'no file is left');
 });
 

@@ -32,9 +32,10 @@ export const demo = {
       'starts a sharded store with two replica groups and keeps clients running against it. ' +
       'Meanwhile MapReduce builds an inverted index of the documentation of the installed ' +
       'packages. During the job, the demo kills a worker and a Raft leader, and moves a shard. ' +
-      'Finally it compares the index byte for byte with a sequential run, writes the index to ' +
-      'the store, reads it back, and checks the client history for linearizability. It removes ' +
-      'its files when it exits.',
+      'It then compares the index byte for byte with a sequential run, writes the index to ' +
+      'the store, reads it back, and checks the client history for linearizability. Finally it ' +
+      'runs an order workflow as a durable statechart, and kills its leader. It removes its ' +
+      'files when it exits.',
   ],
   examples: [
     { line: 'demo', does: 'run the demo (same as npm start)' },

@@ -1,6 +1,6 @@
 /**
- * The demo's last stage. It writes the index to the store and reads it back, then stops the clerks
- * and checks their history for linearizability.
+ * The demo's verification stage. It writes the index to the store and reads it back, then stops the
+ * clerks and checks their history for linearizability.
  */
 import { checkLinearizable, models } from '../../checker/public.js';
 import { formatCount, formatDuration, plural } from '../quantities.js';

@@ -20,6 +20,7 @@ import { atFirstFree, portsFrom } from './ports.js';
 import { RAFT_TITLE, raftStage } from './raft-stage.js';
 import { RESULT_TITLE, resultStage } from './result-stage.js';
 import type { StageContext, StageReport } from './stage.js';
+import { WORKFLOW_TITLE, workflowStage } from './workflow-stage.js';
 
 /** The options of `conclave demo`. */
 export interface DemoOptions {
@@ -29,7 +30,8 @@ export interface DemoOptions {
   readonly httpPort?: number | undefined;
 }
 
-type Reports = Readonly<Record<'raft' | 'store' | 'mapreduce' | 'result', StageReport>>;
+type Stage = 'raft' | 'store' | 'mapreduce' | 'result' | 'workflow';
+type Reports = Readonly<Record<Stage, StageReport>>;
 
 export async function runDemo(invocation: Invocation<DemoOptions>): Promise<ExitCode> {
   const { output, signal, values } = invocation;
@@ -62,8 +64,11 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     }
     // After an abort, closing the store ends the pending work.
     const reports = await Promise.race([runStages(context, started.store, page), aborted(signal)]);
+    output.narrate(output.colours.bold(WORKFLOW_TITLE));
+    const workflow = await workflowStage(context);
+    output.narrate('');
     const addresses = page === undefined ? {} : addressesOf(started.store.server, page);
-    conclude({ raft, store: started.report, ...reports }, addresses, context);
+    conclude({ raft, store: started.report, ...reports, workflow }, addresses, context);
     if (page !== undefined) await stayUp(addresses, context);
     return 0;
   } finally {
