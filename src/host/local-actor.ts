@@ -54,7 +54,7 @@ export interface LocalActorOptions {
   readonly clusterClock: () => ClusterClock;
   readonly notices: NoticeBoard;
   /** The loop that runs this actor's turns. */
-  readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard'>;
+  readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard' | 'pausedMicros'>;
   readonly observer: ThreadObserver;
   readonly onLog: (line: LogLine) => void;
   /** Called after each turn that ends in a final state. */
@@ -135,7 +135,9 @@ export class LocalActor implements Mailbox, Resident {
       },
     });
     const wake = (): void => options.host.soon(this);
-    const commits = new DiskCommits({ log, now: options.now, ticks: livenessTicks, wake });
+    // A paused thread sees the end of a background fsync late. That is not a slow disk.
+    const runningMicros = (): Micros => options.now() - options.host.pausedMicros;
+    const commits = new DiskCommits({ log, now: runningMicros, ticks: livenessTicks, wake });
     this.#commits = commits;
     const tokens = new TokenSequences();
     const host: ActorHost<ActorPorts> = {

@@ -36,11 +36,17 @@ export class ThreadHost {
   #ready = new Set<Resident>();
   #isScheduled = false;
   #isDead = false;
+  #pausedMicros: Micros = 0;
   #timer: NodeJS.Timeout | undefined;
   #timerDeadline: Micros | undefined;
 
   constructor(options: ThreadHostOptions) {
     this.#options = options;
+  }
+
+  /** The total time for which this thread has been paused. */
+  get pausedMicros(): Micros {
+    return this.#pausedMicros;
   }
 
   /** Sets the router after construction, because the router and the host refer to each other. */
@@ -129,7 +135,11 @@ export class ThreadHost {
   /** Blocks the whole thread, including its timers, while the pause flag is set. */
   #pausePoint(): void {
     const { flags } = this.#options;
-    while (Atomics.load(flags, PAUSE_FLAG) === 1) Atomics.wait(flags, PAUSE_FLAG, 1);
+    while (Atomics.load(flags, PAUSE_FLAG) === 1) {
+      const before = this.#options.now();
+      Atomics.wait(flags, PAUSE_FLAG, 1);
+      this.#pausedMicros += this.#options.now() - before;
+    }
   }
 
   #arm(): void {

@@ -181,6 +181,8 @@ function checkPatience({ event, now, was, wasRole }: CheckedStep, memory: Memory
   if (isOver) return 'S32: its time-out is over in vain';
   // Only when the shortest time-out has passed is the rest drawn, and waited for.
   if (was.electionMicros === null || memory.isStretched(was)) return undefined;
+  // A node that was paused past its timeout, and then receives a hint, still waits for its turn.
+  if (memory.mayCampaignEarly) return undefined;
   const waited = now - memory.patientSince;
   return waited < most ? undefined : `S32: after ${waited} µs of silence it does not campaign`;
 }
