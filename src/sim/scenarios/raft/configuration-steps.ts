@@ -76,6 +76,8 @@ export class Configurations {
     if (after.leader === null && before?.leader == null) return;
     for (const [index, configuration] of after.log.configurations) {
       if (before === undefined || index <= before.log.lastIndex) continue;
+      // A deposed leader may install a snapshot in the same step. That appends no configuration.
+      if (index <= after.log.snapshot.index) continue;
       const term = termAt(after.log, index) as number;
       let at = this.#placed.length;
       while (at > 0 && (this.#placed[at - 1] as Placed).index > index) at--;
