@@ -170,10 +170,19 @@ export function campaignNow(context: RaftContext, { now }: EventOf<'preVote'>): 
 /**
  * Whether a pre-candidate should withdraw in favor of the sender. If two pre-votes cross and both
  * succeed, the two candidates split the vote.
+ *
+ * A node withdraws only once per term. The better candidate may be unable to reach a majority, and
+ * it answers every pre-vote with one of its own, so it could otherwise prevent every election.
  */
 export function shouldWithdraw(context: RaftContext, event: EventOf<'preVote'>): boolean {
-  if (!context.options.staggeredElections) return false;
+  const { options, outrankedTerm, currentTerm } = context;
+  if (!options.staggeredElections || outrankedTerm > currentTerm) return false;
   return isOpenTo(context, event) && isOutrankedBy(context, event);
+}
+
+/** Records that this node has left the next term to a better candidate. */
+export function withdraw(context: RaftContext): Result {
+  return [changeContext(context, { outrankedTerm: context.currentTerm + 1 }), []];
 }
 
 /** Whether a vote request comes from another candidate of this candidate's term. */

@@ -146,6 +146,7 @@ function actionsOf(r: RaftReducers) {
     resolveSplitVote: on('requestVote', r.resolveSplitVote),
     suspectLeader: on('leaderDown', r.suspectLeader),
     trustLeader: on('preVoteResult', r.trustLeader),
+    withdraw: on('preVote', r.withdraw),
     requestChange: on('changeRequested', r.requestChange),
     stepDown: on('*', r.stepDown),
     becomeLeader: on('*', r.becomeLeader),
@@ -286,7 +287,7 @@ export const raftMachine = setup({
               {
                 guard: 'shouldWithdraw',
                 target: 'follower',
-                actions: 'answerPreVote',
+                actions: ['answerPreVote', 'withdraw'],
                 description: 'better candidate asks',
                 meta: secondary,
               },

@@ -14,6 +14,7 @@ import {
   countPreVote,
   countVote,
   refuseVote,
+  withdraw,
 } from './election.js';
 import { replaceLeader, resolveSplitVote, suspectLeader } from './failover.js';
 import {
@@ -91,6 +92,7 @@ export const RAFT_REDUCERS = {
   resolveSplitVote,
   suspectLeader,
   trustLeader,
+  withdraw,
   stepDown,
   becomeLeader,
   takeSnapshot,

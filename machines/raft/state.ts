@@ -256,7 +256,7 @@ export interface RaftContext {
   readonly contactAt: Micros | null;
   /** The latest term whose leader is known to be dead; 0 if there is none. */
   readonly deadTerm: Term;
-  /** The latest term in which this node campaigned against a better candidate, or 0. */
+  /** The latest term for which this node has yielded to a better candidate, or 0. */
   readonly outrankedTerm: Term;
   /** The randomized election timeout; null until the minimum timeout has passed (`timing.ts`). */
   readonly electionMicros: Micros | null;

@@ -30,6 +30,8 @@ export interface Start {
   readonly appendBytesMax?: number;
   /** Default: 0, all followers hear everything at once, as in the paper. */
   readonly reserveMicros?: number;
+  /** Default: false, as in the paper. */
+  readonly staggeredElections?: boolean;
 }
 
 interface Message {
