@@ -35,7 +35,8 @@ export function connectFailureHints({ complete, thread }: HintContext): void {
   thread.notices.subscribe((notice) => {
     if (notice.type !== 'down' || known === undefined || known.since >= notice.at) return;
     if (notice.node !== known.node && notice.node !== splitAddress(known.node)?.server) return;
-    const { isCertain } = notice;
+    // A certain hint ends the leader's lease, so the notice must name the leader itself.
+    const isCertain = notice.isCertain && notice.node === known.node;
     complete('hints', { type: 'leaderDown', term: known.term, isCertain } satisfies LeaderDown);
   });
 }

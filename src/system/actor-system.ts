@@ -30,6 +30,7 @@ import { ThreadHost } from '../host/thread-host.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Network } from '../router/network.js';
+import { isServerAddress } from '../router/server-address.js';
 import { NOWHERE } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
 import { DataDirectory } from '../storage/data-directory.js';
@@ -448,7 +449,10 @@ export class ActorSystem {
   #ended(cell: Cell, death: ThreadDeath, restartInMs: number | undefined): void {
     const { incarnation } = cell;
     for (const { name } of cell.specs) {
-      this.#broadcast({ type: 'down', node: name, at: this.now(), isCertain: true }, true);
+      // The gateway is named `@server`. A notice with that name would report all actors as dead.
+      if (!isServerAddress(name)) {
+        this.#broadcast({ type: 'down', node: name, at: this.now(), isCertain: true }, true);
+      }
       if (death.cause === 'failed' && death.error !== undefined && this.#cells.has(name)) {
         this.#crashes.set(name, death.error);
         for (const endpoint of this.#endpoints.values()) endpoint.actorCrashed(name, death.error);

@@ -33,6 +33,14 @@ test('hints: a notice about the leader or its server becomes a hint for its term
   t.end();
 });
 
+test('hints: only a notice that names the leader itself is certain', (t) => {
+  const { follow, down, hints } = node();
+  follow('n2@a', 4, 100);
+  down('@a', 200, true);
+  t.same(hints, [{ type: 'leaderDown', term: 4, isCertain: false }]);
+  t.end();
+});
+
 test('hints: a late notice does not apply to a leader that has restarted and won again', (t) => {
   const { follow, down, hints } = node();
   follow('n2@b', 4, 100);
