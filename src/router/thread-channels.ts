@@ -166,6 +166,9 @@ export class ThreadChannels {
   }
 
   #onEvent(channel: Channel, message: PortMessage): void {
+    // Clear the flag first. If `onReadable` throws before it drains, the next frame must still post
+    // a wake-up message.
+    if (message === WAKE_UP) channel.incoming?.endWakeUp();
     this.#event = { channel, message };
     this.#options.onReadable();
   }

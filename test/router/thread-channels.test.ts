@@ -83,6 +83,21 @@ test('channels: a sender that dies before its wake-up loses nothing and blocks n
   await other.close();
 });
 
+test('channels: a wake-up whose handler fails does not suppress the next one', async (t) => {
+  const receiver = new NumberedFrames(RECEIVER, posts);
+  const { sender, usesRing, close } = await busySender(receiver, 1);
+  const { channels } = receiver;
+  // The router delivers delayed frames before it drains, and their receivers may throw.
+  await new Promise<void>((resolve) => {
+    channels.drain = resolve;
+    t.ok(usesRing());
+  });
+  Reflect.deleteProperty(channels, 'drain');
+  t.ok(usesRing());
+  await receiver.until(1, sender.sentTo(RECEIVER));
+  await close();
+});
+
 test('channels: a thread reads a bounded number of rings, and reuses the capacity', async (t) => {
   const receiver = new NumberedFrames(RECEIVER, posts);
   const senders = [];
