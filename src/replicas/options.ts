@@ -146,10 +146,12 @@ export function raftOptions(given: TimingOptions, deployment: Deployment): RaftO
 
 /**
  * The Raft settings that all servers of a cluster must share. A leader's lease is safe only if each
- * follower knows of it and refuses votes for at least as long.
+ * follower knows of it and refuses votes for at least as long. A node without `checkQuorum` refuses
+ * no votes and holds no lease, so it counts as a node without lease reads.
  */
-export function sharedSettings({ leaseReads, electionMinMicros }: RaftOptions): string {
-  return leaseReads ? `--lease-reads --election ${electionMinMicros / 1000}` : '';
+export function sharedSettings(options: RaftOptions): string {
+  const { leaseReads, checkQuorum, electionMinMicros } = options;
+  return leaseReads && checkQuorum ? `--lease-reads --election ${electionMinMicros / 1000}` : '';
 }
 
 /** Validates the storage and session options, and converts their units. Throws `USAGE`. */

@@ -22,3 +22,15 @@ test('failover: the leaders of a killed server are replaced without a timeout', 
   t.ok(performance.now() - killedAt < 29_000, 'no election timeout has expired');
   t.equal(await ask(port, 'GETSET', 'k', 'after'), 'before');
 });
+
+test('leases: a cluster serves with --lease-reads, and refuses a server without it', async (t) => {
+  const fleet = await Fleet.of(t, NAMES, '--lease-reads');
+  await fleet.startAll();
+  const { port } = fleet.get('a');
+  await ask(port, 'SET', 'k', 'before');
+  await fleet.get('c').end('SIGKILL');
+  const other = fleet.start('c', { words: [] });
+  await other.until(() => other.stderr.includes('give all servers the same options'));
+  await allLed(port);
+  t.equal(await ask(port, 'GET', 'k'), 'before');
+});

@@ -147,11 +147,16 @@ export class Fleet {
     {
       list = this.list,
       nodeOptions,
-    }: { readonly list?: string; readonly nodeOptions?: string } = {},
+      words = this.#words,
+    }: {
+      readonly list?: string;
+      readonly nodeOptions?: string;
+      readonly words?: readonly string[];
+    } = {},
   ): ServerProcess {
     const who = ['--join', list, '--name', name, '--peer-port', `${this.peerPorts.get(name)}`];
     const where = ['--data', this.dataOf(name), '--port', '0', '--no-http'];
-    const process = new ServerProcess([...who, ...where, ...this.#words], nodeOptions);
+    const process = new ServerProcess([...who, ...where, ...words], nodeOptions);
     this.#processes.set(name, process);
     return process;
   }

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { raftOptions } from '../../src/replicas/options.js';
+import { raftOptions, sharedSettings } from '../../src/replicas/options.js';
 
 function millisOf(...given: Parameters<typeof raftOptions>): number[] {
   const { electionMinMicros, heartbeatMicros, reserveMicros } = raftOptions(...given);
@@ -23,5 +23,15 @@ test('store options: lease reads are the default only where the replicas share a
   );
   t.equal(raftOptions({ options: { leaseReads: false } }, 'group').leaseReads, false);
   t.equal(raftOptions({ options: { leaseReads: true } }, 'cluster').leaseReads, true);
+  t.end();
+});
+
+test('store options: a server that would not honor a lease has other shared settings', (t) => {
+  const settingsOf = (options: object) => sharedSettings(raftOptions({ options }, 'cluster'));
+  const leased = { leaseReads: true, electionMinMicros: 200_000 };
+  const unsafe = [{ leaseReads: false }, { checkQuorum: false }, { electionMinMicros: 199_999 }];
+  for (const it of unsafe) t.not(settingsOf({ ...leased, ...it }), settingsOf(leased));
+  t.equal(settingsOf({ ...leased, heartbeatMicros: 10_000 }), settingsOf(leased));
+  t.equal(settingsOf({ electionMinMicros: 200_000 }), settingsOf({}), 'no lease, no constraint');
   t.end();
 });
