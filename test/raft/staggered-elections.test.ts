@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
 import { ScriptCluster } from './script-cluster.js';
 
-/** Of five voters, `e` is down. `a` has the newest log, and `b` has the second newest. */
+/** The voter `e` is down. `a` has the newest log, and `b` has the second newest. */
 function fourOfFive(): ScriptCluster {
   const cluster = new ScriptCluster();
   const configuration = simpleConfiguration({ voters: [...'abcde'], learners: [] });
