@@ -103,6 +103,16 @@ console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
   });
 });
 
+test('package: the lazy entry point reads the options at the time of the call', async (t) => {
+  const { startStore } = await import('../src/entry/lazy.js');
+  const options = { replicas: ['first'] };
+  const starting = startStore(options);
+  options.replicas = ['second'];
+  const store = await starting;
+  t.teardown(() => store.close());
+  t.same(store.nodes, ['first']);
+});
+
 test('package: it ships what it names, and neither tests nor sources', async (t) => {
   t.ok(unpackedSize < 14e6, `${unpackedSize} bytes`);
   const shipped = new Set(files.map(({ path }) => path));

@@ -10,20 +10,26 @@ import type * as Conclave from '../index.js';
 
 export * from './common.js';
 
-export const startStore: typeof Conclave.startStore = async (options) =>
-  (await import('../kv/start-store.js')).startStore(options);
+/**
+ * Returns a function that loads its implementation first. It copies plain options at once, because
+ * the caller may change them for its next call while the module is loading.
+ */
+function lazily<Options, Result>(load: () => Promise<(options: Options) => Promise<Result>>) {
+  return async (options?: Options): Promise<Result> => {
+    const given = options?.constructor === Object ? { ...options } : options;
+    return (await load())(given as Options);
+  };
+}
 
-export const startKvServer: typeof Conclave.startKvServer = async (options) =>
-  (await import('../kv/start-kv-server.js')).startKvServer(options);
+export const startStore: typeof Conclave.startStore = lazily(async () => (await import('../kv/start-store.js')).startStore);
 
-export const startReplicated: typeof Conclave.startReplicated = async (options) =>
-  (await import('../kv/index.js')).startReplicated(options);
+export const startKvServer: typeof Conclave.startKvServer = lazily(async () => (await import('../kv/start-kv-server.js')).startKvServer);
 
-export const startServer: typeof Conclave.startServer = async (options) =>
-  (await import('../redis/index.js')).startServer(options);
+export const startReplicated: typeof Conclave.startReplicated = lazily(async () => (await import('../kv/index.js')).startReplicated);
 
-export const mapReduce: typeof Conclave.mapReduce = async (options) =>
-  (await import('../mapreduce/job/job.js')).mapReduce(options);
+export const startServer: typeof Conclave.startServer = lazily(async () => (await import('../redis/index.js')).startServer);
+
+export const mapReduce: typeof Conclave.mapReduce = lazily(async () => (await import('../mapreduce/job/job.js')).mapReduce);
 
 export const simulate: typeof Conclave.simulate = (options) => {
   const simulator: Pick<typeof Conclave, 'simulate'> = createRequire(import.meta.url)(
