@@ -4,16 +4,10 @@
  */
 import { raftMachine } from '../../machines/raft/machine.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
-import { concatenate } from '../codec/bytes.js';
 import { type ActorDefinition, defineActor } from '../define-actor.js';
-import { LogCache } from '../log-cache.js';
-import { eventsOf, type SnapshotTaken } from '../raft/inbox.js';
+import { eventsOf } from '../raft/inbox.js';
 import { defineRaftActor, type RaftPorts, type RaftSpawnInput } from '../raft/raft-actor.js';
-import { SnapshotStore } from '../raft/snapshot-store.js';
-import { Replicated } from './replicated.js';
-import { Rsm, type RsmOptions } from './rsm.js';
-import { Sessions } from './sessions.js';
-import type { StateMachine } from './state-machine.js';
+import type { Rsm, RsmOptions } from './rsm.js';
 
 export interface RsmPorts extends RaftPorts {
   readonly service: Rsm;
@@ -22,34 +16,6 @@ export interface RsmPorts extends RaftPorts {
 /** The spawn input of a replica. */
 export interface RsmSpawnInput extends RaftSpawnInput {
   readonly rsm: RsmOptions;
-}
-
-/** The ports of a replica, for its host. */
-export function rsmPorts(
-  machine: StateMachine,
-  options: RsmOptions,
-  complete: (port: string, event: unknown) => void,
-): Pick<RsmPorts, 'log' | 'snapshots' | 'service'> {
-  const log = new LogCache();
-  const replicated = new Replicated(machine, new Sessions(options.sessionTtlMicros));
-  const service = new Rsm(replicated, options, {
-    log,
-    complete,
-    snapshot: inMemorySnapshots(complete),
-  });
-  return { log, snapshots: new SnapshotStore(), service };
-}
-
-/** Takes snapshots synchronously and in memory, for a host without files. */
-export function inMemorySnapshots(
-  complete: (port: string, event: unknown) => void,
-): (index: number, take: () => Uint8Array | Iterable<Uint8Array>) => boolean {
-  return (index, take) => {
-    const state = take();
-    const bytes = state instanceof Uint8Array ? state : concatenate([...state]);
-    complete('service', { type: 'snapshotTaken', index, bytes } satisfies SnapshotTaken);
-    return true;
-  };
 }
 
 type Definition = ActorDefinition<typeof raftMachine, RsmPorts, RsmSpawnInput>;

@@ -16,51 +16,51 @@ export interface Speaker {
 }
 
 export class PublishingWork implements LeaderWork {
-  readonly #work: LeaderWork;
+  readonly #work: LeaderWork | undefined;
   readonly #speaker: Speaker;
 
-  constructor(work: LeaderWork, speaker: Speaker) {
+  constructor(work: LeaderWork | undefined, speaker: Speaker) {
     this.#work = work;
     this.#speaker = speaker;
   }
 
   begin(incarnation: number, router: RouterPort, wake: () => void): void {
     this.#speaker.begin(router);
-    this.#work.begin(incarnation, router, wake);
+    this.#work?.begin(incarnation, router, wake);
   }
 
   readdress(nodes: readonly Address[]): void {
-    this.#work.readdress?.(nodes);
+    this.#work?.readdress?.(nodes);
   }
 
   elected(): void {
-    this.#work.elected();
+    this.#work?.elected();
   }
 
   arrived(): void {
-    this.#work.arrived?.();
+    this.#work?.arrived?.();
     this.#speaker.speak();
   }
 
   resigned(): void {
     this.#speaker.fallSilent();
-    this.#work.resigned();
+    this.#work?.resigned();
   }
 
   take(input: Input, now: Micros): boolean {
-    return this.#speaker.take(input, now) || this.#work.take(input, now);
+    return this.#speaker.take(input, now) || this.#work?.take(input, now) === true;
   }
 
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[] {
-    return this.#work.drive(now, timers);
+    return this.#work?.drive(now, timers) ?? [];
   }
 
   isPressing(): boolean {
-    return this.#work.isPressing();
+    return this.#work?.isPressing() === true;
   }
 
   settled(): void {
-    this.#work.settled?.();
+    this.#work?.settled?.();
     this.#speaker.flush();
   }
 }

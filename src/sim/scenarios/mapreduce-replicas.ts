@@ -4,6 +4,7 @@
  */
 
 import type { Client } from '../../../actors/client/client.js';
+import { LogCache } from '../../../actors/log-cache.js';
 import {
   decodeJobReplies,
   encodeJobCall,
@@ -12,14 +13,18 @@ import {
   ReplicatedJob,
   type ReplicatedJobInput,
 } from '../../../actors/mapreduce/replicated-job.js';
-import type { RsmOptions } from '../../../actors/rsm/rsm.js';
-import { type RsmSpawnInput, rsmActor, rsmPorts } from '../../../actors/rsm/rsm-actor.js';
+import { SnapshotStore } from '../../../actors/raft/snapshot-store.js';
+import { Replicated } from '../../../actors/rsm/replicated.js';
+import { Rsm, type RsmOptions } from '../../../actors/rsm/rsm.js';
+import { type RsmSpawnInput, rsmActor } from '../../../actors/rsm/rsm-actor.js';
+import { Sessions } from '../../../actors/rsm/sessions.js';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import type { World } from '../scenario.js';
 import type { Endpoint, Simulation } from '../simulation.js';
 import { CLIENT_PAUSES } from './kv/clients.js';
 import { drawRaftOptions, EPOCH_MICROS } from './kv/options.js';
+import { inMemorySnapshots } from './memory-snapshots.js';
 import { connectClient } from './sim-client.js';
 
 const SECOND = 1_000_000;
@@ -54,9 +59,12 @@ export function spawnReplicas(
         input,
         ports: (context) => {
           const machine = new ReplicatedJob(of, observe);
-          const ports = rsmPorts(machine, rsm, (port, event) => context.complete(port, event));
-          context.onStop(() => ports.service.shutDown());
-          return { ...ports };
+          const replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
+          const complete = (port: string, event: unknown) => context.complete(port, event);
+          const host = { log: new LogCache(), complete, snapshot: inMemorySnapshots(complete) };
+          const service = new Rsm(replicated, rsm, host);
+          context.onStop(() => service.shutDown());
+          return { log: host.log, snapshots: new SnapshotStore(), service };
         },
         observe: ({ before, after }) => {
           const leads = (state: unknown) => (state as RaftSnapshot).context.leader !== null;

@@ -8,9 +8,9 @@ import type { Input, TimersPort } from '../../../../actors/ports.js';
 import { packCommands } from '../../../../actors/raft/entries.js';
 import { memorySource } from '../../../../actors/raft/snapshot-store.js';
 import { DEFAULT_RSM_OPTIONS, Rsm } from '../../../../actors/rsm/rsm.js';
-import { inMemorySnapshots } from '../../../../actors/rsm/rsm-actor.js';
 import { encodeCommand, encodeQueries } from '../../../../actors/rsm/wire.js';
 import type { RaftEvent } from '../../../../machines/raft/messages.js';
+import { inMemorySnapshots } from '../memory-snapshots.js';
 import { type Fuzzer, type Ground, MILLI, type Move, SECOND } from './fuzzer.js';
 import { joined, messageOf, probed, probeOf, stateOf } from './probe.js';
 

@@ -11,11 +11,7 @@ import { type AdminRequest, encodeAdminRequest } from '../../../../actors/raft/c
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Rsm } from '../../../../actors/rsm/rsm.js';
-import {
-  inMemorySnapshots,
-  type RsmSpawnInput,
-  rsmActor,
-} from '../../../../actors/rsm/rsm-actor.js';
+import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../../../actors/shards/group-machine.js';
@@ -31,6 +27,7 @@ import { Reconciler, type ReconcilerHost } from '../../../shards/reconciler.js';
 import { ShardEndpoint } from '../../../shards/shard-endpoint.js';
 import type { SimActor } from '../../sim-actor.js';
 import type { SimPorts } from '../../sim-ports.js';
+import { inMemorySnapshots } from '../memory-snapshots.js';
 import { SimEndpoint, SimThread } from '../redis/port/thread.js';
 import { smallLog } from '../small-log.js';
 import { checkDeletion } from './checks.js';
