@@ -158,8 +158,12 @@ export class Client {
 
   #settle(batch: Batch, answer: BatchAnswer | undefined): void {
     const { queue, requests } = batch;
-    if (answer?.status === 'done') queue.complete(batch, answer.results);
-    else if (answer?.status === 'expired') queue.expire(batch);
+    if (answer?.status === 'done') {
+      // A reply that has reached `REPLY_BYTES_FULL` has only the leading results.
+      const omitted = requests.splice(Math.max(1, answer.results.length));
+      queue.complete(batch, answer.results);
+      if (omitted.length > 0) this.#settle({ ...batch, requests: omitted }, undefined);
+    } else if (answer?.status === 'expired') queue.expire(batch);
     // A callback for an earlier batch of the same reply may have closed the client.
     else if (this.#isClosed) for (const request of requests) request.fail('closed');
     else {

@@ -5,7 +5,8 @@
 import type { Outgoing } from '../ports.js';
 import type { Caller } from '../raft/clients.js';
 import type { Replicated } from './replicated.js';
-import { payloadOfResults } from './wire.js';
+import type { ReadContext, StateMachine } from './state-machine.js';
+import { payloadOfResults, REPLY_BYTES_FULL } from './wire.js';
 
 /** The handle by which the Raft node refers to a batch of queries. */
 export interface ReadWaiter extends Caller {
@@ -78,15 +79,26 @@ export class Reads {
   #answer(batch: Batch, nowMicros: number, reply: Reply): void {
     const { machine, timeMicros, offsetMicros, lastApplied: index } = this.#replicated;
     const context = { index, timeMicros, nowMicros, offsetMicros };
-    const results: Uint8Array[] = [];
-    for (const query of batch.queries) {
-      const result = machine.read(query, context);
-      if (result === undefined) {
-        this.#overdue.push(batch);
-        return;
-      }
-      results.push(result);
-    }
-    reply(batch.caller, payloadOfResults(results));
+    const results = runQueries(machine, batch.queries, context);
+    if (results === undefined) this.#overdue.push(batch);
+    else reply(batch.caller, payloadOfResults(results));
   }
+}
+
+/** Runs queries until the reply is full. Returns undefined if one must wait for log time. */
+export function runQueries(
+  machine: StateMachine,
+  queries: readonly Uint8Array[],
+  context: ReadContext,
+): Uint8Array[] | undefined {
+  const results: Uint8Array[] = [];
+  let sizeBytes = 0;
+  for (const query of queries) {
+    const result = machine.read(query, context);
+    if (result === undefined) return undefined;
+    results.push(result);
+    sizeBytes += result.length;
+    if (sizeBytes >= REPLY_BYTES_FULL) break;
+  }
+  return results;
 }

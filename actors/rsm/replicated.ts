@@ -16,6 +16,7 @@ import {
   encodeRefused,
   encodeResults,
   encodeSession,
+  REPLY_BYTES_FULL,
   readEntry,
 } from './wire.js';
 
@@ -209,6 +210,7 @@ class BatchExecutor implements EntryVisitor {
   #isExpired = false;
   #hasCommands = false;
   #results: CommandResult[] = [];
+  #resultBytes = 0;
   #isAsking = false;
   #outerMicros: number | undefined;
 
@@ -234,6 +236,7 @@ class BatchExecutor implements EntryVisitor {
     this.#isExpired = false;
     this.#hasCommands = false;
     this.#results = [];
+    this.#resultBytes = 0;
     this.#isAsking = isAsking;
     readEntry(entry, this);
     if (!this.#hasCommands) this.#replicated.machine.advance?.(this.#context);
@@ -277,7 +280,10 @@ class BatchExecutor implements EntryVisitor {
     this.#hasCommands = true;
     this.#replicated.counted();
     const result = this.#execute(sequence, command);
-    if (this.#isAsking) this.#results.push(result);
+    // The client treats an omitted result like a lost reply, and resends the command.
+    if (!this.#isAsking || this.#resultBytes >= REPLY_BYTES_FULL) return;
+    this.#results.push(result);
+    this.#resultBytes += result?.length ?? 0;
   }
 
   #execute(sequence: number, command: Uint8Array): CommandResult {

@@ -29,6 +29,16 @@ export const COMMAND_BYTES_MAX = 15 * 1024 * 1024;
 export const SHARD_COMMAND_BYTES_MAX =
   COMMAND_BYTES_MAX + BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES + 8;
 
+/**
+ * A replica adds no more results to a reply of this size, and the client resends the requests that
+ * have no result. The gateway drops a message of more than 64 MiB, so a batch with many large
+ * results could otherwise never be answered.
+ */
+export const REPLY_BYTES_FULL = 8 * 1024 * 1024;
+
+/** The largest result that fits in a message between servers, after two nearly full replies. */
+export const RESULT_BYTES_MAX = 32 * 1024 * 1024;
+
 /** A batch of commands from one session. Session 0 means no session, and no deduplication. */
 export interface CommandBatch {
   readonly session: number;
@@ -191,7 +201,7 @@ export type CommandResult = Uint8Array | undefined;
 
 const NO_RESULT = 0xffff_ffff;
 
-/** The answer to a batch that was executed: one result for each command. */
+/** The answer to a batch that was executed: the results of its leading commands, in order. */
 export function encodeResults(results: readonly CommandResult[]): Uint8Array {
   let sizeBytes = 1;
   for (const result of results) sizeBytes += 4 + (result?.length ?? 0);

@@ -11,6 +11,7 @@ import {
   stepShard,
 } from '../../machines/shards/shard.js';
 import type { RestoreSink } from '../raft/backlog.js';
+import { runQueries } from '../rsm/reads.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type {
   ApplyContext,
@@ -191,11 +192,5 @@ export function resultsOf(
   const timeMicros = Math.max(outer.timeMicros + ahead, content.timeMicros);
   const nowMicros = Math.max(outer.nowMicros + ahead, timeMicros);
   const context = { index: outer.index, timeMicros, nowMicros, offsetMicros, whole };
-  const results: Uint8Array[] = [];
-  for (const query of queries) {
-    const result = content.machine.read(query, context);
-    if (result === undefined) return undefined;
-    results.push(result);
-  }
-  return results;
+  return runQueries(content.machine, queries, context);
 }

@@ -40,10 +40,10 @@ export interface CapacityMonitorOptions {
   /** Called after each report of a replica, with the totals and the highest fsync latency. */
   readonly onMemory?: (space: MemorySpace, syncMicros: Micros) => void;
   readonly onDisk?: (space: DiskSpace) => void;
-  /** A full memory causes a warning, but `assert` does not throw. */
-  readonly isMemoryAdvisory?: boolean;
-  /** The warning when memory runs low or recovers; default `memoryAdviceOn`. */
-  readonly memoryAdvice?: (space: MemorySpace) => string;
+  /** If set, a full memory causes only this warning, and `assert` does not throw. */
+  readonly memoryWarning?: (space: MemorySpace) => string;
+  /** How the user frees space; default `DELETE_KEYS`. */
+  readonly remedy?: string;
 }
 
 interface Watched {
@@ -85,12 +85,16 @@ export class CapacityMonitor {
   }
 
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
-  readonly assert = (advice = ''): void => {
-    if (this.#memoryMessage && !this.#options.isMemoryAdvisory) {
-      throw new ConclaveError('MEMORY_FULL', this.#memoryMessage + advice);
+  readonly assert = (): void => {
+    if (this.#memoryMessage && this.#options.memoryWarning === undefined) {
+      throw new ConclaveError('MEMORY_FULL', this.#memoryMessage);
     }
-    if (this.#diskMessage) throw new ConclaveError('DISK_FULL', this.#diskMessage + advice);
+    if (this.#diskMessage) throw new ConclaveError('DISK_FULL', this.#diskMessage);
   };
+
+  get remedy(): string | undefined {
+    return this.#options.remedy;
+  }
 
   /** The totals as of the last report. */
   get space(): MemorySpace | undefined {
@@ -157,14 +161,15 @@ export class CapacityMonitor {
   }
 
   #decide(): void {
-    const { groups, maxBytes, onMemory, memoryAdvice = memoryAdviceOn, warn } = this.#options;
+    const { groups, maxBytes, onMemory, memoryWarning, remedy, warn } = this.#options;
     const reports = groups().map((nodes) => nodes.map((node) => this.#watched.get(node)?.memory));
     const space = memorySpaceOf(reports, maxBytes);
     this.#space = space;
     onMemory?.(space, this.syncMicros);
     if (isMemoryShort(space) === (this.#memoryMessage !== undefined)) return;
-    this.#memoryMessage = isMemoryShort(space) ? memoryAdvice(space) : undefined;
-    warn(memoryAdvice(space));
+    const message = memoryWarning?.(space) ?? memoryAdviceOn(space, remedy);
+    this.#memoryMessage = isMemoryShort(space) ? message : undefined;
+    warn(message);
   }
 
   async #pollDisk(read: () => Promise<DiskSpace>): Promise<void> {
@@ -173,11 +178,11 @@ export class CapacityMonitor {
     this.#diskTimer = setTimeout(() => void this.#pollDisk(read), DISK_POLL_MS);
     // A failed reading leaves the previous state in place.
     if (space === undefined) return;
-    const { onDisk, warn, compact } = this.#options;
+    const { onDisk, warn, compact, remedy } = this.#options;
     onDisk?.(space);
     if (isShort(space) !== (this.#diskMessage !== undefined)) {
-      this.#diskMessage = isShort(space) ? adviceOn(space) : undefined;
-      warn(adviceOn(space));
+      this.#diskMessage = isShort(space) ? adviceOn(space, remedy) : undefined;
+      warn(adviceOn(space, remedy));
     }
     if (!isShort(space) || performance.now() < this.#compactAtMs) return;
     this.#compactAtMs = Number.POSITIVE_INFINITY;

@@ -7,15 +7,15 @@ import { join } from 'node:path';
 import { ACTORS } from '../storage/data-directory.js';
 import { freeBytesReader } from '../storage/free-space.js';
 import { ConclaveError } from '../support/errors.js';
-import { type DiskSpace, isShort } from './shortage.js';
+import { DELETE_KEYS, type DiskSpace, isShort } from './shortage.js';
 
 const RESERVE_BYTES_MIN = 64 * 1024 * 1024;
 
 /** The message for the operator when disk space runs low or recovers. */
-export function adviceOn(space: DiskSpace): string {
+export function adviceOn(space: DiskSpace, remedy = DELETE_KEYS): string {
   const free = `${Math.floor(space.freeBytes / 2 ** 20)} MiB free on the data disk`;
   return isShort(space)
-    ? `${free}: writes that add data are refused; free disk space, or delete keys`
+    ? `${free}: writes that add data are refused; free disk space, or ${remedy}`
     : `${free}: writes are accepted again`;
 }
 

@@ -8,7 +8,7 @@ import { totalmem } from 'node:os';
 import type { Micros } from '../../actors/ports.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import { cgroupMemoryLimit } from '../platform/cgroup.js';
-import { isMemoryShort, type MemorySpace } from './shortage.js';
+import { DELETE_KEYS, isMemoryShort, type MemorySpace } from './shortage.js';
 
 /** The message that subscribes to memory reports on a replica's channel. */
 export const WATCH_MEMORY = 'memory';
@@ -89,7 +89,7 @@ export function memorySpaceOf(groups: readonly GroupMemory[], maxBytes: number):
 }
 
 /** The message for the operator when memory runs low or recovers. */
-export function memoryAdviceOn(space: MemorySpace): string {
+export function memoryAdviceOn(space: MemorySpace, remedy = DELETE_KEYS): string {
   const { usedBytes, maxBytes, heapBytes, heapMaxBytes } = space;
   const isOfHeap = heapBytes >= heapMaxBytes;
   const [used, max, what, more] = isOfHeap
@@ -97,7 +97,7 @@ export function memoryAdviceOn(space: MemorySpace): string {
     : [usedBytes, maxBytes, 'the data memory limit', 'raise the limit'];
   const taken = `${Math.ceil(used / MEBIBYTE)} of ${Math.floor(max / MEBIBYTE)} MiB of ${what}`;
   return isMemoryShort(space)
-    ? `${taken}: writes that add data are refused; delete keys, or ${more}`
+    ? `${taken}: writes that add data are refused; ${remedy}, or ${more}`
     : `${taken}: writes are accepted again`;
 }
 

@@ -1,5 +1,8 @@
 /** The conditions under which writes that add data are refused. */
 
+/** How the user of a store frees space. The messages at the limits include it. */
+export const DELETE_KEYS = 'delete keys';
+
 export interface DiskSpace {
   readonly freeBytes: number;
   /** With less free space than this, the next snapshots may not fit. */

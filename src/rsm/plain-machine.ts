@@ -86,10 +86,16 @@ function answer(run: () => unknown): Uint8Array {
   }
 }
 
+/** Encodes an error that the state machine did not throw. `resultOf` throws it unchanged. */
+export function encodeFailure(message: string): Uint8Array {
+  return encodeStructured([null, message], OF_MACHINE);
+}
+
 /** Decodes a result. Throws `APP` if the state machine threw an exception. */
 export function resultOf(bytes: Uint8Array): unknown {
-  const [isDone, value] = decodeStructured(bytes) as [boolean, unknown];
+  const [isDone, value] = decodeStructured(bytes) as [boolean | null, unknown];
   if (isDone) return value;
+  if (isDone === null) throw new ConclaveError('APP', String(value));
   throw new ConclaveError('APP', `the state machine refused it: ${String(value)}`);
 }
 

@@ -247,7 +247,8 @@ export class ReplicatedMachine {
     }
     const limitsMemory = (cluster ?? maxMemory) !== undefined;
     this.#capacity = replicas.monitor(ACTOR, {
-      ...(!limitsMemory && { memoryAdvice: heapAdviceOn, isMemoryAdvisory: true }),
+      ...(!limitsMemory && { memoryWarning: heapAdviceOn }),
+      remedy: 'remove data with submit(operation, { force: true })',
       ...(cluster === undefined && { readDisk: diskSpace }),
       ...(!this.#takesSnapshots && { compact: async () => {} }),
     });
@@ -270,9 +271,9 @@ export class ReplicatedMachine {
    * cloning (`Map`, typed arrays, `Date`, cycles and so on).
    *
    * Rejects with `USAGE` if the operation cannot be copied, for example because it contains a
-   * function, and with `APP` if the state machine throws. After `TIMEOUT` or `INTERRUPTED` the
-   * operation may have been applied. Rejects with `MEMORY_FULL` or `DISK_FULL` at a limit, unless
-   * `force` is set.
+   * function, and with `APP` if the state machine throws or, in a cluster, returns over 32 MiB.
+   * After `TIMEOUT` or `INTERRUPTED` the operation may have been applied. Rejects with
+   * `MEMORY_FULL` or `DISK_FULL` at a limit, unless `force` is set.
    */
   async submit<Result = unknown, Operation = unknown>(
     operation: Operation,
@@ -280,7 +281,7 @@ export class ReplicatedMachine {
   ): Promise<Result> {
     const bytes = bytesOf(operation, 'operation');
     const { force, ...limits } = typeof options === 'object' ? (options ?? {}) : {};
-    if (force !== true) this.#capacity.assert('; to free space, submit with { force: true }');
+    if (force !== true) this.#capacity.assert();
     this.#needsSnapshot = true;
     const command = this.#codeTag === undefined ? bytes : Buffer.concat([this.#codeTag, bytes]);
     return (await this.#ask('submit', command, limits)) as Result;

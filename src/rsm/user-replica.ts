@@ -1,14 +1,15 @@
 /** A replica of a user's state machine, which is imported in the replica's thread. */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { ApplyContext, MemoryUse } from '../../actors/rsm/state-machine.js';
+import type { ApplyContext, MemoryUse, ReadContext } from '../../actors/rsm/state-machine.js';
+import { RESULT_BYTES_MAX } from '../../actors/rsm/wire.js';
 import type { ActorBinding } from '../host/binding.js';
 import { groupReplica } from '../shards/group-replica.js';
 import { ConclaveError } from '../support/errors.js';
 import { performance } from '../support/timers.js';
 import { CODE_TAG_BYTES, codeTagOf, hashOf } from './code-record.js';
 import { heapLimitBytes, oldBytes } from './memory-gauge.js';
-import { loadStateMachine, resultOf, type UserStateMachine } from './plain-machine.js';
+import { encodeFailure, loadStateMachine, resultOf, type UserStateMachine } from './plain-machine.js';
 import { replicaBinding } from './replica-node.js';
 import { CHECK_SNAPSHOT, SnapshotCheckedMachine } from './snapshot-check.js';
 
@@ -68,7 +69,12 @@ class UserMachine extends SnapshotCheckedMachine {
         'upgrade, replace this one with admin().addReplica() and admin().removeReplica()';
       process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_REPLAY' });
     }
-    return super.apply(command.subarray(CODE_TAG_BYTES), context);
+    return withinLimit(super.apply(command.subarray(CODE_TAG_BYTES), context), 'apply');
+  }
+
+  override read(query: Uint8Array, context: ReadContext): Uint8Array {
+    const result = super.read(query, context);
+    return this.#codeTag === undefined ? result : withinLimit(result, 'read');
   }
 
   override restore(bytes: Uint8Array): void {
@@ -100,6 +106,15 @@ class UserMachine extends SnapshotCheckedMachine {
       // The size stays as it was. The next real snapshot reports the exception.
     }
   }
+}
+
+/** Replaces a result that could not be sent to another server with an error. */
+function withinLimit(result: Uint8Array, method: 'apply' | 'read'): Uint8Array {
+  if (result.length <= RESULT_BYTES_MAX) return result;
+  const effect = method === 'apply' ? 'the operation was applied, but ' : '';
+  const size = `${method}() returned ${result.length} bytes`;
+  const limit = `a cluster allows ${RESULT_BYTES_MAX}: return the data in smaller parts`;
+  return encodeFailure(`${effect}${size}, and ${limit}`);
 }
 
 const NOTHING: MemoryUse = { keys: 0, heapBytes: 0, bufferBytes: 0 };

@@ -4,7 +4,7 @@
  */
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { type ReplicaMemory, replicaHeapMax } from '../replicas/memory-space.js';
-import type { MemorySpace } from '../replicas/shortage.js';
+import { DELETE_KEYS, type MemorySpace } from '../replicas/shortage.js';
 import { ConclaveError } from '../support/errors.js';
 
 /** The commands that increase the data that replicas hold. */
@@ -19,6 +19,8 @@ export interface ChangeInMemory {
   /** The memory use of the group's most up-to-date replica; undefined if it is not known yet. */
   readonly memoryOf: (gid: GroupId) => ReplicaMemory | undefined;
   readonly space: MemorySpace | undefined;
+  /** See `CapacityMonitorOptions.remedy`. */
+  readonly remedy?: string | undefined;
 }
 
 /** Throws `MEMORY_FULL`. */
@@ -60,12 +62,12 @@ function assertFits({ memoryOf }: ChangeInMemory, gid: GroupId, addedBytes: numb
   );
 }
 
-function assertMemoryForCopy(gid: GroupId, { memoryOf, space }: ChangeInMemory): void {
+function assertMemoryForCopy(gid: GroupId, { memoryOf, space, remedy }: ChangeInMemory): void {
   const copyBytes = memoryOf(gid)?.dataBytes ?? 0;
   if (space === undefined || space.usedBytes + copyBytes < space.maxBytes) return;
-  throw full(`there is not enough memory for another replica of group ${gid}`);
+  throw full(`there is not enough memory for another replica of group ${gid}`, remedy);
 }
 
-function full(message: string): ConclaveError {
-  return new ConclaveError('MEMORY_FULL', `${message}: delete keys, or allow more memory`);
+function full(message: string, remedy = DELETE_KEYS): ConclaveError {
+  return new ConclaveError('MEMORY_FULL', `${message}: ${remedy}, or allow more memory`);
 }

@@ -414,7 +414,9 @@ export class ShardAdmin {
     if (memory === undefined) return;
     const memoryOf = (gid: GroupId) =>
       memory.memoryOf(groupOf(this.#store.placement.current, gid)?.nodes ?? []);
-    assertMemoryFor({ request, configuration: await this.query(), memoryOf, space: memory.space });
+    const configuration = await this.query();
+    const { space, remedy } = memory;
+    assertMemoryFor({ request, configuration, memoryOf, space, remedy });
   }
 
   async #report(nodes: readonly string[]): Promise<Omit<GroupReport, 'gid' | 'shards'>> {

@@ -282,7 +282,10 @@ export class ShardedSystem {
     if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
     if (event.type !== 'exited' || !hasCode(event.death.error, 'DATA_CORRUPT')) return;
     const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
-    const remedy = `conclave admin remove-replica ${gid} ${actor}, then add-replica ${gid}`;
+    // A user's state machine has no Redis server that `conclave admin` could connect to.
+    const remedy = this.#given.content.isIndivisible
+      ? `admin().removeReplica(${gid}, '${actor}'), then admin().addReplica(${gid})`
+      : `conclave admin remove-replica ${gid} ${actor}, then add-replica ${gid}`;
     this.replicas.warn(actor, `replace it: ${remedy}`);
   }
 

@@ -5,12 +5,14 @@ import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import {
   type MeasuredServer,
+  type ReplicatedMachine,
   type ReplicatedOptions,
   type StoreReport,
   startReplicated,
   startStore,
 } from '../../src/kv/index.js';
 import { freePorts, until } from '../bootstrap/fleet.js';
+import { Authority, NO_OPENSSL } from '../gateway/certificates.js';
 
 file.setTimeout(0);
 
@@ -240,9 +242,58 @@ test('startReplicated with join: operations are refused at the memory and disk l
   };
   await machine.submit('x'.repeat(1_500_000));
   await until(outcomeIs('MEMORY_FULL'));
+  const advice = { message: /[;:] (free disk space, or )?remove data with submit\(.*force: true/ };
+  await t.rejects(machine.submit('x'), advice);
+  await t.rejects(machine.admin().addReplica(1), advice);
   t.ok(await machine.read('length'), 'reads continue');
   await machine.submit('clear', { force: true });
   await until(outcomeIs('ok'));
   freeBytes = 0;
   await until(outcomeIs('DISK_FULL'));
+  await t.rejects(machine.submit('x'), advice);
+});
+
+const withOpenssl = { skip: NO_OPENSSL };
+
+test('startReplicated with join: certificates and large results', withOpenssl, async (t) => {
+  const folder = t.testdir();
+  const stateMachine = join(folder, 'blobs.mjs');
+  writeFileSync(
+    stateMachine,
+    `export default class {
+      count = 0;
+      apply(size) { return [++this.count, new Uint8Array(size)]; }
+      read(size) { return [this.count, new Uint8Array(size)]; }
+      snapshot() { return this.count; }
+      restore(count) { this.count = count; }
+    }`,
+  );
+  const authority = new Authority(join(folder, 'ca'));
+  const ports = await freePorts(2);
+  const common = { stateMachine, join: ports.map((port) => `127.0.0.1:${port}`), replicas: 2 };
+  const starting = ports.map((peerPort, at) => {
+    const certs = authority.issue(join(folder, `certs-${at}`), { days: 90 });
+    const name = `s${at}`;
+    return startReplicated({ ...common, name, peerPort, certs, dataDir: join(folder, name) });
+  });
+  const servers = await Promise.all(starting);
+  t.teardown(() => Promise.all(servers.map((server) => server.close())));
+  const leader = await servers[0]?.leader();
+  const remote = servers[leader?.endsWith('@s0') ? 1 : 0] as ReplicatedMachine;
+
+  // The results of each batch together are larger than a message between servers may be.
+  type Blob = [count: number, bytes: Uint8Array];
+  const sizes = Array.from({ length: 70 }, (_, at) => 2 ** 20 + at);
+  const read = await Promise.all(sizes.map((size) => remote.read<Blob>(size)));
+  const applied = await Promise.all(sizes.map((size) => remote.submit<Blob>(size)));
+  for (const results of [read, applied]) {
+    t.same(results.map(([, { length }]) => length), sizes);
+  }
+  t.equal(new Set(applied.map(([count]) => count)).size, sizes.length);
+
+  const tooLarge = 2 ** 25;
+  await t.rejects(remote.read(tooLarge), { code: 'APP', message: /^read\(\) returned \d+ bytes/ });
+  await t.rejects(remote.submit(tooLarge), { code: 'APP', message: /^the operation was applied/ });
+  t.equal((await remote.read<Blob>(0))[0], sizes.length + 1, 'each operation was applied once');
+  await t.resolves(remote.snapshot(), "commands reach the other server's replica");
 });

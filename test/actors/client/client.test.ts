@@ -321,3 +321,20 @@ test('what is given up while no session can be opened is not kept', async (t) =>
   t.equal(given.filter((it) => it.deref() !== undefined).length, 0);
   client.close();
 });
+
+test('rsm client: requests that a full reply omits are resent with the same numbers', (t) => {
+  const table = new Table();
+  for (const name of ['x', 'y', 'z']) table.ask('once', name);
+  table.open(7);
+  table.answer(ok('rx'));
+  t.same(commandsOf(table.sent[0]?.payload as Uint8Array), [
+    [7, 2, 'y'],
+    [7, 3, 'z'],
+  ]);
+  table.answer(ok('ry', 'rz'));
+  t.same(
+    table.outcomes.map(([name, outcome]) => outcome.ok && name),
+    ['x', 'y', 'z'],
+  );
+  t.end();
+});
