@@ -21,15 +21,25 @@ function lazily<Options, Result>(load: () => Promise<(options: Options) => Promi
   };
 }
 
-export const startStore: typeof Conclave.startStore = lazily(async () => (await import('../kv/start-store.js')).startStore);
+export const startStore: typeof Conclave.startStore = lazily(
+  async () => (await import('../kv/start-store.js')).startStore,
+);
 
-export const startKvServer: typeof Conclave.startKvServer = lazily(async () => (await import('../kv/start-kv-server.js')).startKvServer);
+export const startKvServer: typeof Conclave.startKvServer = lazily(
+  async () => (await import('../kv/start-kv-server.js')).startKvServer,
+);
 
-export const startReplicated: typeof Conclave.startReplicated = lazily(async () => (await import('../kv/index.js')).startReplicated);
+export const startReplicated: typeof Conclave.startReplicated = lazily(
+  async () => (await import('../kv/index.js')).startReplicated,
+);
 
-export const startServer: typeof Conclave.startServer = lazily(async () => (await import('../redis/index.js')).startServer);
+export const startServer: typeof Conclave.startServer = lazily(
+  async () => (await import('../redis/index.js')).startServer,
+);
 
-export const mapReduce: typeof Conclave.mapReduce = lazily(async () => (await import('../mapreduce/job/job.js')).mapReduce);
+export const mapReduce: typeof Conclave.mapReduce = lazily(
+  async () => (await import('../mapreduce/job/job.js')).mapReduce,
+);
 
 export const simulate: typeof Conclave.simulate = (options) => {
   const simulator: Pick<typeof Conclave, 'simulate'> = createRequire(import.meta.url)(

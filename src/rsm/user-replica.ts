@@ -9,7 +9,12 @@ import { ConclaveError } from '../support/errors.js';
 import { performance } from '../support/timers.js';
 import { CODE_TAG_BYTES, codeTagOf, hashOf } from './code-record.js';
 import { heapLimitBytes, oldBytes } from './memory-gauge.js';
-import { encodeFailure, loadStateMachine, resultOf, type UserStateMachine } from './plain-machine.js';
+import {
+  encodeFailure,
+  loadStateMachine,
+  resultOf,
+  type UserStateMachine,
+} from './plain-machine.js';
 import { replicaBinding } from './replica-node.js';
 import { CHECK_SNAPSHOT, SnapshotCheckedMachine } from './snapshot-check.js';
 

@@ -287,7 +287,10 @@ test('startReplicated with join: certificates and large results', withOpenssl, a
   const read = await Promise.all(sizes.map((size) => remote.read<Blob>(size)));
   const applied = await Promise.all(sizes.map((size) => remote.submit<Blob>(size)));
   for (const results of [read, applied]) {
-    t.same(results.map(([, { length }]) => length), sizes);
+    t.same(
+      results.map(([, { length }]) => length),
+      sizes,
+    );
   }
   t.equal(new Set(applied.map(([count]) => count)).size, sizes.length);
 

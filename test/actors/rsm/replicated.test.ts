@@ -1,6 +1,7 @@
 import { test } from 'tap';
 import { encodeAppend, encodeGet } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
+import { runQueries } from '../../../actors/rsm/reads.js';
 import { Replicated, SESSION_WINDOW } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import { decodeAnswer, encodeCommands, encodeOpenSession } from '../../../actors/rsm/wire.js';
@@ -61,5 +62,23 @@ test('rsm: who answers nobody comes to the same state (S19)', (t) => {
     t.equal(follower.apply(at + 2, entry, false), undefined);
   }
   t.same(follower.snapshot(), leader.snapshot());
+  t.end();
+});
+
+test('rsm: a full reply omits results, and a retry gets them without executing again', (t) => {
+  const result = new Uint8Array(5 * 2 ** 20);
+  let applied = 0;
+  const apply = (): Uint8Array => {
+    applied++;
+    return result;
+  };
+  const machine = { apply, read: () => result, snapshot: () => result, restore: () => {} };
+  const state = new Replicated(machine, new Sessions(1_000_000));
+  state.apply(1, encodeOpenSession(), false);
+  t.same(answered(state.apply(2, append(1, 1, 2, 3), true)), [true, true]);
+  t.same(answered(state.apply(3, append(3, 3), true)), [true]);
+  t.equal(applied, 3);
+  const queries = ['a', 'b', 'c'].map((key) => encodeGet(key));
+  t.equal(runQueries(machine, queries, { index: 3, timeMicros: 0, nowMicros: 0 })?.length, 2);
   t.end();
 });
