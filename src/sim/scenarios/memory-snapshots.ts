@@ -1,3 +1,4 @@
+/** Snapshots for simulated replicas that have no files. */
 import { concatenate } from '../../../actors/codec/bytes.js';
 import type { SnapshotTaken } from '../../../actors/raft/inbox.js';
 
