@@ -54,7 +54,7 @@ interface Outcome {
 }
 
 const SERVE = { minMs: ELECTION_MS[0], maxMs: ELECTION_MS[1], nodes: 3 };
-/** The number of leadership transfers, as a fraction of `trials`. */
+/** Leadership transfers get this fraction of `trials`, and at most this fraction of the time. */
 const TRANSFER_SHARE = 0.1;
 /** The upper ends of the ranges that `--quick` shows: the shortest, the usual and a narrow one. */
 const QUICK_RANGES = [24, 300, 155];
@@ -111,14 +111,12 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
   const known = PAPER_RANGES.find((it) => it.minMs === minMs && it.maxMs === maxMs);
   const name = [rangeName({ minMs, maxMs }), ...changes].join(', ');
   const paper: Experiment = {
-    ...{
-      name,
-      label: `paper setup, ${name}`,
-      series: `paper setup, ${name}`,
-      minMs,
-      maxMs,
-      ...setup,
-    },
+    name,
+    label: `paper setup, ${name}`,
+    series: `paper setup, ${name}`,
+    minMs,
+    maxMs,
+    ...setup,
     isProtected: option('protected') !== 0,
     isStaggered: option('staggered') !== 0,
     kills: option('kill') !== 0,
@@ -158,9 +156,9 @@ function secondsOf({ option, isSet }: RunContext): number {
   return isSet('trials') && !isSet('duration') ? Infinity : option('duration');
 }
 
-/** The overview needs 100 trials for a p99, and has no time for many more. */
+/** The overview needs 100 trials for a p99, and has no time for more. */
 function trialsOf({ option, isSet, isOverview }: RunContext): number {
-  return isOverview && !isSet('trials') ? 120 : option('trials');
+  return isOverview && !isSet('trials') ? 100 : option('trials');
 }
 
 /** Experiments that run at the same time, each on `clusters` clusters. */
@@ -173,7 +171,8 @@ interface Stage {
 
 /**
  * Most of a trial is idle waiting, so experiments with long timeouts run in parallel. Experiments
- * that kill threads run alone, because restarting a thread keeps a core busy.
+ * that kill threads run alone, because restarting a thread keeps a core busy. They depend most on
+ * the speed of the machine, so they run last and get the time that the other stages did not need.
  */
 function stagesOf(experiments: readonly Experiment[], context: RunContext): Stage[] {
   const systems = context.option('systems');
@@ -191,7 +190,8 @@ function stagesOf(experiments: readonly Experiment[], context: RunContext): Stag
     const slowestMs = Math.max(...batch.map(({ maxMs }) => maxMs));
     stages.push({ experiments: batch, clusters, weight: 160 + (1.2 * slowestMs) / clusters });
   }
-  return stages;
+  const kills = ({ experiments: [first] }: Stage): number => Number(first?.kills);
+  return stages.sort((a, b) => kills(a) - kills(b));
 }
 
 /** Runs `work` on new clusters, and closes them afterwards. */
@@ -381,9 +381,11 @@ function paperPoints(plot: string, series: string, { min, median, p90, p99 }: Pa
 async function measureTransfers(context: RunContext): Promise<Row[]> {
   const count = Math.max(5, Math.round(context.option('trials') * TRANSFER_SHARE));
   const setup = { ...variantsOf(context, undefined, false)[2], signal: context.signal };
+  const budget = new Budget(TRANSFER_SHARE * secondsOf(context));
   const times: number[] = [];
   await withClusters([setup], context, async ([cluster]) => {
-    while (times.length < count) times.push(await (cluster as ElectionTrials).transfer());
+    do times.push(await (cluster as ElectionTrials).transfer());
+    while (times.length < count && budget.remainingMs > 0);
   });
   return Object.entries(statisticsOf(times.sort((a, b) => a - b))).map(([statistic, value]) => {
     return { name: `transfer of the leadership, ${statistic}`, unit: 'ms', value, isDetail: true };
@@ -407,7 +409,7 @@ function plotsOf(context: RunContext): PlotSpec[] {
   const quoted = ['paper', PAPER_SERIES];
   const caption =
     'The share of trials with a new leader after a given time. Further left is better. The rings ' +
-    "are the paper's own results.";
+    "are the paper's own results, from a slower network.";
   return [
     { name: 'cdf', title: 'Election time (CDF)', ...axes, quoted, caption },
     ...experimentsOf(context).map(({ name }) => {
@@ -433,12 +435,12 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): strin
   ];
   const variant = extras.length === 0 ? 'plain Raft' : extras.join(', ');
   const serve = `serve: as shipped (${SERVE.nodes} nodes, pre-vote, ${rangeName(SERVE)} timeouts).`;
-  const paper = `paper setup: ${PAPER_NODES} nodes, ${variant}.`;
   return [
-    `${serve} ${paper}`,
+    `${serve} A killed thread is detected at once.`,
+    `paper setup: ${PAPER_NODES} nodes, ${variant}, on threads. The paper's broadcasts took 15 ms.`,
     ...(experiments.every(({ name }) => has(`${name}, p99`))
       ? []
-      : ['A p99 needs 100 trials. For more trials, raise --duration or leave out --quick.']),
+      : ['A p99 needs 100 trials. For more trials, raise --duration.']),
     ...(unfinished.length === 0
       ? []
       : [

@@ -169,15 +169,19 @@ async function startSubjects(sandbox: Sandbox, context: RunContext): Promise<Sub
   ];
 }
 
-/** Gives every subject one trial, and then more in turn while they fit in the time budget. */
+/**
+ * Gives the subjects trials in turn while they fit in the time budget. The SIGKILL subjects always
+ * get one trial, so that even the shortest run compares the systems.
+ */
 async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
   const trials = context.option('trials');
   const budget = new Budget(secondsOf(context));
   context.progress('starting the servers');
   const subjects = await startSubjects(sandbox, context);
+  // The length of each subject's last trial, including the restart.
   const lastTrialMs = new Map<Subject, number>();
   const isDue = (subject: Subject): boolean =>
-    subject.gapsMs.length === 0 ||
+    (subject.gapsMs.length === 0 && subject.fault === 'SIGKILL') ||
     (subject.gapsMs.length < trials && (lastTrialMs.get(subject) ?? 0) < budget.remainingMs);
   while (subjects.some(isDue)) {
     for (const subject of subjects) {
@@ -186,8 +190,9 @@ async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
       const startMs = performance.now();
       const restart = await runTrial(subject, context);
       lastTrialMs.set(subject, performance.now() - startMs);
-      if (subjects.some((it) => it.deployment === subject.deployment && isDue(it))) await restart();
-      else lastTrialMs.set(subject, Infinity);
+      if (!subjects.some((it) => it.deployment === subject.deployment && isDue(it))) continue;
+      await restart();
+      lastTrialMs.set(subject, performance.now() - startMs);
     }
   }
   return subjects.flatMap((subject) => [...gapRows(subject, subjects), ...timelineRows(subject)]);
@@ -205,13 +210,16 @@ function gapRows({ system, fault, gapsMs }: Subject, subjects: readonly Subject[
     const cell = { case: CASES[fault], group: system, column };
     return { name: `${nameOf(system, fault)}, ${column}`, unit, value, cell };
   };
+  const count = row('trials', 'trials', gapsMs.length);
+  if (gapsMs.length === 0) return [count];
   const { median, max } = summarise(gapsMs);
-  const ours = summarise((subjects.find((it) => it.fault === fault) as Subject).gapsMs);
+  const oursMs = (subjects.find((it) => it.fault === fault) as Subject).gapsMs;
+  const hasRatio = system === 'etcd' && oursMs.length > 0;
   return [
-    row('trials', 'trials', gapsMs.length),
+    count,
     { ...row('median', 'ms', median), samples: gapsMs },
     row('max', 'ms', max),
-    ...(system === 'etcd' ? [row('ratio', '×', median / ours.median)] : []),
+    ...(hasRatio ? [row('ratio', '×', median / summarise(oursMs).median)] : []),
   ];
 }
 
@@ -248,11 +256,20 @@ function goal(fault: Fault, atMost: number): Comparison {
   return { of, to, atMost, isOptional: true };
 }
 
+function notesOf({ against }: RunContext, rows: readonly Pick<Row, 'name'>[]): string[] {
+  const count = (column: string): number => rows.filter(({ name }) => name.endsWith(column)).length;
+  const isCut = count(', median') < count(', trials');
+  return [
+    ...(against.includes('etcd') ? ["ratio = etcd's median gap ÷ Conclave's."] : []),
+    ...(isCut ? ['Time ran out before every case had a trial. Raise --duration.'] : []),
+  ];
+}
+
 export const failover: Benchmark = {
   name: 'failover',
   description: 'longest gap in acknowledged writes when the leader fails, compared with etcd',
   options: [
-    durationOption(120, 22),
+    durationOption(120, 24),
     {
       name: 'trials',
       unit: 'trials',
@@ -281,7 +298,6 @@ export const failover: Benchmark = {
     const setup = `${option('nodes')} nodes, ${option('from') > 0 ? timeouts : 'default options'}`;
     return `longest gap in a client's writes when the leader fails, ${setup}`;
   },
-  notes: ({ against }) =>
-    against.includes('etcd') ? ["ratio = etcd's median gap ÷ Conclave's."] : [],
+  notes: notesOf,
   run: (context) => Sandbox.run(context.signal, (sandbox) => measure(sandbox, context)),
 };

@@ -30,18 +30,21 @@ import { textReport } from './framework/text-report.js';
 import { BENCHMARKS } from './registry.js';
 import { installedPeers, PEERS } from './systems/installed.js';
 
-/** The benchmarks of the overview, each with its share of the time. */
+/** The benchmarks of the overview, each with its share of the time. Unused time is passed on. */
 const OVERVIEW: Readonly<Record<string, number>> = {
   throughput: 22,
-  election: 28,
-  failover: 15,
-  scaling: 11,
+  election: 32,
+  failover: 13,
+  scaling: 9,
 };
-/** The overview plans to end this long after the process started, which includes any build. */
-const OVERVIEW_SECONDS = 76;
-const OVERVIEW_QUICK_SECONDS = 24;
-/** The overview gives up its scaling charts if they are not done this long after the start. */
-const OVERVIEW_SECONDS_MAX = 86;
+/**
+ * The overview plans to end `seconds` after the process started, which includes any build. It stops
+ * a benchmark that is still running `graceSeconds` later.
+ */
+const OVERVIEW_TIME = {
+  full: { seconds: 76, graceSeconds: 9 },
+  quick: { seconds: 23, graceSeconds: 4 },
+};
 const OVERVIEW_REPORT = 'bench-report.html';
 const PROGRESS_MS = 500;
 const DETAIL_WIDTH = 36;
@@ -87,6 +90,8 @@ export interface BenchOutput {
 interface Job {
   readonly benchmark: Benchmark;
   readonly settings: RunSettings;
+  /** Stops the job without failing the command. */
+  readonly deadline?: AbortSignal | undefined;
 }
 
 /**
@@ -115,12 +120,11 @@ export async function bench(
   print(hanging('', header.join(', '), columns));
   try {
     for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
-      const isExtra = isOverview && job.benchmark.name === 'scaling';
-      const report = await (isExtra ? runIfInTime : runWithProgress)(job, output, request);
+      const report = await runUntilDeadline(job, output);
       if (report === undefined) continue;
       benchmarks.push(report);
       // The overview shows the scaling results only in the HTML report.
-      if (isExtra && !verbose) continue;
+      if (isOverview && report.name === 'scaling' && !verbose) continue;
       print(`\n${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
       if (earlier === undefined) continue;
       const changes = comparisonText(earlier, report, columns);
@@ -254,33 +258,30 @@ async function describeRun(output: BenchOutput): Promise<Omit<BenchmarkDocument,
 
 /** Gives each job its share of the overview's remaining time, just before the job starts. */
 function* withinOverviewTime(jobs: readonly Job[], request: BenchRequest): Generator<Job> {
-  const planned = request.quick === true ? OVERVIEW_QUICK_SECONDS : OVERVIEW_SECONDS;
-  const seconds = Math.max(planned / 2, planned - process.uptime());
-  const budget = new Budget(jobs[0]?.settings.options['duration'] ?? seconds);
+  const { seconds, graceSeconds } = OVERVIEW_TIME[request.quick === true ? 'quick' : 'full'];
+  const remaining = Math.max(seconds / 2, seconds - process.uptime());
+  const given = jobs[0]?.settings.options['duration'];
+  const budget = new Budget(given ?? remaining);
+  const limitMs = Math.round(1000 * (remaining + graceSeconds));
+  const deadline = given === undefined ? AbortSignal.timeout(limitMs) : undefined;
   for (const [job, ms] of budget.divide(jobs, ({ benchmark }) => OVERVIEW[benchmark.name] ?? 1)) {
     const duration = Math.max(1, Math.round(ms / 1000 / (request.runs ?? 1)));
     const options = { ...job.settings.options, duration };
-    yield { ...job, settings: { ...job.settings, options } };
+    yield { ...job, settings: { ...job.settings, options }, deadline };
   }
 }
 
-/** Runs a job, but gives it up when the overview reaches its time limit. */
-async function runIfInTime(job: Job, output: BenchOutput, { flags, options }: BenchRequest) {
-  if ((flags?.duration ?? options?.['duration']) !== undefined) return runWithProgress(job, output);
-  const controller = new AbortController();
-  const abort = (): void => controller.abort();
-  const timer = setTimeout(abort, Math.max(0, 1000 * (OVERVIEW_SECONDS_MAX - process.uptime())));
-  output.signal.addEventListener('abort', abort);
+/** Runs a job. Resolves with undefined if the job's deadline stops it. */
+async function runUntilDeadline(job: Job, output: BenchOutput) {
+  const { benchmark, settings, deadline } = job;
+  if (deadline === undefined) return runWithProgress(job, output);
+  const signal = AbortSignal.any([settings.signal, deadline]);
   try {
-    const settings = { ...job.settings, signal: controller.signal };
-    return await runWithProgress({ ...job, settings }, output);
+    return await runWithProgress({ ...job, settings: { ...settings, signal } }, output);
   } catch (error) {
-    if (output.signal.aborted || !controller.signal.aborted) throw error;
-    output.warn?.(`no time was left for the charts of 'bench ${job.benchmark.name}'`);
+    if (settings.signal.aborted || !deadline.aborted) throw error;
+    output.warn?.(`no time was left for ${benchmark.name}; run 'bench ${benchmark.name}' alone`);
     return undefined;
-  } finally {
-    clearTimeout(timer);
-    output.signal.removeEventListener('abort', abort);
   }
 }
 

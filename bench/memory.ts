@@ -18,13 +18,16 @@ const MB = 2 ** 20;
  * few megabytes per second, so a shorter interval could show no growth during a restore.
  */
 const SETTLED_MS = 5_000;
-const SETTLED_MB = 1;
+/** Memory is steady if it grows by less than this share between two samples. */
+const SETTLED_GROWTH = 0.01;
 
 async function measure(context: RunContext): Promise<Row[]> {
-  const rows = await measureSystem('conclave', startServe, context);
-  if (isInstalled('redis-server'))
-    rows.push(...(await measureSystem('redis alone', startRedis, context)));
-  return rows;
+  // Most of the time is idle waiting, and CPU contention does not change the results.
+  const rows = await Promise.all([
+    measureSystem('conclave', startServe, context),
+    isInstalled('redis-server') ? measureSystem('redis alone', startRedis, context) : [],
+  ]);
+  return rows.flat();
 }
 
 function measureSystem(
@@ -58,14 +61,16 @@ async function residentMb(port: number, signal: AbortSignal): Promise<number> {
   for (let before = await presentMb(port); ; ) {
     await sleep(SETTLED_MS, undefined, { signal });
     const now = await presentMb(port);
-    if (now < before + SETTLED_MB) return now;
+    if (now < before * (1 + SETTLED_GROWTH)) return now;
     before = now;
   }
 }
 
 async function presentMb(port: number): Promise<number> {
   const info = await ask(port, ['INFO', 'memory']);
-  return Number(/used_memory_rss:(\d+)/.exec(info)?.[1]) / MB;
+  const [, bytes] = /used_memory_rss:(\d+)/.exec(info) ?? [];
+  if (bytes === undefined) throw new Error(`INFO did not report used_memory_rss: ${info}`);
+  return Number(bytes) / MB;
 }
 
 export const memory: Benchmark = {

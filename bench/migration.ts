@@ -92,6 +92,7 @@ async function measureMoves(store: ShardedSystem, context: RunContext): Promise<
     {
       name: 'allowed gap',
       unit: 'ms',
+      isDetail: true,
       value: GAP_MS + (GAP_MS_PER_MB * megabytes) / moving.length,
     },
     { name: 'failed requests', unit: 'requests', value: load.failures },

@@ -26,6 +26,14 @@ const PAUSE_MS = 4;
 const SETTLED_MS = 2_000;
 const SIZES_MB = [10, 100, 1000];
 
+/** Returns the table's label for a row. The row keeps its name, for users of `--json`. */
+function labelOf(name: string): string {
+  return name
+    .replace('taken in', 'time to write')
+    .replace('write beside it', 'client write')
+    .replace('stop for garbage', 'GC pause');
+}
+
 async function measure(context: RunContext): Promise<Row[]> {
   const rows: Row[] = [];
   const only = context.option('megabytes');
@@ -45,7 +53,7 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
   const group = await startGroup({ ...REPLICA, input: extra }, options);
   const row = (name: string, unit: string, value: number, series?: string): Row => {
     const plot = series && { plot: { plot: 'recovery', series, x: megabytes } };
-    const cell = { case: name, column: `${megabytes} MB` };
+    const cell = { case: labelOf(name), column: `${megabytes} MB` };
     return { name: `${megabytes} MB, ${name}`, unit, value, cell, ...plot };
   };
   const longest = (what: string): Row[] => [

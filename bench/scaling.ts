@@ -19,18 +19,24 @@ const SWEEPS = [
   { setting: 'size', noun: 'byte', values: [16, 256, 4096, 16_384] },
 ] as const;
 
-const plot = (name: string, title: string, xLabel: string, caption: string): PlotSpec => {
-  return { name, title, xLabel, yLabel: 'writes/s', caption };
-};
+/** In a shorter run, the warm-up ends before V8 has compiled the code of all threads. */
+const WARM_SECONDS_MIN = 30;
 
-const PLOTS: readonly PlotSpec[] = [
-  plot('replicas', 'Scaling by replicas', 'replicas', 'Every replica writes its own copy to disk.'),
-  plot('groups', 'Scaling by groups', 'groups of 3 replicas', 'Groups help only with spare cores.'),
-  {
-    ...plot('size', 'Scaling by value size', 'bytes per value', 'Three replicas in one group.'),
-    xScale: 'log',
-  },
-];
+function plotsOf({ option }: RunContext): PlotSpec[] {
+  const isShort = option('duration') < WARM_SECONDS_MIN;
+  const warning = isShort ? ' This short run understates servers with many threads.' : '';
+  const plot = (name: string, title: string, xLabel: string, caption: string): PlotSpec => {
+    return { name, title: `Scaling by ${title}`, xLabel, yLabel: 'writes/s', caption };
+  };
+  return [
+    plot('replicas', 'replicas', 'replicas', `Every replica writes its own log.${warning}`),
+    plot('groups', 'groups', 'groups of 3 replicas', `More groups need spare cores.${warning}`),
+    {
+      ...plot('size', 'value size', 'bytes per value', 'Every value is written three times.'),
+      xScale: 'log',
+    },
+  ];
+}
 
 async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
   const { option, seed, quick, isOverview } = context;
@@ -90,7 +96,7 @@ export const scaling: Benchmark = {
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,
-  plots: PLOTS,
+  plots: plotsOf,
   seconds: ({ option }) => option('duration'),
   notes: () => ['Each case changes one of the defaults: 3 replicas, 1 group, 256-byte values.'],
   run: (context) => Sandbox.run(context.signal, (sandbox) => measure(sandbox, context)),

@@ -44,6 +44,8 @@ function measure(name: string, start: typeof startServe, context: RunContext): P
     const [hash = ''] = /[0-9a-f]{40}/.exec(await ask(port, ['SCRIPT', 'LOAD', LIMITER])) ?? [];
     const loads = { [COMMAND]: ['INCR', KEY], [SCRIPT]: ['EVALSHA', hash, '1', KEY, '60000'] };
     const rows: Row[] = [];
+    // Warm up with both loads. Otherwise the first would run while V8 is still compiling.
+    for (const words of Object.values(loads)) await perSecond(port, words, context);
     for (const [load, words] of Object.entries(loads)) {
       const value = await perSecond(port, words, context);
       const cell = { case: load, column: name };
@@ -67,7 +69,9 @@ export const scriptsBenchmark: Benchmark = {
     { name: 'clients', unit: 'clients', value: 50, description: 'redis-benchmark clients' },
     { name: 'keys', unit: 'keys', value: 10_000, description: 'rate-limited keys' },
   ],
-  runs: { full: 5, quick: 2 },
+  runs: { full: 3, quick: 1 },
+  // Each run starts new servers and warms them up.
+  warmUp: false,
   async run(context) {
     if (!isInstalled('redis-benchmark')) {
       context.progress('skipped: redis-benchmark (redis-tools) is not installed');

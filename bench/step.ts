@@ -143,7 +143,10 @@ export const stepBenchmark: Benchmark = {
     const row = (name: string, value: number): Row => ({ name, unit: 'µs', value });
     return [
       row('step()', measureStep(rounds)),
-      row('step() that stays', measureStep(rounds, STEADY)),
+      {
+        ...row('step() that stays', measureStep(rounds, STEADY)),
+        cell: { case: 'step(), no change of state', column: '' },
+      },
       row('transition()', measureTransition(Math.ceil(rounds / 5))),
       row('createActor().send', measureActor(rounds)),
       row('plain reducer', measureReducer(rounds * 20)),

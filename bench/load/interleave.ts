@@ -24,7 +24,10 @@ export interface Case {
 const ROUND_MS_MIN = 40;
 const CHECKED_OPERATIONS = 100_000;
 
-/** Runs all rounds of all cases within `ms`. Every second round runs in reverse order. */
+/**
+ * Runs the rounds of all cases within `ms`. Every second round runs in reverse order. If time runs
+ * out, the later rounds are left out for all cases alike.
+ */
 export async function interleave<T extends Case>(
   cases: readonly T[],
   ms: number,
@@ -37,8 +40,12 @@ export async function interleave<T extends Case>(
     return (round % 2 === 0 ? active : active.reverse()).map((each) => ({ each, round }));
   }).flat();
   const budget = new Budget(ms / 1000);
+  const isTimed = cases.every(({ operations }) => operations === undefined);
+  let current = 0;
   for (const [{ each, round }, share] of budget.divide(steps, (step) => step.each.weight ?? 1)) {
     signal.throwIfAborted();
+    if (isTimed && round > current && budget.remainingMs < ROUND_MS_MIN * cases.length) break;
+    current = round;
     progress(each.name);
     const { generator, load, operations, checkedPort } = each;
     const limit =

@@ -225,7 +225,8 @@ export class ElectionTrials {
       const all = await Promise.all(this.#raft.nodes.map((node) => this.#raft.status(node)));
       const isSame = all.every(({ lastIndex }) => lastIndex === all[0]?.lastIndex);
       if (isSame && this.#isSettled(leader, term)) return leader;
-      await sleep(1);
+      // Frequent polling would take CPU time from the elections of other clusters.
+      await sleep(this.#setup.minMs / 20);
     }
   }
 

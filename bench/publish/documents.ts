@@ -8,6 +8,7 @@ import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
 import { formatNumber } from '../framework/statistics.js';
 import { plainTable, type Table, tablesOf } from '../framework/table.js';
+import { STEPS } from './steps.js';
 
 /** The results of one step. */
 export interface StepResult extends BenchmarkDocument {
@@ -20,7 +21,6 @@ export interface StepResult extends BenchmarkDocument {
 
 export type Results = ReadonlyMap<string, StepResult>;
 
-const NOT_MEASURED = 'The published run did not measure this.';
 const wrap = (text: string): string => hanging('', text, 100);
 const reportOf = (results: Results, step: string): BenchmarkReport | undefined =>
   results.get(step)?.benchmarks[0];
@@ -64,15 +64,28 @@ function chartsOfStep(results: Results, step: string): [string, ReportedPlot][] 
   return plots.map((plot) => [`${step}-${plot.name.toLowerCase().replaceAll(' ', '-')}.svg`, plot]);
 }
 
+/** Returns a warning if one of the steps was a quick run or ran on a busy machine. */
+function warningOf(results: Results, steps: readonly string[]): string {
+  const chosen = steps.flatMap((step) => results.get(step) ?? []);
+  const flaws = [
+    ...(chosen.some(({ isQuick }) => isQuick) ? ['a quick run'] : []),
+    ...(chosen.some(({ load }) => load?.isBusy) ? ['a busy machine'] : []),
+  ];
+  return flaws.length > 0 ? `**Preliminary results, from ${flaws.join(' on ')}.** ` : '';
+}
+
+/** Returns a step's command, followed by its results if there are any. */
 function stepPassage(results: Results, step: string): string {
+  const command = results.get(step)?.command ?? STEPS.find(({ name }) => name === step)?.full;
+  const line = `    npm start -- bench ${command}`;
   const report = reportOf(results, step);
-  if (report === undefined || report.rows.length === 0) return NOT_MEASURED;
+  if (report === undefined || report.rows.length === 0) return line;
   const charts = chartsOfStep(results, step);
   const captions = new Set(charts.flatMap(([, { caption }]) => caption ?? []));
   return [
-    `    npm start -- bench ${results.get(step)?.command}`,
+    line,
     ...tablesOf(report).map(markdownTable),
-    wrap(report.notes.join(' ')),
+    wrap(`${warningOf(results, [step])}${report.notes.join(' ')}`.trim()),
     charts.map(([file, { title }]) => `![${title}](benchmarks/${file})`).join('\n'),
     wrap([...captions].join(' ')),
   ]
@@ -80,24 +93,17 @@ function stepPassage(results: Results, step: string): string {
     .join('\n\n');
 }
 
-/** Names the source of the results, and warns about a quick run or a busy machine. */
-function provenance(results: Results, isShort: boolean): string {
+/** Names the commit and the machine of the results. */
+function provenance(results: Results): string {
   const all = [...results.values()];
   const [first] = all;
-  if (first === undefined) return NOT_MEASURED;
-  const busy = all.filter(({ load }) => load?.isBusy).map(({ step }) => step);
-  const flaws = [
-    ...(all.some(({ isQuick }) => isQuick) ? ['a quick run'] : []),
-    ...(busy.length > 0 ? ['a busy machine'] : []),
-  ];
-  const warning = flaws.length > 0 ? `**Preliminary results, from ${flaws.join(' on ')}.** ` : '';
-  if (isShort) return wrap(`${warning}Clients and servers shared ${first.machine.cores} cores.`);
+  if (first === undefined) return 'Run `npm run bench:publish` to add results to this page.';
   const commits = [...new Set(all.map(({ commit }) => commit ?? 'unknown'))].join(' and ');
   const percent = Math.max(...all.map(({ load }) => load?.cpuPercent ?? 0));
   return wrap(
-    `${warning}Measured at commit ${commits} on ${machineLine(first.machine)}, with Node.js ` +
-      `${first.versions['node']}. The load average was ${first.load?.average.toFixed(2)} at the ` +
-      `start, and other programs used at most ${percent}% of the CPU before each benchmark.`,
+    `Measured at commit ${commits} on ${machineLine(first.machine)}, with Node.js ` +
+      `${first.versions['node']}. Other programs used at most ${percent}% of the CPU when a ` +
+      'benchmark started.',
   );
 }
 
@@ -120,7 +126,11 @@ function summary(results: Results): string {
   const charts = chartsOfStep(results, 'election').map(([file, { title }]) => {
     return `![${title}](docs/benchmarks/${file})`;
   });
-  return [table, ...charts, provenance(results, true)].join('\n\n');
+  const warning = warningOf(results, ['cluster', 'failover', 'election']);
+  const cores = results.get('cluster')?.machine.cores ?? 'the same';
+  return [table, ...charts, wrap(`${warning}Clients and servers shared ${cores} cores.`)].join(
+    '\n\n',
+  );
 }
 
 /** Returns the detail rows of the `server` step that explain its throughput. */
@@ -149,7 +159,7 @@ function details(results: Results): string {
     .join('\n\n');
 }
 
-/** Lists every compared case in which the other system is better. */
+/** Lists the throughput, failover and election cases in which the other system is better. */
 function losses(results: Results): string {
   const lines = ['cluster', 'server', 'failover'].flatMap((step) =>
     (reportOf(results, step)?.rows ?? []).flatMap(({ unit, median, cell }) => {
@@ -167,7 +177,7 @@ function losses(results: Results): string {
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {
-  provenance: (results) => provenance(results, false),
+  provenance,
   summary,
   details,
   losses,

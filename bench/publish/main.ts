@@ -7,32 +7,44 @@
  *     npm run bench:publish -- failover      # measure some steps again, and keep the others
  *     npm run bench:publish -- --render      # rewrite the documents from the saved results
  */
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describeCommit } from '../framework/machine.js';
+import { text } from 'node:stream/consumers';
+import { messageOf } from '../../src/support/errors.js';
+import { describeCommit, measureLoad } from '../framework/machine.js';
 import type { StepResult } from './documents.js';
 import { CHARTS_FOLDER, generatedFiles, loadResults, ROOT, saveResults } from './files.js';
-import { STEPS, type Step } from './steps.js';
+import { SECONDS_MAX, STEPS, type Step } from './steps.js';
 
-/** After this time, the running step is stopped and later steps are skipped. */
-const SECONDS_MAX = 770;
-const OUTPUT_BYTES_MAX = 2 ** 28;
+/** A step that has not exited this long after SIGTERM is killed. */
+const KILL_MS = 5000;
+/** A step waits for at most this many samples of the CPU load, until the machine is idle. */
+const IDLE_SAMPLES_MAX = 10;
 
-/** Runs a step in its own process, exactly as the documentation prints it. */
-function measure(step: Step, isQuick: boolean): StepResult | undefined {
-  const command = (isQuick && step.quick) || step.full;
-  const timeout = Math.ceil(1000 * (SECONDS_MAX - process.uptime()));
-  if (timeout <= 0) return undefined;
-  console.error(`[${Math.round(process.uptime())} s] bench ${command}`);
+const log = (line: string): void => console.error(`[${Math.round(process.uptime())} s] ${line}`);
+
+/** Runs a step in its own process, as the documentation prints it. Throws if the step fails. */
+async function measure(step: Step, isQuick: boolean): Promise<StepResult> {
+  const command = isQuick ? step.quick : step.full;
+  const seconds = Math.floor(Math.min(step.secondsMax, SECONDS_MAX - process.uptime()));
+  if (seconds <= 0) throw new Error('no time was left');
+  // The kernel may still be cleaning up after the previous step.
+  for (let sample = 0; sample < IDLE_SAMPLES_MAX; sample++) {
+    if (!(await measureLoad()).isBusy) break;
+  }
+  log(`bench ${command}`);
   const words = [join(ROOT, 'dist/src/cli/main.js'), 'bench', ...command.split(' '), '--json'];
-  const { status, stdout } = spawnSync(process.execPath, words, {
+  const child = spawn(process.execPath, words, {
     stdio: ['ignore', 'pipe', 'inherit'],
-    encoding: 'utf8',
-    maxBuffer: OUTPUT_BYTES_MAX,
-    timeout,
+    timeout: 1000 * seconds,
   });
-  return status === 0 ? { step: step.name, command, isQuick, ...JSON.parse(stdout) } : undefined;
+  const killer = setTimeout(() => child.kill('SIGKILL'), 1000 * seconds + KILL_MS);
+  const [json, [code, signal]] = await Promise.all([text(child.stdout), once(child, 'exit')]);
+  clearTimeout(killer);
+  if (code === 0) return { step: step.name, command, isQuick, ...JSON.parse(json) };
+  throw new Error(child.killed ? `it exceeded ${seconds} s` : `it exited with ${code ?? signal}`);
 }
 
 const words = process.argv.slice(2);
@@ -48,17 +60,17 @@ const results = loadResults();
 // Saving results changes the checkout, so read the commit before the first step.
 const commit = describeCommit();
 for (const step of steps) {
-  const result = measure(step, words.includes('--quick'));
-  if (result === undefined) {
-    console.error(`error: '${step.name}' failed or ran out of time; its old results are kept.`);
-    console.error(`Repeat it with: npm run bench:publish -- ${step.name}`);
-    process.exitCode = 1;
-  } else {
+  try {
+    const result = await measure(step, words.includes('--quick'));
     saveResults(results.set(step.name, { ...result, ...(commit !== undefined && { commit }) }));
+  } catch (error) {
+    log(`error: the step '${step.name}' failed: ${messageOf(error)}. Its old results are kept.`);
+    log(`Repeat it with: npm run bench:publish -- ${step.name}`);
+    process.exitCode = 1;
   }
 }
 const files = generatedFiles(loadResults());
 rmSync(join(ROOT, CHARTS_FOLDER), { recursive: true, force: true });
 mkdirSync(join(ROOT, CHARTS_FOLDER));
 for (const [path, text] of files) writeFileSync(join(ROOT, path), text);
-console.error(`[${Math.round(process.uptime())} s] wrote the documents and ${CHARTS_FOLDER}/`);
+log(`wrote the documents and ${CHARTS_FOLDER}/`);

@@ -5,30 +5,51 @@ export interface Step {
   readonly name: string;
   /** The arguments of `conclave bench` in a full run. */
   readonly full: string;
-  /** The arguments with `--quick`. Default: the same as `full`. */
-  readonly quick?: string;
+  /** The arguments with `--quick`. */
+  readonly quick: string;
+  /** The step is stopped after this time, so that it cannot use up the time of later steps. */
+  readonly secondsMax: number;
 }
+
+/** The limit of the whole run. */
+export const SECONDS_MAX = 760;
+/** A step with a `--duration` may overrun it by this much. */
+const OVERRUN_SECONDS = 25;
 
 function timed(name: string, words: string, full: number, quick: number): Step {
-  return { name, full: `${words} --duration ${full}s`, quick: `${words} --duration ${quick}s` };
+  const secondsMax = full + OVERRUN_SECONDS;
+  return {
+    name,
+    full: `${words} --duration ${full}s`,
+    quick: `${words} --duration ${quick}s`,
+    secondsMax,
+  };
 }
 
-/** The timed steps take about 7 minutes, and the others about 4 minutes on two cores. */
+function sized(name: string, secondsMax: number, full: string, quick = full): Step {
+  return { name, full: `${name} ${full}`, quick: `${name} ${quick}`, secondsMax };
+}
+
+/**
+ * The most important steps come first. The limits of those up to `scaling` add up to less than
+ * `SECONDS_MAX`. All steps together take about 11 minutes on two idle cores.
+ */
 export const STEPS: readonly Step[] = [
-  timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 50, 14),
-  timed('server', 'throughput --against redis', 60, 20),
-  timed('scaling', 'scaling', 40, 10),
-  timed('election', 'election', 170, 24),
-  timed('failover', 'failover', 120, 15),
-  { name: 'mapreduce', full: 'mapreduce --size 50 --runs 1', quick: 'mapreduce --size 5 --runs 1' },
-  { name: 'mailbox', full: 'mailbox --quick', quick: 'mailbox --quick --runs 1' },
-  { name: 'restart', full: 'restart --quick --runs 2', quick: 'restart --quick' },
-  { name: 'memory', full: 'memory --option keys=100000', quick: 'memory --option keys=20000' },
-  { name: 'scripts', full: 'scripts --against redis --option operations=30000 --runs 1' },
-  { name: 'step', full: 'step --quick' },
-  { name: 'checker', full: 'checker --quick --runs 1' },
-  { name: 'sim', full: 'sim --quick --option seeds=0 --runs 1' },
-  { name: 'recovery', full: 'recovery --option megabytes=10 --runs 1' },
-  { name: 'watching', full: 'watching --quick --runs 1' },
-  { name: 'slurm', full: 'slurm --size 20 --runs 1', quick: 'slurm --size 2 --runs 1' },
+  timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 60, 14),
+  timed('election', 'election', 150, 24),
+  timed('failover', 'failover', 100, 24),
+  sized('mailbox', 80, '--quick', '--quick --runs 1'),
+  sized('mapreduce', 120, '--size 50 --runs 1', '--size 5 --runs 1'),
+  timed('scaling', 'scaling', 45, 10),
+  timed('server', 'throughput --against redis', 55, 20),
+  timed('election-latency', 'election --latency 7ms', 40, 20),
+  sized('slurm', 60, '--size 20 --runs 1', '--size 2 --runs 1'),
+  sized('step', 30, '--quick'),
+  sized('checker', 30, '--quick --runs 1'),
+  sized('sim', 30, '--quick --option seeds=0 --runs 1'),
+  sized('recovery', 40, '--option megabytes=10 --runs 1'),
+  sized('restart', 50, '--quick --runs 2', '--quick'),
+  sized('scripts', 50, '--against redis --option operations=30000 --runs 1'),
+  sized('watching', 60, '--quick --runs 1'),
+  sized('memory', 100, '--option keys=100000', '--option keys=20000'),
 ];

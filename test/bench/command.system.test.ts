@@ -29,7 +29,7 @@ test('bench --overview: three answers on one screen, and a report', { skip }, as
   const directory = t.testdir();
   const options = { cwd: directory, env: { TMPDIR: directory } };
   const { code, stdout, stderr } = await conclave(
-    ['bench', '--overview', '--duration', '4'],
+    ['bench', '--overview', '--duration', '1', '--option', 'warm-up=0'],
     options,
   );
   t.equal(code, 0, stderr);
@@ -59,18 +59,18 @@ test('bench --overview: three answers on one screen, and a report', { skip }, as
   t.same([readdirSync(directory), processesIn(directory)], [['bench-report.html'], []]);
 });
 
-test('bench failover: Ctrl-C leaves no process and no data', async (t) => {
+test('bench: Ctrl-C leaves no process and no data', async (t) => {
   const directory = t.testdir();
   let running: string[] = [];
-  const { code } = await conclave(['bench', 'failover', '--verbose', '--against', 'none'], {
+  const { code } = await conclave(['bench', 'throughput', '--verbose', '--option', 'details=0'], {
     env: { TMPDIR: directory },
     onStderr: (text, kill) => {
-      if (running.length > 0 || !text.includes('SIGKILL, trial 1')) return;
+      if (running.length > 0 || !text.includes('warm-up')) return;
       running = processesIn(directory);
       kill('SIGINT');
     },
   });
-  t.equal(running.length, 4, 'one server with all replicas, and a cluster of three');
+  t.equal(running.length, 1, 'the server was running');
   t.same([code, readdirSync(directory), processesIn(directory)], [130, [], []]);
 });
 

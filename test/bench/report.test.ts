@@ -3,14 +3,18 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { statisticsOf } from '../../bench/election.js';
 import { longestGap } from '../../bench/failover.js';
-import type { Benchmark, Row } from '../../bench/framework/benchmark.js';
+import type { Benchmark, Row, RunContext } from '../../bench/framework/benchmark.js';
 import { changesOf } from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
 import { runBenchmark } from '../../bench/framework/runner.js';
 import { textReport } from '../../bench/framework/text-report.js';
+import type { Connection } from '../../bench/load/connection.js';
+import { LoadGenerator } from '../../bench/load/generator.js';
+import { interleave } from '../../bench/load/interleave.js';
 import { type BenchRequest, bench } from '../../bench/main.js';
+import { withResults } from '../../bench/publish/documents.js';
 import { generatedFiles, loadResults, ROOT } from '../../bench/publish/files.js';
-import { STEPS } from '../../bench/publish/steps.js';
+import { SECONDS_MAX, STEPS } from '../../bench/publish/steps.js';
 import { BENCHMARKS } from '../../bench/registry.js';
 
 const { signal } = new AbortController();
@@ -142,4 +146,31 @@ test('bench: the documents show the saved results of every published step', asyn
     const message = `${path} is current (npm run bench:publish -- --render)`;
     t.equal(readFileSync(join(ROOT, path), 'utf8'), text, message);
   }
+});
+
+test('bench:publish: every step has a command, and the main steps always get their time', async (t) => {
+  for (const { name, full } of STEPS) {
+    const passage = withResults(`<!-- results: ${name} -->\n<!-- end -->`, new Map());
+    t.match(passage, `npm start -- bench ${full}\n`);
+  }
+  const main = ['cluster', 'election', 'failover', 'mailbox', 'mapreduce', 'scaling'];
+  const first = STEPS.slice(0, 1 + STEPS.findLastIndex(({ name }) => main.includes(name)));
+  t.ok(first.reduce((sum, { secondsMax }) => sum + secondsMax, 0) < SECONDS_MAX);
+});
+
+test('bench: if time is up, every case gets one round and no more', async (t) => {
+  const open = (): Connection => ({
+    send: (_key, _value, done) => void setImmediate(done),
+    close: () => {},
+  });
+  const cases = ['a', 'b'].map((name) => {
+    const generator = new LoadGenerator({ name, open, keys: 1, sizeBytes: 2, seed: 1 });
+    return { name, generator, load: { isWrite: true, clients: 1 }, rounds: 5 };
+  });
+  const context = { progress: () => {}, signal } as unknown as RunContext;
+  const results = await interleave(cases, 0, context);
+  t.same(
+    [...results.values()].map(({ rates }) => rates.length),
+    [1, 1],
+  );
 });
