@@ -180,6 +180,7 @@ async function costsOf(
 async function measure(context: RunContext, transports: Transports): Promise<Row[]> {
   const rows: Row[] = [];
   for (const { name: size, sizeBytes, ackEvery, share } of SIZES) {
+    context.signal.throwIfAborted();
     const pings = Math.ceil((context.option('pings') * Math.max(share, 1 / 50)) / PARTS);
     const ping = { messageCount: pings, sizeBytes, kind: 'ping' } as const;
     const warmUp = Math.ceil(WARM_UP_PINGS * Math.max(share, 1 / 50));
@@ -192,6 +193,7 @@ async function measure(context: RunContext, transports: Transports): Promise<Row
         value: (seconds / pings) * 1e6,
       });
     }
+    context.signal.throwIfAborted();
     const count = Math.ceil((context.option('messages') * share) / PARTS / ackEvery) * ackEvery;
     const flood = { messageCount: count, sizeBytes, kind: 'flood', ackEvery } as const;
     for (const [name, cost] of await costsOf(transports, flood, count)) {
