@@ -117,6 +117,8 @@ export class DurableMachine implements StateMachine {
     for (let left = SCAN_ROWS_MAX; left > 0; left--) {
       const row = this.#table.earliest(FINISHED);
       if (row === undefined || row.wakeMicros > timeMicros) return;
+      // The view of a missing instance has the counter as its version, which must be the newer one.
+      this.#counter++;
       this.#table.delete(row);
     }
   }

@@ -1,6 +1,6 @@
 /** Runs `conclave sim`: executes the requested seeds and reports their failures. */
 import { randomInt } from 'node:crypto';
-import { accessSync, constants, writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
@@ -35,7 +35,9 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const invocation = { ...given, values: { ...given.values, zoo: zoo ?? bug } };
   const { values, output, signal } = invocation;
   if (values.list) return list(output);
-  const scenario = scenarioFor(values);
+  const [module] = invocation.operands;
+  if (module !== undefined) await checkModule(module, values);
+  const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
   const { first, last } = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
   for (const kind of ['trace', 'history'] as const) {
@@ -50,7 +52,8 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
     throw usage('--coverage cannot be combined with --bug all; pass only one of them');
   }
   const run = new SimRun(scenario, { first, last }, invocation);
-  const worker = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
+  const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
+  const worker = module === undefined ? builtIn : './sim-module.js';
   const pool = new SeedPool({
     worker: new URL(worker, import.meta.url),
     jobs: values.jobs,
@@ -72,6 +75,18 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   return run.finish((performance.now() - startedMs) / 1000);
 }
 
+/** Loads a user's workflow before the first seed, so that a mistake in it is reported once. */
+async function checkModule(module: string, values: SimValues): Promise<void> {
+  const { scenario, zoo, coverage, history } = values;
+  if (scenario !== 'swarm' || coverage || (zoo ?? history) !== undefined) {
+    throw usage('--scenario, --bug, --coverage and --history cannot be combined with a module');
+  }
+  if (!existsSync(module)) {
+    throw usage(`there is no file '${module}'; to run a built-in scenario, use --scenario`);
+  }
+  await (await import('./sim-module.js')).loadScenario(module);
+}
+
 function bugRunner(pool: SeedPool, { values }: SimInvocation) {
   const durationMicros = Math.round(values.durationSeconds * 1_000_000);
   return async (scenario: string, bug: string, seed: number): Promise<SeedResult> => {
@@ -84,6 +99,7 @@ function bugRunner(pool: SeedPool, { values }: SimInvocation) {
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
 class SimRun {
   readonly #scenario: string;
+  readonly #module: string | undefined;
   readonly #range: SeedRange;
   readonly #values: SimValues;
   readonly #output: Output;
@@ -99,8 +115,9 @@ class SimRun {
   readonly #explained = new Set<string>();
   #last: SeedResult | undefined;
 
-  constructor(scenario: string, range: SeedRange, { values, output }: SimInvocation) {
+  constructor(scenario: string, range: SeedRange, { values, output, operands }: SimInvocation) {
     this.#scenario = scenario;
+    this.#module = operands[0];
     this.#range = range;
     this.#values = values;
     this.#output = output;
@@ -156,7 +173,7 @@ class SimRun {
   #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
     const { seed, scenario } = result;
     const { step, invariant, detail } = failure;
-    const replay = replayOf(result, this.#values);
+    const replay = replayOf(result, this.#values, this.#module);
     const id = invariantIdOf(invariant);
     const says = id === undefined ? undefined : INVARIANTS.get(id)?.says;
     this.#failures.push({ seed, scenario, step, invariant, detail, ...(says && { says }), replay });
@@ -306,8 +323,12 @@ function fileError(kind: 'trace' | 'history', file: string, cause: unknown): Con
   return new ConclaveError('OUTPUT', message, { cause });
 }
 
-function replayOf({ scenario, seed, nodes }: SeedResult, values: SimValues): string {
-  const words = ['conclave sim', `--scenario ${scenario}`, `--seed ${seed}`];
+function replayOf(
+  { scenario, seed, nodes }: SeedResult,
+  values: SimValues,
+  module: string | undefined,
+): string {
+  const words = ['conclave sim', module ?? `--scenario ${scenario}`, `--seed ${seed}`];
   if (nodes !== undefined) words.push(`--nodes ${nodes}`);
   words.push(`--duration ${values.durationSeconds}`);
   // Repeat the spelling of the flag that the user passed.

@@ -2,7 +2,13 @@
 import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { Marks } from '../sim/coverage.js';
-import { type Histories, type Simulation, simulateVerified, usualNodes } from '../sim/index.js';
+import {
+  type Histories,
+  type Scenario,
+  type Simulation,
+  simulateVerified,
+  usualNodes,
+} from '../sim/index.js';
 import { messageOf } from '../support/errors.js';
 import { formatTrace, type Trace } from '../trace/trace-file.js';
 import type { RunCode } from './code-coverage.js';
@@ -33,13 +39,20 @@ export interface SeedOutcome {
 export default function runSeed(
   task: SeedTask,
   watch?: (simulation: Simulation) => void,
+  loaded?: Scenario,
 ): SeedOutcome {
   const { scenario, seed } = task;
   const startedMs = threadMs();
   try {
     const nodes = task.nodes ?? usualNodes(scenario, seed);
     const { hasHistory: _, ...options } = task;
-    const run = simulateVerified({ ...options, nodes, watch, crc: crc32 });
+    const run = simulateVerified({
+      ...options,
+      scenario: loaded ?? scenario,
+      nodes,
+      watch,
+      crc: crc32,
+    });
     const [first] = run.violations;
     const result: SeedResult = {
       seed,

@@ -10,6 +10,8 @@ export type { Migrate, StoredState } from './definition.js';
 export type { DurableRef, PendingTimer, SendOptions } from './durable-ref.js';
 export type { MachineOptions, Machines } from './options.js';
 export { idempotencyKeyOf, instanceRef } from './references.js';
+export { durableScenario } from './sim/scenario.js';
+export type { Script, SimulatedInstance, Stub, Workflow, WorkloadTools } from './sim/workflow.js';
 export {
   type CreateOptions,
   type Durable,

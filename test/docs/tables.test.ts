@@ -16,6 +16,7 @@ import { commandTable, optionTable, table, withTables } from './tables.js';
 const DECLARATIONS = new Declarations(ROOT, [
   'machines/raft/state.ts',
   'src/bootstrap/join-check.ts',
+  'src/durable/options.ts',
   'src/host/actor-thread-pool.ts',
   'src/host/supervision.ts',
   'src/host/system-options.ts',

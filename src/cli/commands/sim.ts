@@ -107,8 +107,10 @@ export type SimInvocation = Invocation<SimValues>;
 export const sim = {
   name: 'sim',
   summary: 'run the system in the deterministic simulator, with faults',
-  usage: '[options]',
-  operands: {},
+  usage: '[module] [options]',
+  operands: {
+    '[module]': 'a module that exports your own durable workflow (default: a built-in scenario)',
+  },
   options,
   notes: [
     'The same seed and options reproduce the same run, with the same trace hash, on any ' +
@@ -126,6 +128,7 @@ export const sim = {
     { line: 'sim --seeds 1..1000 --jobs 2', does: 'search for an invariant violation' },
     { line: 'sim --seed 17 --trace run.jsonl', does: 'rerun one seed and save its trace' },
     { line: 'sim --coverage --seeds 1..200', does: 'find code that no scenario reaches' },
+    { line: 'sim ./order.js --seeds 1..100', does: 'test your own durable statechart' },
     { line: 'sim --list', does: 'list the scenarios' },
   ],
 } satisfies CommandHelp;

@@ -37,7 +37,12 @@ export interface Timer {
   readonly target: Actor;
   readonly event: AnyEventObject;
   /** The id that `cancel` uses. */
-  id: string | undefined;
+  readonly id: string | undefined;
+  /**
+   * XState keeps one handle per id. It loses a timer's handle when a second timer has the same id,
+   * and the timer can then no longer be cancelled.
+   */
+  isDetached?: boolean;
   readonly delayMicros: number;
   /** The time of the commit that added the timer. It is undefined until that commit. */
   startMicros: number | undefined;
@@ -120,6 +125,7 @@ export class ActorTree {
     const timer = this.timers.find((it) => it.number === number);
     if (timer === undefined) return;
     this.timers = this.timers.filter((it) => it !== timer);
+    this.#detach(timer.source, timer.id);
     this.step(() => this.#relay(timer.target, timer.event));
   }
 
@@ -253,8 +259,7 @@ export class ActorTree {
     system._relay = (_source, target, event) => this.#relay(target, event);
     system.scheduler = {
       schedule: (source, target, event, delayMs, id) => {
-        // As in XState, a second timer with the same id does not cancel the first.
-        for (const it of this.timers) if (it.source === source && it.id === id) it.id = undefined;
+        this.#detach(source, id);
         const delayMicros = microsOf(delayMs);
         const number = this.nextNumber++;
         this.timers.push({
@@ -268,13 +273,19 @@ export class ActorTree {
         });
       },
       cancel: (source, id) => {
-        if (id === undefined) return;
-        this.timers = this.timers.filter((it) => it.source !== source || it.id !== id);
+        if (id !== undefined) this.#cancel((it) => it.source === source && it.id === id);
       },
-      cancelAll: (source) => {
-        this.timers = this.timers.filter((it) => it.source !== source);
-      },
+      cancelAll: (source) => this.#cancel((it) => it.source === source),
     };
+  }
+
+  #cancel(matches: (timer: Timer) => boolean): void {
+    this.timers = this.timers.filter((it) => it.isDetached || !matches(it));
+  }
+
+  #detach(source: Actor, id: string | undefined): void {
+    if (id === undefined) return;
+    for (const it of this.timers) if (it.source === source && it.id === id) it.isDetached = true;
   }
 
   #relay(target: Actor, event: AnyEventObject): void {

@@ -73,6 +73,7 @@ type StoredTimer = readonly [
   event: unknown,
   /** Undefined if the target is the source. */
   target: unknown,
+  isDetached?: boolean,
 ];
 
 type Flatten = (value: unknown) => unknown;
@@ -89,6 +90,7 @@ export function saveTree(tree: ActorTree): string {
   const { actors, options } = tree;
   const kept = new Set([tree.root]);
   for (const actor of actors.values()) if (isRunning(actor)) kept.add(actor);
+  for (const { source } of tree.timers) kept.add(source);
   const flatten = flattener((address) => {
     if (address.key !== options.key) return address;
     const actor = actors.get(address.actor);
@@ -110,7 +112,9 @@ function saveTimer(timer: Timer, flatten: Flatten): StoredTimer {
   const isBare = event.type === id && Object.keys(event).length === 1;
   const storedEvent = isBare ? undefined : flatten(event);
   const storedTarget = target === source ? undefined : flatten(target);
-  return [number, source[ADDRESS].actor, delayMicros, startMicros, id, storedEvent, storedTarget];
+  const from = source[ADDRESS].actor;
+  const { isDetached = false } = timer;
+  return [number, from, delayMicros, startMicros, id, storedEvent, storedTarget, isDetached];
 }
 
 function saveActor(
@@ -149,10 +153,17 @@ function saveMachine(actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredMa
   const history = Object.entries<AnyStateNode[]>(historyValue ?? {}).map(
     ([id, states]) => [id, states.map((it) => it.id)] as const,
   );
-  const order = nodes.some((it) => it.type === 'parallel') ? nodes.map((it) => it.id) : [];
+  const order = isOnePath(nodes) ? [] : nodes.map((it) => it.id);
   const { delays, invokes } = declarationsOf(nodes);
   const data = [flatten(value) as MachineState['value'], flatten(context)] as const;
   return [...data, actor.machineVersion, result, children, history, order, delays, invokes];
+}
+
+/** Whether the states lead from the root to one leaf, so that the state value determines them. */
+function isOnePath(nodes: readonly AnyStateNode[]): boolean {
+  const type = nodes.at(-1)?.type;
+  const endsInLeaf = type === 'atomic' || type === 'final';
+  return endsInLeaf && nodes.every((node, at) => node.parent === nodes[at - 1]);
 }
 
 /** The results of jobs often hold sockets and the like. They must not block the instance. */
@@ -213,7 +224,7 @@ export function loadTree(
   tree.timers = revivedTimers.map((stored) => {
     const [number, from, delayMicros, startMicros = committedMicros, id, event, target] = stored;
     const source = tree.resolve({ actor: from });
-    const rest = { event: event ?? { type: id }, target: target ?? source };
+    const rest = { event: event ?? { type: id }, target: target ?? source, isDetached: stored[7] };
     return { number, source, delayMicros, startMicros, id, ...rest } as Timer;
   });
   upgrade.finish();

@@ -40,7 +40,7 @@ export interface MachineState extends Declarations {
   readonly version: string | undefined;
   readonly children: Readonly<Record<string, Actor>>;
   readonly history: readonly (readonly [id: string, states: readonly string[]])[];
-  /** The ids of the active states. XState takes parallel transitions in this order. */
+  /** The ids of the active states in XState's order, or empty if `value` determines them. */
   readonly order: readonly string[];
 }
 
@@ -93,7 +93,9 @@ export class Upgrade {
     const input = { id: idOf(key), path: pathOf(actor), version, value, context, problem };
     const result = this.#guarded(actor, value, () => definition.migrate?.(input));
     if (!result) throw this.#refusal(actor, value, problem ?? `it has the version ${version}`);
-    const migrated = result.value && snapshotOf(machine, { ...stored, ...result });
+    const migrated =
+      result.value &&
+      snapshotOf(machine, { ...stored, value: result.value, context: result.context, order: [] });
     if (!migrated || (migrated.status === 'done' && actor._parent !== undefined)) {
       const state = JSON.stringify(result.value);
       throw this.#refusal(actor, value, `migrate returned the unusable state ${state}`);
@@ -267,8 +269,28 @@ function snapshotOf(
   } catch {
     return undefined;
   }
-  if (order.length > 0) snapshot._nodes.sort((a, b) => order.indexOf(a.id) - order.indexOf(b.id));
+  const active = order.flatMap((id) => nodes.get(id) ?? []);
+  if (order.length > 0 && active.length === order.length) {
+    const exact = withStates(snapshot, active);
+    if (isSameState(exact.value, value)) snapshot = exact;
+  }
   return Object.assign(snapshot, { children });
+}
+
+/**
+ * Returns a snapshot with exactly these active states. `resolveState` would reorder them, and add
+ * the parallel regions that some history transitions skip. Stopping a snapshot without children
+ * runs no action, and makes XState compute the value and the tags.
+ */
+function withStates(snapshot: AnyMachineSnapshot, nodes: AnyStateNode[]): AnyMachineSnapshot {
+  const scope = { system: { _sendInspectionEvent: () => {} } } as never;
+  const given = { ...snapshot, _nodes: nodes };
+  const stopped = snapshot.machine.transition(given, { type: 'xstate.stop' }, scope);
+  return Object.assign(stopped, { status: snapshot.status });
+}
+
+function isSameState(a: StateValue, b: StateValue): boolean {
+  return leavesOf(a).toSorted().join('\n') === leavesOf(b).toSorted().join('\n');
 }
 
 function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {

@@ -1,0 +1,216 @@
+/** Generates random machines that use most of XState, for the differential test. */
+// biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
+import type { AnyStateMachine } from 'xstate';
+import type { Prng } from '../../src/random/prng.js';
+
+export type XState = typeof import('xstate');
+
+export const EVENTS = ['a', 'b', 'c', 'd'];
+
+/** The side effects of one copy of a machine. Promises and observables wait here for the test. */
+export interface Outside {
+  readonly actions: string[];
+  readonly pending: Map<string, (isSuccess: boolean) => void>;
+}
+
+interface Node {
+  readonly id: string;
+  readonly config: Record<string, any>;
+}
+
+export function generateMachine(x: XState, random: Prng, outside: Outside): AnyStateMachine {
+  return new Generator(x, random, outside, 0).machine();
+}
+
+class Generator {
+  readonly #x: any;
+  readonly #random: Prng;
+  readonly #outside: Outside;
+  /** 0 for the root machine, 1 for its children. */
+  readonly #level: number;
+  readonly #nodes: Node[] = [];
+  #labels = 0;
+
+  constructor(x: XState, random: Prng, outside: Outside, level: number) {
+    this.#x = x;
+    this.#random = random;
+    this.#outside = outside;
+    this.#level = level;
+  }
+
+  machine(): AnyStateMachine {
+    const x = this.#x;
+    const root = this.#node('m', 0);
+    for (const node of this.#nodes.slice(1)) this.#addBehavior(node);
+    const delays = { dynamic: ({ context }: any) => 5 + 10 * (context.n % 4) };
+    return x.setup({ actors: this.#actors(), delays }).createMachine({
+      ...root,
+      context: ({ input }: any) => {
+        const rich = { when: new Date(0), seen: new Map(), tags: new Set() };
+        return { n: 0, trail: [], refs: [], ...input, ...rich };
+      },
+      output: ({ context }: any) => context.n,
+      on: { note: { actions: this.#note() }, 'xstate.error.*': { actions: this.#note() } },
+    });
+  }
+
+  #actors(): Record<string, unknown> {
+    const x = this.#x;
+    const { pending } = this.#outside;
+    const child = () => new Generator(x, this.#random, this.#outside, this.#level + 1).machine();
+    return {
+      promise: x.fromPromise(({ input, signal }: any) => {
+        signal.addEventListener('abort', () => pending.delete(input.name));
+        return new Promise((resolve, reject) => {
+          pending.set(input.name, (isSuccess) => {
+            pending.delete(input.name);
+            (isSuccess ? resolve : reject)(input.name);
+          });
+        });
+      }),
+      callback: x.fromCallback(({ input, sendBack }: any) => {
+        pending.set(input.name, (isA) => sendBack({ type: isA ? 'a' : 'note' }));
+        return () => pending.delete(input.name);
+      }),
+      observable: x.fromObservable(({ input }: any) => ({
+        subscribe: (observer: any) => {
+          pending.set(input.name, (isNext) => {
+            if (!isNext) pending.delete(input.name);
+            return isNext ? observer.next(input.name) : observer.complete();
+          });
+          return { unsubscribe: () => pending.delete(input.name) };
+        },
+      })),
+      reducer: x.fromTransition((count: number) => count + 1, 0),
+      ...(this.#level < 2 && { child: child() }),
+    };
+  }
+
+  #node(id: string, depth: number): Record<string, any> {
+    const random = this.#random;
+    const config: Record<string, any> = { id };
+    this.#nodes.push({ id, config });
+    if (depth > 0 && (depth + this.#level >= 3 || random.chance(1, 2))) return config;
+    const names = ['p', 'q', 'r'].slice(0, random.uniform(2, 3));
+    config['states'] = Object.fromEntries(names.map((it) => [it, this.#node(id + it, depth + 1)]));
+    if (random.chance(1, 3)) return Object.assign(config, { type: 'parallel' });
+    const extras = [{ type: 'history', history: random.pick(['deep', 'shallow']) }];
+    const isFinishing = random.chance(1, depth + this.#level === 0 ? 8 : 2);
+    for (const extra of [
+      ...(depth > 0 ? extras : []),
+      ...(isFinishing ? [{ type: 'final' }] : []),
+    ]) {
+      config['states'][extra.type] = { id: id + extra.type, ...extra };
+      this.#nodes.push({ id: id + extra.type, config: config['states'][extra.type] });
+    }
+    return Object.assign(config, { initial: 'p' });
+  }
+
+  #addBehavior({ id, config }: Node): void {
+    const random = this.#random;
+    if (config['type'] === 'history' || config['type'] === 'final') return;
+    const events = EVENTS.filter(() => random.chance(1, 2));
+    config['on'] = Object.fromEntries(events.map((type) => [type, this.#transition()]));
+    config['entry'] = this.#note();
+    if (random.chance(1, 3)) config['exit'] = this.#note();
+    if (random.chance(1, 3))
+      config['after'] = { [random.pick([10, 25, 'dynamic'])]: this.#transition() };
+    if (config['states'] && random.chance(1, 2)) config['onDone'] = { actions: this.#note() };
+    if (random.chance(1, 4)) {
+      config['always'] = {
+        guard: ({ context }: any) => context.n % 5 === 0,
+        actions: this.#note(),
+      };
+    }
+    if (!random.chance(1, 3)) return;
+    const src = this.#source();
+    config['invoke'] = {
+      ...{ id, src, input: this.#input(), onDone: this.#transition(), onError: this.#transition() },
+      ...(random.chance(1, 2) && { onSnapshot: { actions: this.#note() } }),
+    };
+    if (src === 'child' || src === 'reducer') {
+      config['on'][random.pick(EVENTS)] = { actions: this.#x.forwardTo(id) };
+    }
+  }
+
+  #source(): string {
+    const sources = ['promise', 'callback', 'observable', 'reducer'];
+    return this.#random.pick(this.#level < 2 ? [...sources, 'child', 'child'] : sources);
+  }
+
+  /** Gives each actor a unique name, and a reference to its parent. */
+  #input(): (args: any) => unknown {
+    const label = this.#labels++;
+    return ({ context, self }: any) => ({
+      name: `${context.name}/${label}.${context.n}`,
+      parent: self,
+    });
+  }
+
+  #transition(): object {
+    const random = this.#random;
+    return {
+      ...(random.chance(3, 4) && { target: `#${random.pick(this.#nodes.slice(1)).id}` }),
+      ...(random.chance(1, 5) && { guard: ({ context }: any) => context.n % 2 === 0 }),
+      reenter: random.chance(1, 4),
+      actions: [this.#note(), this.#action()],
+    };
+  }
+
+  /** Records the order of actions in the context. */
+  #note(): unknown {
+    const label = this.#labels++;
+    return this.#x.assign(({ context, event }: any) => ({
+      n: context.n + 1,
+      trail: [...context.trail.slice(-8), `${label} ${event.output ?? event.error ?? ''}`],
+      when: new Date(context.when.getTime() + 1),
+      seen: new Map(context.seen).set(label % 3, context.n),
+      tags: new Set(context.tags).add(label % 4),
+    }));
+  }
+
+  #action(): unknown {
+    const x = this.#x;
+    const random = this.#random;
+    const event = { type: random.pick(EVENTS) };
+    const note = { type: 'note' };
+    const [src, input, label] = [this.#source(), this.#input(), this.#labels++];
+    const isActive = (ref: any) => ref?.getSnapshot().status === 'active';
+    const enqueued = (collect: (args: any) => void) => x.enqueueActions(collect);
+    return random.pick(
+      [
+        x.raise(note),
+        x.raise(event, { delay: random.pick([0, 15, 40]) }),
+        [x.cancel('later'), x.raise(event, { id: 'later', delay: 20 })],
+        x.cancel('later'),
+        x.emit(({ context }: any) => ({ type: 'emitted', n: context.n })),
+        ({ context }: any) => this.#outside.actions.push(`${context.name} ${label} ${context.n}`),
+        this.#level > 0 ? x.sendParent(note) : x.raise(note),
+        enqueued(
+          ({ context, enqueue }) =>
+            context.parent && enqueue.sendTo(context.parent, note, { delay: 7 }),
+        ),
+        x.assign((args: any) => {
+          const { refs } = args.context;
+          return refs.length > 2
+            ? {}
+            : { refs: [...refs, args.spawn(src, { input: input(args) })] };
+        }),
+        enqueued(
+          ({ context, enqueue }) =>
+            isActive(context.refs[0]) && enqueue.sendTo(context.refs[0], event),
+        ),
+        enqueued(({ context, enqueue }) => {
+          if (context.refs[0]) enqueue.stopChild(context.refs[0]);
+          if (label % 2 === 0) enqueue.assign({ refs: context.refs.slice(1) });
+        }),
+        enqueued(({ system, enqueue }) => {
+          if (system.get('tally')) enqueue.sendTo(system.get('tally'), event);
+          else enqueue.spawnChild('reducer', { id: 'tally', systemId: 'tally' });
+        }),
+      ].map((it) =>
+        Array.isArray(it) ? enqueued(({ enqueue }) => it.forEach((a) => void enqueue(a))) : it,
+      ),
+    );
+  }
+}

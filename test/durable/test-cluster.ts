@@ -1,0 +1,108 @@
+/** Real hosts and a real shard in one thread, with real jobs and a clock that the test advances. */
+import { setImmediate } from 'node:timers/promises';
+import type { AnyStateMachine } from 'xstate';
+import { keyOf } from '../../actors/durable/protocol.js';
+import { call, DurableRef } from '../../src/durable/durable-ref.js';
+import { Host } from '../../src/durable/host.js';
+import { type MachineOptions, settingsOf } from '../../src/durable/options.js';
+import { SimStore } from '../../src/durable/sim/sim-store.js';
+import type { ConclaveError } from '../../src/support/errors.js';
+import type { EventLoop } from '../../src/support/event-loop.js';
+
+interface Timer {
+  readonly owner: object;
+  readonly run: () => void;
+  readonly periodMs?: number;
+  atMs: number;
+}
+
+export interface TestProcess {
+  get(id: string, machine?: string): DurableRef;
+  create(id: string, input?: unknown, machine?: string): Promise<DurableRef>;
+  /** Stops the host without any cleanup, like `kill -9`. */
+  kill(): void;
+  close(): Promise<void>;
+}
+
+export class TestCluster {
+  readonly errors: ConclaveError[] = [];
+  readonly requests = { once: 0, read: 0 };
+  readonly store = new SimStore({
+    shards: 1,
+    nowMicros: () => 1000 * this.#nowMs,
+    notify: (name, shard) => queueMicrotask(() => this.#hosts.get(name)?.notified(shard)),
+    committed: () => {},
+  });
+  readonly #hosts = new Map<string, Host>();
+  readonly #timers = new Set<Timer>();
+  #nowMs = 1;
+  #randoms = 0;
+
+  /** Starts a process. Its machine is named `m`, unless the options name other machines. */
+  start(machine: AnyStateMachine, options: Partial<MachineOptions> = {}): TestProcess {
+    const life = { isOver: false };
+    const host = new Host(
+      {
+        loop: this.#loop(life),
+        address: 'test',
+        shards: 1,
+        request: (shard, kind, bytes, done) => {
+          if (life.isOver) return;
+          this.requests[kind]++;
+          const result = this.store.execute(shard, kind, bytes);
+          queueMicrotask(() => life.isOver || done({ ok: true, result, isRepeated: false }));
+        },
+        startJob: (job) => job.start(),
+        onError: (error) => this.errors.push(error),
+      },
+      settingsOf({ machines: { m: machine }, ...options }),
+    );
+    this.#hosts.set(host.name, host);
+    const backend = { host, timeoutMs: undefined, assertCapacity: () => {} };
+    const get = (id: string, name = 'm') => new DurableRef(backend, keyOf(name, id));
+    return {
+      get,
+      create: async (id, input, name = 'm') => {
+        await call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
+        return get(id, name);
+      },
+      kill: () => {
+        life.isOver = true;
+        for (const timer of this.#timers) if (timer.owner === life) this.#timers.delete(timer);
+      },
+      close: () => new Promise((resolve) => host.close(resolve)),
+    };
+  }
+
+  /** Runs everything that happens within this time. */
+  async advance(ms = 0): Promise<void> {
+    const endMs = this.#nowMs + ms;
+    for (;;) {
+      await setImmediate();
+      const [timer] = [...this.#timers].sort((a, b) => a.atMs - b.atMs);
+      if (timer === undefined || timer.atMs > endMs) break;
+      this.#nowMs = timer.atMs;
+      if (timer.periodMs === undefined) this.#timers.delete(timer);
+      else timer.atMs += timer.periodMs;
+      timer.run();
+    }
+    this.#nowMs = endMs;
+  }
+
+  #loop(owner: object): EventLoop {
+    const add = (timer: Timer): Timer => {
+      this.#timers.add(timer);
+      return timer;
+    };
+    return {
+      unixMs: () => this.#nowMs,
+      elapsedMs: () => this.#nowMs,
+      random: () => ++this.#randoms,
+      after: (delayMs, run) => add({ owner, run, atMs: this.#nowMs + delayMs }),
+      every: (periodMs, run) => add({ owner, run, periodMs, atMs: this.#nowMs + periodMs }),
+      cancel: (timer) => void this.#timers.delete(timer as Timer),
+      soon: queueMicrotask,
+      gather: queueMicrotask,
+    };
+  }
+}

@@ -1,0 +1,52 @@
+/** The compiler checks most of this file: the build fails if an expected error is missing. */
+import { test } from 'tap';
+import { type Durable, durableScenario } from '../../src/durable/index.js';
+import { account, order } from './machines.js';
+
+export async function use(
+  start: typeof import('../../src/index.js').startDurable,
+): Promise<unknown[]> {
+  const durable = await start({ machines: { order, account }, expireAfterMs: { order: 1 } });
+  durable satisfies Durable<{ order: typeof order; account: typeof account }>;
+  const ref = await durable.create('order', '1', { input: { cents: 1 } });
+  await durable.create('account', '1');
+  // @ts-expect-error: there is no such machine.
+  durable.get('invoice', '1');
+  // @ts-expect-error: an order needs an input.
+  await durable.create('order', '1');
+  // @ts-expect-error: the input has the wrong type.
+  await durable.create('order', '1', { input: { cents: '1' } });
+  // @ts-expect-error: this event belongs to another machine.
+  await ref.send({ type: 'credit', cents: 1 });
+  // @ts-expect-error: there is no such state.
+  await ref.waitFor((it) => it.matches('shipped'));
+  // @ts-expect-error: there is no such state.
+  durable.list('order', { state: 'shipped' });
+  // @ts-expect-error: the machine emits no such event.
+  ref.on('refund', () => {});
+  // @ts-expect-error: there is no such machine.
+  await start({ machines: { order }, migrate: { account: (it) => it } });
+
+  const { context, value } = await ref.send({ type: 'pay' });
+  // @ts-expect-error: the context is not `any`.
+  context.cents satisfies string;
+  value satisfies 'unpaid' | 'paying' | 'paid' | 'cancelled';
+  ref.on('receipt', (event) => event.receipt satisfies string);
+  const listed: number[] = [];
+  for await (const it of durable.list('order', { state: 'paid' })) {
+    listed.push(it.snapshot.context.timeoutMs);
+  }
+  return listed;
+}
+
+test('types: a workflow is typed from its machines', async (t) => {
+  const scenario = durableScenario({
+    machines: { order, account },
+    workload: ({ client }) => {
+      // @ts-expect-error: this event belongs to another machine.
+      client().send('account', '1', { type: 'pay' });
+    },
+    invariant: (all) => all.every((it) => it.machine !== 'order' || it.snapshot.context.timeoutMs),
+  });
+  t.equal(scenario.name, 'durable');
+});
