@@ -7,7 +7,7 @@ import type { Micros } from '../../actors/ports.js';
 import { parseSeed, type Seed, stream } from '../random/prng.js';
 import type { Crc32 } from '../storage/crc32.js';
 import type { NamesOf } from '../support/misspelt.js';
-import { type Recorder, TRACE_VERSION, type TraceHeader } from '../trace/record.js';
+import { type Recorder, TRACE_VERSIONS, type TraceHeader } from '../trace/record.js';
 import { type DrivenRun, type PlacedAction, perform } from './actions.js';
 import type { Watchdogs } from './kernel.js';
 import { RunPhases } from './run-phases.js';
@@ -125,7 +125,7 @@ export class PreparedRun {
   header(driven: DrivenRun | undefined): TraceHeader {
     return {
       trace: 'conclave',
-      version: TRACE_VERSION,
+      version: TRACE_VERSIONS.sim,
       host: 'sim',
       seed: this.seed.toString(),
       scenario: this.scenario.name,

@@ -7,7 +7,7 @@ import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 import { PRIVATE_FILE } from '../storage/file-modes.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
-import { TRACE_VERSION, type TraceEvent, type TraceHeader } from '../trace/record.js';
+import { TRACE_VERSIONS, type TraceEvent, type TraceHeader } from '../trace/record.js';
 import { formatTrace } from '../trace/trace-file.js';
 import type { ActorSystem } from './actor-system.js';
 
@@ -44,7 +44,7 @@ export function writeTrace(system: ActorSystem, path: string): () => Promise<voi
 export function threadsHeader({ seed }: ActorSystem): TraceHeader {
   return {
     trace: 'conclave',
-    version: TRACE_VERSION,
+    version: TRACE_VERSIONS.threads,
     host: 'threads',
     seed: /^\d{1,20}$/.test(seed) ? seed : null,
     scenario: null,

@@ -1,6 +1,6 @@
 /**
- * The trace format, shared by the simulator, worker threads, trace files and the visualizer. This
- * is version 1; readers reject anything that they do not know.
+ * The trace format, shared by the simulator, worker threads, trace files and the visualizer.
+ * Readers reject anything that they do not know, so a new field needs a new version.
  *
  * A trace file is JSON lines: a header, then one event per line in `seq` order. It has no payloads,
  * except for some that were sent to the live visualizer. To record an actor's inputs, see
@@ -9,7 +9,11 @@
 import type { MessageKind } from '../../actors/message-kinds.js';
 import type { Address, DropReason, LogLevel, Micros, Rpc } from '../../actors/ports.js';
 
-export const TRACE_VERSION = 1;
+/**
+ * The version that each host writes. Version 2 adds `chart` to `state` events. The simulator does
+ * not write that field, so earlier releases can still open its traces.
+ */
+export const TRACE_VERSIONS = { sim: 1, threads: 2 } as const;
 
 /**
  * The active states of a statechart: a state's name, or an object of child states by parent.
@@ -126,7 +130,7 @@ export type TraceEvent = TraceBody & {
 /** The first line of a trace file. */
 export interface TraceHeader {
   readonly trace: 'conclave';
-  readonly version: typeof TRACE_VERSION;
+  readonly version: 1 | 2;
   /** The host that produced the trace. */
   readonly host: 'sim' | 'threads';
   /** The seed in decimal, or null for a run on threads without a seed. */

@@ -5,7 +5,7 @@
 import { MESSAGE_KINDS } from '../../actors/message-kinds.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { depthOf } from './json-depth.js';
-import { TRACE_VERSION, type TraceBody, type TraceEvent, type TraceHeader } from './record.js';
+import { TRACE_VERSIONS, type TraceBody, type TraceEvent, type TraceHeader } from './record.js';
 
 export interface TraceLimits {
   readonly lineChars: number;
@@ -32,6 +32,7 @@ const isRecord: Check = (value) =>
 const isOneOf = (...options: readonly unknown[]): Check => {
   return (value) => options.includes(value);
 };
+const isKnownVersion = isOneOf(...Object.values(TRACE_VERSIONS));
 const isStateValue: Check = (value) =>
   isString(value) || (isRecord(value) && Object.values(value as object).every(isStateValue));
 /** The fields that may be absent, as `type.field`. */
@@ -106,7 +107,7 @@ const EVENT: Fields = { type: isString, at: isCount, seq: isCount, actor: isStri
 
 const HEADER: Fields = {
   trace: isOneOf('conclave'),
-  version: isOneOf(TRACE_VERSION),
+  version: isKnownVersion,
   host: isOneOf('sim', 'threads'),
   seed: (value) => value === null || (isString(value) && /^\d{1,20}$/.test(value as string)),
   scenario: (value) => value === null || isString(value),
@@ -172,8 +173,13 @@ function parseLine(line: string, lineNumber: number, limits: TraceLimits): objec
 function checkHeader(value: object, lineNumber: number): TraceHeader {
   const { trace, version } = value as Record<string, unknown> & { trace?: unknown };
   if (trace !== 'conclave') refuse(lineNumber, 'is not the header of a conclave trace');
-  if (version !== TRACE_VERSION) {
-    refuse(lineNumber, `has version ${String(version)}; this program reads ${TRACE_VERSION}`);
+  if (!isKnownVersion(version)) {
+    const advice = 'Open the file with the release that wrote it';
+    const newest = TRACE_VERSIONS.threads;
+    refuse(
+      lineNumber,
+      `has version ${String(version)}; this program reads 1 to ${newest}. ${advice}`,
+    );
   }
   checkFields(value, HEADER, 'header', lineNumber);
   return value as TraceHeader;

@@ -1,7 +1,7 @@
 /** Runs one seed of one lab test on a worker thread. */
 import { crc32 } from 'node:zlib';
 import { messageOf } from '../../src/support/errors.js';
-import { MemoryRecorder, TRACE_VERSION } from '../../src/trace/record.js';
+import { MemoryRecorder, TRACE_VERSIONS } from '../../src/trace/record.js';
 import { formatTrace } from '../../src/trace/trace-file.js';
 import { LAB_TESTS } from './labs.js';
 import type { Outcome } from './suite.js';
@@ -31,7 +31,7 @@ export default function runSeed({ path, seed, isTraced, ...options }: SeedTask):
   if (recorder === undefined) return { seed, outcome };
   const header = {
     trace: 'conclave',
-    version: TRACE_VERSION,
+    version: TRACE_VERSIONS.sim,
     host: 'sim',
     seed: String(seed),
     scenario: path,

@@ -203,7 +203,7 @@ test('trace: the reader refuses what it does not know, and names the line', (t) 
     [[], /header/],
     [['{'], /line 1 is not JSON/],
     [['[]'], /line 1 is not a JSON object/],
-    [[{ ...HEADER, version: 2 }], /line 1 has version 2; this program reads 1/],
+    [[{ ...HEADER, version: 3 }], /line 1 has version 3; this program reads 1 to 2/],
     [[{ ...HEADER, trace: 'x' }], /not the header/],
     [[{ ...HEADER, seed: 'x' }], /invalid 'seed'/],
     [[header, { ...event, type: 'toString' }], /line 2 has the unknown type "toString"/],
