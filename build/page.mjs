@@ -4,7 +4,9 @@
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { CHARTS } from '../dist/machines/charts.js';
 import { chartModel } from '../dist/src/charts/extract.js';
@@ -14,7 +16,7 @@ import { layoutOverview } from '../dist/src/charts/overview-layout.js';
 import { overviewSvg } from '../dist/src/charts/overview-svg.js';
 import { toSvg } from '../dist/src/charts/svg.js';
 import { escapeXml } from '../dist/src/charts/xml.js';
-import { badgeAreaOf } from '../dist/src/viz/page/badge-layout.js';
+import { layoutOptionsOf } from '../dist/src/viz/page/badge-layout.js';
 
 const ROOT = new URL('../', import.meta.url);
 const PAGE = new URL('src/viz/page/', ROOT);
@@ -22,12 +24,28 @@ const OUT = new URL('dist/playground/', ROOT);
 /** A cache of the chart drawings. The package does not include it. */
 const DRAWINGS = new URL('dist/drawings/', ROOT);
 
-/** The content security policy allows only the inline script, and no requests to other origins. */
-function policy(script) {
-  const hash = createHash('sha256').update(script).digest('base64');
+const ELK = createRequire(import.meta.url).resolve('elkjs/lib/elk.bundled.js');
+/** These charts also get a prebuilt narrow overview, because the opening screen offers them. */
+const MAIN_CHARTS = ['raft', 'task', 'shard'];
+
+/** Makes `src/charts` use the compressed copy of ELK that the HTML file contains. */
+const compressedElk = {
+  name: 'compressed-elk',
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\/elk\.js$/ }, () => ({
+      path: fileURLToPath(new URL('elk.ts', PAGE)),
+    }));
+  },
+};
+
+/** The content security policy allows only these scripts, and no requests to other origins. */
+function policy(scripts) {
+  const hashes = scripts.map(
+    (it) => `'sha256-${createHash('sha256').update(it).digest('base64')}'`,
+  );
   return [
     "default-src 'none'",
-    `script-src 'sha256-${hash}'`,
+    `script-src ${hashes.join(' ')}`,
     "style-src 'unsafe-inline'",
     'img-src data:',
     "connect-src 'self'",
@@ -45,6 +63,7 @@ async function bundle() {
     platform: 'browser',
     target: 'es2022',
     legalComments: 'inline',
+    plugins: [compressedElk],
     write: false,
   });
   // A literal `</script` would close the script element.
@@ -60,7 +79,8 @@ async function charts() {
       hash.update(readFileSync(new URL(folder + name, ROOT)));
     }
   }
-  hash.update(`${badgeAreaOf}${drawCharts}`);
+  hash.update(readFileSync(new URL('dist/src/viz/page/badge-layout.js', ROOT)));
+  hash.update(`${MAIN_CHARTS}${drawCharts}`);
   const drawn = new URL(`${hash.digest('hex')}.html`, DRAWINGS);
   if (existsSync(drawn)) return readFileSync(drawn, 'utf8');
   const text = await drawCharts();
@@ -70,20 +90,22 @@ async function charts() {
   return text;
 }
 
-/** Returns a template per chart, with its model, its overview and its full view. */
+/** Returns a template per chart, with its model and its views. */
 async function drawCharts() {
   const templates = [];
   for (const { machine } of CHARTS) {
     const model = chartModel(machine);
-    const layout = await layoutOverview(overviewOf(model), { badges: badgeAreaOf(machine.id) });
+    const overviews = [];
+    for (const isNarrow of MAIN_CHARTS.includes(machine.id) ? [false, true] : [false]) {
+      const layout = await layoutOverview(overviewOf(model), layoutOptionsOf(machine.id, isNarrow));
+      overviews.push(overviewSvg(layout, { embedded: true }));
+    }
     const full = toSvg(await layoutChart(model))
       .replace(/<style>.*<\/style>/s, '')
       .replace(/<title.*<\/desc>/s, '')
       .replace('aria-labelledby="title desc"', `aria-label="${model.name}"`);
     const data = `data-chart="${machine.id}" data-model="${escapeXml(JSON.stringify(model))}"`;
-    templates.push(
-      `<template ${data}>${overviewSvg(layout, { embedded: true })}${full}</template>`,
-    );
+    templates.push(`<template ${data}>${full}${overviews.join('')}</template>`);
   }
   return templates.join('\n');
 }
@@ -101,8 +123,10 @@ function styles() {
 export async function makePage() {
   const [script, drawings] = await Promise.all([bundle(), charts()]);
   const text = (name) => readFileSync(new URL(name, PAGE), 'utf8');
+  const elk = readFileSync(ELK);
   const parts = {
-    CSP: policy(script),
+    CSP: policy([script, elk]),
+    ELK: gzipSync(elk).toString('base64'),
     STYLE: styles(),
     CHARTS: drawings,
     SCRIPT: script,

@@ -2,8 +2,9 @@
  * Lays out a chart with ELK's layered algorithm. We use elkjs because it supports nested states and
  * places edge labels.
  */
-import elkjs, { type ElkExtendedEdge, type ElkNode } from 'elkjs/lib/elk.bundled.js';
+import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk.bundled.js';
 import { type Box, boxOf, type Label, labelOf } from './boxes.js';
+import { runElk } from './elk.js';
 import type { Point, Size } from './geometry.js';
 import { type StateModel, statesOf, type TransitionModel, targetsOf } from './model.js';
 import { isInside } from './paths.js';
@@ -38,7 +39,7 @@ export const ELK_OPTIONS = {
 /** Lays out a state and all its descendants. */
 export async function placeState(root: StateModel, variant: Variant): Promise<Placed> {
   const graph = new GraphBuilder(root, variant);
-  return new Reader(root, graph, await new elkjs.default().layout(graph.root)).read();
+  return new Reader(root, graph, await runElk(graph.root)).read();
 }
 
 export type Placed = Omit<ChartLayout, 'name'>;

@@ -34,7 +34,16 @@ import { isInside, isWithin } from './paths.js';
 
 /** The cost of anything that hides text. A drawing with such a defect is rejected. */
 export const DEFECT = 10_000;
-const COST = { crossing: 90, nearLine: 25, nearLabel: 60, foreignFrame: 80, outside: 1.2 };
+const COST = {
+  crossing: 90,
+  nearLine: 25,
+  nearLabel: 60,
+  foreignFrame: 80,
+  leavesFrame: 400,
+  outside: 1.2,
+};
+/** Lines that are closer than this many pixels are hard to tell apart. */
+const NEAR = 12;
 const ROUNDS = 2;
 /** The largest random cost that a rerouted arrow adds to each of its curves. */
 const NOISE = 70;
@@ -60,6 +69,8 @@ interface Line {
   readonly bounds: Rect;
   /** The part of the cost that does not depend on other arrows. */
   readonly cost: number;
+  /** Caches the cost of this line together with another one. Rerouting repeats most pairs. */
+  readonly pairCosts: Map<Line, number>;
   /** The possible labels, cheapest first. They are computed on first use. */
   labels?: readonly Label[];
 }
@@ -189,7 +200,7 @@ class Router {
       cost += state.isFrame ? COST.foreignFrame : DEFECT;
     }
     if (this.#scene.reserved.some((it) => passesThrough(points, it))) cost += DEFECT;
-    return { curve, points, bounds, cost };
+    return { curve, points, bounds, cost, pairCosts: new Map() };
   }
 
   /** A label is on its line, which is clearest, or else next to it. */
@@ -212,7 +223,9 @@ class Router {
           if (!this.#isFree(box) || (side !== 0 && passesThrough(points, box))) continue;
           const style =
             50 * Math.abs(t - 0.5) + 5 * lines.length * lines.length + apart * side * side;
-          labels.push({ ...box, lines, cost: style + this.#outsideCost(box) });
+          // Spreading `box` here would make the whole layout noticeably slower.
+          const cost = style + this.#outsideCost(box);
+          labels.push({ x: box.x, y: box.y, width, height, lines, cost });
         }
       }
     }
@@ -232,34 +245,39 @@ class Router {
     const { width, height } = boundsOf([this.#scene.area, box]);
     const isOut = this.#frame !== undefined && !encloses(this.#frame, inflated(box, 4));
     return (
-      (isOut ? COST.foreignFrame : 0) +
+      (isOut ? COST.leavesFrame : 0) +
       COST.outside * (width - this.#scene.area.width + (height - this.#scene.area.height) / 3)
     );
   }
 }
 
-function lineCost({ points, bounds, cost: own }: Line, others: readonly Route[]): number {
-  let cost = own;
-  const near = inflated(bounds, 12);
+function lineCost(own: Line, others: readonly Route[]): number {
+  const { points, bounds, pairCosts } = own;
+  let { cost } = own;
+  const near = inflated(bounds, NEAR);
   for (const { line, label } of others) {
     if (overlaps(near, label) && passesThrough(points, inflated(label, 7))) {
       cost += passesThrough(points, inflated(label, 1)) ? DEFECT : COST.nearLabel;
     }
     if (!overlaps(near, line.bounds)) continue;
-    for (let a = 0; a <= SEGMENTS; a++) {
-      const point = points[a] as Point;
-      for (let b = 0; b <= SEGMENTS; b++) {
-        const other = line.points[b] as Point;
-        const isEnds = a % SEGMENTS === 0 && b % SEGMENTS === 0;
-        if (distance(point, other) < 12) cost += isEnds ? 4 * COST.nearLine : COST.nearLine;
-        if (a === 0 || b === 0) continue;
-        const isCrossing = crosses(
-          points[a - 1] as Point,
-          point,
-          line.points[b - 1] as Point,
-          other,
-        );
-        if (isCrossing) cost += COST.crossing;
+    if (!pairCosts.has(line)) pairCosts.set(line, pairCost(points, line.points));
+    cost += pairCosts.get(line) as number;
+  }
+  return cost;
+}
+
+/** The cost of two lines that cross or come close to each other. */
+function pairCost(first: readonly Point[], second: readonly Point[]): number {
+  let cost = 0;
+  for (let a = 0; a <= SEGMENTS; a++) {
+    const point = first[a] as Point;
+    for (let b = 0; b <= SEGMENTS; b++) {
+      const other = second[b] as Point;
+      const isEnds = a % SEGMENTS === 0 && b % SEGMENTS === 0;
+      if (distance(point, other) < NEAR) cost += isEnds ? 4 * COST.nearLine : COST.nearLine;
+      if (a === 0 || b === 0) continue;
+      if (crosses(first[a - 1] as Point, point, second[b - 1] as Point, other)) {
+        cost += COST.crossing;
       }
     }
   }

@@ -2,7 +2,8 @@
  * Lays out an overview from left to right with ELK's layered algorithm. It handles charts of any
  * size without overlaps, so it takes the charts that do not fit on a grid.
  */
-import elkjs, { type ElkExtendedEdge, type ElkNode } from 'elkjs/lib/elk.bundled.js';
+import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk.bundled.js';
+import { runElk } from './elk.js';
 import { ELK_OPTIONS } from './elk-graph.js';
 import { type Point, type Rect, roundedPath } from './geometry.js';
 import type { OverviewArrow } from './overview.js';
@@ -16,6 +17,11 @@ const OPTIONS = {
   'elk.json.shapeCoords': 'ROOT',
   'elk.json.edgeCoords': 'ROOT',
 };
+/**
+ * Packs unconnected states into rows, which ELK does only in a chart without nested states. Do not
+ * add `elk.layered.wrapping.strategy`: it cuts off or loses edges that span several rows.
+ */
+const FLAT = { ...OPTIONS, 'elk.hierarchyHandling': 'SEPARATE_CHILDREN', 'elk.aspectRatio': '1.7' };
 
 export async function layoutInLayers(
   nodes: readonly Node[],
@@ -47,8 +53,9 @@ export async function layoutInLayers(
     ...initials.map((id) => ({ id: `start-${id}`, sources: [`dot-${id}`], targets: [id] })),
   ];
   const children = childrenOf(nodes.filter(({ state }) => idOf(state.parent) === 'n-1'));
-  const graph: ElkNode = { id: 'chart', layoutOptions: OPTIONS, children, edges };
-  const result: ElkNode = await new elkjs.default().layout(graph);
+  const layoutOptions = nodes.some(({ isFrame }) => isFrame) ? OPTIONS : FLAT;
+  const graph: ElkNode = { id: 'chart', layoutOptions, children, edges };
+  const result = await runElk(graph);
   const placed = new Map(descendantsOf(result).map((it) => [it.id, it as Rect]));
   const routes = result.edges ?? [];
   return {

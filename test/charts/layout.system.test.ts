@@ -2,7 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'tap';
 import { type Element, xml2js } from 'xml-js';
 import { CHARTS } from '../../machines/charts.js';
-import { encloses, inflated, passesThrough } from '../../src/charts/geometry.js';
+import { moverMachine } from '../../machines/shards/mover.js';
+import { boundsOf, encloses, inflated, passesThrough } from '../../src/charts/geometry.js';
 import {
   type ChartLayout,
   chartModel,
@@ -17,7 +18,7 @@ import {
 } from '../../src/charts/index.js';
 import { transitionLabel } from '../../src/charts/labels.js';
 import { targetsOf } from '../../src/charts/model.js';
-import { SAMPLES } from './sample-machines.js';
+import { ring, SAMPLES } from './sample-machines.js';
 
 const DOCS = new URL('../../../docs/charts/', import.meta.url);
 /** The visualizer's pane. Text of 12 pixels may shrink to 11. */
@@ -75,6 +76,20 @@ test('charts: the three main overviews fit the pane with space for badges', asyn
     t.same(hiddenIn(layout), []);
     t.ok(states.every((it) => it.isFrame || (it.badges && encloses(it, it.badges))));
   }
+});
+
+test('charts: the overview of a long cycle of states hides no text', async (t) => {
+  t.same(hiddenIn(await layoutOverview(overviewOf(chartModel(ring)))), []);
+});
+
+test('charts: an arrow between two children stays inside their parent', async (t) => {
+  const overview = overviewOf(chartModel(moverMachine));
+  const { states, arrows } = await layoutOverview(overview);
+  const frame = states.find(({ path }) => path === 'leading') as Rectangle;
+  const inner = arrows.filter(({ id }) => /^leading\.\w+>leading\./.test(id));
+  t.ok(inner.length > 0);
+  for (const { id, points, label } of inner)
+    t.ok(encloses(frame, boundsOf([...points, label])), id);
 });
 
 /** Lists the states and labels that are covered, crossed by an arrow or outside the picture. */

@@ -122,6 +122,18 @@ export const large = createMachine({
   ),
 });
 
+/** Too large for the grid layout, and without nested states. */
+export const ring = createMachine({
+  id: 'ring',
+  initial: 's0',
+  states: Object.fromEntries(
+    Array.from({ length: 25 }, (_, at) => [
+      `s${at}`,
+      { on: { NEXT: `s${(at + 1) % 25}`, ...(at % 4 === 3 && { RETRY: `s${at - 2}` }) } },
+    ]),
+  ),
+});
+
 export const stateless = createMachine({ id: 'stateless', on: { PING: { actions: 'pong' } } });
 
 export const SAMPLES = [order, player, odd, large, stateless];

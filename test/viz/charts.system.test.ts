@@ -2,7 +2,9 @@
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
+import { chartModel } from '../../src/charts/index.js';
 import { ActorSystem, visualize, writeTrace } from '../../src/index.js';
+import { large, MARKUP } from '../charts/sample-machines.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 
 const TEXT_PIXELS_MIN = 11;
@@ -59,6 +61,19 @@ const MEASURE = `(() => {
   };
 })()`;
 
+/** Polls in each frame. `waitForFunction` uses `eval`, which the visualizer forbids. */
+const waitUntil = (page: Page, condition: string) =>
+  page.evaluate(`new Promise(function check(resolve) {
+    if (${condition}) resolve();
+    else requestAnimationFrame(() => check(resolve));
+  })`);
+
+/** Waits until the whole overview is in the pane and its smallest text is readable. */
+function waitUntilReadable(page: Page): Promise<unknown> {
+  const isReadable = `it.textPixels >= ${TEXT_PIXELS_MIN} && it.textPixels < Infinity`;
+  return waitUntil(page, `((it) => it.clipped === 0 && ${isReadable})(${MEASURE})`);
+}
+
 async function assertFits(t: Test, page: Page, badges: number, taken: string): Promise<void> {
   const { textPixels, ...measured } = await page.evaluate<{ textPixels: number }>(MEASURE);
   t.same(measured, { isNextToCluster: true, clipped: 0, stray: 0, badges, taken: [taken] });
@@ -109,6 +124,63 @@ test('a click shows transitions, opens a region, or shows the full view', inChro
     .first()
     .waitFor();
 });
+
+test('the overviews are readable on a phone and next to a story', inChromium, async (t) => {
+  const page = await open(t);
+  await click(page, 'Stories');
+  await page.locator('.story-choice').first().click();
+  await page.locator('#story').waitFor();
+  await waitUntilReadable(page);
+  await page.setViewportSize({ width: 390, height: 844 });
+  for (const [topic, state] of [
+    ['Task lifecycle', 'idle'],
+    ['Shard migration', 'frozen'],
+    ['Raft roles', 'role.leader'],
+  ] as const) {
+    await click(page, topic);
+    await page.locator(`g.state[data-state="${state}"]`).waitFor();
+    await waitUntilReadable(page);
+  }
+  t.equal(await page.evaluate('typeof ELK'), 'undefined', 'the overviews do not load ELK');
+});
+
+test('a version 1 trace opens, with markup as text and any chart', inChromium, async (t) => {
+  const header = { trace: 'conclave', version: 1, host: 'threads', seed: null, scenario: null };
+  const worker = `mr-worker${MARKUP}`;
+  const attempt = { task: MARKUP, kind: MARKUP, number: MARKUP, worker, startedAt: 0 };
+  const shown = { attempts: [{ ...attempt, endedAt: 9, end: MARKUP }] };
+  const state = { type: 'state', incarnation: 1, context: {} };
+  const events = [
+    { ...state, actor: worker, machine: 'mr-worker', value: 'running' },
+    { ...state, actor: 'coordinator', machine: 'job', value: { working: 'mapping' }, shown },
+  ].map((it, seq) => ({ ...it, seq, at: 10 * seq }));
+  const page = await open(t);
+  await openTrace(page, [{ ...header, options: {} }, ...events]);
+  t.equal(await page.locator('.gantt .attempt').getAttribute('data-task'), MARKUP);
+  t.equal(await page.locator('img').count(), 0);
+
+  // A chart of this size does not fit on the grid, so the browser has to load ELK.
+  const chart = JSON.stringify(chartModel(large));
+  const actor = {
+    ...state,
+    actor: 'user',
+    machine: 'large',
+    value: { s0: 'a' },
+    chart,
+    seq: 0,
+    at: 0,
+  };
+  await openTrace(page, [{ ...header, version: 2, options: {} }, actor]);
+  await badge(page, 's0.a', 'user').waitFor();
+});
+
+async function openTrace(page: Page, lines: readonly object[]): Promise<void> {
+  const buffer = Buffer.from(lines.map((it) => `${JSON.stringify(it)}\n`).join(''));
+  const file = { name: 'run.jsonl', mimeType: 'text/plain', buffer };
+  await page.locator('input[type="file"]').setInputFiles(file);
+  await waitUntil(page, `conclave.player.recording.length === ${lines.length - 1}`);
+  await page.keyboard.press('End');
+}
 
 test(
   'task lifecycle: the task of a killed or stalled worker is idle again',

@@ -1,4 +1,5 @@
 /** Arranges the badges inside one state of a chart. Sizes are in SVG units. */
+import type { OverviewLayoutOptions } from '../../charts/overview-layout.js';
 
 export const BADGE_HEIGHT = 16;
 const GAP = 2;
@@ -22,7 +23,16 @@ export interface PlacedBadge<T> {
   readonly width: number;
 }
 
-/** Returns the space that each state of the chart reserves for badges. */
+/** The size that an overview aims for on a phone, or next to a story. */
+const NARROW: Size = { width: 350, height: 400 };
+
+/** Returns the options for laying out a chart's overview, with space for badges in each state. */
+export function layoutOptionsOf(chart: string, isNarrow: boolean): OverviewLayoutOptions {
+  if (!isNarrow) return { badges: badgeAreaOf(chart) };
+  return { badges: { width: 84, height: chart === 'shard' ? 16 : 34 }, size: NARROW };
+}
+
+/** Returns the space that each state of a wide overview reserves for badges. */
 export function badgeAreaOf(chart: string): Size {
   if (chart === 'task') return { width: 130, height: 34 };
   return chart === 'shard' ? { width: 76, height: 16 } : { width: 112, height: 34 };

@@ -1,14 +1,15 @@
 /**
  * Provides the drawings of statecharts. The build lays out the built-in charts (`build/page.mjs`).
- * The browser lays out a user's charts, and any chart in which the user opens a collapsed state,
- * and the overviews for a phone.
+ * The browser lays out a user's charts, and any chart in which the user opens a collapsed state.
  */
+import { layoutChart } from '../../charts/layout.js';
 import type { ChartModel } from '../../charts/model.js';
 import { type Overview, overviewOf } from '../../charts/overview.js';
+import { layoutOverview } from '../../charts/overview-layout.js';
 import { overviewSvg } from '../../charts/overview-svg.js';
 import { toSvg } from '../../charts/svg.js';
 import type { ChartSource } from '../model/recording.js';
-import { badgeAreaOf } from './badge-layout.js';
+import { layoutOptionsOf } from './badge-layout.js';
 
 /** The full view, or the overview with these collapsed states opened. */
 export type Detail = 'full' | readonly string[];
@@ -19,14 +20,11 @@ export interface Drawing {
   readonly overview: Overview;
 }
 
-/** The size that an overview aims for on a phone. */
-const PORTRAIT = { width: 370, height: 500 } as const;
-
 /** Rejects if the chart is malformed, which is possible in a trace file. */
 export async function drawingOf(
   source: ChartSource,
   detail: Detail,
-  isPortrait: boolean,
+  isNarrow: boolean,
 ): Promise<Drawing> {
   const templates = [...document.querySelectorAll<HTMLTemplateElement>('template[data-chart]')];
   const built = templates.find(({ dataset }) => {
@@ -35,12 +33,13 @@ export async function drawingOf(
   const model = JSON.parse(source.text ?? built?.dataset['model'] ?? '') as ChartModel;
   const isFull = detail === 'full';
   const overview = overviewOf(model, { expand: isFull || detail });
-  const ready = built?.content.children[isFull ? 1 : detail.length === 0 && !isPortrait ? 0 : -1];
+  const [full, wide, narrow] = built?.content.children ?? [];
+  const prebuilt = isNarrow ? narrow : wide;
+  const ready = isFull ? full : detail.length === 0 ? prebuilt : undefined;
   if (ready !== undefined) return { svg: ready.cloneNode(true) as SVGSVGElement, overview };
-  // These modules load ELK, which would delay the start of the visualizer.
-  const { layoutChart } = await import('../../charts/layout.js');
-  const { layoutOverview } = await import('../../charts/overview-layout.js');
-  const options = { badges: badgeAreaOf(source.id), ...(isPortrait && { size: PORTRAIT }) };
+  // A layout blocks the thread, so let the browser paint first.
+  await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
+  const options = layoutOptionsOf(source.id, isNarrow);
   const text = isFull
     ? toSvg(await layoutChart(model))
     : overviewSvg(await layoutOverview(overview, options), { embedded: true });

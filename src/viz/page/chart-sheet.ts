@@ -17,9 +17,10 @@ import { type Detail, type Drawing, drawingOf } from './chart-drawings.js';
 import { button, h, set, setText } from './dom.js';
 
 /** A drawing is scaled to fit the pane, within these limits. A larger drawing scrolls. */
-const SCALE = { overviewMin: 0.5, openedMin: 0.8, max: 1.35 } as const;
+const SCALE = { overviewMin: 0.7, openedMin: 0.8, max: 1.35 } as const;
 const ZOOM = { step: 1.3, min: 0.15, max: 3 } as const;
-const PHONE = matchMedia('(max-width: 620px)');
+/** A pane below this width and width-to-height ratio gets the narrow layout of an overview. */
+const NARROW = { width: 570, ratio: 1.5 } as const;
 const NO_CHART = 'This trace has no statechart for the actor. Record the trace again to add it.';
 
 export class ChartSheet {
@@ -54,6 +55,7 @@ export class ChartSheet {
   #drawn = '';
   /** The scale that the user has chosen. Undefined fits the drawing to the pane. */
   #zoom: number | undefined;
+  #isNarrow = false;
 
   /** `extra` is an additional button to show next to the caption. */
   constructor(app: App, extra: HTMLElement) {
@@ -82,8 +84,7 @@ export class ChartSheet {
     this.element.addEventListener('keydown', ({ key }) => {
       if (key === 'Escape') this.#card.hide();
     });
-    PHONE.addEventListener('change', () => this.#load(this.#detail));
-    new ResizeObserver(() => this.#fit()).observe(this.#sheet, { box: 'border-box' });
+    new ResizeObserver(() => this.#resize()).observe(this.#sheet, { box: 'border-box' });
   }
 
   reset(): void {
@@ -141,7 +142,7 @@ export class ChartSheet {
     set(this.#full, 'aria-pressed', String(detail === 'full'));
     if (this.#chart === undefined) return;
     this.#say('Drawing the chart …');
-    drawingOf(this.#chart, detail, PHONE.matches).then(
+    drawingOf(this.#chart, detail, this.#isNarrow).then(
       (drawing) => {
         if (request !== this.#requests) return;
         this.#drawing = drawing;
@@ -158,6 +159,16 @@ export class ChartSheet {
 
   #say(text: string): void {
     this.#sheet.replaceChildren(h('p', { class: 'empty' }, text));
+  }
+
+  #resize(): void {
+    const { width, height } = this.#sheet.getBoundingClientRect();
+    // The pane has no size while another tab is shown.
+    if (width === 0) return;
+    const wasNarrow = this.#isNarrow;
+    this.#isNarrow = width < NARROW.width && width < NARROW.ratio * height;
+    if (this.#isNarrow === wasNarrow || this.#detail === 'full') this.#fit();
+    else this.#load(this.#detail);
   }
 
   #fit(): void {

@@ -1,6 +1,7 @@
 /** Shows a MapReduce job as a Gantt chart, with a row per worker and a bar per attempt. */
 import type { Attempt } from '../../../actors/mapreduce/attempt-log.js';
 import type { Micros } from '../../../actors/ports.js';
+import { escapeXml } from '../../charts/xml.js';
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
 import { isCoordinator, isWorker, shortTaskName } from '../model/tasks.js';
@@ -60,7 +61,7 @@ export class GanttView implements View {
       ...axis(span, scale, workers.length * ROW),
       ...workers.map((name, row) => {
         const place = `x="${NAMES - 8}" y="${row * ROW + 17}"`;
-        return `<text class="subject" ${place}>${shortName(name)}</text>`;
+        return `<text class="subject" ${place}>${escapeXml(shortName(name))}</text>`;
       }),
       ...attempts.map((it) => bar(it, workers.indexOf(it.worker) * ROW, span, scale, selected)),
     ];
@@ -114,13 +115,13 @@ function bar(
   const width = Math.max(2, (endedAt - startedAt) * scale);
   const marks = `${isBackup ? ' backup' : ''}${task === selected ? ' selected' : ''}`;
   const mood = `${kind} ${end ?? 'live'}${marks}`;
-  const label = `${isBackup ? '↻ ' : ''}${shortTaskName(task)}`;
+  const label = escapeXml(`${isBackup ? '↻ ' : ''}${shortTaskName(task)}`);
   const middle = (x + width / 2).toFixed(1);
   const text = width > 24 ? `<text x="${middle}" y="${y + 17}">${label}</text>` : '';
   const words = `${task}, attempt ${number}${isBackup ? ' (backup)' : ''}: ${end ?? 'running'}`;
   return (
-    `<g class="attempt ${mood}" data-task="${task}">` +
-    `<title>${words}, ${durationText(endedAt - startedAt)}</title>` +
+    `<g class="attempt ${escapeXml(mood)}" data-task="${escapeXml(task)}">` +
+    `<title>${escapeXml(words)}, ${durationText(endedAt - startedAt)}</title>` +
     `<rect x="${x.toFixed(1)}" y="${y + 3}" width="${width.toFixed(1)}"` +
     ` height="${ROW - 6}" rx="4"/>${text}</g>`
   );

@@ -1,5 +1,6 @@
 /** Renders Raft logs as reusable SVG parts, with a row per node and a cell per entry. */
 
+import { escapeXml } from '../../charts/xml.js';
 import { shortened } from '../model/command-text.js';
 import { type RaftNode, termsIn } from '../model/raft-node.js';
 import type { Recording } from '../model/recording.js';
@@ -101,7 +102,8 @@ function snapshotPart({ node, isDown }: LogRow, y: number, { cell, row, from }: 
   return (
     `<g class="snapshot${isDown ? ' dead' : ''}"><rect x="${x(from, cell) + 2}" y="${y + 3}" ` +
     `width="${width}" height="${row - 6}" rx="5"/>` +
-    `<text x="${x(firstIndex, cell) - 10}" y="${y + row / 2 + 4}">${words}</text></g>`
+    `<text x="${x(firstIndex, cell) - 10}" y="${y + row / 2 + 4}">` +
+    `${escapeXml(words)}</text></g>`
   );
 }
 
@@ -123,17 +125,19 @@ function entryPart(
     isBroken === true && 'broken',
     chosen?.actor === actor && chosen.index === index && 'chosen',
   ].filter((kind) => kind !== false);
-  const title = escaped(`index ${index}, term ${term}${text === '' ? '' : `: ${text}`}`);
+  const title = escapeXml(`index ${index}, term ${term}${text === '' ? '' : `: ${text}`}`);
   const middle = x(index, cell) + cell / 2;
-  const label = escaped(shortened(text, Math.floor((cell - 6) / LETTER)));
+  const label = escapeXml(shortened(text, Math.floor((cell - 6) / LETTER)));
+  // In a trace file, the term can be any JSON value.
+  const number = escapeXml(String(term));
   const isHigh = row >= TWO_LINES;
   const words = isHigh
-    ? `<text class="of" x="${middle}" y="${y + row / 2 - 2}">${term}</text>` +
+    ? `<text class="of" x="${middle}" y="${y + row / 2 - 2}">${number}</text>` +
       `<text class="what" x="${middle}" y="${y + row / 2 + 8}">${label}</text>`
-    : `<text class="of" x="${middle}" y="${y + row / 2 + 4}">${term}</text>`;
+    : `<text class="of" x="${middle}" y="${y + row / 2 + 4}">${number}</text>`;
   return (
-    `<g class="${kinds.join(' ')}" style="--c: ${termColour(term)}" data-actor="${actor}" ` +
-    `data-index="${index}"><title>${title}</title>` +
+    `<g class="${kinds.join(' ')}" style="--c: ${termColour(term)}" ` +
+    `data-actor="${escapeXml(actor)}" data-index="${index}"><title>${title}</title>` +
     `<rect x="${x(index, cell) + 2}" y="${y + 3}" width="${cell - 4}" ` +
     `height="${row - 6}" rx="5"/>${words}</g>`
   );
@@ -141,8 +145,4 @@ function entryPart(
 
 function x(index: number, cell: number): number {
   return (index - 1) * cell + 4;
-}
-
-function escaped(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }

@@ -172,7 +172,8 @@ function countdown(
   radius: number,
 ): string {
   if (role === 'leader') return '';
-  const whole = electionMicros ?? context.options.electionMinMicros;
+  // A node that starts an election at startup has a timeout of zero.
+  const whole = Math.max(1, electionMicros ?? context.options.electionMinMicros);
   const share = Math.min(1, Math.max(0, (electionDeadline - now) / whole));
   const arc = `M0 ${-radius}A${radius} ${radius} 0`;
   if (share >= 0.999) return `${arc} 1 1 -0.01 ${-radius}`;

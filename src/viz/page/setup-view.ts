@@ -241,7 +241,8 @@ export function openTrace(app: App, text: string): void {
   app.notify(
     differs < 0
       ? `Reproduced the trace: all ${events.length} events match.`
-      : `This version diverges from the trace at event ${differs}.`,
+      : `This version diverges from the trace at event ${differs}. ` +
+          'To see the recorded run, open the file with the release that wrote it.',
   );
   player.seek(0);
   app.changed();
