@@ -11,7 +11,7 @@ import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import { FINISHED, getOrAdd, InstanceTable, ROW, type Row } from './instance-table.js';
-import { bytesOfView, LEASE, Leases } from './leases.js';
+import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
   COMMIT,
@@ -251,19 +251,19 @@ export class DurableMachine implements StateMachine {
     this.#leases.confirmNotices(lease, request.lastNotice);
     for (const { to, next } of request.delivered) this.#outbox.confirm(to, next, nowMicros);
     return {
-      notices: lease.notices,
-      claims: this.#claim(request, untilMicros),
+      notices: [...lease.notices],
+      claims: this.#claim(request, lease),
       transfers: this.#outbox.claim(this.#shard, nowMicros, untilMicros),
       dueInMicros: this.#dueIn(request, nowMicros),
     };
   }
 
   /** Hands out instances that are due. If the host commits nothing, they become due again. */
-  #claim({ host, machines, claimsMax }: RequestOf<typeof SYNC>, untilMicros: number): View[] {
+  #claim(request: RequestOf<typeof SYNC>, lease: Lease): View[] {
+    const { host, untilMicros } = lease;
     const claims: View[] = [];
-    for (let bytes = 0; claims.length < claimsMax && bytes < REPLY_BYTES; ) {
-      const row = this.#earliest(machines);
-      if (row === undefined || row.wakeMicros > this.#nowMicros) break;
+    let bytes = 0;
+    for (const row of this.#claimable(request, lease)) {
       const needsStep = row.timerMicros <= this.#nowMicros || row.inbox.length > 0;
       this.#table.set({
         ...row,
@@ -272,9 +272,30 @@ export class DurableMachine implements StateMachine {
       });
       const view = this.#view(row.key, host, this.#nowMicros);
       claims.push(view);
+      // A takeover does not become due again, so a notice repeats it in case this reply is lost.
+      if (row.hasJobs && row.owner === '') this.#leases.addNotice(lease, view, NONE);
       bytes += bytesOfView(view);
+      if (bytes >= REPLY_BYTES) break;
     }
     return claims;
+  }
+
+  /**
+   * The due rows, earliest first. A host without capacity gets the rows that it has in memory
+   * already, because it may regain capacity only when their timers fire.
+   */
+  *#claimable({ machines, claimsMax }: RequestOf<typeof SYNC>, lease: Lease): Generator<Row> {
+    const isDue = (row: Row | undefined): row is Row =>
+      row !== undefined && !row.isFinished && row.wakeMicros <= this.#nowMicros;
+    for (let left = claimsMax; left > 0; left--) {
+      const row = this.#earliest(machines);
+      if (!isDue(row)) return;
+      yield row;
+    }
+    if (claimsMax > 0 || !isDue(this.#earliest(machines))) return;
+    const keys = new Set([...lease.watched, ...(this.#table.ownedBy(lease.host) ?? NONE)]);
+    const rows = [...keys].map((key) => this.#table.get(key)).filter(isDue);
+    yield* rows.sort((a, b) => a.wakeMicros - b.wakeMicros || a.created - b.created);
   }
 
   #earliest(machines: readonly string[]): Row | undefined {

@@ -142,6 +142,7 @@ export const SYNC = {
     ...LEASE,
     /** The machines that the host can run. */
     machines: list(text),
+    /** With 0, the host still claims the instances that it owns or watches. */
     claimsMax: amount,
     /** The number of the last notice that the host has received. */
     lastNotice: amount,

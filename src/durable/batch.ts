@@ -7,7 +7,7 @@ import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import type { Effect, Signal } from './definition.js';
-import { ActorTree, type TreeOptions } from './xstate/actor-tree.js';
+import { ActorTree, deadlineOf, type TreeOptions } from './xstate/actor-tree.js';
 import { loadTree, saveTree } from './xstate/record.js';
 
 export type Request =
@@ -48,6 +48,8 @@ export class Batch {
   consumed = 0;
   /** The jobs with this number or a higher one were started by this batch. */
   firstNewNumber = 0;
+  /** The earliest deadline of the stored timers that the view does not show as due. */
+  nextTimerMicros = Infinity;
   readonly #options: BatchOptions;
   readonly #view: View;
   /** Whether the record is saved after every step, which a rollback needs. */
@@ -119,6 +121,11 @@ export class Batch {
     }
     if (tree === undefined) return undefined;
     this.firstNewNumber = tree.nextNumber;
+    for (const timer of tree.timers) {
+      const deadline = deadlineOf(timer);
+      if (deadline <= this.#view.nowMicros) continue;
+      this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
+    }
     const refusal = tree.isUpgraded ? this.#step('its migration', () => {}) : undefined;
     if (refusal !== undefined) return refusal;
     for (const timer of tree.dueTimers(this.#view.nowMicros)) {

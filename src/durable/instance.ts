@@ -64,6 +64,8 @@ export class Instance implements Tenant {
   #view: View;
   /** The loaded form of the view's record. A batch takes the tree until its commit succeeds. */
   #tree: ActorTree | undefined;
+  /** A copy of the committed tree, which jobs read while there is no `#tree`. */
+  #copy: { readonly version: number; readonly tree: ActorTree } | undefined;
   #calls: Call[] = [];
   readonly #updates: Update[] = [];
   readonly #subscribers = new Set<Subscriber>();
@@ -76,6 +78,8 @@ export class Instance implements Tenant {
   #isWatching = false;
   /** Notices may have been lost, so the instance must be read again. */
   #isStale = false;
+  /** The shard's clock minus the local clock. It only decides when to read; it fires no timer. */
+  #clockOffsetMicros = -Infinity;
 
   constructor(host: InstanceOwner, options: InstanceOptions) {
     const { key } = options;
@@ -185,6 +189,13 @@ export class Instance implements Tenant {
     }
     const requests = calls.map(({ request }) => request);
     const batch = Batch.run(this.#options, this.#view, this.#tree, requests);
+    const mayBeDue = batch.nextTimerMicros <= this.#localMicros + this.#clockOffsetMicros;
+    if (mayBeDue && !isFresh && calls.length > 0) {
+      // The view is older than a deadline. Read the shard's time, so that the timer fires first.
+      this.#tree = undefined;
+      this.#verify(undefined, calls);
+      return;
+    }
     this.#hasWork = false;
     if (batch.results.length < calls.length) {
       this.#calls = [...calls.splice(batch.results.length), ...this.#calls];
@@ -195,12 +206,20 @@ export class Instance implements Tenant {
     else this.#verify(batch, calls);
   }
 
-  /** A batch without a commit has not checked the version, so its results may be out of date. */
-  #verify(batch: Batch, calls: Call[]): void {
+  get #localMicros(): number {
+    return 1000 * this.#host.ports.loop.elapsedMs();
+  }
+
+  /**
+   * A batch without a commit has not checked the version, so its results may be out of date. If
+   * they are, or if there is no batch, the calls run again on the current view.
+   */
+  #verify(batch: Batch | undefined, calls: Call[]): void {
     const { term } = this.#link;
     this.#link.request(READ, { host: this.#host.name, key: this.key }, (view) => {
       if (view instanceof ConclaveError) this.#fail(calls, view);
-      else if (view.version === this.#view.version) this.#finish(batch, calls);
+      else if (batch !== undefined && view.version === this.#view.version)
+        this.#finish(batch, calls);
       else {
         this.#adopt(view, term);
         this.#run(calls, true, 0);
@@ -290,6 +309,7 @@ export class Instance implements Tenant {
       inbox: tree === undefined || tree.isFinished ? NONE : inbox.slice(batch.consumed),
     };
     this.#tree = tree;
+    this.#clockOffsetMicros = nowMicros - this.#localMicros;
     tree?.committed(nowMicros);
     this.#setOwner(isOwner, term);
     this.#link.syncIn(reply.dueInMicros);
@@ -314,6 +334,7 @@ export class Instance implements Tenant {
   #adopt(view: View, term: number, encodedEvents: readonly string[] = NONE): void {
     const known = this.#view;
     const isNewer = view.version > known.version;
+    this.#clockOffsetMicros = Math.max(this.#clockOffsetMicros, view.nowMicros - this.#localMicros);
     if (isNewer) {
       this.#view = view;
       this.#tree = undefined;
@@ -380,6 +401,7 @@ export class Instance implements Tenant {
       return;
     }
     const jobs = this.#tree?.jobs ?? NONE;
+    this.#tree?.follow(this.#latestTree);
     const wanted = new Set(jobs.map((job) => job.idempotencyKey));
     this.#stopJobs((job) => !wanted.has(job.idempotencyKey) || !(this.#isOwner || job.isPromise));
     for (const job of jobs) {
@@ -387,6 +409,20 @@ export class Instance implements Tenant {
       this.#jobs.set(job.idempotencyKey, { job, running: this.#host.ports.startJob(job) });
     }
   }
+
+  /** The tree that running jobs see. Undefined if the instance is deleted or cannot be loaded. */
+  readonly #latestTree = (): ActorTree | undefined => {
+    const { version, record, committedMicros } = this.#view;
+    if (this.#tree !== undefined || record === '') return this.#tree?.follow(this.#latestTree);
+    try {
+      if (this.#copy?.version !== version) {
+        this.#copy = { version, tree: loadTree(this.#options, record, committedMicros) };
+      }
+      return this.#copy.tree.follow(this.#latestTree);
+    } catch {
+      return undefined;
+    }
+  };
 
   #stopJobs(shouldStop: (job: Job) => boolean): void {
     for (const [key, { job, running }] of this.#jobs) {

@@ -62,7 +62,11 @@ export class ShardLink {
   #delivered: { readonly to: number; readonly next: number }[] = [];
   #isPolling = false;
   #isSyncing = false;
+  /** Whether the last `SYNC` failed. Its claims may then be waiting as notices. */
+  #hasFailed = false;
   #wantsSync = false;
+  /** Whether the last `SYNC` left due work unclaimed because the host had no capacity. */
+  #isStarved = false;
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
 
@@ -102,7 +106,7 @@ export class ShardLink {
 
   heartbeat(): void {
     this.#checkLease();
-    if (this.tenants.size > 0 || this.#delivered.length > 0) this.sync();
+    if (this.tenants.size > 0 || this.#delivered.length > 0 || this.#hasFailed) this.sync();
     else if (!this.#isPolling && !this.#isSyncing) this.#poll();
   }
 
@@ -136,12 +140,16 @@ export class ShardLink {
     };
     const done = (reply: ReplyOf<typeof SYNC> | ConclaveError): void => {
       const hasFailed = reply instanceof ConclaveError || this.#host.isClosed;
+      this.#hasFailed = hasFailed;
       if (!hasFailed) this.#synced(reply, term);
       this.#isSyncing = false;
       if (hasFailed) return;
+      const isStarved = claimsMax === 0 && reply.dueInMicros === 0;
+      if (isStarved && !this.#isStarved) this.#host.ports.onError(starvedError());
+      this.#isStarved = isStarved;
       if (this.#wantsSync) this.sync();
-      // A host without capacity waits for the next heartbeat.
-      else if (claimsMax > 0) this.syncIn(reply.dueInMicros);
+      // A host that could claim none of the due work waits for the next heartbeat.
+      else if (!isStarved || reply.claims.length > 0) this.syncIn(reply.dueInMicros);
     };
     this.request(SYNC, request, done, true);
   }
@@ -209,4 +217,9 @@ export class ShardLink {
     this.term++;
     for (const tenant of [...this.tenants]) tenant.resynchronize(true);
   }
+}
+
+function starvedError(): ConclaveError {
+  const problem = 'timers, messages or jobs are waiting, because this process is at maxInstances';
+  return new ConclaveError('LIMIT', `${problem}; raise the limit, or add a process`);
 }

@@ -1,7 +1,7 @@
 /** `startDurable()`: starts the replicas on worker threads, and a host in the calling thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
 import { stringOf } from '../../actors/codec/byte-strings.js';
-import { COUNT, idOf, LIST } from '../../actors/durable/protocol.js';
+import { COUNT, idOf, LIST, type View } from '../../actors/durable/protocol.js';
 import { KvStore, openStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import type { Replicas } from '../replicas/replicas.js';
 import type { RequestOptions } from '../rsm/asker.js';
@@ -195,7 +195,8 @@ export class Durable<M extends Machines = Machines> {
 
   /**
    * Iterates over the instances of a machine, in no particular order. An instance that exists and
-   * matches during the whole iteration appears exactly once.
+   * matches during the whole iteration appears exactly once. If an instance does not fit the
+   * machine, reading its `snapshot` throws `INCOMPATIBLE`, and the iteration can continue.
    */
   async *list<Name extends keyof M & string>(
     machine: Name,
@@ -213,9 +214,7 @@ export class Durable<M extends Machines = Machines> {
       for (let cursor = 0; cursor !== Infinity; ) {
         const page = await query(this.#backend, shard, LIST, { machine, states, cursor }, options);
         cursor = page.cursor;
-        for (const view of page.views) {
-          yield { id: idOf(view.key), snapshot: host.load(view).snapshot as SnapshotFrom<M[Name]> };
-        }
+        for (const view of page.views) yield listed<SnapshotFrom<M[Name]>>(host, view);
       }
     }
   }
@@ -268,6 +267,21 @@ export class Durable<M extends Machines = Machines> {
     throw usage(
       `there is no machine '${String(machine)}'; the machines are: ${machines.join(', ')}`,
     );
+  }
+}
+
+/** An item of `list`. An instance that cannot be loaded must not hide the other instances. */
+function listed<Snapshot>(host: Host, view: View): { id: string; readonly snapshot: Snapshot } {
+  const id = idOf(view.key);
+  try {
+    return { id, snapshot: host.load(view).snapshot as Snapshot };
+  } catch (error) {
+    return {
+      id,
+      get snapshot(): never {
+        throw error;
+      },
+    };
   }
 }
 

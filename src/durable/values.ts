@@ -6,6 +6,8 @@ import { decodeStructured, encodeStructured } from '../rsm/structured.js';
 export interface Address {
   readonly key: string;
   readonly actor: number;
+  /** Set for a child, because a new instance with the same key reuses the numbers. */
+  readonly incarnation?: string;
 }
 
 /** The property that holds the `Address` of an actor, or of a reference to an instance. */
@@ -27,6 +29,14 @@ export function addressOf(value: unknown): Address | undefined {
 /** Copies plain data, and keeps everything else. The caller may then change the original. */
 export function copyOf<T>(value: T): T {
   return new Copier((it) => it).copy(value) as T;
+}
+
+/** Copies plain data like `copyOf`, and replaces each actor or reference. */
+export function rebind<T>(value: T, resolve: (address: Address) => unknown): T {
+  return new Copier((it) => {
+    const address = addressOf(it);
+    return address === undefined ? it : resolve(address);
+  }).copy(value) as T;
 }
 
 /**

@@ -186,6 +186,8 @@ class StructuredWriter {
   #error(value: Error): void {
     const kinds = [...ERRORS].find(([, kind]) => value instanceof kind);
     const fields = ERROR_FIELDS.filter((field) => {
+      // A DOMException has its message in a getter of its prototype.
+      if (field === 'message' && value.message) return true;
       return Object.hasOwn(value, field) && (field !== 'stack' || typeof value.stack === 'string');
     });
     this.#begin(value, KIND.error).text(kinds?.[0] ?? 'Error');

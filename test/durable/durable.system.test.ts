@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { fromPromise } from 'xstate';
+import { createMachine, fromPromise } from 'xstate';
 import { idempotencyKeyOf, startDurable } from '../../src/durable/index.js';
 import { account, DAY_MS, order } from './machines.js';
 
@@ -41,6 +41,25 @@ test('durable: instances are created, stepped, listed, counted and deleted', asy
   );
   await durable.close();
   await t.rejects(ref.getSnapshot(), { code: 'CLOSED' });
+});
+
+test('durable: an instance that cannot be loaded does not end a list', async (t) => {
+  const dataDir = t.testdir();
+  const before = createMachine({ initial: 'a', states: { a: { on: { next: 'b' } }, b: {} } });
+  const first = await startDurable({ machines: { m: before }, dataDir });
+  t.teardown(() => first.close());
+  await first.create('m', 'old');
+  await (await first.create('m', 'new')).send({ type: 'next' });
+  await first.close();
+
+  const after = createMachine({ initial: 'b', states: { b: {} } });
+  const second = await startDurable({ machines: { m: after }, dataDir });
+  t.teardown(() => second.close());
+  t.same(await idsOf(second.list('m')), ['new', 'old']);
+  for await (const item of second.list('m')) {
+    if (item.id === 'new') t.equal(item.snapshot.value, 'b');
+    else t.throws(() => item.snapshot, { code: 'INCOMPATIBLE' });
+  }
 });
 
 test('durable: timers and promises continue after a restart', async (t) => {

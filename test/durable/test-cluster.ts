@@ -16,6 +16,8 @@ interface Timer {
   atMs: number;
 }
 
+const LOST = { ok: false, error: 'expired', isUnknown: true } as const;
+
 export interface TestProcess {
   get(id: string, machine?: string): DurableRef;
   create(id: string, input?: unknown, machine?: string): Promise<DurableRef>;
@@ -27,6 +29,8 @@ export interface TestProcess {
 export class TestCluster {
   readonly errors: ConclaveError[] = [];
   readonly requests = { once: 0, read: 0 };
+  /** The next request with this code executes, but fails as if its session had expired. */
+  loseReplyOf: number | undefined;
   readonly store = new SimStore({
     shards: 1,
     nowMicros: () => 1000 * this.#nowMs,
@@ -50,7 +54,11 @@ export class TestCluster {
           if (life.isOver) return;
           this.requests[kind]++;
           const result = this.store.execute(shard, kind, bytes);
-          queueMicrotask(() => life.isOver || done({ ok: true, result, isRepeated: false }));
+          const isLost = bytes[0] === this.loseReplyOf;
+          if (isLost) this.loseReplyOf = undefined;
+          queueMicrotask(() => {
+            if (!life.isOver) done(isLost ? LOST : { ok: true, result, isRepeated: false });
+          });
         },
         startJob: (job) => job.start(),
         onError: (error) => this.errors.push(error),
@@ -81,12 +89,17 @@ export class TestCluster {
       await setImmediate();
       const [timer] = [...this.#timers].sort((a, b) => a.atMs - b.atMs);
       if (timer === undefined || timer.atMs > endMs) break;
-      this.#nowMs = timer.atMs;
+      this.#nowMs = Math.max(this.#nowMs, timer.atMs);
       if (timer.periodMs === undefined) this.#timers.delete(timer);
       else timer.atMs += timer.periodMs;
       timer.run();
     }
     this.#nowMs = endMs;
+  }
+
+  /** Lets time pass without running the processes' timers, like a blocked event loop. */
+  stall(ms: number): void {
+    this.#nowMs += ms;
   }
 
   #loop(owner: object): EventLoop {

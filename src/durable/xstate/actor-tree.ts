@@ -5,7 +5,16 @@
 import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { idOf } from '../../../actors/durable/protocol.js';
 import type { Definition, Effect, Job, LocalEvent, Signal } from '../definition.js';
-import { ADDRESS, type Address, addressOf, decode, encode, flattener, revive } from '../values.js';
+import {
+  ADDRESS,
+  type Address,
+  addressOf,
+  decode,
+  encode,
+  flattener,
+  rebind,
+  revive,
+} from '../values.js';
 import {
   type Action,
   type Actor,
@@ -67,6 +76,7 @@ export class ActorTree {
   #isStepping = false;
   #isRestoring = false;
   #microsteps = 0;
+  #findLatest: (() => ActorTree | undefined) | undefined;
 
   constructor(options: TreeOptions, incarnation: string) {
     this.options = options;
@@ -90,26 +100,46 @@ export class ActorTree {
     const jobs: Job[] = [];
     for (const actor of this.actors.values()) {
       if (actor.jobLogic === undefined || !isRunning(actor) || this.isFinished) continue;
-      jobs.push(new PlaceholderJob(actor, this.#idempotencyKey(actor), this.#post));
+      const system = (): System => this.#latest.root.system;
+      jobs.push(new PlaceholderJob(actor, this.#idempotencyKey(actor), this.#post, system));
     }
     return jobs;
   }
 
+  /**
+   * A job keeps the actors of the tree that started it, but a failed step or another host's commit
+   * replaces that tree. After this call, the actors report the snapshots of the latest tree.
+   */
+  follow(findLatest: () => ActorTree | undefined): this {
+    this.#findLatest = findLatest;
+    return this;
+  }
+
+  get #latest(): ActorTree {
+    const latest = this.#isStepping ? undefined : this.#findLatest?.();
+    return latest?.incarnation === this.incarnation ? latest : this;
+  }
+
   // Each of the next five methods is a step. If a step throws, the tree must be discarded.
 
-  start(input: unknown): void {
+  start(given: unknown): void {
     const { definition, key } = this.options;
+    const input = rebind(given, this.resolve);
     this.step(() => this.#newActor(definition.machine, { id: idOf(key), input }).start());
   }
 
+  /**
+   * The step gets its own copy of the event, because the step may run again. The actors in the
+   * event may come from a snapshot of an earlier tree, so this tree's actors replace them.
+   */
   send(event: AnyEventObject): void {
-    this.step(() => this.#relay(this.root, event));
+    this.step(() => this.#relay(this.root, rebind(event, this.resolve)));
   }
 
   /** Handles a message from an inbox. */
   receive(body: string): void {
-    const [to, event] = this.#decode(body) as [number, AnyEventObject];
-    this.signal({ incarnation: undefined, to, event });
+    const [to, event, incarnation] = this.#decode(body) as [number, AnyEventObject, string?];
+    this.signal({ incarnation, to, event });
   }
 
   /** Ignores the signal if its sender or its recipient has stopped. */
@@ -184,12 +214,23 @@ export class ActorTree {
   }
 
   /** Returns the local actor with this address, or else a reference that `sendTo` accepts. */
-  readonly resolve = ({ key = this.options.key, actor = 0 }: Partial<Address>): Actor => {
-    const local = key === this.options.key ? this.actors.get(actor) : undefined;
+  readonly resolve = ({ key, actor = 0, ...rest }: Partial<Address>): Actor => {
+    const address = key === undefined ? this.#addressOf(actor) : { key, actor, ...rest };
+    const local = this.contains(address) ? this.actors.get(actor) : undefined;
     if (local !== undefined) return local;
-    const reference = referenceTo({ key, actor }, (event) => this.#relay(reference, event));
+    const reference = referenceTo(address, (event) => this.#relay(reference, event));
     return reference;
   };
+
+  /** False for another instance, including a deleted instance that had the same key. */
+  contains({ key, incarnation = this.incarnation }: Address): boolean {
+    return key === this.options.key && incarnation === this.incarnation;
+  }
+
+  #addressOf(actor: number): Address {
+    const { key } = this.options;
+    return actor === 0 ? { key, actor } : { key, actor, incarnation: this.incarnation };
+  }
 
   #decode(encoded: string): unknown {
     return revive(decode(encoded), this.resolve);
@@ -219,8 +260,9 @@ export class ActorTree {
   #adopt(actor: Actor): void {
     const number = this.nextNumber++;
     const { logic, _actorScope: scope } = actor;
-    actor[ADDRESS] = { key: this.options.key, actor: number };
+    actor[ADDRESS] = this.#addressOf(number);
     actor.sessionId = `x:${number}`;
+    actor.getSnapshot = () => (this.#latest.actors.get(number) ?? actor)._snapshot;
     this.actors.set(number, actor);
     if (isMachine(logic)) actor.machineVersion = logic.version;
     if (kindOf(logic) === 'job') this.makeJob(actor, logic);
@@ -290,15 +332,15 @@ export class ActorTree {
 
   #relay(target: Actor, event: AnyEventObject): void {
     const address = addressOf(target);
-    const isLocal = address?.key === this.options.key;
+    const isLocal = address !== undefined && this.contains(address);
     if (address === undefined) {
       // The target is an ordinary XState actor, which the machine has in a closure.
       this.#effects.push({ type: 'action', run: () => target.send(event) });
     } else if (!this.#isStepping) {
-      const incarnation = isLocal ? this.incarnation : undefined;
+      const incarnation = isLocal ? this.incarnation : address.incarnation;
       this.options.post(address.key, { incarnation, to: address.actor, event });
     } else if (!isLocal) {
-      const body = encode(flattener()([address.actor, event]));
+      const body = encode(flattener()([address.actor, event, address.incarnation]));
       this.#effects.push({ type: 'message', key: address.key, body });
     } else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);
   }

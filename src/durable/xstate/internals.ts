@@ -50,6 +50,7 @@ export interface Actor {
   send(event: AnyEventObject): void;
   on(type: '*', listener: (event: AnyEventObject) => void): void;
   subscribe(observer: { next?(snapshot: Snapshot): void; error(error: unknown): void }): void;
+  getSnapshot(): Snapshot;
   getPersistedSnapshot(): Snapshot;
 
   // The adapter adds the remaining fields.
@@ -69,6 +70,7 @@ export interface Inspection {
 
 export interface System {
   get(systemId: string): Actor | undefined;
+  getAll(): Record<string, Actor>;
   _bookId(): string;
   _sendInspectionEvent(inspection: Inspection): void;
   _relay(source: Actor | undefined, target: Actor, event: AnyEventObject): void;

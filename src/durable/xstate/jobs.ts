@@ -38,11 +38,14 @@ export class PlaceholderJob implements Job {
   readonly input: unknown;
   readonly #placeholder: Actor;
   readonly #post: (signal: Omit<Signal, 'incarnation'>) => void;
+  /** Returns the system of the instance's latest tree. */
+  readonly #system: () => System;
 
   constructor(
     placeholder: Actor,
     idempotencyKey: string,
     post: (signal: Omit<Signal, 'incarnation'>) => void,
+    system: () => System,
   ) {
     this.idempotencyKey = idempotencyKey;
     this.number = placeholder[ADDRESS].actor;
@@ -51,6 +54,7 @@ export class PlaceholderJob implements Job {
     this.input = placeholder._snapshot.input;
     this.#placeholder = placeholder;
     this.#post = post;
+    this.#system = system;
   }
 
   /** Only promise logic finishes on this event. The probe runs no user code of built-in logic. */
@@ -84,6 +88,8 @@ export class PlaceholderJob implements Job {
     const system: System = {
       ...placeholder.system,
       ...{ _register: () => {}, _unregister: () => {} },
+      get: (systemId) => this.#system().get(systemId),
+      getAll: () => this.#system().getAll(),
       _bookId: () => placeholder.sessionId,
       _sendInspectionEvent: () => {},
       scheduler: { schedule: () => {}, cancel: () => {}, cancelAll: () => {} },

@@ -61,6 +61,7 @@ type StoredMachine = readonly [
   order: MachineState['order'],
   delays: MachineState['delays'],
   invokes: MachineState['invokes'],
+  completed: MachineState['completed'],
 ];
 
 type StoredTimer = readonly [
@@ -92,7 +93,7 @@ export function saveTree(tree: ActorTree): string {
   for (const actor of actors.values()) if (isRunning(actor)) kept.add(actor);
   for (const { source } of tree.timers) kept.add(source);
   const flatten = flattener((address) => {
-    if (address.key !== options.key) return address;
+    if (!tree.contains(address)) return address;
     const actor = actors.get(address.actor);
     if (actor !== undefined) kept.add(actor);
     return { actor: address.actor };
@@ -154,9 +155,10 @@ function saveMachine(actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredMa
     ([id, states]) => [id, states.map((it) => it.id)] as const,
   );
   const order = isOnePath(nodes) ? [] : nodes.map((it) => it.id);
-  const { delays, invokes } = declarationsOf(nodes);
+  const { delays, invokes, completed } = declarationsOf(nodes);
+  const declared = [delays, invokes, completed] as const;
   const data = [flatten(value) as MachineState['value'], flatten(context)] as const;
-  return [...data, actor.machineVersion, result, children, history, order, delays, invokes];
+  return [...data, actor.machineVersion, result, children, history, order, ...declared];
 }
 
 /** Whether the states lead from the root to one leaf, so that the state value determines them. */
@@ -276,11 +278,12 @@ function restoreMachine(
   stored: StoredMachine,
   upgrade: Upgrade,
 ): void {
-  const [value, context, version, result, childNumbers, history, order, delays, invokes] = stored;
+  const [value, context, version, result, childNumbers, history, order, ...declared] = stored;
+  const [delays, invokes, completed] = declared;
   const children = Object.fromEntries(
     childNumbers.map(([id, number]) => [id, tree.resolve({ actor: number })]),
   );
-  const state = { value, context, version, children, history, order, delays, invokes };
+  const state = { value, context, version, children, history, order, delays, invokes, completed };
   let snapshot: AnyMachineSnapshot | undefined;
   if (actor.logic !== MISSING)
     snapshot = upgrade.restore(actor, actor.logic as AnyStateMachine, state);

@@ -30,6 +30,8 @@ export interface Declarations {
   /** The event type of each `after`. */
   readonly delays: readonly string[];
   readonly invokes: readonly Invoke[];
+  /** The paths of the states that have completed, but whose `onDone` has not left them. */
+  readonly completed: readonly string[];
 }
 
 type Invoke = readonly [id: string, src: string];
@@ -53,7 +55,24 @@ export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
     if (config.after) delays.push(...new Set(after.map(({ eventType }) => eventType)));
     for (const { id, src } of invoke) invokes.push([id, String(src)]);
   }
-  return { delays, invokes };
+  return { delays, invokes, completed: completedOf(nodes).map(({ path }) => path.join('.')) };
+}
+
+/** The active states that have completed, and that have an `onDone` with a target. */
+function completedOf(nodes: readonly AnyStateNode[]): AnyStateNode[] {
+  const isComplete = (node: AnyStateNode): boolean => {
+    const active = nodes.filter(({ parent }) => parent === node);
+    if (node.type === 'parallel') return active.every(isComplete);
+    return node.type === 'final' || active.some(({ type }) => type === 'final');
+  };
+  return nodes.filter((node) => {
+    const onDone = node.config.onDone ? node.transitions.get(doneEventType(node)) : undefined;
+    return onDone?.some(({ target }) => target !== undefined) && isComplete(node);
+  });
+}
+
+function doneEventType({ id }: AnyStateNode): string {
+  return `xstate.done.state.${id}`;
 }
 
 function declaresAny({ config }: AnyStateNode): boolean {
@@ -93,6 +112,9 @@ export class Upgrade {
     const input = { id: idOf(key), path: pathOf(actor), version, value, context, problem };
     const result = this.#guarded(actor, value, () => definition.migrate?.(input));
     if (!result) throw this.#refusal(actor, value, problem ?? `it has the version ${version}`);
+    if (result.value && result.context === undefined) {
+      throw this.#refusal(actor, value, 'migrate returned no context', 'return { value, context }');
+    }
     const migrated =
       result.value &&
       snapshotOf(machine, { ...stored, value: result.value, context: result.context, order: [] });
@@ -114,6 +136,7 @@ export class Upgrade {
         if (!isRunning(actor)) return;
         this.#updateInvokes(actor, stored);
         this.#updateTimers(actor, stored);
+        sendDoneEvents(actor, stored);
         // This event selects no transition, but makes XState evaluate the `always` transitions.
         if (hasUnguardedAlways(machineSnapshotOf(actor))) actor.send({ type: 'xstate.init' });
       };
@@ -147,7 +170,9 @@ export class Upgrade {
     if (forgotten !== undefined && nodesOf(snapshot.machine).has(forgotten[0])) {
       return `the history state '${forgotten[0]}' refers to a state that no longer exists`;
     }
-    const { invokes } = declarationsOf(snapshot._nodes);
+    const { invokes, completed } = declarationsOf(snapshot._nodes);
+    const done = completed.find((it) => !stored.completed.includes(it));
+    if (done !== undefined) return `the state '${done}' is now complete, but its onDone never ran`;
     const removed = stored.invokes.find((it) => {
       return !includes(invokes, it) || this.#isLost(stored.children[it[0]]);
     });
@@ -301,6 +326,18 @@ function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolea
   const isTransient = ({ type, always }: AnyStateNode): boolean =>
     type === 'atomic' && always?.some((it) => !it.guard && it.target !== undefined) === true;
   return !isSame || snapshot._nodes.some(isTransient);
+}
+
+/** Raises the done event of each state that the migration has completed, innermost first. */
+function sendDoneEvents(actor: Actor, stored: MachineState): void {
+  const nodes: readonly AnyStateNode[] = machineSnapshotOf(actor)._nodes;
+  for (const node of completedOf(nodes).sort((a, b) => b.path.length - a.path.length)) {
+    if (stored.completed.includes(node.path.join('.'))) continue;
+    const last = node.type === 'compound' ? nodes.find((it) => it.parent === node) : undefined;
+    const given: unknown = last?.output;
+    const output = typeof given === 'function' ? given(argumentsOf(actor)) : given;
+    actor.send({ type: doneEventType(node), output });
+  }
 }
 
 function hasUnguardedAlways({ _nodes: nodes }: AnyMachineSnapshot): boolean {
