@@ -7,11 +7,17 @@ import type { ClientHost } from '../../../../actors/client/host.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { ApplyContext, ReadContext } from '../../../../actors/rsm/state-machine.js';
-import { answerIn, encodeCommand, encodeResults } from '../../../../actors/rsm/wire.js';
+import {
+  answerIn,
+  encodeCommand,
+  encodeRefused,
+  encodeResults,
+} from '../../../../actors/rsm/wire.js';
 import {
   decodeGroupCommand,
   decodeGroupQuery,
   encodeStepResult,
+  textOfElsewhere,
 } from '../../../../actors/shards/group-commands.js';
 import type { GroupMachine } from '../../../../actors/shards/group-machine.js';
 import { Mover, type MoverOptions } from '../../../../actors/shards/mover.js';
@@ -200,16 +206,18 @@ class LazyController extends WatchedController {
   }
 }
 
-/** Hides redirects from the client, which then retries the same group. */
+/** Makes each redirect name the group that sent it, so the client retries the same group. */
 function withoutRedirects(host: ClientHost): ClientHost {
-  const strip = (payload: Uint8Array): Uint8Array => {
+  const rewrite = (from: string, payload: Uint8Array): Uint8Array => {
     const answer = answerIn(payload);
-    if (answer?.status !== 'done') return payload;
+    const gid = Number(/^g(\d+)n/.exec(from)?.[1]);
+    if (answer?.status !== 'done' || Number.isNaN(gid)) return payload;
+    const stay = encodeRefused('misrouted', textOfElsewhere({ gid, isNew: true }));
     const isRedirect = (result?: Uint8Array) => result && answerIn(result)?.status === 'misrouted';
-    return encodeResults(answer.results.map((it) => (isRedirect(it) ? undefined : it)));
+    return encodeResults(answer.results.map((it) => (isRedirect(it) ? stay : it)));
   };
   return interceptCalls(host, ({ answered }) => ({
-    answered: (from, payload) => answered(from, strip(payload)),
+    answered: (from, payload) => answered(from, rewrite(from, payload)),
   }));
 }
 
