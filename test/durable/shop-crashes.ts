@@ -13,8 +13,11 @@ import type { Methods } from './shop-server.js';
 
 const SERVER = new URL('./shop-server.js', import.meta.url);
 const NAMES = ['a', 'b', 'c'];
-const ACCOUNTS = 20;
-const CLIENTS = 48;
+/** The accounts, the concurrent clients and the logs grow with the number of orders. */
+const ORDERS_PER_ACCOUNT = 20;
+const ORDERS_PER_CLIENT = 12;
+/** The logs are small, so that restarts also load snapshots. */
+const LOG_BYTES_PER_ORDER = 400;
 const ITEMS = ['book', 'pen'];
 /** The group whose leader dies, by round. Group 0 is the shard controller. */
 const VICTIM_GROUPS = [1, 2, 0];
@@ -79,6 +82,8 @@ class Server {
 
 /** The three processes, behind a round-robin load balancer. */
 class Cluster {
+  /** The number of orders in the whole test. */
+  readonly orders: number;
   /** The errors that the processes reported to `onError`. */
   readonly problems: string[] = [];
   /** For each order, the idempotency key of every charge that started. */
@@ -91,7 +96,8 @@ class Cluster {
   readonly #ports: readonly number[];
   #turn = 0;
 
-  constructor(t: Test, ports: readonly number[]) {
+  constructor(t: Test, ports: readonly number[], orders: number) {
+    this.orders = orders;
     this.#t = t;
     this.#folder = t.testdir();
     this.#ports = ports;
@@ -102,8 +108,7 @@ class Cluster {
       ...{ name, dataDir: join(this.#folder, name), groups: 2, shards: 8, leaseMs: 2_000 },
       join: this.#ports.map((port) => `127.0.0.1:${port}`),
       peerPort: this.#ports[NAMES.indexOf(name)],
-      // A small log, so that restarts also load snapshots.
-      maxRaftState: 256 * 1024,
+      maxRaftState: LOG_BYTES_PER_ORDER * this.orders,
     };
     const server = new Server(options, ({ problem, charge }) => {
       if (problem !== undefined) this.problems.push(problem);
@@ -140,8 +145,8 @@ class Cluster {
 }
 
 /** The order with this number, and the transfer that its client also makes. */
-function planOf(number: number) {
-  const accountOf = (at: number): string => `account-${at % ACCOUNTS}`;
+function planOf(number: number, orders: number) {
+  const accountOf = (at: number): string => `account-${at % (orders / ORDERS_PER_ACCOUNT)}`;
   return {
     order: { id: `order-${number}`, cents: 100 + number, seller: accountOf(3 * number) },
     from: accountOf(number),
@@ -150,7 +155,7 @@ function planOf(number: number) {
 }
 
 async function shop(cluster: Cluster, number: number): Promise<void> {
-  const { order, from, transfer } = planOf(number);
+  const { order, from, transfer } = planOf(number, cluster.orders);
   await cluster.call('create', 'order', order.id, order);
   for (const item of ITEMS) {
     await cluster.call('send', 'order', order.id, { type: 'add', item }, item);
@@ -174,10 +179,11 @@ async function runRound(cluster: Cluster, round: number, numbers: number[]): Pro
       await Promise.all(work);
     }
   };
-  await Promise.all(Array.from({ length: CLIENTS }, client));
+  await Promise.all(Array.from({ length: cluster.orders / ORDERS_PER_CLIENT }, client));
 }
 
-async function checkOrders(t: Test, cluster: Cluster, orders: number): Promise<void> {
+async function checkOrders(t: Test, cluster: Cluster): Promise<void> {
+  const { orders } = cluster;
   await until(async () => (await cluster.call('count', 'order')).states['paid'] === orders);
   const listed = (await cluster.call('contexts', 'order')) as [string, OrderContext][];
   const failing = (isRight: (context: OrderContext) => boolean): OrderContext[] => {
@@ -196,14 +202,15 @@ async function checkOrders(t: Test, cluster: Cluster, orders: number): Promise<v
   t.equal(new Set(listed.map(([, it]) => it.receipt)).size, orders, 'and no other charge has it');
 }
 
-async function checkAccounts(t: Test, cluster: Cluster, orders: number): Promise<void> {
+async function checkAccounts(t: Test, cluster: Cluster): Promise<void> {
+  const { orders } = cluster;
   const expected: Record<string, AccountContext> = {};
   const add = (id: string, cents: number): void => {
     const before = expected[id] ?? { cents: 0, credits: 0 };
     expected[id] = { cents: before.cents + cents, credits: before.credits + Number(cents > 0) };
   };
   for (let number = 0; number < orders; number++) {
-    const { order, from, transfer } = planOf(number);
+    const { order, from, transfer } = planOf(number, orders);
     add(order.seller, order.cents);
     add(from, -transfer.cents);
     add(transfer.to, transfer.cents);
@@ -217,9 +224,9 @@ async function checkAccounts(t: Test, cluster: Cluster, orders: number): Promise
 }
 
 export async function shopUnderCrashes(t: Test, orders: number, kills: number): Promise<void> {
-  const cluster = new Cluster(t, await freePorts(NAMES.length));
+  const cluster = new Cluster(t, await freePorts(NAMES.length), orders);
   await Promise.all(NAMES.map((name) => cluster.start(name)));
-  const accounts = Array.from({ length: ACCOUNTS }, (_, at) => `account-${at}`);
+  const accounts = Array.from({ length: orders / ORDERS_PER_ACCOUNT }, (_, at) => `account-${at}`);
   await Promise.all(accounts.map((id) => cluster.call('create', 'account', id, null)));
   const numbers = Array.from({ length: orders }, (_, at) => at);
   for (let round = 0; round < kills; round++) {
@@ -227,8 +234,8 @@ export async function shopUnderCrashes(t: Test, orders: number, kills: number): 
     const { states } = await cluster.call('count', 'order');
     t.comment(`after kill ${round + 1}: ${JSON.stringify(states)}`);
   }
-  await checkOrders(t, cluster, orders);
-  await checkAccounts(t, cluster, orders);
+  await checkOrders(t, cluster);
+  await checkAccounts(t, cluster);
   t.equal((await cluster.call('shardsOf', 1)).length, 1, 'three shards have moved');
   t.same(cluster.problems.slice(0, 5), [], 'no process reported an error');
   t.ok(cluster.resent > 0, 'the kills interrupted calls');
