@@ -315,13 +315,17 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     this.setReachable(node, isAlive);
   }
 
-  /** If `node` is the leader, tries briefly to transfer the leadership to each of `others`. */
-  async resign(node: string, others: readonly string[]): Promise<void> {
+  /**
+   * If `node` is the leader, tries briefly to transfer the leadership to each of `others`. Returns
+   * whether one of them took over.
+   */
+  async resign(node: string, others: readonly string[]): Promise<boolean> {
     for (const target of others) {
-      if (this.#dead.has(node) || !(await this.status(node)).isLeader) return;
+      if (this.#dead.has(node) || !(await this.status(node)).isLeader) return false;
       const reply = await this.ask(node, { type: 'transfer', target }, TRANSFER_MS);
-      if (decodeAdminResult(reply.payload).ok) return;
+      if (decodeAdminResult(reply.payload).ok) return true;
     }
+    return false;
   }
 
   #loseOne(actor: string, cause: unknown): void {

@@ -65,6 +65,11 @@ const PROBE_MS = 100;
 const QUESTION_MS = 2_000;
 /** The gateway drops a question that has had no answer for this long. */
 const ACTION_MS = 10_000;
+/**
+ * After a transfer, this server stays a follower for this long. The new leader may need it for its
+ * first commit, and clients learn the new leader from its redirects.
+ */
+const HANDOVER_GRACE_MS = 200;
 
 /** The parts of the store that `Peers` uses. */
 interface PeerStore extends AskedStore {
@@ -92,7 +97,7 @@ export class Peers {
   #leaderTimer: NodeJS.Timeout | undefined;
   #partitionTimer: NodeJS.Timeout | undefined;
   #health: readonly GroupHealth[] = [];
-  #takingOver: Promise<void> | undefined;
+  #takingOver: Promise<unknown> | undefined;
   #isServing = false;
   #isHandingOver = false;
   #isClosed = false;
@@ -143,11 +148,18 @@ export class Peers {
     await this.#takingOver;
     const { replicas } = this.#store;
     const { isHere } = replicas.layout;
-    const handed = allGroups(this.#layout).map(async ({ nodes }) => {
+    const groups = allGroups(this.#layout).map(({ nodes }) => nodes);
+    const resign = async (nodes: readonly string[]): Promise<boolean> => {
       const others = nodes.filter((node) => !isHere(node) && !replicas.isDead(node));
-      for (const node of nodes.filter(isHere)) await replicas.resign(node, others);
-    });
-    await Promise.allSettled(handed);
+      let hasMoved = false;
+      for (const node of nodes.filter(isHere)) hasMoved ||= await replicas.resign(node, others);
+      return hasMoved;
+    };
+    // Clients wait only for the data groups, so the controller goes last.
+    const [controller = [], ...data] = groups;
+    const results = await Promise.all(data.map((nodes) => resign(nodes).catch(() => false)));
+    if (results.includes(true)) await sleep(HANDOVER_GRACE_MS);
+    await resign(controller).catch(() => {});
   }
 
   /**
