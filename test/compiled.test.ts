@@ -1,5 +1,5 @@
 /** The V8 code cache is used only where it cannot crash the process. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Script } from 'node:vm';
@@ -48,10 +48,4 @@ test('code cache: is used only if intact, for the same source and Node.js build'
     empty: Buffer.alloc(0),
   };
   for (const [why, cache] of Object.entries(invalid)) t.equal(load(cache), 'compiled', why);
-});
-
-test('code cache: is excluded from the package', async (t) => {
-  const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
-  const { files } = JSON.parse(manifest) as { files: string[] };
-  t.ok(files.indexOf('!dist/bundles/*.cache') > files.indexOf('dist/bundles'));
 });

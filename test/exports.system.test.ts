@@ -113,7 +113,7 @@ test('package: the lazy entry point reads the options at the time of the call', 
   t.same(store.nodes, ['first']);
 });
 
-test('package: it ships what it names, and neither tests nor sources', async (t) => {
+test('package: it ships what it names, and no tests, sources or code caches', async (t) => {
   t.ok(unpackedSize < 14e6, `${unpackedSize} bytes`);
   const shipped = new Set(files.map(({ path }) => path));
   for (const path of subpaths) {
@@ -126,7 +126,7 @@ test('package: it ships what it names, and neither tests nor sources', async (t)
   const lua = ['dist/lua/lua5.1.wasm', 'dist/lua/LICENSE'];
   for (const path of lua) t.ok(shipped.has(path), `${path}, for scripts`);
   t.same(
-    [...shipped].filter((path) => /^(src|test|dist\/test)\//.test(path)),
+    [...shipped].filter((path) => /^(src|test|dist\/test)\/|\.cache$/.test(path)),
     [],
   );
 });

@@ -11,8 +11,9 @@ import { SENDS_SIGNALS } from '../src/platform/system.js';
 const IDLE_MS = Number(process.env['CONCLAVE_TEST_IDLE_MS'] ?? 60_000);
 
 if (isMainThread && /\.test\.m?js$/.test(process.argv[1] ?? '')) {
-  process.setSourceMapsEnabled(true);
   const { t: file } = await import('tap');
+  // After the import, because loading tap's own source maps would slow down every test file.
+  process.setSourceMapsEnabled(true);
   // A file bounds itself for who runs it alone; here its end is up to the runner.
   Object.assign(file, { setTimeout: () => {} });
   // Tap removes a test's directory before its teardowns, unless one of them was there first.
