@@ -28,6 +28,7 @@ export interface BatchOptions extends TreeOptions {
 
 /** A batch takes no further step once its messages and events have this size. */
 const BATCH_OUTPUT_BYTES = 1024 * 1024;
+const CREATION = 'its creation';
 
 export class Batch {
   /** The instance after the batch. Undefined if it does not exist, or must be loaded again. */
@@ -153,7 +154,7 @@ export class Batch {
       if (request.type === 'signal') return undefined;
       if (request.type !== 'create') return notFound(this.#options.key);
       this.tree = new ActorTree(this.#options, this.#options.newIncarnation());
-      error = this.#step('its creation', (it) => it.start(request.input));
+      error = this.#step(CREATION, (it) => it.start(request.input));
     } else if (request.type === 'signal') {
       error = this.#step('an event from an actor', (it) => it.signal(request.signal));
     } else if (request.type === 'send' && !this.#isDuplicate(request.idempotencyKey)) {
@@ -179,6 +180,7 @@ export class Batch {
 
   #step(what: string, run: (tree: ActorTree) => void): ConclaveError | undefined {
     const tree = this.#load() as ActorTree;
+    const wasActive = what === CREATION || !tree.isFinished;
     try {
       run(tree);
       const effects = tree.takeEffects();
@@ -197,12 +199,19 @@ export class Batch {
       for (const effect of effects) this.effects.push(effect);
       for (const event of events) this.events.push(event);
       this.snapshots.push(tree.snapshot);
+      if (wasActive && tree.snapshot.status === 'error') {
+        this.errors.push(unhandledFailure(this.#options.key, tree.snapshot));
+      }
       return undefined;
     } catch (cause) {
       if (!this.#savesEachStep) throw cause;
       this.tree = undefined;
       const code = cause instanceof TooLarge ? 'LIMIT' : 'STEP_FAILED';
-      const message = `${this.#options.key} failed to handle ${what}, and is unchanged`;
+      const { key } = this.#options;
+      const message =
+        what === CREATION
+          ? `${key} was not created, because its machine failed to start with this input`
+          : `${key} failed to handle ${what}, and is unchanged`;
       return new ConclaveError(code, `${message}: ${messageOf(cause)}`, { cause });
     }
   }
@@ -224,6 +233,13 @@ export class Batch {
 }
 
 class TooLarge extends RangeError {}
+
+function unhandledFailure(key: string, { value, error: cause }: AnyMachineSnapshot): ConclaveError {
+  const where = `in state ${typeof value === 'string' ? `'${value}'` : JSON.stringify(value)}`;
+  const problem = `${key} has failed ${where}, because an actor threw: ${messageOf(cause)}`;
+  const advice = "add an 'onError' transition to the actor's 'invoke' to handle such errors";
+  return new ConclaveError('INSTANCE_FAILED', `${problem}; ${advice}`, { cause });
+}
 
 export function notFound(key: string): ConclaveError {
   return new ConclaveError('NOT_FOUND', `the instance ${key} does not exist; create it first`);

@@ -1,5 +1,11 @@
 /** The types that connect a user's machines, the XState adapter and the host. */
-import type { AnyActorLogic, AnyEventObject, AnyStateMachine, StateValue } from 'xstate';
+import type {
+  AnyActorLogic,
+  AnyEventObject,
+  AnyMachineSnapshot,
+  AnyStateMachine,
+  StateValue,
+} from 'xstate';
 
 /**
  * The stored state of a machine that has changed, as `migrate` receives it.
@@ -86,6 +92,19 @@ export interface RunningJob {
   send(event: AnyEventObject): void;
   /** Aborts a promise's signal, or runs a callback's cleanup. */
   stop(): void;
+}
+
+/** The store indexes a failed instance under this path, as in `#failed.paying`. It is stored. */
+export const FAILED = '#failed';
+
+/** The paths under which the store counts and lists the instances in a state. */
+export function indexPathsOf(value: StateValue, isFailed: boolean): readonly string[] {
+  return leavesOf(isFailed ? { [FAILED]: value } : value);
+}
+
+/** The `state` of a commit: the paths of the instance, one per line. */
+export function indexedStateOf({ value, status }: AnyMachineSnapshot): string {
+  return indexPathsOf(value, status === 'error').join('\n');
 }
 
 /** The paths of the active leaf states, such as `shipping.packed`. */

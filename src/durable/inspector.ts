@@ -6,9 +6,11 @@ import { overviewOf } from '../charts/overview.js';
 import { layoutOverview } from '../charts/overview-layout.js';
 import { overviewSvg } from '../charts/overview-svg.js';
 import type { RequestOptions } from '../rsm/asker.js';
-import { usage } from '../support/errors.js';
+import { messageOf, usage } from '../support/errors.js';
 import { performance } from '../support/timers.js';
 import {
+  countOf,
+  FAILED_FILTER,
   LISTED_MAX,
   type ListedInstance,
   type ShownInstance,
@@ -25,7 +27,7 @@ export interface Inspected {
   count(machine: string, options: RequestOptions): Promise<StateCounts>;
   list(
     machine: string,
-    options: RequestOptions & { readonly state?: string },
+    options: RequestOptions & { readonly state?: string; readonly failed?: boolean },
   ): AsyncIterable<{ readonly id: string; readonly snapshot: AnyMachineSnapshot }>;
 }
 
@@ -35,6 +37,7 @@ const TIMEOUT = { timeoutMs: 5_000 } as const;
 const LIST_BACKOFF = 10;
 const LISTS_MAX = 100;
 const CONTEXT_CHARS_MAX = 64 * 1024;
+const ERROR_CHARS_MAX = 1_000;
 const TIMERS_MAX = 100;
 const COUNT_BADGE = { width: 72, height: 18 };
 const WIDE = { width: 760, height: 520 };
@@ -94,13 +97,13 @@ export class Inspector {
   }
 
   async #readList(machine: string, state: string): Promise<readonly ListedInstance[]> {
-    const { total, states } = await this.#durable.count(machine, TIMEOUT);
-    const count = state === '' ? total : Object.hasOwn(states, state) ? Number(states[state]) : 0;
+    const count = countOf(await this.#durable.count(machine, TIMEOUT), state);
     const instances: ListedInstance[] = [];
     if (count === 0) return instances;
-    const options = { ...TIMEOUT, ...(state !== '' && { state }) };
+    const filter = state === FAILED_FILTER ? { failed: true } : state !== '' && { state };
+    const options = { ...TIMEOUT, ...filter };
     for await (const { id, snapshot } of this.#durable.list(machine, options)) {
-      instances.push({ id, leaves: leavesOf(snapshot.value) });
+      instances.push({ id, leaves: leavesOf(snapshot.value), status: snapshot.status });
       if (instances.length === Math.min(count, LISTED_MAX)) break;
     }
     return instances;
@@ -109,12 +112,13 @@ export class Inspector {
   async #instance(machine: string, id: string): Promise<ShownInstance> {
     const ref = this.#durable.get(machine, id);
     const [snapshot, timers] = await Promise.all([ref.getSnapshot(TIMEOUT), ref.timers(TIMEOUT)]);
-    const { value, status, context } = snapshot as AnyMachineSnapshot;
+    const { value, status, context, error } = snapshot as AnyMachineSnapshot;
     const text = textOf(context);
     return {
       id,
       leaves: leavesOf(value),
       status,
+      error: status === 'error' ? messageOf(error).slice(0, ERROR_CHARS_MAX) : '',
       context: text.length > CONTEXT_CHARS_MAX ? `${text.slice(0, CONTEXT_CHARS_MAX)}\n…` : text,
       timers: timers.slice(0, TIMERS_MAX).map(({ event, remainingMs }) => {
         return { event: event.type, remainingMs };

@@ -24,7 +24,7 @@ import {
   type Request,
   type Result,
 } from './batch.js';
-import { type Job, type LocalEvent, leavesOf, type RunningJob } from './definition.js';
+import { indexedStateOf, type Job, type LocalEvent, type RunningJob } from './definition.js';
 import type { LinkOwner, ShardLink, Tenant, Update } from './shard-link.js';
 import { type ActorTree, deadlineOf } from './xstate/actor-tree.js';
 import { loadTree } from './xstate/record.js';
@@ -281,7 +281,7 @@ export class Instance implements Tenant {
       expected: this.#view.record === '' ? 0 : this.#view.version,
       conflicts,
       record,
-      state: tree === undefined ? '' : leavesOf(tree.snapshot.value).join('\n'),
+      state: tree === undefined ? '' : indexedStateOf(tree.snapshot),
       jobs: keepsJob ? 'kept' : jobs.length > 0 ? 'new' : 'none',
       timerAtMicros,
       timerInMicros,

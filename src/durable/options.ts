@@ -35,7 +35,7 @@ export interface MachineOptions<M extends Machines = Machines> {
   readonly maxPending?: number;
   /** The limit on an instance's stored size, up to 4 MiB; default 1 MiB. */
   readonly maxRecordBytes?: number;
-  /** Receives the errors of timers, messages, actions and listeners; default: a process warning. */
+  /** Receives the errors that have no caller; default: a process warning. */
   readonly onError?: (error: ConclaveError) => void;
 }
 
@@ -59,6 +59,12 @@ const MIB = 1024 * 1024;
 /** Throws `USAGE`. */
 export function settingsOf(options: MachineOptions): HostSettings {
   const { machines, migrate = {}, expireAfterMs = {}, onError } = options;
+  if (Array.isArray(machines)) {
+    throw usage(
+      "the option 'machines' must be an object, not an array, because each instance is stored " +
+        "under its machine's name; write { machines: { order } }",
+    );
+  }
   const entries = Object.entries(machines ?? {});
   if (entries.length === 0 || isMachine(machines)) {
     throw usage("the option 'machines' must name at least one machine: { machines: { order } }");

@@ -12,7 +12,7 @@ import { type ConclaveError, messageOf, usage } from '../support/errors.js';
 import { THREAD_LOOP } from '../support/event-loop.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
 import { sleep } from '../support/timers.js';
-import { leavesOf } from './definition.js';
+import { FAILED, indexPathsOf } from './definition.js';
 import {
   type Backend,
   CALL_OPTIONS,
@@ -70,6 +70,8 @@ export interface ListOptions<Machine extends AnyStateMachine> extends RequestOpt
   readonly state?: SnapshotFrom<Machine> extends { matches(state: infer State): boolean }
     ? State
     : StateValue;
+  /** If true, lists only the instances with the status `error`. `state` alone omits them. */
+  readonly failed?: boolean;
 }
 
 /**
@@ -81,6 +83,8 @@ export interface ListOptions<Machine extends AnyStateMachine> extends RequestOpt
  */
 export interface InstanceCounts {
   readonly total: number;
+  /** The instances with the status `error`. They count in `total`, but not in `states`. */
+  readonly failed: number;
   /** By the path of each active state, such as `shipping` and `shipping.packed`. */
   readonly states: Readonly<Record<string, number>>;
 }
@@ -203,13 +207,15 @@ export class Durable<M extends Machines = Machines> {
     options?: ListOptions<M[Name]>,
   ): AsyncGenerator<{ readonly id: string; readonly snapshot: SnapshotFrom<M[Name]> }, void> {
     this.#checkMachine(machine);
-    warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0 });
+    warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0, failed: 0 });
     const { host } = this.#backend;
     const state: unknown = options?.state ?? {};
     if (typeof state !== 'string' && typeof state !== 'object') {
       throw usage(`state must be a state value, such as 'paying', not ${String(state)}`);
     }
-    const states = leavesOf(state as StateValue);
+    const failed: unknown = options?.failed ?? false;
+    if (typeof failed !== 'boolean') throw usage(`failed must be a boolean, not ${typeof failed}`);
+    const states = indexPathsOf(state as StateValue, failed);
     for (const shard of host.links.keys()) {
       for (let cursor = 0; cursor !== Infinity; ) {
         const page = await query(this.#backend, shard, LIST, { machine, states, cursor }, options);
@@ -229,16 +235,20 @@ export class Durable<M extends Machines = Machines> {
       ),
     );
     const states = new Map<string, number>();
-    let total = 0;
+    let [total, failed] = [0, 0];
     for (const { state, count } of replies.flat()) {
       total += count;
+      if (state === FAILED || state.startsWith(`${FAILED}.`)) {
+        failed += count;
+        continue;
+      }
       const paths = state.split('\n').flatMap((leaf) => {
         return leaf.split('.').map((_, at, names) => names.slice(0, at + 1).join('.'));
       });
       for (const path of new Set(paths)) states.set(path, (states.get(path) ?? 0) + count);
     }
     states.delete('');
-    return { total, states: Object.fromEntries(states) };
+    return { total, failed, states: Object.fromEntries(states) };
   }
 
   /**

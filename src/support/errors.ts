@@ -40,6 +40,7 @@ export const ERROR_CODES = {
   NOT_FOUND: 'The durable instance does not exist.',
   STEP_FAILED:
     'A durable machine threw, looped or made a state that cannot be stored. See `cause`.',
+  INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   INCOMPATIBLE: 'A stored instance does not fit the deployed machine. Its record is kept.',
   FINISHED: 'The durable instance finished without reaching the awaited state.',
   LIMIT: 'A limit of durable statecharts was reached. The call had no effect.',

@@ -194,6 +194,16 @@ test('promises: a rejection that no state handles is stored as the error', async
   await cluster.advance();
   const ref = cluster.start(machine).get('1');
   t.match(await ref.getSnapshot(), { status: 'error', error: { message: 'boom' } });
+  await ref.send({ type: 'late' });
+  await cluster.advance(60_000);
+  t.equal(cluster.errors.length, 1, 'the failure is reported once');
+  t.match(cluster.errors[0], { code: 'INSTANCE_FAILED', cause: { message: 'boom' } });
+});
+
+test('create: an instance whose context throws is not created', async (t) => {
+  const host = new TestCluster().start(createMachine({ context: () => boom() }));
+  await t.rejects(host.create('1'), { code: 'STEP_FAILED', message: /m\/1 was not created.*boom/ });
+  await t.rejects(host.get('1').getSnapshot(), { code: 'NOT_FOUND' });
 });
 
 test('callbacks: events cross processes, and close() hands the callback over', async (t) => {
@@ -293,6 +303,7 @@ test('bad input is refused with advice', async (t) => {
   const options: [unknown, RegExp][] = [
     [undefined, /at least one machine/],
     [{ machines: list }, /at least one machine/],
+    [{ machines: [list] }, /must be an object, not an array/],
     [{ machines: { list: list.config } }, /not an XState 5 machine/],
     [{ machines: { 'a/b': list } }, /slash/],
     [{ machines, datadir: 'x' }, /did you mean 'dataDir'/],

@@ -140,6 +140,27 @@ test('sim: a seed replays exactly, and 30 days take few events', async (t) => {
   t.ok(first.steps < 10_000, `${first.steps} events`);
 });
 
+test('sim: the mistakes in a workflow are explained', async (t) => {
+  const mail = setup({ actors: { send: fromPromise(async () => {}) } }).createMachine({
+    initial: 'sending',
+    states: { sending: { invoke: { src: 'send' } } },
+  });
+  const detailOf = (rest: Omit<Workflow, 'machines'>) => {
+    const scenario = durableScenario<Workflow['machines']>({ machines: { mail }, ...rest });
+    return simulate({ scenario, seed: 1 }).violations[0]?.detail;
+  };
+  const send = (): never => {
+    throw new Error('smtp');
+  };
+  t.match(detailOf({ stubs: { sned: send } }), "'send' has no stub ('stubs' has only 'sned')");
+  t.match(detailOf({ stubs: { send: async () => {} } }), /the stub 'send' .*remove its 'async'/);
+  t.match(detailOf({ stubs: { send } }), /has failed in state 'sending'.*smtp; add an 'onError'/);
+  t.match(
+    detailOf({ stubs: { send: () => {} }, finalCheck: () => false }),
+    /finalCheck returned false for mail\/\d+ \(active in sending\)/,
+  );
+});
+
 type Bug = (ports: HostPorts, run: () => DurableRun) => Partial<HostPorts>;
 
 /** Changes the requests of one operation, or their replies. */

@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { createMachine } from 'xstate';
+import { createMachine, fromPromise } from 'xstate';
 import { startDurable } from '../../src/durable/index.js';
 import type { ToPage } from '../../src/viz/live/protocol.js';
 import { ask, BrowserLine } from '../live/browser-line.js';
@@ -50,6 +50,45 @@ test('visualizer: shows the counts, and follows an instance', inChromium, async 
   await page.locator('.durable-list button', { hasText: MARKUP }).click();
   await shown('.durable-details pre', /<img src=x.*"10n"/s);
   t.equal(await page.locator('img').count(), 0, "the user's text is not parsed as HTML");
+  await page.close();
+});
+
+test('failed instances appear in count, list and the visualizer', inChromium, async (t) => {
+  const src = fromPromise(async ({ input }) => {
+    if (input === 'bad') throw new Error('smtp down');
+    await new Promise(() => {});
+  });
+  const mail = createMachine({
+    context: ({ input }) => ({ to: input }),
+    initial: 'sending',
+    states: { sending: { invoke: { src, input: ({ context }) => context['to'] } } },
+  });
+  const codes: string[] = [];
+  const durable = await startDurable({
+    machines: { mail },
+    visualize: true,
+    onError: ({ code }) => codes.push(code),
+  });
+  t.teardown(() => durable.close());
+  for (const id of ['slow', 'bad']) await durable.create('mail', id, { input: id });
+  await durable.get('mail', 'bad').waitFor(({ status }) => status === 'error');
+  t.same(await durable.count('mail'), { total: 2, failed: 1, states: { sending: 1 } });
+  const idsOf = async (options: { state?: 'sending'; failed?: boolean }) => {
+    const ids: string[] = [];
+    for await (const { id } of durable.list('mail', options)) ids.push(id);
+    return ids.sort();
+  };
+  t.same(await idsOf({}), ['bad', 'slow']);
+  t.same(await idsOf({ state: 'sending' }), ['slow']);
+  t.same(await idsOf({ failed: true }), ['bad']);
+  t.same(await idsOf({ failed: true, state: 'sending' }), ['bad']);
+  t.same(codes, ['INSTANCE_FAILED']);
+
+  const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
+  await page.getByRole('button', { name: '1 failed', exact: true }).click();
+  await page.locator('[data-id="slow"]').waitFor({ state: 'detached' });
+  await page.locator('[data-id="bad"]', { hasText: 'failed in sending' }).click();
+  await page.locator('.durable-summary', { hasText: 'failed in sending: smtp down' }).waitFor();
   await page.close();
 });
 

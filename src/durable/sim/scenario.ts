@@ -15,7 +15,7 @@ import type { Scenario, ScenarioRun, World } from '../../sim/scenario.js';
 import type { Simulation } from '../../sim/simulation.js';
 import { messageOf, usage } from '../../support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../support/misspelt.js';
-import type { Definition } from '../definition.js';
+import { type Definition, leavesOf } from '../definition.js';
 import { MACHINE_OPTIONS, type Machines, settingsOf } from '../options.js';
 import type { HostPorts, HostSettings } from '../ports.js';
 import { HEARTBEATS_PER_LEASE } from '../shard-link.js';
@@ -26,7 +26,13 @@ import { type ClientWorld, SimClient } from './sim-client.js';
 import { SimProcess } from './sim-process.js';
 import { SimStore } from './sim-store.js';
 import { VirtualClock } from './virtual-clock.js';
-import { type Check, defaultWorkload, type Stub, type Workflow } from './workflow.js';
+import {
+  type Check,
+  defaultWorkload,
+  type SimulatedInstance,
+  type Stub,
+  type Workflow,
+} from './workflow.js';
 
 const SECOND = 1_000_000;
 const SHARDS = 3;
@@ -41,6 +47,8 @@ const RECOVERY_COMMITS = 10_000;
 const SKIPPED_MICROS_MAX = 100 * 365 * 86_400 * SECOND;
 /** A failure shows this many of the last commits. */
 const HISTORY_LENGTH = 5;
+/** A failed check shows the states of this many instances. */
+const INSTANCES_SHOWN_MAX = 10;
 
 const { onError: _onError, migrate: _migrate, ...SHARED_OPTIONS } = MACHINE_OPTIONS;
 export const WORKFLOW_FIELDS: NamesOf<Workflow> = {
@@ -227,7 +235,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     try {
       const result = check(instances);
       if (result instanceof Promise) return `${name} returned a promise; remove its 'async'`;
-      if (result === false) return `${name} returned false`;
+      if (result === false) return `${name} returned false for ${summaryOf(instances)}`;
       return typeof result === 'string' && result !== '' ? result : undefined;
     } catch (error) {
       return messageOf(error);
@@ -323,6 +331,15 @@ export class DurableRun implements ScenarioRun, ClientWorld {
       if (record === '') this.#instances.delete(key);
     }
   }
+}
+
+function summaryOf(instances: readonly SimulatedInstance[]): string {
+  const shown = instances.slice(0, INSTANCES_SHOWN_MAX).map(({ machine, id, snapshot }) => {
+    const state = leavesOf(snapshot.value).join('+') || '(root)';
+    return `${machine}/${id} (${snapshot.status} in ${state})`;
+  });
+  const more = instances.length - shown.length;
+  return (shown.join(', ') || 'no instances') + (more > 0 ? ` and ${more} more` : '');
 }
 
 function digestOf({ value, context }: AnyMachineSnapshot): string {

@@ -148,10 +148,10 @@ export class SimProcess {
   #runStub(job: Job, later: (delayMs: number, run: () => void) => void): void {
     const world = this.#world;
     const { idempotencyKey, input, isPromise, src, id } = job;
-    const stub = Object.entries(world.stubs).find(([name]) => name === src || name === id)?.[1];
+    const [key, stub] = Object.entries(world.stubs).find(([it]) => it === src || it === id) ?? [];
     if (stub === undefined) {
       const name = src.startsWith('xstate.') ? id : src;
-      if (isPromise) world.fail('durable.stub', `the promise '${name}' has no stub in 'stubs'`);
+      if (isPromise) world.fail('durable.stub', missingStub(name, Object.keys(world.stubs)));
       return;
     }
     const delayMs = world.random.exponential(PROMISE_MS);
@@ -164,10 +164,20 @@ export class SimProcess {
       });
       if (output instanceof Promise) {
         output.catch(() => {});
-        world.fail('durable.stub', `the stub of '${src}' returned a promise; remove its 'async'`);
+        const problem = `the stub '${key}' returned a promise, which cannot run in virtual time`;
+        world.fail(
+          'durable.stub',
+          `${problem}; remove its 'async', and return the result or throw`,
+        );
       } else if (isPromise) later(delayMs, () => job.resolve(output));
     } catch (error) {
       later(delayMs, () => job.reject(error));
     }
   }
+}
+
+function missingStub(name: string, stubs: readonly string[]): string {
+  const given = stubs.length === 0 ? '' : ` ('stubs' has only '${stubs.join("', '")}')`;
+  const problem = `the promise '${name}' has no stub${given}, and real promises are not simulated`;
+  return `${problem}; add one, such as stubs = { '${name}': () => 'result' }`;
 }

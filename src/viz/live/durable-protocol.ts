@@ -6,6 +6,8 @@
 
 /** The most instances that the visualizer lists. Any other instance can be opened by its id. */
 export const LISTED_MAX = 50;
+/** The `state` of a `list` query that selects the failed instances. */
+export const FAILED_FILTER = '#failed';
 
 export interface DurableQueries {
   readonly machines: { readonly query: object; readonly result: readonly string[] };
@@ -32,18 +34,29 @@ export type ResultOf<Type extends QueryType> = DurableQueries[Type]['result'];
 
 export interface StateCounts {
   readonly total: number;
+  /** The instances with the status `error`. They count in no state. */
+  readonly failed: number;
   /** By the path of each active state. */
   readonly states: Readonly<Record<string, number>>;
+}
+
+/** The number of instances that a `list` query with this `state` selects. */
+export function countOf({ total, failed, states }: StateCounts, state: string): number {
+  if (state === '') return total;
+  if (state === FAILED_FILTER) return failed;
+  return Object.hasOwn(states, state) ? Number(states[state]) : 0;
 }
 
 export interface ListedInstance {
   readonly id: string;
   /** The paths of the active leaf states. */
   readonly leaves: readonly string[];
+  readonly status: string;
 }
 
 export interface ShownInstance extends ListedInstance {
-  readonly status: string;
+  /** The message of the error that ended the instance, or an empty string. */
+  readonly error: string;
   /** The context, formatted for reading. */
   readonly context: string;
   readonly timers: readonly { readonly event: string; readonly remainingMs: number }[];

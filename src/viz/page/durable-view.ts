@@ -3,14 +3,20 @@
  * instance with its context and timers. It replaces the panes of a run.
  */
 import { messageOf } from '../../support/errors.js';
-import type { ListedInstance, ShownInstance, StateCounts } from '../live/durable-protocol.js';
+import {
+  countOf,
+  FAILED_FILTER,
+  type ListedInstance,
+  type ShownInstance,
+  type StateCounts,
+} from '../live/durable-protocol.js';
 import { button, byId, h, set, setText } from './dom.js';
 import { DurableChart } from './durable-chart.js';
 import { DurableConnection } from './durable-connection.js';
 import { installTheme } from './theme.js';
 
 const POLL_MS = 500;
-const NO_COUNTS: StateCounts = { total: 0, states: {} };
+const NO_COUNTS: StateCounts = { total: 0, failed: 0, states: {} };
 const UNITS = [
   ['d', 86_400],
   ['h', 3_600],
@@ -50,6 +56,10 @@ export class DurableView {
   readonly #chartTitle = h('h2');
   readonly #listTitle = h('h2');
   readonly #showAll = button('All states', () => this.#filter(''), { hidden: true });
+  readonly #showFailed = button('', () => this.#filter(FAILED_FILTER), {
+    class: 'failed',
+    hidden: true,
+  });
   readonly #list = h('div', { class: 'durable-list' });
   readonly #listNote = h('p', { class: 'empty' });
   readonly #search = h('input', { 'aria-label': 'Instance id', placeholder: 'Instance id' });
@@ -91,7 +101,7 @@ export class DurableView {
       this.#search,
       h('button', {}, 'Open'),
     );
-    const tools = h('div', { class: 'pane-tools' }, this.#showAll);
+    const tools = h('div', { class: 'pane-tools' }, this.#showFailed, this.#showAll);
     const [timers, context] = [h('h3', {}, 'Pending timers'), h('h3', {}, 'Context')];
     this.#details.append(this.#summary, timers, this.#timers, context, this.#context);
     const main = h(
@@ -152,6 +162,8 @@ export class DurableView {
       this.#counts = counts;
       const total = counts.total.toLocaleString('en-US');
       setText(this.#chartTitle, `${machine}: ${total} instance${counts.total === 1 ? '' : 's'}`);
+      setText(this.#showFailed, `${counts.failed.toLocaleString('en-US')} failed`);
+      this.#showFailed.hidden = counts.failed === 0;
       this.#chart.show(counts, this.#state, this.#leaves);
     } catch (error) {
       setText(this.#alert, messageOf(error));
@@ -161,14 +173,14 @@ export class DurableView {
   async #pollList(): Promise<void> {
     const [machine, state, selection] = [this.#machine, this.#state, this.#selection];
     if (machine === '') return;
-    setText(this.#listTitle, state === '' ? 'Instances' : `Instances in ${state}`);
+    const title = state === FAILED_FILTER ? 'Failed instances' : `Instances in ${state}`;
+    setText(this.#listTitle, state === '' ? 'Instances' : title);
     this.#showAll.hidden = state === '';
     try {
       const instances = await this.#connection.ask('list', { machine, state });
       if (selection !== this.#selection) return;
       this.#showList(instances);
-      const count = state === '' ? this.#counts.total : (this.#counts.states[state] ?? 0);
-      const more = count - instances.length;
+      const more = countOf(this.#counts, state) - instances.length;
       const note = more > 0 ? `${more.toLocaleString('en-US')} more are not listed.` : '';
       setText(this.#listNote, instances.length === 0 ? 'No instances.' : note);
     } catch (error) {
@@ -182,10 +194,14 @@ export class DurableView {
     if (listed === this.#listed) return;
     this.#listed = listed;
     const focused = document.activeElement?.getAttribute('data-id');
-    const rows = instances.map(({ id, leaves }) => {
+    const rows = instances.map(({ id, leaves, status }) => {
       const attributes = { 'data-id': id, 'aria-pressed': String(id === this.#id) };
       const row = button('', () => this.#open(id), attributes);
-      row.append(h('b', {}, id), h('span', {}, leaves.join(', ')));
+      const state =
+        status === 'error'
+          ? h('span', { class: 'failed' }, `failed${whereText(leaves)}`)
+          : h('span', {}, leaves.join(', '));
+      row.append(h('b', {}, id), state);
       return row;
     });
     this.#list.replaceChildren(...rows);
@@ -209,9 +225,10 @@ export class DurableView {
     this.#leaves = instance?.leaves ?? [];
     this.#chart.show(this.#counts, this.#state, this.#leaves);
     if (instance === undefined) return;
-    const { id, leaves, status, context, timers } = instance;
-    const where = leaves.length === 0 ? '' : ` in ${leaves.join(', ')}`;
-    setText(this.#summary, `${id} is ${status}${where}`);
+    const { id, leaves, status, error, context, timers } = instance;
+    const where = whereText(leaves);
+    const summary = status === 'error' ? `has failed${where}: ${error}` : `is ${status}${where}`;
+    setText(this.#summary, `${id} ${summary}`);
     setText(this.#context, context);
     const rows = timers.map(({ event, remainingMs }) => {
       const name = event.replace(/^xstate\.after\./, 'after ');
@@ -219,6 +236,10 @@ export class DurableView {
     });
     this.#timers.replaceChildren(...(rows.length > 0 ? rows : ['None.']));
   }
+}
+
+function whereText(leaves: readonly string[]): string {
+  return leaves.length === 0 ? '' : ` in ${leaves.join(', ')}`;
 }
 
 function pane(label: string, head: readonly Node[], ...body: readonly Node[]): HTMLElement {
