@@ -41,6 +41,16 @@ const advanceUntil = (page: Page, name: string, state: string) =>
     conclave.changed();
   }`);
 
+/** Returns the texts of the elements that `cover` overlaps. */
+const covered = (page: Page, cover: string, others: string) =>
+  page.evaluate(`{
+    const a = document.querySelector('${cover}').getBoundingClientRect();
+    [...document.querySelectorAll('${others}')].filter((it) => {
+      const b = it.getBoundingClientRect();
+      return a.left < b.right && b.left < a.right && a.top < b.bottom - 8 && b.top + 8 < a.bottom;
+    }).map((it) => it.textContent);
+  }`);
+
 const MEASURE = `(() => {
   const rectOf = (it) => it.getBoundingClientRect();
   const [pane, cluster] = ['.chart-sheet', 'svg.cluster'].map((it) => rectOf(document.querySelector(it)));
@@ -83,6 +93,7 @@ async function assertFits(t: Test, page: Page, badges: number, taken: string): P
 test('Raft roles: the overview fits, and follows a failover', inChromium, async (t) => {
   const page = await open(t);
   await click(page, 'Raft roles');
+  await page.locator('[data-do="kill the leader"][aria-disabled="true"]').waitFor();
   await page.keyboard.press('e');
   await caption(page, 'candidate → leader (wins majority)');
   await assertFits(t, page, 5, 'role.candidate → role.leader');
@@ -110,7 +121,10 @@ test('a click shows transitions, opens a region, or shows the full view', inChro
     lines.some((line) => /^append\w* \[isNewerTerm\] \/ acceptAppend$/.test(line)),
     lines.join(),
   );
+  t.same(await covered(page, '.chart-details', '.chart .state, .chart .badge'), []);
   await click(page, 'Close the transitions');
+  await page.evaluate("conclave.notify('There is nothing to undo.')");
+  t.same(await covered(page, '#status', 'button, select'), []);
 
   await page.locator('g.state[data-state="role.leader"]').click();
   await click(page, 'open');

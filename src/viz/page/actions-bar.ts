@@ -8,7 +8,7 @@ import { keptLogOf, raftNodeOf } from '../model/raft-node.js';
 import { isWorker } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
-import { h } from './dom.js';
+import { h, set } from './dom.js';
 import { focusedGroup, isAboutJob } from './focus.js';
 import { isJobRunning, jobActions } from './job-actions.js';
 import { linkActions, lossOfAll } from './link-actions.js';
@@ -27,6 +27,7 @@ import {
 const JUMP_MICROS = 10_000_000;
 /** CSS classes that are added one at a time until the buttons fit. */
 const TIGHTER = ['keyless', 'tight', 'hintless'] as const;
+const KILL_LEADER = 'kill the leader';
 
 export class ActionsBar implements View {
   readonly #element = h('div', { class: 'actions', role: 'toolbar', 'aria-label': 'Actions' });
@@ -56,8 +57,21 @@ export class ActionsBar implements View {
   drawThrottled(app: App): void {
     this.#selection = app.selection;
     const key = keyOf(app);
-    if (key === this.#drawn) return;
+    if (key !== this.#drawn) this.#rebuild(app);
     this.#drawn = key;
+    this.#updateKillLeader(app);
+  }
+
+  /** Updates the button in place, because a rebuild during an election would close an open menu. */
+  #updateKillLeader(app: App): void {
+    const kill = this.#element.querySelector(`[data-do^="${KILL_LEADER}"]`);
+    if (kill === null || app.player.refusalOf('kill') !== undefined) return;
+    const hasLeader = leaderOf(app, focusedGroup(app).names) !== undefined;
+    set(kill, 'aria-disabled', String(!hasLeader));
+    set(kill, 'title', hasLeader ? '' : 'There is no leader. Wait for an election to finish.');
+  }
+
+  #rebuild(app: App): void {
     const focused = document.activeElement?.closest('.actions') === this.#element;
     const label = focused ? document.activeElement?.getAttribute('data-do') : null;
     this.#element.replaceChildren(...contentOf(app));
@@ -113,6 +127,7 @@ function keyOf(app: App): string {
     recording.actors.length,
     player.refusalOf('kill'),
     hasRaftNodes(app),
+    focusedGroup(app).prefix,
     isAboutJob(app),
     isJobRunning(app),
     JSON.stringify([groups, shards?.map(({ owner }) => owner)]),
@@ -203,14 +218,13 @@ function runJob(app: App): void {
 
 /** Creates the button that kills the leader of the group whose logs are shown. */
 function killLeader(app: App): HTMLElement {
-  const { prefix, names } = focusedGroup(app);
+  const { prefix } = focusedGroup(app);
   const whose = prefix === '' ? '' : ` of ${groupTitle(prefix)}`;
   const kill = (): void => {
-    const leader = leaderOf(app, names);
-    if (leader === undefined) app.notify('There is no leader. Wait for an election to finish.');
-    else app.act({ type: 'kill', actor: leader });
+    const leader = leaderOf(app, focusedGroup(app).names);
+    if (leader !== undefined) app.act({ type: 'kill', actor: leader });
   };
-  const label = `kill the leader${whose}`;
+  const label = `${KILL_LEADER}${whose}`;
   return prefix === '' ? mainButton(label, kill) : actionButton(label, undefined, kill);
 }
 

@@ -225,6 +225,9 @@ export class App {
   /** Shows a message in the status line for a few seconds. Screen readers announce it. */
   notify(text: string): void {
     this.#status.textContent = text;
+    // The message goes above the playback controls, whose height depends on the window's width.
+    const top = document.getElementById('transport')?.getBoundingClientRect().top ?? innerHeight;
+    this.#status.style.marginBottom = `${Math.max(0, innerHeight - top)}px`;
     this.#status.classList.add('shown');
     window.clearTimeout(this.#statusTimer);
     this.#statusTimer = window.setTimeout(() => this.#status.classList.remove('shown'), 4500);

@@ -41,7 +41,7 @@ export class DetailsCard {
   });
   #marked: Element | undefined;
 
-  /** Shows the card in the half of the pane that does not contain the clicked element. */
+  /** Shows the card below the chart, and marks the clicked element. */
   show({ title, description, lines }: Details, clicked: Element, action?: HTMLElement): void {
     this.hide();
     this.#marked = clicked;
@@ -54,9 +54,6 @@ export class DetailsCard {
       h('div', { class: 'head' }, h('h3', {}, title), h('p', {}, description), action, close),
       h('ul', { tabindex: 0, hidden: items.length === 0 }, ...items),
     );
-    const frame = (this.element.parentElement as HTMLElement).getBoundingClientRect();
-    const { top, bottom } = clicked.getBoundingClientRect();
-    this.element.classList.toggle('above', top + bottom > frame.top + frame.bottom);
     this.element.hidden = false;
   }
 

@@ -36,6 +36,7 @@ export class ChartSheet {
     'aria-label': 'Statechart',
   });
   readonly #card = new DetailsCard();
+  readonly #frame = h('div', { class: 'chart-frame' }, this.#sheet, this.#card.element);
   readonly #attempts = new Attempts();
   readonly #full = button('full view', () => this.#load(this.#detail === 'full' ? [] : 'full'), {
     title: 'Show every event, guard and action',
@@ -75,7 +76,7 @@ export class ChartSheet {
       'div',
       { class: 'chart-one' },
       h('p', { class: 'chart-caption' }, words, this.#own, tools),
-      h('div', { class: 'chart-body' }, this.#sheet, this.#card.element),
+      h('div', { class: 'chart-body' }, this.#frame),
     );
     this.#sheet.addEventListener('click', ({ target }) => this.#inspect(target as Element));
     this.#sheet.addEventListener('keydown', ({ key, target }) => {
@@ -162,7 +163,8 @@ export class ChartSheet {
   }
 
   #resize(): void {
-    const { width, height } = this.#sheet.getBoundingClientRect();
+    // The frame includes the card, so opening the card does not change the layout of the chart.
+    const { width, height } = this.#frame.getBoundingClientRect();
     // The pane has no size while another tab is shown.
     if (width === 0) return;
     const wasNarrow = this.#isNarrow;
@@ -210,7 +212,10 @@ export class ChartSheet {
     const arrows = overview.arrows.filter((arrow) => isDrawnBy(arrow, element));
     const details =
       state === undefined ? detailsOfArrows(overview, arrows) : detailsOfState(overview, state);
-    if (details !== undefined) this.#card.show(details, element, this.#toggleOf(overview, state));
+    if (details === undefined) return;
+    this.#card.show(details, element, this.#toggleOf(overview, state));
+    this.#fit();
+    element.scrollIntoView({ block: 'nearest', inline: 'nearest' });
   }
 
   /** Returns the button that opens a collapsed state or collapses an opened one. */

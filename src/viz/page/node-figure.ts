@@ -6,6 +6,7 @@ import { shortName } from '../model/groups.js';
 import { configurationAround } from '../model/membership.js';
 import { isRaftValue, type RaftNode, type Role, raftNodeOf, roleOf } from '../model/raft-node.js';
 import type { ActorState } from '../model/recording.js';
+import { isWorker } from '../model/tasks.js';
 import { countText } from '../model/words.js';
 import type { App } from './app.js';
 import type { Place } from './cluster-layout.js';
@@ -121,6 +122,10 @@ export class NodeFigure {
   ) {
     if (state.status === 'down') {
       return { role: state.hasStopped ? 'stopped' : 'down', term: '', log: '' };
+    }
+    if (state.status === 'paused' && role === undefined) {
+      // The actor's last state, such as `running`, would contradict the pause.
+      return { role: isWorker(this.#actor) ? 'stalled' : 'paused', term: '', log: '' };
     }
     const paused = state.status === 'paused' ? 'paused ' : '';
     if (node === undefined || role === undefined) {

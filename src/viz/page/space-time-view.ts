@@ -4,9 +4,10 @@
  */
 import type { Micros } from '../../../actors/ports.js';
 import { type Flight, isLost } from '../model/flights.js';
-import { groupPrefix, groupsOf, groupTitle, shortName } from '../model/groups.js';
+import { groupPrefix, groupsOf, groupTitle } from '../model/groups.js';
 import { familyOf } from '../model/message-text.js';
 import type { ActorState } from '../model/recording.js';
+import { rowLabels } from '../model/row-labels.js';
 import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
@@ -111,6 +112,7 @@ export class SpaceTimeView implements View {
     this.#rows = this.#rowsOf(app);
     this.#axis.set(time, pen.width);
     this.#drawAxis(pen);
+    this.#drawLabels(pen, app);
     for (const [at, name] of this.#rows.entries()) this.#drawRow(pen, app, name, at);
     const flights = recording.flights.between(this.#axis.left, this.#axis.right, position);
     this.#arrows = this.#choose(flights);
@@ -163,16 +165,27 @@ export class SpaceTimeView implements View {
     }
   }
 
+  #drawLabels({ context, colours }: Pen, { player, selection }: App): void {
+    const rowPixels = this.#y(1) - this.#y(0);
+    const selected = selection.type === 'actor' ? this.#rows.indexOf(selection.actor) : -1;
+    context.textAlign = 'right';
+    context.font = `600 ${rowPixels >= 11 ? 12 : 10.5}px system-ui, sans-serif`;
+    for (const { text, first, last } of rowLabels(this.#rows, new Set(player.clients), rowPixels)) {
+      const colour =
+        colours.get(selected >= first && selected <= last ? '--accent' : '--ink') ?? '';
+      context.fillStyle = colour;
+      context.fillText(text, GUTTER - 10, this.#y((first + last) / 2) + 4, GUTTER - 14);
+      // A vertical line shows the rows that share the label.
+      if (last > first)
+        line(context, colour, 1, GUTTER - 5, this.#y(first), GUTTER - 5, this.#y(last));
+    }
+  }
+
   #drawRow(pen: Pen, app: App, name: string, at: number): void {
     const { context, colours } = pen;
     const { recording, position, time } = app.player;
     const y = this.#y(at);
-    context.textAlign = 'right';
     const size = Math.min(12, Math.floor(this.#y(1) - this.#y(0)) + 1);
-    context.font = `600 ${size}px system-ui, sans-serif`;
-    const isSelected = app.selection.type === 'actor' && app.selection.actor === name;
-    context.fillStyle = colours.get(isSelected ? '--accent' : '--ink') ?? '';
-    context.fillText(shortName(name), GUTTER - 10, y + 4, GUTTER - 14);
     const [left, right] = [this.#axis.left, Math.min(this.#axis.right, app.player.endTime)];
     if (!recording.actors.includes(name)) {
       line(
