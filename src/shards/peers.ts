@@ -26,6 +26,7 @@ import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
 import type { ClusterMember } from './cluster-member.js';
+import { ConnectionLog } from './connection-log.js';
 import type { AskedStore } from './group-health.js';
 import { type GroupHealth, healthOf, whyUnserved } from './group-health.js';
 import { nextTakeover } from './leader-rule.js';
@@ -89,8 +90,9 @@ export class Peers {
   readonly #partition: PartitionWatch;
   readonly #member: ClusterMember;
   readonly #connected = new Set<string>();
-  /** The servers that the operator has been warned about. */
-  readonly #missed = new Set<string>();
+  readonly #log = new ConnectionLog((server, message, level) => {
+    this.#store.replicas.warn(`server ${server}`, message, level);
+  });
   /** The servers that have been asked for their layout and have not answered yet. */
   readonly #asked = new Set<string>();
   #layout: StoreLayout;
@@ -117,12 +119,9 @@ export class Peers {
   }
 
   /** Handles a server, and with it its replicas, becoming reachable or unreachable. */
-  handleEvent({ server, isConnected, reason }: ServerEvent): void {
-    const message = isConnected ? 'is connected' : `cannot be reached: ${reason}`;
-    // The end of an outage is logged at the same level as its start.
-    const level = isConnected && !this.#missed.delete(server) ? 'info' : 'warn';
-    if (!isConnected) this.#missed.add(server);
-    this.#store.replicas.warn(`server ${server}`, message, level);
+  handleEvent(event: ServerEvent): void {
+    const { server, isConnected } = event;
+    this.#log.report(event);
     if (isConnected) this.#connected.add(server);
     else this.#connected.delete(server);
     if (isConnected) void this.#learnFrom(server);
@@ -249,6 +248,7 @@ export class Peers {
 
   close(): void {
     this.#isClosed = true;
+    this.#log.close();
     clearTimeout(this.#leaderTimer);
     clearTimeout(this.#partitionTimer);
   }

@@ -1,0 +1,61 @@
+/** Reports the connections to other servers, and warns only of real outages. */
+import type { ServerEvent } from '../host/system-options.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
+
+/** A server that has never been connected may be starting for this long without a warning. */
+const STARTUP_MS = 5_000;
+/** The reasons that occur while a healthy server starts. Any other reason is a warning at once. */
+const STARTING = /connection refused|closed the connection|still bootstrapping/;
+
+type Log = (server: string, message: string, level: 'info' | 'warn') => void;
+
+export class ConnectionLog {
+  readonly #log: Log;
+  readonly #startupMs: number;
+  /** The servers whose startup is over: they have been connected, or have caused a warning. */
+  readonly #started = new Set<string>();
+  /** The latest failure of each server that may be starting, and the timer for its warning. */
+  readonly #starting = new Map<string, { message: string; readonly timer: NodeJS.Timeout }>();
+  /** The servers whose current outage has caused a warning. */
+  readonly #warned = new Set<string>();
+  #isClosed = false;
+
+  constructor(log: Log, startupMs = STARTUP_MS) {
+    this.#log = log;
+    this.#startupMs = startupMs;
+  }
+
+  report({ server, isConnected, reason }: ServerEvent): void {
+    const message = `cannot be reached: ${reason}`;
+    if (isConnected) {
+      this.#endStartup(server);
+      // The end of an outage is logged at the same level as its start.
+      this.#log(server, 'is connected', this.#warned.delete(server) ? 'warn' : 'info');
+    } else if (this.#started.has(server) || !STARTING.test(reason ?? '')) {
+      this.#warn(server, message);
+    } else {
+      if (this.#isClosed) return;
+      const warn = () => this.#warn(server, this.#starting.get(server)?.message ?? message);
+      const timer = this.#starting.get(server)?.timer ?? setTimeout(warn, this.#startupMs);
+      this.#starting.set(server, { message, timer });
+      this.#log(server, message, 'info');
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const server of this.#starting.keys()) this.#endStartup(server);
+  }
+
+  #warn(server: string, message: string): void {
+    this.#endStartup(server);
+    this.#warned.add(server);
+    this.#log(server, message, 'warn');
+  }
+
+  #endStartup(server: string): void {
+    clearTimeout(this.#starting.get(server)?.timer);
+    this.#starting.delete(server);
+    this.#started.add(server);
+  }
+}
