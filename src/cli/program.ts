@@ -9,7 +9,7 @@ import { type ConclaveError, usage } from '../support/errors.js';
 import type { Colours } from './colours.js';
 import type { CommandSpec } from './command.js';
 import { hanging } from './hanging.js';
-import type { OptionSpec, OptionTable } from './options.js';
+import { longFlag, type OptionSpec, type OptionTable } from './options.js';
 import type { OutputSettings } from './output.js';
 
 /** A parsed command line. */
@@ -246,7 +246,8 @@ function usageErrorOf(
 ): ConclaveError {
   const { spec } = known;
   const [first = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
-  const [, guesses] = /\(Did you mean (?:one of )?(.*)\?\)/.exec(rest.join(' ')) ?? [];
+  const [, guesses = relatedFlags(first, spec)] =
+    /\(Did you mean (?:one of )?(.*)\?\)/.exec(rest.join(' ')) ?? [];
   const wrong = error.code === 'commander.help' ? 'no command was given' : first;
   const parts = [wrong.replace(/\. Expected (\d+) arguments? but got (\d+)\.?$/, ' ($2, not $1)')];
   if (guesses !== undefined) parts.push(`did you mean ${quoted(guesses)}?`);
@@ -257,6 +258,18 @@ function usageErrorOf(
       ? "'conclave --help' says what each command does"
       : `'conclave ${spec.name} --help' shows every option`;
   return usage(`${parts.join('; ')}\n${help}`);
+}
+
+/**
+ * Returns the flags that are a part of an unknown option, such as `--loss` for `--packet-loss`.
+ * Commander suggests only flags with a similar spelling.
+ */
+function relatedFlags(message: string, spec: CommandSpec | undefined): string | undefined {
+  const [, unknown] = /^unknown option '--([^'=]+)/.exec(message) ?? [];
+  if (unknown === undefined) return undefined;
+  const flags = Object.values(spec?.options ?? {}).flatMap((it) => it.flags.map(longFlag));
+  const related = flags.filter((flag) => `-${unknown}-`.includes(`-${flag.slice(2)}-`));
+  return related.length === 0 ? undefined : related.join(', ');
 }
 
 function quoted(guesses: string): string {

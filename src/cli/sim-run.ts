@@ -182,7 +182,7 @@ class SimRun {
     this.#output.note(`  ${detail}`);
     if (id === undefined || this.#explained.has(id)) return;
     this.#explained.add(id);
-    this.#output.note(`  ${id}: ${says}`);
+    this.#output.note(`  violated invariant ${id}: ${says}`);
   }
 
   finish(wallSeconds: number): ExitCode {

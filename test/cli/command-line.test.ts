@@ -112,6 +112,8 @@ test('command line: what is unknown is named, with what was probably meant', (t)
   t.match(refusalOf('zzz --help'), /unknown command 'zzz'; the commands are weigh/);
   t.match(refusalOf('help zzz'), /unknown command 'zzz'/);
   t.match(refusalOf('weigh a --cuont 3'), /unknown option '--cuont'; did you mean '--count'\?/);
+  t.match(refusalOf('weigh a --parcel-size=3'), /did you mean '--size'\?/);
+  t.match(refusalOf('weigh a --parcel-format 3'), /'--parcel-format'; usage/);
   t.match(refusalOf('weigh a -z'), /unknown option '-z'; usage: conclave weigh <thing>/);
   t.match(refusalOf('--nope'), /unknown option '--nope'/);
   t.match(refusalOf('weigh'), /missing required argument 'thing'; usage: conclave weigh <thing>/);
