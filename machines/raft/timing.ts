@@ -122,7 +122,7 @@ export function successionRank(context: RaftContext): { rank: number; count: num
 /**
  * Chooses a timeout within the configured range. The followers of a known leader divide the range
  * into equal slots, so they do not split the vote. Each times out a quarter of the way into its
- * slot. By then the other followers, which may have heard the leader slightly later, grant votes.
+ * slot. By then the other followers, whose last heartbeat may be slightly newer, grant votes.
  */
 function chooseTimeout(context: RaftContext, draw: number): Micros {
   const { options, leaderId } = context;

@@ -100,7 +100,7 @@ function assertUsable({ dataDir, workload }: BootstrapOptions): void {
   if (content !== undefined) assertContent(dataDir, readStoreLayout(dataDir)?.content, content);
 }
 
-/** Asks all addresses in parallel who they are. */
+/** Requests the identity of the server at each address, in parallel. */
 async function introductionsAt(
   transport: Transport,
   places: ReadonlyMap<string, Place>,

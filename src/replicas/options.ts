@@ -54,7 +54,10 @@ export interface ReplicaGroupOptions {
   readonly onEvent?: (event: SystemEvent) => void;
   /** Aborts the start, which rejects once all threads have stopped. It has no effect later. */
   readonly signal?: AbortSignal;
-  /** The log size in bytes that forces a snapshot; default 64 MiB. -1 disables snapshots. */
+  /**
+   * The log size in bytes that forces a snapshot; default: up to 64 MiB. The default shrinks so
+   * that a server's logs fit in a quarter of `maxMemory`. -1 disables snapshots.
+   */
   readonly maxRaftState?: number;
   /** A client session expires after being idle for this long; default: one hour. */
   readonly sessionTtlMs?: number;

@@ -42,7 +42,7 @@ export async function actor(given: unknown): Promise<ActorBinding> {
   const machine = new UserMachine(await loadStateMachine(stateMachine), input);
   if (code === undefined) return replicaBinding(input, () => machine);
   // In a cluster the state is the only shard of the only group. That shard never moves, and a
-  // snapshot replaces the whole state, so one machine serves for the life of the thread.
+  // snapshot replaces the whole state, so the thread needs only one machine.
   const unused = { index: 0, timeMicros: 0, nowMicros: 0 };
   const check = () => resultOf(machine.read(CHECK_SNAPSHOT, unused));
   return groupReplica(() => machine, undefined, check)(input);

@@ -10,7 +10,7 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
   readonly cluster: string;
   /** All servers, this one included. */
   readonly members: readonly StoreServer[];
-  /** The reply to a bootstrapping server that asks who this server is. */
+  /** The reply to a bootstrapping server that requests this server's identity. */
   readonly introduction: object;
   /** The expiry of this server's certificate as ISO 8601, or null if it has no readable one. */
   certificateEnd(): string | null;

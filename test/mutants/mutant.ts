@@ -92,7 +92,7 @@ export function nameChanges(
   return mutants;
 }
 
-/** What a rule is given beside the node that it looks at. */
+/** The context that a rule receives in addition to its node. */
 export interface Place {
   readonly checker: ts.TypeChecker;
   readonly textOf: (node: ts.Node) => string;

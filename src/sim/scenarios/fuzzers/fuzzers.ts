@@ -55,7 +55,7 @@ export const fuzzersScenario: Scenario = {
   start: (world) => start(world, FUZZERS),
 };
 
-/** `drills/group`: the same rounds that this drill has in that seed of `drills`. */
+/** A scenario such as `drills/group` runs one fuzzer, with its rounds from `drills`. */
 export const SINGLE_FUZZERS: readonly Scenario[] = FUZZERS.map((row) => {
   return { ...fuzzersScenario, name: `drills/${row[0]}`, start: (world) => start(world, [row]) };
 });

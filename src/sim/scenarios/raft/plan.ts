@@ -136,6 +136,6 @@ export interface LoadPlan {
   readonly hasBulk?: boolean;
   /** Mean time between two requests of the operator. */
   readonly adminMicros?: number;
-  /** The operator asks for what cannot be, too, and for what nobody changes. */
+  /** The operator also requests impossible changes, and changes that have no effect. */
   readonly asksNonsense?: boolean;
 }
