@@ -9,15 +9,11 @@ import type { RunCode } from './code-coverage.js';
 const BUILD = new URL('../../', import.meta.url);
 /** Folders whose files all count towards coverage. */
 const WHOLE = ['machines/', 'actors/', 'src/redis/store/', 'src/redis/lua/'];
-/** Folders that the simulator uses only in part. Only the files that it loads count. */
-const PARTLY = ['src/redis/', 'src/rsm/', 'src/shards/', 'src/storage/'];
-const PRODUCT = [...WHOLE, ...PARTLY];
-/** Marks the simulated disks. They are in `src/storage/`, but are not production code. */
-const OF_SIMULATOR = '/simulated-';
+/** The production code. Outside `WHOLE`, only the files that the simulator loads count. */
+const PRODUCT = ['machines/', 'actors/', 'src/redis/', 'src/rsm/', 'src/shards/', 'src/storage/'];
 
 export function isProduct(url: string): boolean {
-  const isWithin = PRODUCT.some((folder) => url.startsWith(BUILD.href + folder));
-  return isWithin && !url.includes(OF_SIMULATOR);
+  return PRODUCT.some((folder) => url.startsWith(BUILD.href + folder));
 }
 
 export interface UncoveredBlock {
@@ -118,8 +114,8 @@ export class UncoveredCode {
     const found: string[] = [];
     for (const url of productFiles()) {
       if (this.#active.has(url)) continue;
-      const isHosts = PARTLY.some((folder) => url.startsWith(BUILD.href + folder));
-      if (isHosts && !this.#known.has(url)) continue;
+      const isWhole = WHOLE.some((folder) => url.startsWith(BUILD.href + folder));
+      if (!isWhole && !this.#known.has(url)) continue;
       const text = this.#textOf(url);
       const isWorth = this.#known.has(url)
         ? this.#piecesOf(url).length > 0
