@@ -109,11 +109,13 @@ test('raft: seed 6960, two snapshots are finished before the node hears of the f
   t.end();
 });
 
-test('raft: seed 16, no old snapshot is kept for a follower that is gone (L12)', (t) => {
-  const options = { scenario: 'raft', seed: 16, durationMicros: 2_000_000 };
-  t.same(simulate(options).violations, []);
+test('raft: no old snapshot is kept for a follower that is gone (L12)', (t) => {
   const bug = 'F18-snapshot-kept-for-the-dead';
-  t.match(simulate({ ...options, bug }).violations, [{ invariant: 'raft.L12' }]);
+  // The state is rare, so the search starts at a seed that reaches it today.
+  let seed = 58;
+  while (run(seed, bug).violations.length === 0 && seed < 300) seed++;
+  t.match(run(seed, bug).violations, [{ invariant: 'raft.L12' }], `SEED=${seed}`);
+  t.same(run(seed).violations, [], 'the same seed passes without the bug');
   t.end();
 });
 
