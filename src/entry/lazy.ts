@@ -48,5 +48,7 @@ export const simulate: typeof Conclave.simulate = (options) => {
   return simulator.simulate(options);
 };
 
-export const startDurable: typeof Conclave.startDurable = async (options) =>
-  (await import('../durable/index.js')).startDurable(options);
+/** The cast restores the type parameter, which `lazily` cannot pass on. */
+export const startDurable = lazily(
+  async () => (await import('../durable/index.js')).startDurable,
+) as typeof Conclave.startDurable;
