@@ -31,10 +31,14 @@ export class TestCluster {
   readonly requests = { once: 0, read: 0 };
   /** The next request with this code executes, but fails as if its session had expired. */
   loseReplyOf: number | undefined;
+  /** Hosts then fetch their notices only with their heartbeats. */
+  dropsHints = false;
   readonly store = new SimStore({
     shards: 1,
     nowMicros: () => 1000 * this.#nowMs,
-    notify: (name, shard) => queueMicrotask(() => this.#hosts.get(name)?.notified(shard)),
+    notify: (name, shard) => {
+      if (!this.dropsHints) queueMicrotask(() => this.#hosts.get(name)?.notified(shard));
+    },
     committed: () => {},
   });
   readonly #hosts = new Map<string, Host>();
