@@ -15,7 +15,9 @@ const REPLICAS = 3;
 const INSTANCES = 1_000;
 const SENDERS = 50;
 /** `put` and `send` take turns, so that a change in the machine's speed affects both. */
-const ROUNDS = 5;
+const ROUNDS = 9;
+/** Both operations keep getting faster for several seconds, while V8 optimizes four threads. */
+const WARM_UP_ROUNDS = 6;
 /** About the size of a stored instance of `light`. */
 const VALUE = new Uint8Array(100);
 const CREATORS = 2_000;
@@ -76,17 +78,17 @@ function optionsIn(sandbox: Sandbox) {
 }
 
 async function compare(operations: Record<string, Operation>, context: RunContext): Promise<Row[]> {
-  const ms = (1000 * context.option('duration')) / (4 * (ROUNDS + 1));
+  const ms = (1000 * context.option('duration')) / (4 * (WARM_UP_ROUNDS + ROUNDS));
   const results = Object.entries(operations).map(([name, operation]) => {
     return { name, operation, rates: [] as number[], mediansMs: [] as number[] };
   });
-  for (let round = 0; round <= ROUNDS; round++) {
-    context.progress(round === 0 ? 'warm-up' : `put and send, round ${round} of ${ROUNDS}`);
+  for (let round = 1 - WARM_UP_ROUNDS; round <= ROUNDS; round++) {
+    context.progress(round < 1 ? 'warm-up' : `put and send, round ${round} of ${ROUNDS}`);
     for (const { operation, rates, mediansMs } of results) {
       context.signal.throwIfAborted();
       const { perSecond } = await timed(operation, SENDERS, ms);
       const { medianMs } = await timed(operation, 1, ms);
-      if (round === 0) continue;
+      if (round < 1) continue;
       rates.push(perSecond);
       mediansMs.push(medianMs);
     }
@@ -164,7 +166,7 @@ export const durableBenchmark: Benchmark = {
   name: 'durable',
   description: 'durable statecharts: send compared with put, and the cost of idle instances',
   options: [
-    { ...durationOption(12, 5), description: 'time for comparing send with put' },
+    { ...durationOption(40, 5), description: 'time for comparing send with put' },
     {
       name: 'idle',
       unit: 'instances',
