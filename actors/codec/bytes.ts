@@ -111,6 +111,17 @@ export class ByteWriter {
     return true;
   }
 
+  /** Like `bytes`, for a string with one character per byte (`byte-strings.ts`). */
+  byteString(value: string): this {
+    const { length } = value;
+    this.u32(length).#reserve(length);
+    const bytes = this.#bytes;
+    const start = this.#at;
+    for (let at = 0; at < length; at++) bytes[start + at] = value.charCodeAt(at);
+    this.#at += length;
+    return this;
+  }
+
   /** Writes bytes without a length prefix, so the reader must know their length. */
   raw(value: Uint8Array): this {
     this.#reserve(value.length);
@@ -208,6 +219,20 @@ export class ByteReader {
       if (error instanceof MalformedMessage) throw error;
       throw new MalformedMessage('invalid UTF-8');
     }
+  }
+
+  /** Skips the next text field and returns true, if that field equals the ASCII string `known`. */
+  skipText(known: string): boolean {
+    const bytes = this.#bytes;
+    const start = this.#at + 4;
+    const { length } = known;
+    if (start + length > bytes.length || wordAt(bytes, this.#at) !== length) return false;
+    for (let at = 0; at < length; at++) {
+      const code = known.charCodeAt(at);
+      if (code > 0x7f || bytes[start + at] !== code) return false;
+    }
+    this.#at = start + length;
+    return true;
   }
 
   rest(): Uint8Array {

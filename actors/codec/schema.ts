@@ -1,6 +1,6 @@
 /** Builds the writer, the reader and the type of a binary message from one description. */
 
-import { bytesOf, stringOf } from './byte-strings.js';
+import { stringOf } from './byte-strings.js';
 import type { ByteReader, ByteWriter } from './bytes.js';
 import { MalformedMessage } from './fields.js';
 
@@ -32,9 +32,21 @@ export const text: Schema<string> = {
   read: (reader) => reader.text(),
 };
 
+/** Text that is usually the same as in the previous message. Repeats are not decoded again. */
+export function repeatedText(): Schema<string> {
+  let last = '';
+  return {
+    write: text.write,
+    read: (reader) => {
+      if (!reader.skipText(last)) last = reader.text();
+      return last;
+    },
+  };
+}
+
 /** Bytes, held in a string with one character per byte (`byte-strings.ts`). */
 export const blob: Schema<string> = {
-  write: (writer, value) => writer.bytes(bytesOf(value)),
+  write: (writer, value) => writer.byteString(value),
   read: (reader) => stringOf(reader.bytes()),
 };
 

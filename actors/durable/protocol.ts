@@ -11,6 +11,7 @@ import {
   flag,
   list,
   oneOf,
+  repeatedText,
   type Schema,
   struct,
   text,
@@ -71,7 +72,7 @@ const TRANSFER = struct({ from: amount, to: amount, first: amount, messages: lis
 export type Transfer = ValueOf<typeof TRANSFER>;
 
 /** Identifies the host. `host` is its network address, a space, and a random suffix. */
-const LEASE = { host: text, leaseMicros: amount };
+const LEASE = { host: repeatedText(), leaseMicros: amount };
 
 export interface Operation<Request, Reply> {
   readonly code: number;

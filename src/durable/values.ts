@@ -28,11 +28,12 @@ export function addressOf(value: unknown): Address | undefined {
 
 /** Copies plain data, and keeps everything else. The caller may then change the original. */
 export function copyOf<T>(value: T): T {
-  return new Copier((it) => it).copy(value) as T;
+  return isFlat(value) ? { ...value } : (new Copier((it) => it).copy(value) as T);
 }
 
 /** Copies plain data like `copyOf`, and replaces each actor or reference. */
 export function rebind<T>(value: T, resolve: (address: Address) => unknown): T {
+  if (isFlat(value)) return { ...value };
   return new Copier((it) => {
     const address = addressOf(it);
     return address === undefined ? it : resolve(address);
@@ -129,6 +130,14 @@ class Copier {
     this.#copies.set(value, copy);
     return copy;
   }
+}
+
+/** Whether the value is a plain object without nested objects, as most events are. */
+function isFlat(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || ADDRESS in value) return false;
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const name in value) if (typeof (value as Fields)[name] === 'object') return false;
+  return true;
 }
 
 function kindOf(value: unknown): string {

@@ -21,6 +21,25 @@ export function encodeStructured(value: unknown, options: StructuredOptions): Ui
 
 /** The maximum size of a `Set` in V8. */
 const SET_SIZE_MAX = 2 ** 24;
+/** Searching a list of this length is faster than hashing new objects. */
+const LIST_LENGTH_MAX = 24;
+
+/** A set of any size that is fast while it is small. */
+class SeenObjects {
+  readonly #first: object[] = [];
+  readonly #sets: Set<object>[] = [];
+
+  /** Returns false if the object was added before. */
+  add(value: object): boolean {
+    if (this.#first.includes(value)) return false;
+    if (this.#first.length < LIST_LENGTH_MAX) return this.#first.push(value) > 0;
+    for (const set of this.#sets) if (set.has(value)) return false;
+    const last = this.#sets.at(-1);
+    if (last !== undefined && last.size < SET_SIZE_MAX) last.add(value);
+    else this.#sets.push(new Set([value]));
+    return true;
+  }
+}
 
 /**
  * Whether the value survives a MessagePack round trip. A shared reference does not, because it
@@ -28,8 +47,7 @@ const SET_SIZE_MAX = 2 ** 24;
  */
 function isPlain(root: unknown): boolean {
   if (typeof root !== 'object' || root === null) return isPlainLeaf(root);
-  let seen = new Set<object>();
-  const full: Set<object>[] = [];
+  const seen = new SeenObjects();
   const left: object[] = [root];
   const isPlainPart = (value: unknown): boolean => {
     if (typeof value !== 'object' || value === null) return isPlainLeaf(value);
@@ -37,12 +55,7 @@ function isPlain(root: unknown): boolean {
     return true;
   };
   for (let value = left.pop(); value !== undefined; value = left.pop()) {
-    if (seen.has(value) || (full.length > 0 && full.some((it) => it.has(value)))) return false;
-    if (seen.size === SET_SIZE_MAX) {
-      full.push(seen);
-      seen = new Set();
-    }
-    seen.add(value);
+    if (!seen.add(value)) return false;
     const prototype = Object.getPrototypeOf(value);
     if (prototype === Object.prototype) {
       if (!hasPlainFields(value, isPlainPart)) return false;

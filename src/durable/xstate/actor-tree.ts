@@ -191,6 +191,7 @@ export class ActorTree {
 
   /** The numbers of the timers that are due, earliest first. */
   dueTimers(nowMicros: number): readonly number[] {
+    if (this.timers.length === 0) return [];
     const due = this.timers.filter((timer) => deadlineOf(timer) <= nowMicros);
     return due.sort((a, b) => deadlineOf(a) - deadlineOf(b)).map(({ number }) => number);
   }

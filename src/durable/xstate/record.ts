@@ -102,8 +102,8 @@ export function saveTree(tree: ActorTree): string {
   const stored: StoredActor[] = [];
   // The loop also visits the actors that are added to the set while it runs.
   for (const actor of kept) stored.push(saveActor(actor, options.definition, flatten, kept));
-  for (const [number, actor] of actors) if (!kept.has(actor)) actors.delete(number);
-  stored.sort(([a], [b]) => a - b);
+  for (const actor of actors.values()) if (!kept.has(actor)) actors.delete(actor[ADDRESS].actor);
+  if (stored.length > 1) stored.sort((a, b) => a[0] - b[0]);
   return encode([FORMAT, tree.incarnation, tree.nextNumber, stored, timers] satisfies StoredRecord);
 }
 
@@ -156,9 +156,9 @@ function saveMachine(actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredMa
   );
   const order = isOnePath(nodes) ? [] : nodes.map((it) => it.id);
   const { delays, invokes, completed } = declarationsOf(nodes);
-  const declared = [delays, invokes, completed] as const;
-  const data = [flatten(value) as MachineState['value'], flatten(context)] as const;
-  return [...data, actor.machineVersion, result, children, history, order, ...declared];
+  const [state, data] = [flatten(value) as MachineState['value'], flatten(context)];
+  const version = actor.machineVersion;
+  return [state, data, version, result, children, history, order, delays, invokes, completed];
 }
 
 /** Whether the states lead from the root to one leaf, so that the state value determines them. */
